@@ -77,7 +77,7 @@ pub(crate) struct Clients {
     compare: bool,
 
     /// Play only the table's paragraphs with this text in a line or in the file's name; or only one part of the swarm:
-    /// pins, privacy, names, owners, roots, load, compliance or bench
+    /// pins, privacy, names, owners, networks, move, roots, load, compliance, bench, announce, sources or cache
     #[arg(long, value_name = "TEXT", requires = "has_parts")]
     only: Option<String>,
 
@@ -123,7 +123,7 @@ impl Clients {
         let is_for_swarm = self.control.is_some_and(|control| control != Control::WrongCid);
         ensure!(self.swarm.swarm || !is_for_swarm, "this fault needs --swarm");
         let profile = match (self.swarm.swarm, self.only.as_deref()) {
-            (true, Some("bench")) => Profile::Dist,
+            (true, Some("bench" | "announce" | "sources")) => Profile::Dist,
             (true, _) => Profile::Release,
             (false, _) => Profile::Dev,
         };

@@ -7,6 +7,7 @@ mod cluster;
 mod lines;
 mod s3;
 
+mod proxy;
 mod reply;
 
 use std::process::ExitCode;

@@ -6,7 +6,6 @@ pub(crate) mod daemon;
 mod links;
 pub(crate) mod lone;
 pub(crate) mod objects;
-pub(crate) mod proxy;
 pub(crate) mod server;
 pub(crate) mod tenant;
 

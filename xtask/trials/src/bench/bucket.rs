@@ -21,9 +21,9 @@ use crate::bench::process_table::{await_idle, resident_mib_max};
 use crate::bench::row::Row;
 use crate::bench::stage::{LOAD_TIME_MAX, PutLoad, START_TIME_MAX, Stage};
 use crate::bench::timed::seconds_and_mib;
+use crate::proxy::DELAY;
 use crate::s3::content::{Content, blocks};
 use crate::s3::objects::{Objects, curl, ensure_curl};
-use crate::s3::proxy::DELAY;
 use crate::s3::server::{self, Server};
 use crate::s3::tenant::{Tenant, give_keys};
 

@@ -17,7 +17,7 @@ use crate::clients::kubo::{Kubo, LACKING};
 pub(crate) struct Daemon {
     pub(crate) api: SocketAddr,
     pub(crate) gateway: SocketAddr,
-    _server: Server,
+    pub(crate) server: Server,
 }
 
 impl Daemon {
@@ -39,7 +39,7 @@ impl Daemon {
         let (api, gateway) = wait::until(PATIENCE, || address("api").zip(address("gateway"))).with_context(|| {
             format!("Kubo doesn't listen: {}", fs::read_to_string(repository.join("daemon.log")).unwrap_or_default())
         })?;
-        Ok(Self { api, gateway, _server: server })
+        Ok(Self { api, gateway, server })
     }
 }
 

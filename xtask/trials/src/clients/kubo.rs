@@ -100,7 +100,7 @@ impl Kubo {
     }
 }
 
-fn multiaddress(address: SocketAddr) -> String {
+pub(crate) fn multiaddress(address: SocketAddr) -> String {
     format!("/ip4/{}/tcp/{}", address.ip(), address.port())
 }
 

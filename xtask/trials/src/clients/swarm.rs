@@ -2,20 +2,29 @@
 
 pub(crate) mod plan;
 
+mod announce;
 mod bench;
+mod cache;
 mod compliance;
 mod content;
 mod load;
+mod lone;
+mod migration;
 mod names;
+mod networks;
+mod nuisances;
 mod orders;
 mod owners;
 mod peer;
 mod pins;
 mod privacy;
 mod readers;
+mod records;
 mod roots;
+mod router;
 mod scene;
 mod sockets;
+mod sources;
 mod steps;
 
 use std::fs;
@@ -37,7 +46,7 @@ pub(crate) struct Swarm {
     #[arg(long, conflicts_with = "alone")]
     pub(crate) swarm: bool,
 
-    /// The number of files in the sharded folder
+    /// The number of files in the sharded folder, and in the part `cache`
     #[arg(long, value_name = "N", default_value_t = 10_000, requires = "swarm")]
     #[arg(value_parser = clap::value_parser!(u32).range(300..))]
     files: u32,
@@ -46,7 +55,22 @@ pub(crate) struct Swarm {
     #[arg(long, value_name = "N", default_value = "5000", requires = "swarm")]
     roots: NonZeroU32,
 
-    /// How many pairs of measurements the part `bench` takes
+    /// How many pins the part `move` takes over
+    #[arg(long, value_name = "N", default_value_t = 30, requires = "swarm", conflicts_with = "small")]
+    #[arg(value_parser = clap::value_parser!(u32).range(6..))]
+    pins: u32,
+
+    /// How many keys the part `announce` times
+    #[arg(long, value_name = "N", default_value_t = 10_000, requires_all = ["swarm", "only"])]
+    #[arg(value_parser = clap::value_parser!(u32).range(2..=20_000))]
+    keys: u32,
+
+    /// How many DHT servers the part `announce` has, with the three frozen ones
+    #[arg(long, value_name = "N", default_value_t = 20, requires_all = ["swarm", "only"])]
+    #[arg(value_parser = clap::value_parser!(u8).range(4..=20))]
+    servers: u8,
+
+    /// How many pairs of measurements the parts `bench`, `announce` and `sources` take
     #[arg(long, value_name = "N", default_value = "5", requires = "swarm")]
     pairs: NonZeroU32,
 
@@ -80,7 +104,17 @@ impl Swarm {
             (None, Some(parts), _) => parts.to_vec(),
             (None, None, Round::Small) => return self.small_round(plan, rows),
             (None, None, Round::Whole) => {
-                vec![Part::Pins, Part::Privacy, Part::Names, Part::Owners, Part::Roots, Part::Load, Part::Compliance]
+                vec![
+                    Part::Pins,
+                    Part::Privacy,
+                    Part::Names,
+                    Part::Owners,
+                    Part::Networks,
+                    Part::Move,
+                    Part::Roots,
+                    Part::Load,
+                    Part::Compliance,
+                ]
             }
         };
         self.run(plan, &parts, rows)
@@ -90,8 +124,9 @@ impl Swarm {
     fn small_round(&self, plan: &Plan<'_>, rows: &mut Vec<Row>) -> Result<()> {
         let (beside, mut later) = (Plan { folder: plan.folder.with_extension("2"), ..*plan }, Vec::new());
         let ends = thread::scope(|scope| {
-            let second = scope.spawn(|| self.run(&beside, &[Part::Privacy, Part::Names, Part::Owners], &mut later));
-            self.run(plan, &[Part::Pins], rows).and(second.join().ok().context("a part panicked")?)
+            let second =
+                scope.spawn(|| self.run(&beside, &[Part::Privacy, Part::Names, Part::Owners, Part::Move], &mut later));
+            self.run(plan, &[Part::Pins, Part::Networks], rows).and(second.join().ok().context("a part panicked")?)
         });
         rows.append(&mut later);
         ends
@@ -106,10 +141,18 @@ impl Swarm {
                 Part::Privacy => privacy::check(plan, &mut steps),
                 Part::Names => names::check(plan, &mut steps),
                 Part::Owners => owners::check(plan, &mut steps),
+                Part::Networks => networks::check(plan, &mut steps),
+                Part::Move => migration::check(plan, self.pins as usize, &mut steps),
                 Part::Roots => roots::check(plan, &mut steps),
                 Part::Load => load::check(plan, &mut steps),
                 Part::Compliance => compliance::check(plan, self.specification.as_deref(), &mut steps),
                 Part::Bench => bench::measure(plan, self.pairs.get(), &mut steps),
+                Part::Announce => {
+                    let size = announce::Size { keys: self.keys as usize, servers: self.servers.into() };
+                    announce::measure(plan, size, self.pairs.get(), &mut steps)
+                }
+                Part::Sources => sources::measure(plan, self.pairs.get(), &mut steps),
+                Part::Cache => cache::measure(plan, &mut steps),
             };
             steps.close(ended.with_context(|| format!("{part:?}")), &plan.folder.join("cluster/logs"));
             fs::remove_dir_all(&plan.folder).with_context(|| format!("can't remove {}", plan.folder.display()))?;

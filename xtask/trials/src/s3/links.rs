@@ -9,9 +9,9 @@ use anyhow::{Context, Result, bail, ensure};
 use xtask::live::{wait, words};
 use xtask::process;
 
+use crate::proxy::{Direction, Outage, Proxy};
 use crate::s3::content::{BLOCK_BYTES, Content};
 use crate::s3::lone::{LOCAL_MIB_MIN, Lone};
-use crate::s3::proxy::{Direction, Outage, Proxy};
 use crate::s3::server::{BUCKET, Server};
 use crate::s3::tenant::target;
 

@@ -11,10 +11,10 @@ use anyhow::{Context, Result, ensure};
 use xtask::live::members::free_addresses;
 use xtask::process;
 
+use crate::proxy::Proxy;
 use crate::reply::Reply;
 use crate::s3::content::Content;
 use crate::s3::daemon::Daemon;
-use crate::s3::proxy::Proxy;
 use crate::s3::tenant::Tenant;
 
 /// The folder of such a cluster.

@@ -12,9 +12,9 @@ use serde_json::json;
 use xtask::live::members::free_addresses;
 use xtask::{cache, process, tool};
 
+use crate::proxy::Proxy;
 use crate::reply::Reply;
 use crate::s3::daemon::{Daemon, isolated};
-use crate::s3::proxy::Proxy;
 
 /// An implementation of S3. Garage is the smallest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -11,10 +11,10 @@ use xtask::live::wait;
 
 use crate::bench::stage::Stage;
 use crate::bench::timed::seconds_and_mib;
+use crate::proxy::Counts;
 use crate::s3::content::{Content, blocks};
 use crate::s3::daemon::Daemon;
 use crate::s3::lone::{LOCAL_MIB_MIN, Lone};
-use crate::s3::proxy::Counts;
 use crate::s3::server::{Kind, Server};
 
 pub(crate) struct Rig {

@@ -86,7 +86,7 @@ fn timed_pin(taker: Rpc, giver: Rpc, cid: &str) -> Result<f64> {
 }
 
 /// The least, the median and the greatest of at least one value. Of two middle values, the median is the lower one.
-fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
+pub(crate) fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
     let mut values: Vec<_> = values.collect();
     values.sort_by(f64::total_cmp);
     [0, (values.len() - 1) / 2, values.len() - 1].map(|place| values[place])

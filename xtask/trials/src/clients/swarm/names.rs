@@ -110,7 +110,7 @@ fn name_of(node: Rpc, key: &str) -> Result<String> {
     found.and_then(|found| found["Id"].as_str()).map(str::to_owned).with_context(|| format!("no {key} in {listed}"))
 }
 
-fn until_resolved(reader: &Peer, name: &str, cid: &str) -> Result<()> {
+pub(crate) fn until_resolved(reader: &Peer, name: &str, cid: &str) -> Result<()> {
     let mut last = String::new();
     let resolved = wait::until(PATIENCE, || {
         let path = reader.ipfs(&["name", "resolve", "--nocache", "--timeout=20s", name]);

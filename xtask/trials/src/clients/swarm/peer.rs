@@ -4,16 +4,20 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
+use xtask::live::members::free_addresses;
 use xtask::live::network::Network;
+use xtask::live::signal::{self, Signal};
 use xtask::live::wait;
 
 use crate::clients::daemon::Daemon;
-use crate::clients::kubo::{Kubo, LACKING, output};
+use crate::clients::kubo::{Kubo, LACKING, multiaddress, output};
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::plan::PATIENCE;
+use crate::proxy::Proxy;
 
 /// The daemon, killed when dropped.
 #[derive(Debug)]
@@ -42,10 +46,27 @@ pub(crate) enum Role {
 impl Peer {
     /// Creates `repository`, and starts a daemon that knows nobody.
     pub(crate) fn start(repository: &Path, role: Role) -> Result<Self> {
+        Self::start_with(repository, role, |_| {})
+    }
+
+    /// Starts a daemon that tells peers only the address of a proxy.
+    pub(crate) fn behind_proxy(repository: &Path, role: Role, latency: Duration) -> Result<(Self, Proxy)> {
+        let listener = free_addresses(1)?[0];
+        let proxy = Proxy::with_latency(listener, latency)?;
+        let peer = Self::start_with(repository, role, |config| {
+            config["Addresses"]["Swarm"] = json!([multiaddress(listener)]);
+            config["Addresses"]["Announce"] = json!([multiaddress(proxy.address())]);
+        })?;
+        Ok((peer, proxy))
+    }
+
+    /// As [`start`](Self::start), with a change of the role's settings.
+    pub(crate) fn start_with(repository: &Path, role: Role, change: impl FnOnce(&mut Value)) -> Result<Self> {
         let kubo = Kubo::prepare_with(repository, "test,autoconf-off")?.context(LACKING)?;
         let path = repository.join("config");
         let mut config: Value = serde_json::from_slice(&fs::read(&path)?).context("can't read Kubo's settings")?;
         configure(&mut config, role);
+        change(&mut config);
         fs::write(&path, config.to_string()).context("can't write Kubo's settings")?;
         let id = config["Identity"]["PeerID"].as_str().context("Kubo has no peer id")?.to_owned();
         let daemon = Daemon::listening(kubo.daemon(Network::Loopback, &[])?, repository)?;
@@ -54,6 +75,21 @@ impl Peer {
 
     pub(crate) const fn gateway(&self) -> SocketAddr {
         self.daemon.gateway
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
+        signal::send(signal, self.daemon.server.id())
+    }
+
+    /// Makes a key, and returns its peer id.
+    pub(crate) fn new_id(&self, key: &str) -> Result<String> {
+        let made = self.rpc.json(&format!("key/gen?arg={key}&ipns-base=b58mh"), &[])?;
+        made["Id"].as_str().map(str::to_owned).context("key/gen told no id")
+    }
+
+    /// Whether a block arrives in time.
+    pub(crate) fn gets(&self, cid: &str, limit: Duration) -> Result<bool> {
+        Ok(self.rpc.ask(&format!("block/get?arg={cid}&timeout={}s", limit.as_secs()), &[])?.is_ok())
     }
 
     /// The address for peers, with the peer id.

@@ -41,11 +41,16 @@ pub(crate) enum Part {
     Privacy,
     Names,
     Owners,
+    Networks,
+    Move,
     Roots,
     Load,
     Compliance,
-    /// Runs only when named.
+    // These run only when named.
     Bench,
+    Announce,
+    Sources,
+    Cache,
 }
 
 /// A fault that a check has to find.
@@ -53,7 +58,7 @@ pub(crate) enum Part {
 pub(crate) enum Control {
     /// Readers expect other content
     WrongCid,
-    /// The fetching node is killed only after the fetch
+    /// The fetching node, or the moving command, is killed only after its work
     LateKill,
     /// The nodes announce nothing
     Silent,
@@ -75,6 +80,18 @@ pub(crate) enum Control {
     WrongToken,
     /// The tokens of two users have no owners
     NoOwners,
+    /// The node of a closed network has no key
+    NoKey,
+    /// Nobody names the good origin, the gateway or the router
+    NoSource,
+    /// The idle reader disconnects
+    IdleLeaves,
+    /// A move also takes the Kubos' own pins, and leaves the peer id behind
+    CarelessMove,
+    /// The node gets its work late in a measurement
+    LateStart,
+    /// The cache of added files is deleted
+    NoCache,
 }
 
 impl Plan<'_> {
@@ -102,9 +119,14 @@ impl Control {
     /// The parts that have to fail.
     pub(crate) const fn parts(self) -> &'static [Part] {
         match self {
-            Self::WrongCid | Self::LateKill => &[Part::Pins],
+            Self::WrongCid => &[Part::Pins, Part::Cache],
+            Self::LateKill => &[Part::Pins, Part::Move],
+            Self::NoKey | Self::NoSource | Self::IdleLeaves => &[Part::Networks],
+            Self::CarelessMove => &[Part::Move],
+            Self::LateStart => &[Part::Sources, Part::Announce],
+            Self::NoCache => &[Part::Cache],
             Self::Silent => &[Part::Roots],
-            Self::ShareAll => &[Part::Privacy, Part::Roots],
+            Self::ShareAll => &[Part::Privacy, Part::Networks, Part::Roots],
             Self::AllowAll | Self::Listening => &[Part::Privacy],
             Self::Unpublished => &[Part::Names],
             Self::SlowPin | Self::Election | Self::NoMemory => &[Part::Load],

@@ -101,10 +101,7 @@ fn store(node: Rpc, [denied_root, denied_file]: [Vec<u8>; 2]) -> Result<(Hidden,
 fn look_absent(scene: &Scene, hidden: &Hidden, shared: &[String]) -> Result<()> {
     let reader = scene.peer(Role::Direct)?;
     scene.addresses.iter().try_for_each(|address| reader.connect(address))?;
-    let get = |cid: &str, limit: Duration| {
-        let answer = reader.rpc.ask(&format!("block/get?arg={cid}&timeout={}s", limit.as_secs()), &[])?;
-        anyhow::Ok(answer.is_ok())
-    };
+    let get = |cid: &str, limit| reader.gets(cid, limit);
     ensure!(get(&shared[0], PATIENCE)?, "a shared folder looks absent");
     let given = std::thread::scope(|scope| {
         let asked: Vec<_> = hidden.iter().map(|(kind, cid)| (*kind, scope.spawn(|| get(cid, QUIET)))).collect();
@@ -131,8 +128,7 @@ impl Bait {
         let listener = TcpListener::bind((ip, 0))?;
         listener.set_nonblocking(true)?;
         let port = listener.local_addr()?.port();
-        let key = kubo.rpc.json(&format!("key/gen?arg=bait-{ip}-{port}&ipns-base=b58mh"), &[])?;
-        let address = format!("/ip4/{ip}/tcp/{port}/p2p/{}", key["Id"].as_str().context("key/gen told no id")?);
+        let address = format!("/ip4/{ip}/tcp/{port}/p2p/{}", kubo.new_id(&format!("bait-{ip}-{port}"))?);
         Ok(Self { listener, address })
     }
 
@@ -144,4 +140,4 @@ impl Bait {
 const OUTSIDE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 
 /// How long something mustn't happen.
-const QUIET: Duration = Duration::from_secs(2);
+pub(crate) const QUIET: Duration = Duration::from_secs(2);

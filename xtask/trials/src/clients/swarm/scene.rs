@@ -1,4 +1,4 @@
-//! Three nodes that fetch, share and announce, and the Kubo that is their bootstrap peer.
+//! Three nodes that fetch, share and announce, the Kubo that is their bootstrap peer, and bad peers beside it.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -11,6 +11,7 @@ use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
 use crate::clients::stage::{NODES, Stage};
+use crate::clients::swarm::nuisances::Nuisances;
 use crate::clients::swarm::peer::{Peer, Role, address_of};
 use crate::clients::swarm::plan::{Control, Plan};
 use crate::reply::Reply;
@@ -23,6 +24,7 @@ pub(crate) struct Scene {
     pub(crate) nodes: Vec<Rpc>,
     /// The nodes' addresses for peers, each with the peer id.
     pub(crate) addresses: Vec<String>,
+    nuisances: Nuisances,
     folder: PathBuf,
     peers: Cell<usize>,
 }
@@ -31,19 +33,21 @@ impl Scene {
     /// Starts the cluster. The nodes may dial the range `allowed`.
     pub(crate) fn open(plan: &Plan<'_>, allowed: &str, further_settings: &str) -> Result<Self> {
         let bootstrap = Peer::start(&plan.folder.join("bootstrap"), Role::Seeker)?;
-        let first = bootstrap.address()?;
+        let mut nuisances = Nuisances::start(&plan.folder)?;
+        let peers = nuisances.settings(&bootstrap)?;
         let share = if plan.plants(Control::ShareAll) { "all" } else { "marked" };
         let announces = !plan.plants(Control::Silent);
         let stage = Stage::open_each(plan.programs, &plan.folder.join("cluster"), NODES, |listen| {
             format!(
                 "swarm_fetch = true\nswarm_share = \"{share}\"\nswarm_announce = {announces}\n\
-                 swarm_listen = \"{listen}\"\nswarm_bootstrap = \"{first}\"\nswarm_dht = \"lan\"\n\
+                 swarm_listen = \"{listen}\"\n{peers}\
                  swarm_allow = \"{allowed}\"\n{further_settings}"
             )
         })?;
         let nodes = (0..NODES).map(|place| stage.api_address(place).map(Rpc)).collect::<Result<Vec<_>>>()?;
-        let addresses = nodes.iter().copied().map(address_of).collect::<Result<_>>()?;
-        Ok(Self { stage, bootstrap, nodes, addresses, folder: plan.folder.clone(), peers: Cell::new(0) })
+        let addresses: Vec<_> = nodes.iter().copied().map(address_of).collect::<Result<_>>()?;
+        addresses.iter().try_for_each(|address| nuisances.idle_at(address))?;
+        Ok(Self { stage, bootstrap, nodes, addresses, nuisances, folder: plan.folder.clone(), peers: Cell::new(0) })
     }
 
     /// Starts a Kubo with an empty repository. One with a DHT knows the bootstrap peer, and no other.
@@ -94,11 +98,11 @@ impl Scene {
         Ok(sum)
     }
 
-    /// Fails if a node has ended by itself.
+    /// Fails if a node has ended by itself, or if the bad peers weren't met.
     pub(crate) fn close(mut self) -> Result<()> {
         let fallen = self.stage.members.fallen();
         ensure!(fallen.is_empty(), "{}", fallen.join("\n"));
-        Ok(())
+        self.nuisances.close()
     }
 }
 

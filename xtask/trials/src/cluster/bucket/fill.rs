@@ -11,8 +11,8 @@ use xtask::live::{wait, words};
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::{Data, Got};
 use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene, mib};
+use crate::proxy::Outage;
 use crate::s3::content::BLOCK_BYTES;
-use crate::s3::proxy::Outage;
 
 /// Kills the leader in the middle of a command, several times. No put may fail.
 pub(crate) fn under_kills(scene: &mut Scene<'_>, blocks: u64) -> Result<()> {

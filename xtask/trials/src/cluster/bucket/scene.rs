@@ -11,8 +11,8 @@ use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::Data;
 use crate::cluster::bucket::room::Peak;
 use crate::cluster::dice::Dice;
+use crate::proxy::Proxy;
 use crate::s3::objects::{Listing, Objects};
-use crate::s3::proxy::Proxy;
 use crate::s3::tenant::give_keys;
 
 pub(crate) struct Scene<'a> {

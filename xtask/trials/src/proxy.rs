@@ -1,9 +1,9 @@
-//! A TCP proxy in front of an S3 server: it delays, slows and fails requests, and counts them and their bytes.
+//! A TCP proxy in front of an S3 server or a peer: it delays, slows and fails requests, and counts them and their bytes.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -11,6 +11,7 @@ use anyhow::Result;
 use xtask::live::wait;
 
 /// Takes no more connections when dropped.
+#[derive(Debug)]
 pub(crate) struct Proxy {
     address: SocketAddr,
     link: Arc<Link>,
@@ -43,12 +44,14 @@ pub(crate) struct Counts {
     pub(crate) down: u64,
 }
 
+#[derive(Debug)]
 struct Link(Mutex<State>);
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct State {
     counts: Counts,
     delay: Duration,
+    latency: Duration,
     /// By direction: the bytes per second, and the time until which the line is taken.
     rates: [Option<(u64, Instant)>; 2],
     /// With the count of downloaded bytes at which it begins.
@@ -59,8 +62,17 @@ struct State {
 impl Proxy {
     /// Begins with [`DELAY`].
     pub(crate) fn start(server: SocketAddr) -> Result<Self> {
+        Self::open(server, State { delay: DELAY, ..State::default() })
+    }
+
+    /// For protocols without turns: every byte takes `latency` in each direction, and holds up no other.
+    pub(crate) fn with_latency(server: SocketAddr, latency: Duration) -> Result<Self> {
+        Self::open(server, State { latency, ..State::default() })
+    }
+
+    fn open(server: SocketAddr, state: State) -> Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let link = Arc::new(Link(Mutex::new(State { delay: DELAY, ..State::default() })));
+        let link = Arc::new(Link(Mutex::new(state)));
         let proxy = Self { address: listener.local_addr()?, link: Arc::clone(&link) };
         thread::spawn(move || {
             for near in listener.incoming().take_while(|_| !link.state().is_over).flatten() {
@@ -127,9 +139,10 @@ impl Link {
     fn serve(&self, near: &TcpStream, far: &TcpStream) -> io::Result<()> {
         near.set_nodelay(true)?;
         far.set_nodelay(true)?;
-        let is_answered = AtomicBool::new(true);
+        let (is_answered, latency) = (AtomicBool::new(true), self.state().latency);
         let carry = |direction, from, to: &TcpStream| {
-            self.carry(direction, [from, to], &is_answered).and(to.shutdown(Shutdown::Both))
+            write_late(to, latency, |send| self.carry(direction, from, send, &is_answered))
+                .and(to.shutdown(Shutdown::Both))
         };
         thread::scope(|scope| {
             scope.spawn(|| carry(Direction::Down, far, near));
@@ -137,8 +150,14 @@ impl Link {
         })
     }
 
-    fn carry(&self, direction: Direction, ends: [&TcpStream; 2], is_answered: &AtomicBool) -> io::Result<()> {
-        let ([mut from, mut to], mut buffer) = (ends, vec![0; 256 << 10]);
+    fn carry(
+        &self,
+        direction: Direction,
+        mut from: &TcpStream,
+        send: Writer<'_>,
+        is_answered: &AtomicBool,
+    ) -> io::Result<()> {
+        let mut buffer = vec![0; 256 << 10];
         while let bytes @ 1.. = from.read(&mut buffer)? {
             let mut is_request = is_answered.swap(direction == Direction::Down, SeqCst) && direction == Direction::Up;
             let piece_bytes = self.state().rates[direction as usize].map_or(bytes, |_| SLOW_PIECE_BYTES);
@@ -153,12 +172,35 @@ impl Link {
                     }
                     Err(Outage::Busy | Outage::Cut) => return Ok(()),
                 }
-                to.write_all(piece)?;
+                send(piece)?;
                 is_request = false;
             }
         }
         Ok(())
     }
+}
+
+type Writer<'a> = &'a mut dyn FnMut(&[u8]) -> io::Result<()>;
+
+/// Writes each piece of `source` after `latency`, and returns after the last.
+fn write_late(
+    mut to: &TcpStream,
+    latency: Duration,
+    source: impl FnOnce(Writer<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    if latency.is_zero() {
+        return source(&mut |piece| to.write_all(piece));
+    }
+    thread::scope(|scope| {
+        let (sender, pieces) = mpsc::sync_channel::<(Instant, Vec<u8>)>(PIECES_MAX);
+        scope.spawn(move || {
+            pieces.iter().try_for_each(|(sent, piece)| {
+                wait::pause(latency.saturating_sub(sent.elapsed()));
+                to.write_all(&piece)
+            })
+        });
+        source(&mut |piece| sender.send((Instant::now(), piece.to_vec())).map_err(io::Error::other))
+    })
 }
 
 impl State {
@@ -185,6 +227,7 @@ impl State {
 /// The round trip to a provider.
 pub(crate) const DELAY: Duration = Duration::from_millis(30);
 
+const PIECES_MAX: usize = 4_096;
 const SLOW_PIECE_BYTES: usize = 8 << 10;
 const BUSY: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 36\r\nConnection: close\r\n\r\n\
                       <Error><Code>SlowDown</Code></Error>";
@@ -224,6 +267,16 @@ mod tests {
         assert_eq!(proxy.counts(), Counts { requests: 4, failed: 1, up: 36, down: 36 });
         proxy.mend();
         ask(&TcpStream::connect(proxy.address()).unwrap()).unwrap();
+    }
+
+    #[test]
+    fn latency_applies_in_both_directions() {
+        let echo = before_echo(1);
+        echo.delay(Duration::ZERO);
+        let proxy = Proxy::with_latency(echo.address(), DELAY).unwrap();
+        let begun = Instant::now();
+        assert_eq!(&ask(&TcpStream::connect(proxy.address()).unwrap()).unwrap(), b"twelve bytes");
+        assert!(2 * DELAY <= begun.elapsed());
     }
 
     #[test]

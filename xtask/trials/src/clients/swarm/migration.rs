@@ -1,0 +1,141 @@
+//! The pinset of an IPFS Cluster moves from three Kubos to three nodes, with the keys and the peer id of one Kubo.
+
+use std::fs;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use xtask::live::server::Server;
+use xtask::live::signal::Signal;
+use xtask::live::wait;
+
+use crate::clients::kubo::output;
+use crate::clients::swarm::content;
+use crate::clients::swarm::names::until_resolved;
+use crate::clients::swarm::orders::{request, status};
+use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
+use crate::clients::swarm::scene::{LOOPBACK, Scene};
+use crate::clients::swarm::steps::Steps;
+
+pub(crate) fn check(plan: &Plan<'_>, pins: usize, steps: &mut Steps<'_>) -> Result<()> {
+    let mut scene = Scene::open(plan, LOOPBACK, "")?;
+    let first = Peer::start(&plan.folder.join(REPOSITORY), Role::Seeker)?;
+    first.join(&scene.bootstrap)?;
+    let kubos = [first, scene.peer(Role::Hidden)?, scene.peer(Role::Hidden)?];
+    let roots = fill(plan, &kubos, pins)?;
+    steps.run("a move, killed and repeated", ("blockraft", 0), || through_a_kill(plan, &scene, &kubos, pins));
+    if plan.plants(Control::CarelessMove) {
+        scene.stage.members.blockraft(["import", "--from", &format!("http://{}", kubos[0].rpc.0)])?;
+    }
+    steps.run("removing a moved pin frees blocks", ("/pins", 1), || remove(&scene, &roots[0]));
+    let [first, ..] = { kubos };
+    steps.run("the other pins are as they were", ("/pins", 2), || {
+        for (number, cid) in roots.iter().enumerate().skip(1) {
+            let told = status(scene.nodes[2], cid)?;
+            let is_dated = told["created"].as_str().is_some_and(|time| time.starts_with(CREATED));
+            let is_named = told["pin"]["name"] == format!("pin-{number}") && told["pin"]["meta"]["root"] == *cid;
+            ensure!(is_dated && is_named && told["status"] == "pinned", "pin {number} differs: {told}");
+            ensure!(scene.nodes[2].call(&format!("cat?arg={cid}"), &[])? == file(number), "{cid} has other bytes");
+        }
+        Ok(())
+    });
+    steps
+        .run("keys, peer id and names move", ("Kubo", 0), || identity(plan, &mut scene, first, [&roots[1], &roots[2]]));
+    scene.close()
+}
+
+/// Pins each file at one Kubo, writes the pinset, and returns its roots.
+fn fill(plan: &Plan<'_>, kubos: &[Peer; 3], pins: usize) -> Result<Vec<String>> {
+    let (mut roots, mut pinset) = (Vec::new(), String::new());
+    for (number, kubo) in (0..pins).zip(kubos.iter().cycle()) {
+        let cid = kubo.rpc.hash("add?chunker=size-512", &[("file".to_owned(), file(number))])?;
+        let pin = json!({
+            "cid": cid, "name": format!("pin-{number}"), "mode": "recursive", "metadata": { "root": cid },
+            "allocations": [kubo.id], "timestamp": format!("{CREATED}Z"), "expire_at": "0001-01-01T00:00:00Z",
+        });
+        pinset += &format!("{pin}\n");
+        roots.push(cid);
+    }
+    fs::write(plan.folder.join(PINSET), pinset)?;
+    Ok(roots)
+}
+
+/// Two leaves that no other file has.
+fn file(number: usize) -> Vec<u8> {
+    format!("{number:<512}{number:>512}").into_bytes()
+}
+
+/// The last Kubo is frozen until the kill, so even a fast move can't end before.
+fn through_a_kill(plan: &Plan<'_>, scene: &Scene, kubos: &[Peer; 3], pins: usize) -> Result<()> {
+    let import = || {
+        let mut command = Command::new(&plan.programs.blockraft);
+        command.env("BLOCKRAFT_CLIENT", scene.stage.members.folder().join("client"));
+        command.args(["import", "--pinset"]).arg(plan.folder.join(PINSET));
+        command.args(kubos.iter().map(|kubo| format!("--from=http://{}", kubo.rpc.0)));
+        command
+    };
+    let count = || {
+        let listed = request(scene.nodes[0], "GET /pins?limit=1", "")?;
+        anyhow::Ok(listed["count"].as_u64().context("/pins told no count")? as usize)
+    };
+    if plan.plants(Control::LateKill) {
+        output(import())?;
+    }
+    let (log, begun) = (plan.folder.join("import.log"), Instant::now());
+    kubos[2].signal(Signal::Stop)?;
+    let running = Server::start(&mut import(), &log)?;
+    let limit = PATIENCE + Duration::from_secs(pins as u64 / 20);
+    let third = wait::until(limit, || count().ok().filter(|count| pins <= 3 * count));
+    drop(running);
+    kubos[2].signal(Signal::Continue)?;
+    ensure!(third.is_some(), "a third of the pins never arrived: {}", fs::read_to_string(log)?);
+    let before = count()?;
+    ensure!(before < pins, "the kill came after the move");
+    println!("the command was killed after {before} of {pins} pins and {:.1?}", begun.elapsed());
+    let begun = Instant::now();
+    let printed = output(import())?;
+    println!("its repetition took {:.1?}: {}", begun.elapsed(), printed.lines().last().unwrap_or_default());
+    ensure!(count()? == pins, "the cluster has {} pins", count()?);
+    Ok(())
+}
+
+fn remove(scene: &Scene, cid: &str) -> Result<()> {
+    let (node, members) = (scene.nodes[1], &scene.stage.members);
+    let collect = || anyhow::Ok(serde_json::from_str::<Value>(&members.blockraft(["gc", "--remove", "--json"])?)?);
+    // The killed command has left its import open.
+    members.blockraft(["imports", "end", "--all"])?;
+    collect()?;
+    let blocks = content::links(node, cid, "")?.len() + 1;
+    let id = status(node, cid)?["requestid"].take();
+    request(node, &format!("DELETE /pins/{}", id.as_str().context("the pin has no id")?), "")?;
+    let collected = collect()?;
+    ensure!(collected["blocks"] == blocks, "the pin had {blocks} blocks, and collection tells {collected}");
+    ensure!(node.ask(&format!("block/stat?arg={cid}"), &[])?.is_err(), "the root is still stored");
+    Ok(())
+}
+
+fn identity(plan: &Plan<'_>, scene: &mut Scene, kubo: Peer, [old, new]: [&str; 2]) -> Result<()> {
+    let names = [("self", kubo.id.clone()), ("site", kubo.new_id("site")?)];
+    for (key, name) in &names {
+        kubo.rpc.call(&format!("name/publish?arg={old}&key={key}&resolve=false&sequence=7"), &[])?;
+        until_resolved(&scene.bootstrap, name, old)?;
+    }
+    let keys = format!("--keys={}", plan.folder.join(REPOSITORY).display());
+    let peer_id = (!plan.plants(Control::CarelessMove)).then_some("--peer-id=1");
+    scene.stage.members.blockraft(["import", &keys].into_iter().chain(peer_id))?;
+    drop(kubo);
+    scene.stage.members.kill(0);
+    scene.stage.gather()?;
+    ensure!(scene.nodes[0].json("id", &[])?["ID"] == names[0].1, "the node hasn't Kubo's peer id");
+    for ((key, name), node) in names.iter().zip(&scene.nodes) {
+        node.call(&format!("name/publish?arg={new}&key={key}"), &[])?;
+        until_resolved(&scene.bootstrap, name, new)?;
+    }
+    Ok(())
+}
+
+const REPOSITORY: &str = "first";
+const PINSET: &str = "pins.json";
+const CREATED: &str = "2021-03-04T05:06:07";

@@ -1,0 +1,72 @@
+//! A lone node fetches a file from a fast peer, and from that peer beside a slow one.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use xtask::live::wait;
+
+use crate::clients::sample::write_random;
+use crate::clients::swarm::bench::spread;
+use crate::clients::swarm::lone::Lone;
+use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::swarm::plan::{Control, Plan};
+use crate::clients::swarm::steps::Steps;
+use crate::proxy::Direction;
+
+pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Result<()> {
+    let (fast, _link) = Peer::behind_proxy(&plan.folder.join("fast"), Role::Direct, LATENCY)?;
+    let (slow, link) = Peer::behind_proxy(&plan.folder.join("slow"), Role::Direct, LATENCY)?;
+    link.limit(Direction::Down, SLOW_KIB << 10);
+    let (path, mib) = (plan.folder.join("file"), plan.sizes.file_mib);
+    write_random(&path, u64::from(mib) << 20)?;
+    let add = ["add", "--quieter", &path.to_string_lossy()];
+    let cid = fast.ipfs(&add)?;
+    slow.ipfs(&add)?;
+
+    let (sources, mut order): ([&[&Peer]; 2], _) = ([&[&fast], &[&slow, &fast]], [0, 1]);
+    let (mut pair, mut ratios) = ([Duration::ZERO; 2], Vec::new());
+    for _ in 0..pairs {
+        let before = link.counts();
+        for side in order {
+            let delay = pair[0] * 2 * u32::from(side == 1 && plan.plants(Control::LateStart));
+            pair[side] = fetch(plan, sources[side], &cid, delay)?;
+        }
+        let sent = link.counts().since(before).down >> 10;
+        println!("from the fast peer, and from both: {pair:.2?}; the slow one sent {sent} KiB");
+        ratios.push(pair[1].div_duration_f64(pair[0]));
+        order.reverse();
+    }
+    println!(
+        "method: a random file of {mib} MiB at two Kubos, both at {LATENCY:?} each way, the slow one with {SLOW_KIB} \
+         KiB/s. The time is that of `pin/add` at a new, connected node, in {pairs} alternating pairs."
+    );
+    steps.run("a slow peer delays no fetch", ("RPC", 0), || {
+        let [least, median, most] = spread(ratios.into_iter());
+        println!("both / fast: {median:.2} ({least:.2} to {most:.2})");
+        ensure!(median <= RATIO_MAX, "the fetch takes over {RATIO_MAX} times as long");
+        Ok(())
+    });
+    Ok(())
+}
+
+fn fetch(plan: &Plan<'_>, sources: &[&Peer], cid: &str, delay: Duration) -> Result<Duration> {
+    let folder = plan.folder.join("cluster");
+    let node = Lone::start(plan, &folder, "swarm_fetch = true")?;
+    for source in sources {
+        node.rpc.call(&format!("swarm/connect?arg={}", source.address()?), &[])?;
+    }
+    let begun = Instant::now();
+    wait::pause(delay);
+    node.rpc.call(&format!("pin/add?arg={cid}"), &[])?;
+    let took = begun.elapsed();
+    drop(node);
+    fs::remove_dir_all(folder)?;
+    Ok(took)
+}
+
+/// Each way.
+pub(crate) const LATENCY: Duration = Duration::from_millis(50);
+
+const SLOW_KIB: u64 = 128;
+const RATIO_MAX: f64 = 1.2;
