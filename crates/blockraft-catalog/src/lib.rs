@@ -171,6 +171,7 @@ pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE, FoldersCommit};
 pub use references::inline_record::{ForeignRecord, RecordTooLong};
 pub use references::reference::{Reference, ReferenceChange, Target};
 pub use references::reference_reader::ReferencePage;
+pub use sharing::public::PublicBlocks;
 pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
 pub use storage::moment::RowError;
 pub use storage::row::{CatalogState, Row};

@@ -14,6 +14,7 @@
 
 pub(crate) mod ancestry;
 pub(crate) mod measure;
+pub(crate) mod public;
 pub(crate) mod share;
 pub(crate) mod step;
 pub(crate) mod view;

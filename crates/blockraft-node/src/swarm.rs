@@ -12,6 +12,7 @@ mod fetches;
 pub(crate) mod janitor;
 mod marks;
 mod opener;
+mod pin_searches;
 mod seam;
 mod silence;
 mod status;

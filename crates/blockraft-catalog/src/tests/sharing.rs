@@ -12,7 +12,7 @@ use super::history::{GENESIS, GROUP, Log, delete, image, name, open, put};
 use crate::RequestCommand::{AddPin, ConvertPin, SetPinSize};
 use crate::{
     Catalog, GradualPin, GraphCommand, GraphOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode, PinRoot, PinSize,
-    StepLimits, Vertex,
+    PublicBlocks, StepLimits, Vertex,
 };
 
 pub(super) fn add_pin(root: Vertex, name: &str) -> GraphCommand {
@@ -147,6 +147,44 @@ fn a_page_of_the_pins_above_a_popular_block_costs_the_same_with_more_pins() {
         scene.cost()
     };
     assert!(cost(1_500) <= cost(600) + 2);
+}
+
+#[test]
+fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
+    let cost = |versions| {
+        let (mut scene, marked) = (Scene::with_tree(1), PublicBlocks::marked());
+        let mut pins = Vec::new();
+        for number in 0..versions {
+            let root = scene.version(number);
+            pins.push(scene.pin(add_pin(root, if number == 1 { "public/x" } else { "" })));
+        }
+        let reader = scene.catalog.reader();
+        let has = |blocks: &PublicBlocks, block| blocks.contains(&reader, &name(block), usize::MAX).unwrap().value;
+        assert_eq!([12, VERSIONS + 1].map(|block| has(&PublicBlocks::marked(), block)), [Some(true), Some(false)]);
+        scene.catalog.flusher().flush().unwrap();
+        scene.cost();
+        let graph = || [VERSIONS + 2].into_iter().chain(1..=10).chain(12..=21);
+        assert!(graph().all(|block| has(&marked, block) == Some(true)));
+        let cost = scene.cost();
+        scene.ask(GraphCommand::ReleasePin { pin: pins[1] });
+        assert!(graph().all(|block| has(&marked, block) == Some(false)));
+        cost
+    };
+    assert_eq!(cost(2), cost(80));
+}
+
+#[test]
+fn a_long_chain_is_walked_once() {
+    let (mut scene, marked, end) = (Scene::with_tree(1), PublicBlocks::marked(), VERSIONS + 100);
+    let chain = (VERSIONS..=end).flat_map(|at| [put(at), link(node(at), (at < end).then(|| node(at + 1)))]);
+    scene.catalog.apply(&scene.log.commands(chain)).unwrap();
+    let reader = scene.catalog.reader();
+    let has = |block, reads_max| marked.contains(&reader, &name(block), reads_max).unwrap().value;
+    for (pin_name, is_marked) in [("x", false), ("public/x", true)] {
+        scene.pin(add_pin(node(VERSIONS), pin_name));
+        assert_eq!((has(end, 10), has(end, usize::MAX)), (None, Some(is_marked)));
+        assert!((VERSIONS..=end).rev().all(|block| has(block, 10) == Some(is_marked)));
+    }
 }
 
 #[test]

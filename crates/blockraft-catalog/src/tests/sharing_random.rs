@@ -17,7 +17,7 @@ use crate::sharing::measure::{Difference, Progress};
 use crate::sharing::view::SharesView;
 use crate::{
     AnyRequest, Catalog, Command, GradualPin, GraphCommand, GraphOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
-    StepLimits, Vertex,
+    PublicBlocks, StepLimits, Vertex,
 };
 
 const BLOCKS: u64 = 10;
@@ -43,12 +43,12 @@ fn pins(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, GradualPin> {
 
 fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<MemoryTable>) -> Vec<AnyRequest> {
     let (block, pins) = (u64::from(first) % BLOCKS, pins(catalog));
-    let (root, name) = (vertex(block / 2, Codec::DAG_PB), (second % 4).to_string());
+    let (root, name) = (vertex(block / 2, Codec::DAG_PB), ["public/0", "1", "2", "3"][usize::from(second % 4)]);
     let command = match (kind % 32, pins.keys().nth(usize::from(first) % pins.len().max(1)).copied()) {
         (0..2, _) => return store(block, shape).map(Into::into).into(),
         (2, _) => return vec![delete(block).into()],
-        (3, _) => open_pin(root, if second < 30 { PinMode::Direct } else { PinMode::Recursive }, &name),
-        (4..7, _) | (_, None) => add_pin(root, &name),
+        (3, _) => open_pin(root, if second < 30 { PinMode::Direct } else { PinMode::Recursive }, name),
+        (4..7, _) | (_, None) => add_pin(root, name),
         (7..10, Some(pin)) => GraphCommand::ReleasePin { pin },
         (10..14, Some(pin)) => GraphCommand::Request(ConvertPin(pin)),
         (_, Some(pin)) => match catalog.reader().measure_pin(&pin, || true).unwrap() {
@@ -123,6 +123,18 @@ fn check(catalog: &Catalog<MemoryTable>) {
     }
 }
 
+/// Searches with a memory agree with the full list of a block's pins.
+fn check_public(catalog: &Catalog<MemoryTable>, public: &[(PublicBlocks, &str)], first: u64) {
+    let reader = catalog.reader();
+    for block in (first..first + BLOCKS).map(|block| name(block % BLOCKS)) {
+        let pins = reader.cover(&block, None, 1_000).unwrap().value.gradual;
+        for (blocks, prefix) in public {
+            let expected = pins.iter().any(|pin| pin.name.as_str().starts_with(*prefix));
+            assert_eq!(blocks.contains(&reader, &block, usize::MAX).unwrap().value, Some(expected));
+        }
+    }
+}
+
 /// Takes all possible steps. Then exactly the present blocks below the pins are held.
 fn check_at_rest(catalog: &mut Catalog<MemoryTable>, log: &mut Log) {
     let mut covered = BTreeSet::new();
@@ -156,11 +168,13 @@ proptest! {
         let (mut catalog, mut behind, mut log) = (limited(), limited(), Log::new());
         let mut entries = vec![log.commands((0..BLOCKS).flat_map(|block| store(block, &shape)))];
         catalog.apply_many(&entries).unwrap();
+        let public = [(PublicBlocks::marked(), "public/"), (PublicBlocks::pinned(), "")];
         for (number, choices) in choices.chunks(4).enumerate() {
             let entry = log.any(choices.iter().flat_map(|choice| requests(*choice, &shape, &catalog)));
             entries.push(entry.clone());
             carry_out(&mut catalog, entry);
             check(&catalog);
+            check_public(&catalog, &public, number as u64);
             if number % 7 == 6 {
                 take_over(&mut behind, &catalog);
                 core::mem::swap(&mut behind, &mut catalog);

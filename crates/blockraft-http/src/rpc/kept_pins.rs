@@ -1,11 +1,11 @@
-//! The complete pins as Kubo lists them: each CID once for each type, with the newest name.
+//! The pins by CID, since Kubo lists each CID once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::{PinPlace, PinQuery, Vertex};
-use blockraft_node::{Consistency, PinExtent, PinInfo, PinSet};
+use blockraft_node::{Consistency, PinInfo, PinSet};
 
 use crate::rpc::failure::Failure;
 
@@ -20,8 +20,8 @@ pub(crate) struct KeptPins {
     is_over: bool,
 }
 
-/// The name for each CID and extent; empty without a name.
-pub(crate) type Names = BTreeMap<(Cid, PinExtent), String>;
+/// The pins of each CID, the oldest first.
+pub(crate) type Page = BTreeMap<Cid, Vec<PinInfo>>;
 
 impl KeptPins {
     pub(crate) fn new(pins: &PinSet) -> Self {
@@ -29,17 +29,16 @@ impl KeptPins {
     }
 
     /// The next page, which may be empty; `None` behind the last.
-    pub(crate) async fn next_page(&mut self) -> Result<Option<Names>, Failure> {
+    pub(crate) async fn next_page(&mut self) -> Result<Option<Page>, Failure> {
         if self.is_over {
             return Ok(None);
         }
-        let key = |pin: &PinInfo| (pin.cid.clone(), pin.extent);
         if self.pins.owner().is_some() {
-            return Ok(Some(newest_names(self.next_of_owner(LIST_LIMIT_MAX).await?, key)));
+            return Ok(Some(by_cid(self.next_of_owner(LIST_LIMIT_MAX).await?)));
         }
         let page = self.pins.list(self.after, Consistency::default()).await?.value;
         (self.after, self.is_over) = (page.next, page.next.is_none());
-        Ok(Some(newest_names(page.items, key)))
+        Ok(Some(by_cid(page.items)))
     }
 
     /// All pins of the next roots in the owner's index. The listing by root would read the pins of all owners.
@@ -56,23 +55,24 @@ impl KeptPins {
     }
 }
 
-/// The newest name of the complete pins with each key. `pins` has the oldest first.
-pub(crate) fn newest_names<K: Ord>(pins: Vec<PinInfo>, key: impl Fn(&PinInfo) -> K) -> BTreeMap<K, String> {
-    let mut names = BTreeMap::new();
-    for pin in pins.into_iter().filter(|pin| pin.is_complete) {
-        let name = names.entry(key(&pin)).or_default();
-        if !pin.name.as_str().is_empty() {
-            *name = pin.name.into();
-        }
+fn by_cid(pins: Vec<PinInfo>) -> Page {
+    let mut page = Page::new();
+    for pin in pins {
+        page.entry(pin.cid.clone()).or_default().push(pin);
     }
-    names
+    page
+}
+
+/// The CIDs with a complete recursive pin.
+pub(crate) fn whole_graphs(page: Page) -> Vec<Cid> {
+    page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_graph)).map(|(cid, _)| cid).collect()
 }
 
 /// The roots of all recursive pins.
 pub(crate) async fn recursive_roots(pins: &PinSet) -> Result<Vec<Cid>, Failure> {
     let (mut roots, mut pins) = (Vec::new(), KeptPins::new(pins));
     while let Some(page) = pins.next_page().await? {
-        roots.extend(page.into_keys().filter(|(_, extent)| *extent == PinExtent::Recursive).map(|(cid, _)| cid));
+        roots.extend(whole_graphs(page));
         if ROOTS_MAX < roots.len() {
             return Err(Failure::new(format!("more than {ROOTS_MAX} recursive pins; ask for type=recursive")));
         }

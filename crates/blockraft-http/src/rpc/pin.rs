@@ -1,6 +1,6 @@
 //! Pins as clients of Kubo set and see them: `pin/add`, `pin/ls`, `pin/rm`, `pin/update` and `pin/verify`.
 //!
-//! A pin may have several names here, and Kubo's clients expect one: listings give the newest.
+//! A pin may have several names here, and Kubo's clients expect one: listings give a mark for sharing, or the newest.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{PinRoot, Vertex};
+use blockraft_node::swarm::SHARED_PREFIX;
 use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -17,7 +18,7 @@ use crate::rpc::cid_text::{CidText, cid_of};
 use crate::rpc::descent::{Descent, Repeats};
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
-use crate::rpc::kept_pins::{KeptPins, newest_names};
+use crate::rpc::kept_pins::{KeptPins, whole_graphs};
 use crate::rpc::output::{Form, Output};
 use crate::rpc::pin_adder::PinAdder;
 use crate::rpc::pins;
@@ -75,7 +76,8 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
         match set.remove_audited(None, PinRoot::for_cid(&cid), &options, &call.record).await.map(|answer| answer.value)
         {
             Ok(Some(_)) => removed.push(text.text(&cid)),
-            Ok(None) => return Err(Failure::new(format!("{cid}: not pinned or pinned indirectly"))),
+            // IPFS Cluster and other programs compare the whole text.
+            Ok(None) => return Err(Failure::new("not pinned or pinned indirectly")),
             Err(PinError::PinnedRecursively) => return Err(Failure::new(format!("{cid} is pinned recursively"))),
             Err(error) => return Err(error.into()),
         }
@@ -120,7 +122,7 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
     call.stream(Form::Lines, |output| async move {
         let mut pins = KeptPins::new(&set);
         while let Some(page) = pins.next_page().await? {
-            for (root, _) in page.into_keys().filter(|(_, extent)| *extent == PinExtent::Recursive) {
+            for root in whole_graphs(page) {
                 let missing = node.missing_below(vertex_of(&root)).await?;
                 if missing.is_empty() && !verbose {
                     continue;
@@ -156,11 +158,13 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
         if cids.is_empty() {
             listing.all(&mut lines).await?;
         }
+        // A failure can't follow half a JSON value, so all arguments are looked up first.
+        let mut rows = Vec::new();
         for cid in &cids {
-            let (kind, name) = listing.kind(cid).await?;
-            if listing.names.take(&name) {
-                lines.pin(&listing.text.text(cid), &kind, &name).await?;
-            }
+            rows.extend(listing.of(cid).await?.map(|row| (cid, row)));
+        }
+        for (cid, Row { kind, name }) in rows {
+            lines.pin(&listing.text.text(cid), &kind, &name).await?;
         }
         lines.end().await;
         Ok(())
@@ -193,6 +197,12 @@ struct Listing {
     names: Names,
 }
 
+/// What a listing tells of a CID.
+struct Row {
+    kind: String,
+    name: String,
+}
+
 impl Names {
     fn take(&self, name: &str) -> bool {
         match self {
@@ -201,11 +211,8 @@ impl Names {
         }
     }
 
-    fn told(&self, name: String) -> String {
-        match self {
-            Self::Hidden => String::new(),
-            Self::Containing(_) => name,
-        }
+    const fn are_told(&self) -> bool {
+        matches!(self, Self::Containing(_))
     }
 }
 
@@ -237,17 +244,15 @@ impl Listing {
         let finds_indirect = matches!(self.wanted, Wanted::All | Wanted::Indirect) && self.names.take("");
         let mut pins = KeptPins::new(&self.set);
         while let Some(page) = pins.next_page().await? {
-            for ((root, extent), name) in &page {
-                if finds_indirect {
-                    // A CID has one type in a listing of all types.
-                    if *extent == PinExtent::Direct && page.contains_key(&(root.clone(), PinExtent::Recursive)) {
-                        continue;
-                    }
+            for (root, pins) in &page {
+                let row = self.row(pins);
+                // A CID has one type in a listing of all types.
+                if finds_indirect && (row.is_some() || pins.iter().any(|pin| pin.is_complete)) {
                     told.insert(vertex_of(root));
-                    roots.extend((*extent == PinExtent::Recursive).then(|| root.clone()));
+                    roots.extend(pins.iter().any(PinInfo::keeps_graph).then(|| root.clone()));
                 }
-                if self.wanted.takes(*extent) && self.names.take(name) {
-                    lines.pin(&self.text.text(root), name_of(*extent), &self.names.told(name.clone())).await?;
+                if let Some(Row { kind, name }) = row {
+                    lines.pin(&self.text.text(root), &kind, &name).await?;
                 }
             }
             if PINS_MAX < told.len() {
@@ -267,20 +272,42 @@ impl Listing {
         Ok(())
     }
 
-    /// How a block is pinned, and the name of the pin.
-    async fn kind(&self, cid: &Cid) -> Result<(String, String), Failure> {
-        let not_pinned = || Failure::new(format!("path '/ipfs/{cid}' is not pinned"));
-        let own = newest_names(self.set.of(cid).await?, |pin| pin.extent);
-        if !own.is_empty() || matches!(self.wanted, Wanted::Direct | Wanted::Recursive) {
-            let (extent, name) =
-                own.into_iter().rfind(|(extent, _)| self.wanted.takes(*extent)).ok_or_else(not_pinned)?;
-            return Ok((name_of(extent).to_owned(), self.names.told(name)));
+    /// The row for the pins of one CID. A marked pin shares blocks even while incomplete, so names never leave it out.
+    fn row(&self, pins: &[PinInfo]) -> Option<Row> {
+        let wanted = pins.iter().filter(|pin| self.wanted.takes(pin.extent) && self.names.take(pin.name.as_str()));
+        let listed = wanted.filter(|pin| pin.is_complete || (is_marked(pin) && self.names.are_told()));
+        let extent = listed.clone().filter(|pin| pin.is_complete).map(|pin| pin.extent).max();
+        // Among equals, the last and newest wins.
+        let named = listed.max_by_key(|pin| (is_marked(pin), pin.extent, !pin.name.as_str().is_empty()))?;
+        let name = if self.names.are_told() { named.name.as_str() } else { "" };
+        Some(Row { kind: extent.map_or("incomplete", name_of).to_owned(), name: name.to_owned() })
+    }
+
+    /// How a block is pinned; `None` if no name matches.
+    async fn of(&self, cid: &Cid) -> Result<Option<Row>, Failure> {
+        let own = self.set.of(cid).await?;
+        if own.iter().any(|pin| pin.is_complete && self.wanted.takes(pin.extent)) {
+            return Ok(self.row(&own));
+        }
+        let not_pinned = || {
+            let mark = own.iter().rfind(|pin| is_marked(pin) && !pin.is_complete);
+            let mark = mark.map(|pin| format!(", but the incomplete pin {} marks its blocks for sharing", pin.name));
+            Failure::new(format!("path '/ipfs/{cid}' is not pinned{}", mark.unwrap_or_default()))
+        };
+        // For Kubo, a direct pin's root may be pinned indirectly too, and a recursive pin's root never.
+        if matches!(self.wanted, Wanted::Direct | Wanted::Recursive) || own.iter().any(PinInfo::keeps_graph) {
+            return Err(not_pinned());
         }
         // As in Kubo, a pin of the other spelling doesn't count.
         let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && vertex_of(root) != vertex_of(cid);
         let root = pins::root_above(&self.node, &self.set, cid, is_above).await?.ok_or_else(not_pinned)?;
-        Ok((format!("indirect through {}", self.text.text(&root)), String::new()))
+        let name = self.row(&own).map(|row| row.name).unwrap_or_default();
+        Ok(self.names.take(&name).then(|| Row { kind: format!("indirect through {}", self.text.text(&root)), name }))
     }
+}
+
+fn is_marked(pin: &PinInfo) -> bool {
+    pin.name.as_str().starts_with(SHARED_PREFIX)
 }
 
 /// Pins as lines, or as one JSON value that is written piece by piece.
@@ -293,7 +320,11 @@ struct Lines {
 impl Lines {
     async fn pin(&mut self, cid: &str, kind: &str, name: &str) -> Result<(), Failure> {
         if self.line_each {
-            return self.output.line(&json!({ "Cid": cid, "Type": kind, "Name": name })).await;
+            let line = match name {
+                "" => json!({ "Cid": cid, "Type": kind }),
+                _ => json!({ "Cid": cid, "Type": kind, "Name": name }),
+            };
+            return self.output.line(&line).await;
         }
         let before = if self.is_first { r#"{"Keys":{"# } else { "," };
         self.is_first = false;

@@ -115,6 +115,19 @@ async fn a_pin_without_its_blocks_fails_until_they_are_uploaded() {
 }
 
 #[tokio::test]
+async fn clients_of_kubo_see_the_mark_of_an_incomplete_pin() {
+    let site = Site::new().await;
+    let list = async |query: &str| send(&site, "POST", &format!("/api/v0/pin/ls?{query}"), &Value::Null).await;
+    let cid = Block::hash(HashCode::Sha2_256, b"never uploaded".to_vec()).cid(Codec::RAW).to_string();
+    order(&site, json!({ "cid": cid, "name": "x" })).await;
+    assert_eq!(read(&list("names").await, 200)["Keys"], json!({}));
+    order(&site, json!({ "cid": cid, "name": "public/x" })).await;
+    assert_eq!(read(&list("names").await, 200)["Keys"][&cid], json!({ "Type": "incomplete", "Name": "public/x" }));
+    assert_eq!(read(&list("type=recursive").await, 200)["Keys"], json!({}));
+    assert!(read(&list(&format!("arg={cid}")).await, 500)["Message"].to_string().contains("public/x"));
+}
+
+#[tokio::test]
 async fn a_pin_without_its_blocks_is_none_for_clients_of_kubo() {
     let site = Site::new().await;
     let ask = async |command: &str| send(&site, "POST", &format!("/api/v0/{command}"), &Value::Null).await;

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::swarm::config::SwarmConfig;
+use crate::swarm::pin_searches::PinSearches;
 use crate::swarm::seam::Swarm;
 use crate::swarm::status::FetchCounts;
 
@@ -21,4 +22,5 @@ pub(crate) struct Attachment {
     /// Notified when a fetch of this node ends.
     pub(crate) ended: Notify,
     pub(crate) counts: Mutex<FetchCounts>,
+    pub(crate) searches: PinSearches,
 }

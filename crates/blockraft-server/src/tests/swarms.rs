@@ -181,6 +181,9 @@ async fn a_swarm_follows_the_settings_of_the_cluster() {
     set(&client, DENYLIST, &format!("/ipfs/{}", Cid::v1(Codec::RAW, name))).await.expect("set");
     node.until_settings_hold().await.expect("in force");
     assert_eq!(state().await, (Sharing::Marked, false));
+    set(&client, "swarm_share", "pinned").await.expect("set");
+    node.until_settings_hold().await.expect("in force");
+    assert_eq!(node.sharing(), Sharing::Pinned);
     server.shutdown().await.expect("stopped");
 }
 

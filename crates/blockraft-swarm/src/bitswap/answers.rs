@@ -1,23 +1,22 @@
-//! Answers the wants of one peer. Each peer has a separate task, and a slow reader is dropped when others wait for room.
+//! Answers the wants of one peer. Each peer has a separate task.
 
 use core::sync::atomic::Ordering;
-use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_node::{Consistency, Node, ReadError};
 use bytes::Bytes;
 use futures::future::join_all;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::task::coop::consume_budget;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
 
+use crate::bitswap::lanes::{Lanes, Room};
 use crate::bitswap::ledger::Want;
-use crate::bitswap::message::{MESSAGE_BYTES_MAX, Message, Payload, Presence};
+use crate::bitswap::message::{Message, Payload, Presence};
 use crate::bitswap::outlet::Outlet;
 use crate::bitswap::peer::Peer;
-use crate::bitswap::room::crowded;
 use crate::counters::Counters;
 use crate::share::Share;
 
@@ -25,8 +24,7 @@ use crate::share::Share;
 pub(crate) struct Answers {
     share: Share,
     counters: Arc<Counters>,
-    /// The bytes of blocks on their way to all peers.
-    room: Arc<Semaphore>,
+    lanes: Lanes,
 }
 
 /// A want that was looked up.
@@ -49,36 +47,26 @@ struct Planned {
     bytes: usize,
 }
 
-/// A message's share of the peer's room, and of the room for all peers.
-type Room = [Option<OwnedSemaphorePermit>; 2];
-
 struct Outgoing {
     frame: Vec<u8>,
     blocks: u64,
     block_bytes: u64,
-    _room: Room,
+    room: Room,
 }
 
 impl Answers {
     pub(crate) fn new(share: Share, counters: Arc<Counters>) -> Self {
-        Self { share, counters, room: Arc::new(Semaphore::new(ROOM_BYTES)) }
+        Self { share, counters, lanes: Lanes::new() }
     }
 
     /// Reads the blocks of the next messages side by side while a message is sent.
     pub(crate) async fn serve(&self, peer: &Arc<Peer>) {
-        let ((ready, mut outgoing), own_room) =
-            (mpsc::channel(MESSAGES_AHEAD), Arc::new(Semaphore::new(MESSAGE_BYTES_MAX)));
+        let (ready, mut outgoing) = mpsc::channel(MESSAGES_AHEAD);
         let reading = async {
             let mut next = None;
             while let Ok(place) = ready.reserve().await {
                 let planned = self.plan(peer, &mut next).await;
-                let bytes = planned.bytes as u32; // less than a message
-                if self.room.available_permits() < ROOM_BYTES / 2 {
-                    // Among many readers nobody reads ahead, or slow readers would take all room.
-                    drop(own_room.acquire_many(MESSAGE_BYTES_MAX as u32).await);
-                }
-                let own = Arc::clone(&own_room).acquire_many_owned(bytes).await.ok();
-                let room = [own, Arc::clone(&self.room).acquire_many_owned(bytes).await.ok()];
+                let room = self.lanes.room(peer, planned.bytes as u32).await; // less than a message
                 let read = planned.read(self.share.node.clone(), Arc::clone(peer), room);
                 place.send(AbortOnDropHandle::new(tokio::spawn(read)));
             }
@@ -86,11 +74,7 @@ impl Answers {
         let sending = async {
             let mut outlet = Outlet::to(peer);
             while let Some(Ok(message)) = outlet.idle(async { Some(outgoing.recv().await?.await) }).await {
-                let sent = tokio::select! {
-                    sent = outlet.send(&message.frame) => sent,
-                    () = crowded(&self.room) => Err(io::ErrorKind::TimedOut.into()),
-                };
-                if let Err(error) = sent {
+                if let Err(error) = self.lanes.carry(peer, message.room, outlet.send(&message.frame)).await {
                     debug!(peer = %peer.id, %error, "answer_not_sent");
                     // On a new connection, a peer sends all wants again.
                     return peer.is_stalled.store(true, Ordering::Relaxed);
@@ -100,7 +84,7 @@ impl Answers {
                     status.served_bytes += message.block_bytes;
                 });
                 if 0 < message.blocks {
-                    peer.note_use();
+                    peer.note_served();
                 }
             }
         };
@@ -169,7 +153,7 @@ impl Answers {
 
 impl Planned {
     /// The store checks checksums, and the peer hashes the bytes.
-    async fn read(self, node: Node, peer: Arc<Peer>, _room: Room) -> Outgoing {
+    async fn read(self, node: Node, peer: Arc<Peer>, room: Room) -> Outgoing {
         let batch = node.batch(self.blocks.iter().map(|(.., block)| block.name).collect(), Consistency::Local).await;
         let read = async |place| batch.as_ref().map_err(Clone::clone)?.read_vouched(place).await;
         let read = join_all((0..self.blocks.len()).map(read)).await;
@@ -178,7 +162,7 @@ impl Planned {
         });
         let message = Message { wantlist: None, blocks: payloads.collect(), presences: self.presences };
         let block_bytes = message.blocks.iter().map(|block| block.data.len() as u64).sum();
-        Outgoing { frame: message.frame(), blocks: message.blocks.len() as u64, block_bytes, _room }
+        Outgoing { frame: message.frame(), blocks: message.blocks.len() as u64, block_bytes, room }
     }
 }
 
@@ -187,8 +171,6 @@ fn unread(peer: &Peer, cid: Bytes, want: Want, error: &ReadError) {
     debug!(error = error as &dyn core::error::Error, "wanted_block_unread");
     peer.ledger.defer(cid, want);
 }
-
-const ROOM_BYTES: usize = 64 << 20;
 
 /// The bytes of blocks in a message. A longer block has a separate message. Helia waits only 5 s for a whole message.
 const MESSAGE_BYTES: usize = 128 << 10;

@@ -90,10 +90,11 @@ impl Ledger {
         self.state.lock().remove(cid)
     }
 
-    /// Keeps the want of a block that wasn't sent, for further looks at growing distances. Helia sends a want only once.
+    /// Keeps the want of a block that wasn't sent, for further looks at growing distances. Helia sends a want only once,
+    /// and Kubo asks for a block only after HAVE.
     pub(crate) fn defer(&self, cid: Bytes, want: Want) {
         let mut state = self.state.lock();
-        if want.wants_block && want.misses < MISSES_MAX && !state.wants.contains_key(&cid) {
+        if want.misses < MISSES_MAX && !state.wants.contains_key(&cid) {
             let due = Instant::now() + FIRST_PAUSE * (1 << want.misses);
             state.insert(cid, Want { wants_absence: false, misses: want.misses + 1, ..want }, due);
         }

@@ -46,11 +46,12 @@ impl<'a> Outlet<'a> {
         next.await
     }
 
-    async fn write(&mut self, mut stream: Stream, frame: &[u8]) -> io::Result<()> {
-        for part in frame.chunks(PART_BYTES) {
-            timeout(PART_TIME_MAX, stream.write_all(part)).await??;
+    async fn write(&mut self, mut stream: Stream, mut frame: &[u8]) -> io::Result<()> {
+        while !frame.is_empty() {
+            let written = timeout(STALL_TIME, stream.write(frame)).await??;
+            frame = frame.get(written..).filter(|_| 0 < written).ok_or(io::ErrorKind::WriteZero)?;
         }
-        timeout(PART_TIME_MAX, stream.flush()).await??;
+        timeout(STALL_TIME, stream.flush()).await??;
         self.stream = Some(stream);
         Ok(())
     }
@@ -58,7 +59,5 @@ impl<'a> Outlet<'a> {
 
 const IDLE_TIME: Duration = Duration::from_secs(1);
 
-/// A reader that takes longer for a part counts as stalled. A part is the first window of a stream.
-const PART_BYTES: usize = 256 << 10;
-
-const PART_TIME_MAX: Duration = Duration::from_secs(15);
+/// A slow reader seems to stand still, since Yamux reports progress only after half a window.
+const STALL_TIME: Duration = Duration::from_secs(60);

@@ -1,6 +1,6 @@
 //! A connected peer.
 
-use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -12,6 +12,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::bitswap::ledger::Ledger;
+use crate::bitswap::message::MESSAGE_BYTES_MAX;
+use crate::bitswap::pulse::Pulse;
 use crate::bitswap::wants::Wants;
 
 #[derive(Debug)]
@@ -24,19 +26,20 @@ pub(crate) struct Peer {
     pub(crate) is_chosen: AtomicBool,
     /// Set when the peer has stopped reading, or is so slow that others wait. The connections are closed then.
     pub(crate) is_stalled: AtomicBool,
-    /// When the peer dialled, was last asked, or last got a block.
+    /// Whether the last message with blocks took long.
+    pub(crate) reads_slowly: AtomicBool,
+    /// The bytes of blocks on their way to the peer.
+    pub(crate) sending: Arc<Semaphore>,
+    /// When the peer connected, or last got a block.
+    served: Mutex<Instant>,
+    /// When the peer was last asked, or last got a block.
     used: Mutex<Option<Instant>>,
     pub(crate) connections: Mutex<Vec<(ConnectionId, mpsc::Sender<StreamRequest>)>>,
     /// Cancelled with the end of the last connection.
     pub(crate) gone: CancellationToken,
     pub(crate) wants: Wants,
     pub(crate) ledger: Ledger,
-    /// When bytes last came.
-    pub(crate) heard: Mutex<Instant>,
-    /// When a wanted block last came.
-    pub(crate) delivered: Mutex<Instant>,
-    /// The messages of the peer that wait for room in this node.
-    pub(crate) held_up: AtomicUsize,
+    pub(crate) pulse: Pulse,
     /// Places for this node's questions about presence, which fetches that find nothing may fill.
     pub(crate) presences: Semaphore,
     /// Places for this node's wants of blocks.
@@ -60,14 +63,15 @@ impl Peer {
             is_inbound,
             is_chosen: AtomicBool::new(false),
             is_stalled: AtomicBool::new(false),
-            used: Mutex::new(is_inbound.then(Instant::now)),
+            reads_slowly: AtomicBool::new(false),
+            sending: Arc::new(Semaphore::new(MESSAGE_BYTES_MAX)),
+            served: Mutex::new(Instant::now()),
+            used: Mutex::default(),
             connections: Mutex::default(),
             gone: CancellationToken::new(),
             wants: Wants::default(),
             ledger: Ledger::default(),
-            heard: Mutex::new(Instant::now()),
-            delivered: Mutex::new(Instant::now()),
-            held_up: AtomicUsize::new(0),
+            pulse: Pulse::default(),
             presences: Semaphore::new(PRESENCES_MAX),
             blocks: Semaphore::new(BLOCKS_MAX),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
@@ -80,10 +84,26 @@ impl Peer {
         *self.used.lock() = Some(Instant::now());
     }
 
+    pub(crate) fn note_served(&self) {
+        *self.served.lock() = Instant::now();
+        self.note_use();
+    }
+
+    /// Whether blocks are on their way to the peer.
+    pub(crate) fn is_reading(&self) -> bool {
+        self.sending.available_permits() < MESSAGE_BYTES_MAX
+    }
+
+    /// The time since the peer got a block; zero for a chosen peer, and while blocks move in either direction.
+    pub(crate) fn idle_time(&self) -> Duration {
+        let is_busy = self.is_reading() || self.blocks.available_permits() < BLOCKS_MAX;
+        if is_busy || self.is_chosen.load(Ordering::Relaxed) { Duration::ZERO } else { self.served.lock().elapsed() }
+    }
+
     /// Whether the connections stay without a stream.
     pub(crate) fn is_kept(&self) -> bool {
         let is_recent = self.used.lock().is_some_and(|used| used.elapsed() < KEPT_AFTER_USE);
-        is_recent || self.is_chosen.load(Ordering::Relaxed) || !self.wants.is_empty()
+        self.is_inbound || is_recent || self.is_chosen.load(Ordering::Relaxed) || !self.wants.is_empty()
     }
 
     /// Opens a Bitswap stream on the newest connection: an older connection may be left from the peer's last process.

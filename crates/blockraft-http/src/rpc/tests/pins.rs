@@ -51,7 +51,7 @@ async fn pins_are_set_listed_and_taken_away() {
     assert_eq!(served.post(&format!("pin/rm?arg={root}")).await.json(), json!({ "Pins": [root] }));
     for cid in [&root, &below] {
         let again = served.post(&format!("pin/rm?arg={cid}")).await.failure();
-        assert!(again.contains("not pinned or pinned indirectly"), "{again}");
+        assert_eq!(again, "not pinned or pinned indirectly");
     }
 }
 
@@ -104,7 +104,7 @@ async fn a_graph_with_a_missing_block_is_not_pinned() {
     served.post(&format!("block/rm?arg={below}")).await.json();
     let refused = served.post(&format!("pin/add?arg={root}")).await.failure();
     // Blocks have no CID version in the catalog.
-    assert!(refused.starts_with("ipld: could not find Qm"), "{refused}");
+    assert!(refused.starts_with("block was not found locally (offline): ipld: could not find Qm"), "{refused}");
     assert_eq!(served.post("pin/ls").await.json(), json!({ "Keys": {} }));
 }
 
@@ -183,6 +183,38 @@ async fn a_recursive_pin_leaves_direct_pins_with_names() {
     served.post(&format!("pin/add?arg={root}")).await.json();
     assert_eq!(served.post("pin/ls?type=direct&names=true").await.json()["Keys"][&root]["Name"], "mine");
     assert_eq!(served.post("pin/ls").await.text().matches(root.as_str()).count(), 1);
+}
+
+#[tokio::test]
+async fn no_other_name_or_type_hides_a_mark() {
+    let served = serve().await;
+    for recursive in [true, false] {
+        let (root, _) = add(&served, b"a file of more than ten bytes").await;
+        served.post(&format!("pin/add?arg={root}&name=public/report&recursive={recursive}")).await.json();
+        served.post(&format!("pin/add?arg={root}&name=private/report")).await.json();
+        for (query, name) in [("names", "public"), ("name=public/", "public"), ("name=priv", "private")] {
+            for argument in [String::new(), format!("&arg={root}")] {
+                let listed = served.post(&format!("pin/ls?{query}{argument}")).await.json();
+                assert_eq!(listed["Keys"][&root]["Name"], format!("{name}/report"), "{query}{argument}");
+            }
+        }
+        served.post(&format!("pin/rm?arg={root}")).await.json();
+    }
+}
+
+#[tokio::test]
+async fn arguments_are_listed_as_by_kubo() {
+    let served = serve().await;
+    let (root, below) = add(&served, b"a file of more than ten bytes").await;
+    served.post(&format!("pin/add?arg={below}&recursive=false")).await.json();
+    let refused = served.post(&format!("pin/ls?arg={below}&arg={root}")).await.failure();
+    assert_eq!(refused, format!("path '/ipfs/{root}' is not pinned"));
+    served.post(&format!("pin/add?arg={root}")).await.json();
+    let indirect = format!("pin/ls?type=indirect&stream=true&arg={below}");
+    let line = json!({ "Cid": below, "Type": format!("indirect through {root}") });
+    assert_eq!(served.post(&indirect).await.lines(), [line]);
+    served.post(&format!("pin/add?arg={below}")).await.json();
+    assert!(served.post(&indirect).await.failure().ends_with("is not pinned"));
 }
 
 #[tokio::test]

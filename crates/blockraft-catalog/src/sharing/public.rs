@@ -1,0 +1,198 @@
+//! Decides whether a public pin covers a block.
+//!
+//! A walk up the referrers ends at the first public pin, the *witness*. The vertices on the path and the links of the block
+//! remember the witness, so a reader that descends a graph causes no further walk. A pin keeps all its vertices until its
+//! release, and the witness is read again at each use, so the memory never makes a block public.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_table::table::{Table, View};
+use blockraft_types::Position;
+use parking_lot::Mutex;
+
+use crate::graph::vertex::Vertex;
+use crate::owners::record::{OwnerRecord, SHARED_PREFIX};
+use crate::pins::gradual_pin::PinPhase;
+use crate::pins::pin_id::PinId;
+use crate::reader::{AsOf, CatalogReader};
+use crate::sharing::share::Referrer;
+use crate::sharing::view::SharesView;
+use crate::storage::keys::Keys;
+use crate::storage::moment::{RowError, record_in, scan};
+use crate::storage::overlay::after_prefix;
+
+/// The blocks under the public pins of one catalog, with a bounded memory of earlier searches.
+#[derive(Debug)]
+pub struct PublicBlocks {
+    needs_mark: bool,
+    memory: Mutex<Memory>,
+}
+
+#[derive(Debug, Default)]
+struct Memory {
+    witnesses: BTreeMap<Vertex, PinId>,
+    /// The previous generation of `witnesses`.
+    older: BTreeMap<Vertex, PinId>,
+    /// Vertices without a public pin above, at the position `barren_at` only.
+    barren: BTreeSet<Vertex>,
+    barren_at: Option<Position>,
+}
+
+struct Search<'a> {
+    blocks: &'a PublicBlocks,
+    view: &'a dyn View,
+    keys: Keys,
+    position: Position,
+    shares: SharesView<'a>,
+    reads_max: usize,
+}
+
+impl PublicBlocks {
+    /// The blocks under pins whose name begins with `public/`.
+    #[must_use]
+    pub fn marked() -> Self {
+        Self { needs_mark: true, memory: Mutex::default() }
+    }
+
+    /// The blocks under all pins, except for the pins of the mutable folders and of owners that may not share.
+    #[must_use]
+    pub fn pinned() -> Self {
+        Self { needs_mark: false, memory: Mutex::default() }
+    }
+
+    /// Whether a public pin covers the block now; `None` if about `reads_max` records don't tell.
+    ///
+    /// All calls must read the same catalog.
+    ///
+    /// # Errors
+    /// As [`CatalogReader::visible`].
+    pub fn contains<T: Table>(
+        &self,
+        catalog: &CatalogReader<T>,
+        multihash: &Multihash,
+        reads_max: usize,
+    ) -> Result<AsOf<Option<bool>>, RowError> {
+        let view = catalog.view();
+        let (position, keys) = catalog.moment(view.as_ref())?;
+        let shares = SharesView::new(view.as_ref(), keys);
+        let search = Search { blocks: self, view: view.as_ref(), keys, position, shares, reads_max };
+        // A block may have millions of referrers, and mostly one of the first few leads to a witness.
+        let mut width = 8_usize;
+        loop {
+            let found = search.block(multihash, width)?;
+            width = width.saturating_mul(8);
+            if found.is_some() || search.is_spent() || reads_max < width {
+                return Ok(AsOf { position, value: found });
+            }
+        }
+    }
+}
+
+impl Search<'_> {
+    /// Reads `width` records of each list of holds or referrers. `None` if that doesn't tell.
+    fn block(&self, multihash: &Multihash, width: usize) -> Result<Option<bool>, RowError> {
+        let bond = self.shares.bond(multihash)?;
+        let (held, mut is_whole) = (self.shares.held(*multihash, &bond)?, true);
+        for &vertex in &held {
+            match self.walk_up(vertex, width)? {
+                Some(true) => return Ok(Some(true)),
+                found => is_whole &= found.is_some(),
+            }
+        }
+        let first = self.keys.holds_of(multihash);
+        let (holds, mut holders) = (scan(self.view, &first, &after_prefix(first.clone()), width)?, BTreeSet::new());
+        for (key, _) in &holds {
+            let (id, _) = self.keys.holder(multihash, key).map_err(|source| RowError::Pin { source })?;
+            if holders.insert(id) && self.is_public(id)? {
+                return Ok(Some(true));
+            }
+        }
+        // Immediate pins have neither name nor owner, and show only in the count.
+        let has_immediate = ((holders.len() + held.len()) as u64) < bond.holders;
+        Ok((is_whole && holds.len() < width).then_some(has_immediate && !self.blocks.needs_mark))
+    }
+
+    /// Goes depth first, and takes the newest referrers first.
+    fn walk_up(&self, start: Vertex, width: usize) -> Result<Option<bool>, RowError> {
+        let (mut ahead, mut path, mut met) = (vec![(Referrer::Parent(start), 0)], Vec::new(), BTreeSet::new());
+        let mut is_whole = true;
+        while let Some((referrer, depth)) = ahead.pop() {
+            if self.is_spent() {
+                return Ok(None);
+            }
+            path.truncate(depth);
+            let witness = match referrer {
+                Referrer::Pin(id) => Some(id),
+                Referrer::Parent(vertex) => {
+                    let memory = self.blocks.memory.lock();
+                    if memory.is_barren(&vertex, self.position) || !met.insert(vertex) {
+                        continue;
+                    }
+                    path.push(vertex);
+                    memory.witness(&vertex)
+                }
+            };
+            if let Some(id) = witness
+                && self.is_public(id)?
+            {
+                let links = if start.is_raw() { None } else { Some(self.shares.links(&start)?) };
+                let links = links.iter().flat_map(|links| links.as_slice());
+                self.blocks.memory.lock().note_witness(id, links.chain(&path));
+                return Ok(Some(true));
+            }
+            if let Referrer::Parent(vertex) = referrer {
+                let referrers = self.shares.referrers(&vertex, width)?;
+                is_whole &= referrers.len() < width;
+                ahead.extend(referrers.into_iter().map(|referrer| (referrer, depth + 1)));
+            }
+        }
+        if is_whole {
+            self.blocks.memory.lock().note_barren(self.position, [start].into_iter().chain(met));
+        }
+        Ok(is_whole.then_some(false))
+    }
+
+    fn is_public(&self, id: PinId) -> Result<bool, RowError> {
+        let Some(pin) = self.shares.pin(&id)?.filter(|pin| pin.phase != PinPhase::Releasing) else { return Ok(false) };
+        if self.blocks.needs_mark {
+            return Ok(pin.name.as_str().starts_with(SHARED_PREFIX));
+        }
+        let Some(owner) = &pin.owner else { return Ok(!pin.is_of_folders()) };
+        let record = record_in::<OwnerRecord>(self.view, &OwnerRecord::key(self.keys, owner))?;
+        Ok(record.is_some_and(|record| record.may_share))
+    }
+
+    const fn is_spent(&self) -> bool {
+        self.reads_max <= self.shares.reads()
+    }
+}
+
+impl Memory {
+    fn witness(&self, vertex: &Vertex) -> Option<PinId> {
+        self.witnesses.get(vertex).or_else(|| self.older.get(vertex)).copied()
+    }
+
+    fn note_witness<'a>(&mut self, id: PinId, vertices: impl Iterator<Item = &'a Vertex>) {
+        for vertex in vertices.take(VERTICES_MAX) {
+            if VERTICES_MAX <= self.witnesses.len() {
+                self.older = core::mem::take(&mut self.witnesses);
+            }
+            self.witnesses.insert(*vertex, id);
+        }
+    }
+
+    fn is_barren(&self, vertex: &Vertex, position: Position) -> bool {
+        self.barren_at == Some(position) && self.barren.contains(vertex)
+    }
+
+    fn note_barren(&mut self, position: Position, vertices: impl Iterator<Item = Vertex>) {
+        if self.barren_at.replace(position) != Some(position) || VERTICES_MAX <= self.barren.len() {
+            self.barren.clear();
+        }
+        self.barren.extend(vertices.take(VERTICES_MAX - self.barren.len()));
+    }
+}
+
+/// The size of each part of the memory.
+const VERTICES_MAX: usize = 1 << 15;

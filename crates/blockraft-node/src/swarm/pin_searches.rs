@@ -1,0 +1,50 @@
+//! Searches for a shared pin above a block. A short search never waits for a long one.
+
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::PublicBlocks;
+use blockraft_member::consistency::Consistency;
+use tokio::sync::Semaphore;
+
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
+
+#[derive(Debug)]
+pub(crate) struct PinSearches {
+    pub(crate) marked: Arc<PublicBlocks>,
+    pub(crate) pinned: Arc<PublicBlocks>,
+    /// Places, and the reads that a search has there. One of the reader's places for scans stays free for clients.
+    lanes: [(Arc<Semaphore>, usize); 2],
+}
+
+impl Default for PinSearches {
+    fn default() -> Self {
+        let lanes = [(Arc::new(Semaphore::new(2)), SHORT_READS_MAX), (Arc::new(Semaphore::new(1)), usize::MAX)];
+        Self { marked: Arc::new(PublicBlocks::marked()), pinned: Arc::new(PublicBlocks::pinned()), lanes }
+    }
+}
+
+impl PinSearches {
+    pub(crate) async fn find(
+        &self,
+        reader: &Reader,
+        blocks: &Arc<PublicBlocks>,
+        multihash: Multihash,
+    ) -> Result<bool, ReadError> {
+        for (places, reads_max) in self.lanes.clone() {
+            let (place, blocks) = (places.acquire_owned().await, Arc::clone(blocks));
+            let search = reader.look_up(Consistency::Local, move |rows| {
+                // The search outlives a caller that leaves.
+                let _place = place;
+                blocks.contains(rows, &multihash, reads_max)
+            });
+            if let Some(found) = search.await?.value {
+                return Ok(found);
+            }
+        }
+        Ok(false)
+    }
+}
+
+const SHORT_READS_MAX: usize = 256;

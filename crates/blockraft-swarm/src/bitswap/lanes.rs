@@ -1,0 +1,77 @@
+//! The memory for blocks on their way to peers. Slow readers have a room of their own, and so delay only each other.
+
+use core::sync::atomic::Ordering;
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep};
+
+use crate::bitswap::message::MESSAGE_BYTES_MAX;
+use crate::bitswap::peer::Peer;
+use crate::bitswap::room::crowded;
+
+#[derive(Debug)]
+pub(crate) struct Lanes {
+    quick: Arc<Semaphore>,
+    slow: Arc<Semaphore>,
+}
+
+/// A message's share of the peer's room, and of one lane.
+pub(crate) struct Room {
+    _own: Option<OwnedSemaphorePermit>,
+    lane: Option<OwnedSemaphorePermit>,
+}
+
+impl Lanes {
+    pub(crate) fn new() -> Self {
+        Self { quick: Arc::new(Semaphore::new(LANE_BYTES)), slow: Arc::new(Semaphore::new(LANE_BYTES)) }
+    }
+
+    /// Waits for room for the blocks of one message.
+    pub(crate) async fn room(&self, peer: &Peer, bytes: u32) -> Room {
+        let is_slow = || peer.reads_slowly.load(Ordering::Relaxed);
+        if is_slow() || self.quick.available_permits() < LANE_BYTES / 2 {
+            // A message that is read ahead can't change lanes, so such messages must never fill one.
+            drop(peer.sending.acquire_many(MESSAGE_BYTES_MAX as u32).await);
+        }
+        let _own = Arc::clone(&peer.sending).acquire_many_owned(bytes).await.ok();
+        let lane = if is_slow() { &self.slow } else { &self.quick };
+        Room { _own, lane: Arc::clone(lane).acquire_many_owned(bytes).await.ok() }
+    }
+
+    /// Runs `send`, unless that takes long while others wait for the room.
+    pub(crate) async fn carry(
+        &self,
+        peer: &Peer,
+        mut room: Room,
+        send: impl Future<Output = io::Result<()>>,
+    ) -> io::Result<()> {
+        let Some(held) = room.lane.as_mut().filter(|held| 0 < held.num_permits()) else { return send.await };
+        let begun = Instant::now();
+        let sent = tokio::select! {
+            sent = send => sent,
+            () = self.make_way(held) => Err(io::ErrorKind::TimedOut.into()),
+        };
+        peer.reads_slowly.store(QUICK_TIME_MAX <= begun.elapsed(), Ordering::Relaxed);
+        sent
+    }
+
+    /// Moves a slow message to the slow lane. Resolves if the message has to be given up.
+    async fn make_way(&self, held: &mut OwnedSemaphorePermit) {
+        if Arc::ptr_eq(held.semaphore(), &self.quick) {
+            sleep(QUICK_TIME_MAX).await;
+            let bytes = held.num_permits() as u32;
+            tokio::select! {
+                Ok(slow) = Arc::clone(&self.slow).acquire_many_owned(bytes) => *held = slow,
+                () = crowded(&self.quick) => return,
+            }
+        }
+        crowded(&self.slow).await;
+    }
+}
+
+const LANE_BYTES: usize = 64 << 20;
+
+const QUICK_TIME_MAX: Duration = Duration::from_secs(1);

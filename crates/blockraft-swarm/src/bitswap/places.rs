@@ -1,0 +1,26 @@
+//! The places for incoming connections. An idle peer keeps its place until places run short.
+
+use core::cmp::Reverse;
+use core::time::Duration;
+use std::sync::Arc;
+
+use libp2p::PeerId;
+
+use crate::bitswap::peer::Peer;
+
+/// The idle peers that make way for newcomers, the longest idle first.
+pub(crate) fn surplus(peers: &[Arc<Peer>]) -> Vec<PeerId> {
+    let incoming = peers.iter().filter(|peer| peer.is_inbound);
+    let taken: usize = incoming.clone().map(|peer| peer.connections.lock().len()).sum();
+    let mut idle: Vec<_> = incoming.map(|peer| (peer.idle_time(), peer.id)).collect();
+    idle.retain(|(time, _)| IDLE_TIME_MIN <= *time);
+    idle.sort_by_key(|(time, _)| Reverse(*time));
+    idle.into_iter().take((taken + SPARE).saturating_sub(INCOMING_MAX as usize)).map(|(_, id)| id).collect()
+}
+
+pub(crate) const INCOMING_MAX: u32 = 256;
+
+const SPARE: usize = 32;
+
+/// The time for a newcomer's first want, and for a reader's next one.
+const IDLE_TIME_MIN: Duration = Duration::from_secs(5);
