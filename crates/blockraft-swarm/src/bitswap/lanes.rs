@@ -72,6 +72,7 @@ impl Lanes {
     }
 }
 
-const LANE_BYTES: usize = 64 << 20;
+/// Blocks of the usual sizes leave the odd byte free, so a full lane counts as [`crowded`] only when somebody waits.
+const LANE_BYTES: usize = (64 << 20) + 1;
 
 const QUICK_TIME_MAX: Duration = Duration::from_secs(1);
