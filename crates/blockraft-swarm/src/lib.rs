@@ -27,8 +27,10 @@ mod address;
 mod announcer;
 mod backlog;
 mod bitswap;
+mod candidates;
 mod counters;
 mod dht;
+mod dial_failure;
 mod dns;
 mod filter;
 mod gateways;
@@ -37,14 +39,24 @@ mod incomplete;
 mod muxer;
 mod names;
 mod neighbours;
+mod network_key;
 mod opener;
+mod peer_list;
 mod plan;
+mod position;
+mod read_ahead;
+mod round;
+mod routers;
 mod running;
 mod share;
 mod source;
+mod supplier;
 mod tasks;
 mod transport;
+mod web;
+mod web_address;
 
+pub use names::key_format::ipns_name_of;
 pub use opener::Libp2p;
 
 #[cfg(test)]

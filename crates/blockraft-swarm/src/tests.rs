@@ -1,12 +1,24 @@
 //! Swarms on loopback, and their parts.
 
 mod announcing;
+mod closed;
 mod dht_server;
+mod dialling;
 mod dns_server;
 mod fetching;
 mod filter;
+mod gateways;
+mod lookups;
 mod member;
 mod messages;
 mod names;
+mod read_ahead;
 mod records;
+mod resuming;
+mod routers;
 mod settings;
+mod sharing;
+mod spreading;
+mod thin_links;
+mod web;
+mod web_server;
