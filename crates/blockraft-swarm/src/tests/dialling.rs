@@ -109,7 +109,7 @@ async fn peers_with_secp256k1_and_ecdsa_keys_connect_in_both_directions() {
         let accepted = tokio::spawn(async move { listener.select_next_some().await.into_incoming().unwrap().0.await });
         let (peer, mut muxer) = dial(layers(), address.to_string()).await.unwrap();
         // The dialler names its muxer only at the first use.
-        tokio::spawn(core::future::poll_fn(move |context| muxer.poll_inbound_unpin(context)));
+        tokio::spawn(core::future::poll_fn(move |context| muxer.poll_unpin(context)));
         assert_eq!((peer, accepted.await.unwrap().unwrap().0), (id, id));
     }
 }
