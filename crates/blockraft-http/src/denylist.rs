@@ -6,6 +6,7 @@ use std::str::FromStr;
 use blockraft_blocks::cid::ParseCidError;
 use blockraft_blocks::multihash::ParseMultihashError;
 use blockraft_blocks::{Cid, CidTarget, Codec, HashCode, Multihash};
+use blockraft_graph::dag_jose;
 use bytes::Bytes;
 use multibase::Base;
 use thiserror::Error;
@@ -220,4 +221,5 @@ fn varint(mut number: u64) -> Vec<u8> {
 }
 
 /// The codecs that are tried for older lists.
-const CODECS: [Codec; 6] = [Codec::RAW, Codec::DAG_PB, Codec::DAG_CBOR, Codec::DAG_JSON, Codec::CBOR, Codec::JSON];
+const CODECS: [Codec; 7] =
+    [Codec::RAW, Codec::DAG_PB, Codec::DAG_CBOR, Codec::DAG_JSON, dag_jose::CODEC, Codec::CBOR, Codec::JSON];

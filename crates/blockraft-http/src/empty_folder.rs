@@ -1,31 +1,68 @@
 //! The empty folder, which programs expect every Kubo to have, and which is the root of untouched mutable folders.
+//!
+//! Reads get the block from memory, so they need no space and no permission to write.
 
 use std::sync::LazyLock;
 
-use blockraft_blocks::{Block, Cid, HashCode};
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, HashCode, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node::{Consistency, Node};
 
 use crate::node_access::NodeAccess;
 
-/// Stores the empty folder if `root` names it and the block is absent.
-///
-/// A block that only reads knew of could be neither pinned nor linked to.
-pub(crate) async fn supply(node: &Node, root: &Cid) -> Result<(), AccessError> {
-    if root.multihash() != Some(BLOCK.multihash()) {
-        return Ok(());
+/// The stored blocks, and the empty folder. Whoever links to a block needs [`stored`](Self::stored).
+#[derive(Clone, Debug)]
+pub(crate) struct ReadAccess {
+    pub(crate) node: Node,
+    pub(crate) consistency: Consistency,
+}
+
+impl ReadAccess {
+    pub(crate) fn stored(&self) -> NodeAccess {
+        NodeAccess { node: self.node.clone(), consistency: self.consistency }
     }
-    // A gateway without a leader serves the blocks that it has.
-    if node.current_leader().is_none()
-        && node.has(*BLOCK.multihash(), Consistency::Local).await.is_ok_and(|has| has.value)
+}
+
+#[async_trait]
+impl BlockAccess for ReadAccess {
+    fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
+        self.node.read_ahead(names)
+    }
+
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        self.stored().put_blocks(blocks).await
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        let found = self.stored().get_blocks(names).await?;
+        Ok(found.into_iter().zip(names).map(|(found, name)| found.or_else(|| block(name))).collect())
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        let found = self.stored().has_blocks(names).await?;
+        Ok(found.into_iter().zip(names).map(|(found, name)| found || block(name).is_some()).collect())
+    }
+}
+
+/// Stores the empty folder if `cid` names it and the block is absent.
+pub(crate) async fn store(access: &impl BlockAccess, cid: &Cid) -> Result<(), AccessError> {
+    if let Some(block) = cid.multihash().and_then(block)
+        && access.has_blocks(&[*block.multihash()]).await? != [true]
     {
-        return Ok(());
-    }
-    let access = NodeAccess { node: node.clone(), consistency: Consistency::default() };
-    if access.has_blocks(&[*BLOCK.multihash()]).await? != [true] {
-        access.put_blocks(vec![BLOCK.clone()]).await?;
+        access.put_blocks(vec![block]).await?;
     }
     Ok(())
+}
+
+/// `None` for any other block.
+pub(crate) fn length(name: &Multihash) -> Option<u64> {
+    block(name).map(|block| block.bytes().len() as u64)
+}
+
+/// `None` for any other block.
+pub(crate) fn block(name: &Multihash) -> Option<Block> {
+    (name == BLOCK.multihash()).then(|| BLOCK.clone())
 }
 
 static BLOCK: LazyLock<Block> = LazyLock::new(|| Block::hash(HashCode::Sha2_256, &b"\x0a\x02\x08\x01"[..]));

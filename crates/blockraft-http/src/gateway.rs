@@ -23,7 +23,7 @@ mod refusal;
 mod site;
 pub(crate) mod streamed;
 mod tar;
-mod trail;
+pub(crate) mod trail;
 mod value_page;
 
 use std::sync::Arc;

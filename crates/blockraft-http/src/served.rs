@@ -105,8 +105,10 @@ impl HttpConfig {
     /// Whether a listed origin is known to be the gateway's, which all stored pages share.
     pub(crate) fn lists_gateway(&self) -> bool {
         let is_bound = |url: &GatewayUrl| {
+            // Browsers send every name below `localhost` to this machine.
+            let is_alias = url.host.ends_with(".localhost") && self.hosts.find(&url.host).is_none();
             self.gateway.is_some_and(|bound| {
-                bound.port() == url.port && (url.is_loopback() || url.address() == Some(bound.ip()))
+                bound.port() == url.port && (is_alias || url.is_loopback() || url.address() == Some(bound.ip()))
             })
         };
         self.api_origins.iter().filter_map(ApiOrigin::url).any(|url| is_bound(&url) || self.gateway_url == Some(url))

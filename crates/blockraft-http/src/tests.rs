@@ -30,7 +30,7 @@ mod proxies;
 mod quota;
 mod redirects;
 mod routing;
-mod secure;
+pub(crate) mod secure;
 pub(crate) mod site;
 mod subdomains;
 mod swarm;

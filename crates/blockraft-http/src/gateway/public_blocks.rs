@@ -10,15 +10,14 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::denylist::Reason;
-use crate::empty_folder;
-use crate::node_access::NodeAccess;
+use crate::empty_folder::{self, ReadAccess};
 use crate::served::Served;
 use crate::visibility::Visibility;
 
 /// Access to blocks for the answers of the gateway.
 #[derive(Clone, Debug)]
 pub(crate) struct PublicBlocks {
-    blocks: NodeAccess,
+    blocks: ReadAccess,
     served: Arc<Served>,
     visibility: Visibility,
 }
@@ -40,8 +39,7 @@ impl PublicBlocks {
     /// Fails for a hidden root, before any answer can depend on the root.
     pub(crate) async fn below(root: &Cid, served: &Arc<Served>, visibility: Visibility) -> Result<Self, AccessError> {
         require(visibility.includes_root(served, root).await)?;
-        empty_folder::supply(&served.node, root).await?;
-        let blocks = NodeAccess { node: served.node.clone(), consistency: Consistency::default() };
+        let blocks = ReadAccess { node: served.node.clone(), consistency: Consistency::default() };
         Ok(Self { blocks, served: Arc::clone(served), visibility })
     }
 
@@ -59,9 +57,9 @@ impl PublicBlocks {
     /// Access to what this node knows by itself, if the node knows no leader.
     ///
     /// A present block needs no other node, since the name proves the bytes. Absence is only certain with a leader.
-    fn without_leader(&self) -> Option<NodeAccess> {
+    fn without_leader(&self) -> Option<ReadAccess> {
         let node = &self.blocks.node;
-        node.current_leader().is_none().then(|| NodeAccess { node: node.clone(), consistency: Consistency::Local })
+        node.current_leader().is_none().then(|| ReadAccess { node: node.clone(), consistency: Consistency::Local })
     }
 
     /// Why the content at a path isn't served, if so.
@@ -90,10 +88,10 @@ fn require(is_visible: Result<bool, ReadError>) -> Result<(), AccessError> {
     if is_visible { Ok(()) } else { Err(AccessError::new("reading a block for a client", Unshared)) }
 }
 
-async fn length(access: &NodeAccess, name: Multihash) -> Result<Option<u64>, AccessError> {
+async fn length(access: &ReadAccess, name: Multihash) -> Result<Option<u64>, AccessError> {
     let row = access.node.stat(name, access.consistency).await;
     let row = row.map_err(|source: ReadError| AccessError::new("looking for a block", source))?;
-    Ok(row.value.map(|row| row.length.into()))
+    Ok(row.value.map(|row| row.length.into()).or_else(|| empty_folder::length(&name)))
 }
 
 #[async_trait]

@@ -72,16 +72,19 @@ pub(crate) async fn follow(access: &impl BlockAccess, path: &ContentPath) -> Res
     Ok(trail)
 }
 
+/// Programs search for the words of Kubo, or for those of earlier releases.
+pub(crate) fn no_link(name: &[u8], parent: &Cid) -> String {
+    let name = String::from_utf8_lossy(name);
+    format!("no link named {name:?} under {parent} (no {name:?} in {parent})")
+}
+
 impl Trail {
     async fn look_up(&mut self, access: &impl BlockAccess, name: &Bytes) -> Result<Cid, Refusal> {
         let mut lookup = Lookup::new(self.end.clone(), name.clone());
         loop {
             match lookup.step().map_err(|error| Refusal::of(StatusCode::NOT_FOUND, &error))? {
                 Step::Ready(Some(entry)) => return Ok(entry.cid),
-                Step::Ready(None) => {
-                    let text = format!("no link named {:?} under {}", String::from_utf8_lossy(name), self.end);
-                    return Err(Refusal::new(StatusCode::NOT_FOUND, text));
-                }
+                Step::Ready(None) => return Err(Refusal::new(StatusCode::NOT_FOUND, no_link(name, &self.end))),
                 Step::Need(cids) => {
                     for cid in cids {
                         let block = fetch(access, &cid).await?;

@@ -6,6 +6,7 @@ use blockraft_graph::dag_jose;
 use blockraft_node::{DeleteOutcome, Node, PinExtent};
 use serde_json::json;
 
+use crate::empty_folder;
 use crate::rpc::call::{Call, bytes_of, json};
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
@@ -16,6 +17,7 @@ use crate::rpc::pin::name_of;
 use crate::rpc::pins;
 use crate::rpc::query::Query;
 use crate::rpc::upload::Part;
+use crate::token::Scope;
 
 pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     let (form, text, keep) = (BlockForm::of(&call.query)?, call.cid_text()?, call.query.flag("pin", false)?);
@@ -127,6 +129,10 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
 pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
     let text = call.cid_text()?;
     let cid = block_at(&call.access(), call.query.argument()?).await?;
+    // A writer may skip the upload of a block that it finds here, and then link to the block.
+    if call.caller.may(Scope::Write) {
+        let _is_readable_anyway = empty_folder::store(&call.paid_access(), &cid).await;
+    }
     Ok(json(&json!({ "Key": text.text(&cid), "Size": size_of(call.node(), &cid).await? })))
 }
 
@@ -134,7 +140,7 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
 pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, Failure> {
     let Some(multihash) = cid.multihash() else { return Ok(bytes_of(node, cid).await?.len() as u64) };
     let row = node.stat(*multihash, blockraft_node::Consistency::default()).await?.value;
-    row.map(|row| u64::from(row.length)).ok_or_else(|| Failure::absent(cid))
+    row.map(|row| u64::from(row.length)).or_else(|| empty_folder::length(multihash)).ok_or_else(|| Failure::absent(cid))
 }
 
 pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {

@@ -16,8 +16,8 @@ use futures::FutureExt;
 use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
+use crate::empty_folder::{self, ReadAccess};
 use crate::expiry;
-use crate::node_access::NodeAccess;
 use crate::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
 use crate::rpc::audit::outcome;
 use crate::rpc::cid_text::CidText;
@@ -98,14 +98,14 @@ impl Call {
         self.node().swarm().ok_or_else(|| Failure::new(NO_SWARM))
     }
 
-    pub(crate) fn access(&self) -> NodeAccess {
-        NodeAccess { node: self.served.node.clone(), consistency: Consistency::default() }
+    pub(crate) fn access(&self) -> ReadAccess {
+        ReadAccess { node: self.served.node.clone(), consistency: Consistency::default() }
     }
 
     /// Access for storing blocks, which the caller's quota pays for.
     pub(crate) fn paid_access(&self) -> PaidAccess {
         PaidAccess {
-            access: self.access(),
+            access: self.access().stored(),
             account: self.caller.account(self.node()),
             pins: self.caller.pins(self.node()),
         }
@@ -185,7 +185,8 @@ pub(crate) async fn bytes_of(node: &Node, cid: &Cid) -> Result<Bytes, Failure> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.clone()),
         CidTarget::Stored(multihash) => {
-            let found = node.get(*multihash, Consistency::default()).await?.value;
+            let found =
+                node.get(*multihash, Consistency::default()).await?.value.or_else(|| empty_folder::block(multihash));
             found.map(blockraft_blocks::Block::into_bytes).ok_or_else(|| Failure::absent(cid))
         }
     }

@@ -11,8 +11,8 @@ use blockraft_node::Node;
 use blockraft_node::swarm::Swarm;
 use bytes::Bytes;
 
-use crate::empty_folder;
-use crate::node_access::NodeAccess;
+use crate::empty_folder::ReadAccess;
+use crate::gateway::trail::no_link;
 use crate::rpc::call::bytes_of;
 use crate::rpc::failure::Failure;
 
@@ -25,7 +25,7 @@ pub(crate) struct Place {
 }
 
 /// Follows `CID`, `/ipfs/CID/a/b`, `ipfs://CID/a/b` or `/ipns/NAME/a/b` to a block.
-pub(crate) async fn block_at(access: &NodeAccess, path: &str) -> Result<Cid, Failure> {
+pub(crate) async fn block_at(access: &ReadAccess, path: &str) -> Result<Cid, Failure> {
     let place = follow(access, path).await?;
     if place.steps.is_empty() {
         return Ok(place.cid);
@@ -49,7 +49,7 @@ pub(crate) async fn resolved(swarm: &dyn Swarm, path: &str, may_be_cached: bool)
 }
 
 /// Follows a path to a block or a value. Below `/ipld/`, a directory is data like any other block.
-pub(crate) async fn follow(access: &NodeAccess, path: &str) -> Result<Place, Failure> {
+pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<Place, Failure> {
     let path = &*immutable(&access.node, path).await?;
     let as_data = path.strip_prefix("/ipld/");
     let parsed: ContentPath = as_data.unwrap_or(path).parse().map_err(|error| {
@@ -60,7 +60,6 @@ pub(crate) async fn follow(access: &NodeAccess, path: &str) -> Result<Place, Fai
         Failure::bad_request(format!("invalid path {path:?}: {}", failure.message()))
     })?;
     let (mut cid, mut names) = (parsed.root, parsed.names);
-    empty_folder::supply(&access.node, &cid).await?;
     while let Some(name) = names.first() {
         let mut failure = None;
         if cid.codec() == Codec::DAG_PB && as_data.is_none() {
@@ -80,7 +79,9 @@ pub(crate) async fn follow(access: &NodeAccess, path: &str) -> Result<Place, Fai
         let found = match value.resolve(&inside) {
             Ok(found) => found,
             Err(missing) => {
-                return Err(failure.unwrap_or_else(|| Failure::new(format!("key not found: {:?}", missing.step))));
+                return Err(
+                    failure.unwrap_or_else(|| Failure::new(format!("key not found: {:?} ({missing})", missing.step)))
+                );
             }
         };
         let Value::Link(next) = found.value else { return Ok(Place { cid, steps }) };
@@ -91,7 +92,7 @@ pub(crate) async fn follow(access: &NodeAccess, path: &str) -> Result<Place, Fai
 }
 
 /// The entry of a directory, or the link of a dag-pb node without UnixFS.
-async fn link_named(access: &NodeAccess, cid: &Cid, name: &Bytes) -> Result<Cid, Failure> {
+async fn link_named(access: &ReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid, Failure> {
     let found = match resolve(access, ContentPath { root: cid.clone(), names: vec![name.clone()] }).await {
         Err(ResolvePathError::Path(ResolveError::Absent { .. })) => None,
         Err(ResolvePathError::Path(error)) => {
@@ -107,5 +108,5 @@ async fn link_named(access: &NodeAccess, cid: &Cid, name: &Bytes) -> Result<Cid,
         }
         resolved => Some(resolved?),
     };
-    found.ok_or_else(|| Failure::new(format!("no link named {:?} under {cid}", String::from_utf8_lossy(name))))
+    found.ok_or_else(|| Failure::new(no_link(name, cid)))
 }

@@ -16,7 +16,7 @@ use tokio::task::yield_now;
 
 use crate::archive::head::{Heads, Precision};
 use crate::archive::{ArchiveError, archive};
-use crate::node_access::NodeAccess;
+use crate::empty_folder::ReadAccess;
 use crate::opened::Opened;
 use crate::read_ahead::EntryAccess;
 use crate::rpc::call::Call;
@@ -72,7 +72,7 @@ fn compression(query: &Query) -> Result<Option<Compression>, Failure> {
 }
 
 /// The bytes of a file, without an archive around them.
-fn bare(root: Opened<NodeAccess>) -> Result<Pieces, Failure> {
+fn bare(root: Opened<ReadAccess>) -> Result<Pieces, Failure> {
     match root.content {
         Content::File { bytes } => Ok(cat(root.access, root.cid, 0..bytes).map_err(Failure::from).boxed()),
         Content::Symlink { target } => Ok(stream::iter([Ok(target)]).boxed()),

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::node_access::NodeAccess;
+use crate::empty_folder::ReadAccess;
 use crate::rpc::call::{Call, bytes_of};
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
@@ -49,7 +49,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
 }
 
 struct Lister {
-    access: NodeAccess,
+    access: ReadAccess,
     text: CidText,
     /// Entries to leave out at the beginning of each directory. Kubo has no such option.
     offset: usize,

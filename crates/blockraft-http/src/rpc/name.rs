@@ -7,6 +7,7 @@ use blockraft_node::swarm::{Publishing, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, Node, ReferenceError};
 use serde_json::json;
 
+use crate::empty_folder;
 use crate::rpc::call::{Call, json};
 use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
@@ -29,6 +30,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
     let keys = swarm.keys().await?;
     let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;
     let cid = block_at(&call.access(), path).await?;
+    empty_folder::store(&call.paid_access(), &cid).await?;
     if needs_block
         && let Some(name) = cid.multihash()
         && !node.has(*name, Consistency::default()).await?.value

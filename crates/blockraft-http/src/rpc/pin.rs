@@ -272,11 +272,15 @@ impl Listing {
         Ok(())
     }
 
-    /// The row for the pins of one CID. A marked pin shares blocks even while incomplete, so names never leave it out.
+    /// The row for the pins of one CID. A marked pin shares blocks even while incomplete, so names include it.
     fn row(&self, pins: &[PinInfo]) -> Option<Row> {
         let wanted = pins.iter().filter(|pin| self.wanted.takes(pin.extent) && self.names.take(pin.name.as_str()));
         let listed = wanted.filter(|pin| pin.is_complete || (is_marked(pin) && self.names.are_told()));
         let extent = listed.clone().filter(|pin| pin.is_complete).map(|pin| pin.extent).max();
+        // Programs that ask for one type take each row for a complete pin.
+        if extent.is_none() && self.wanted != Wanted::All {
+            return None;
+        }
         // Among equals, the last and newest wins.
         let named = listed.max_by_key(|pin| (is_marked(pin), pin.extent, !pin.name.as_str().is_empty()))?;
         let name = if self.names.are_told() { named.name.as_str() } else { "" };

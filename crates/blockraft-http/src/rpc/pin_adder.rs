@@ -10,6 +10,7 @@ use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState};
 use futures::TryFutureExt;
 use tokio::time::sleep;
 
+use crate::empty_folder;
 use crate::fetching::{awaited, request_of};
 use crate::rpc::call::Call;
 use crate::rpc::deadline::Deadline;
@@ -40,6 +41,7 @@ impl PinAdder {
 
     /// Waits until the pin is complete. A fetch goes on if the future is dropped.
     pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), Failure> {
+        empty_folder::store(&self.access, root).await?;
         self.access.pay_for_roots(std::slice::from_ref(root)).await?;
         let mut added = self.set.add(root, options).await;
         if let (Err(PinError::Incomplete { .. }), Some(request)) = (&added, &self.request) {

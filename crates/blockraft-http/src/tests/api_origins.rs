@@ -63,10 +63,14 @@ fn an_entry_names_one_origin_which_is_not_the_gateway() {
     for text in ["", "*", "null", "a.example", "https://*.example", "http://a/b", "http://u@a", "http://a:99999"] {
         assert!(text.parse::<ApiOrigin>().is_err(), "{text}");
     }
-    for (origin, is_gateway) in
-        [("http://localhost:8080", true), ("http://localhost:3000", false), ("http://ui.localhost:8080", false)]
-    {
+    for (origin, is_gateway) in [
+        ("http://localhost:8080", true),
+        ("http://localhost:3000", false),
+        ("http://ui.localhost:8080", false),
+        ("http://any.localhost:8080", true),
+    ] {
         let mut config = listing(origin);
+        config.hosts.add_site("ui.localhost", "ui").unwrap();
         config.gateway = Some("127.0.0.1:8080".parse().unwrap());
         assert_eq!(config.lists_gateway(), is_gateway, "{origin}");
     }

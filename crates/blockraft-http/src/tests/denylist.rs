@@ -82,6 +82,9 @@ fn lines_without_a_rule_are_named() {
 
 #[test]
 fn a_legacy_hash_denies_its_block_under_any_codec() {
+    let list: Denylist = "//040d75fb1bc33484d1c3e8ec5ede5a1a8636d83c97460430d4950941ea57516c".parse().unwrap();
+    let signed: Cid = "bagcqcera4qp2hnitlvpomdqxg75nz4bsjkcchowebzedd7afyhsncp5y7hsa".parse().unwrap();
+    assert_eq!(list.of_block(signed.multihash().unwrap()), Some(Reason::Choice));
     let list: Denylist = "//d9d295bde21f422d471a90f2a37ec53049fdf3e5fa3ee2e8f20e10003da429e7".parse().unwrap();
     let file: Cid = "bafybeiefwqslmf6zyyrxodaxx4vwqircuxpza5ri45ws3y5a62ypxti42e".parse().unwrap();
     assert_eq!(list.of_block(file.multihash().unwrap()), Some(Reason::Choice));

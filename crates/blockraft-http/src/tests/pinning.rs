@@ -123,7 +123,7 @@ async fn clients_of_kubo_see_the_mark_of_an_incomplete_pin() {
     assert_eq!(read(&list("names").await, 200)["Keys"], json!({}));
     order(&site, json!({ "cid": cid, "name": "public/x" })).await;
     assert_eq!(read(&list("names").await, 200)["Keys"][&cid], json!({ "Type": "incomplete", "Name": "public/x" }));
-    assert_eq!(read(&list("type=recursive").await, 200)["Keys"], json!({}));
+    assert_eq!(read(&list("type=recursive&names").await, 200)["Keys"], json!({}));
     assert!(read(&list(&format!("arg={cid}")).await, 500)["Message"].to_string().contains("public/x"));
 }
 

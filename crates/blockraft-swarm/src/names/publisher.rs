@@ -38,6 +38,18 @@ struct Attempt {
     sequence: Option<u64>,
     /// When to publish the same again; `None` while the attempt runs.
     due: Option<Instant>,
+    /// The failures in a row with this sequence.
+    failures: u32,
+}
+
+impl Attempt {
+    fn end(&mut self, routing: &Routing, renewal: Duration, outcome: Result<(), ()>) {
+        let (pause, failures) = match outcome {
+            Ok(()) => (renewal, 0),
+            Err(()) => (renewal.min(routing.failure_pause(self.failures)), self.failures.saturating_add(1)),
+        };
+        (self.due, self.failures) = (Some(Instant::now() + pause), failures);
+    }
 }
 
 impl Publisher {
@@ -215,8 +227,8 @@ impl Publisher {
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                Some(Ok((id, pause))) = running.join_next() => {
-                    attempts.entry(id).and_modify(|attempt| attempt.due = Some(Instant::now() + pause));
+                Some(Ok((id, renewal, outcome))) = running.join_next() => {
+                    attempts.entry(id).and_modify(|attempt| attempt.end(routing, renewal, outcome));
                     continue;
                 }
                 _ = looks.tick() => {}
@@ -247,7 +259,9 @@ impl Publisher {
                 let is_due =
                     |last: &Attempt| last.due.is_some_and(|due| last.sequence != sequence || due <= Instant::now());
                 if attempts.get(&id).is_none_or(is_due) {
-                    attempts.insert(id, Attempt { sequence, due: None });
+                    let failures =
+                        attempts.get(&id).filter(|last| last.sequence == sequence).map_or(0, |last| last.failures);
+                    attempts.insert(id, Attempt { sequence, due: None, failures });
                     running.spawn(self.clone().renew(key.clone(), bound.binding, routing.clone(), subject(id)));
                 }
             }
@@ -265,14 +279,20 @@ impl Publisher {
         }
     }
 
-    /// Returns the name, and the time until the next record.
-    async fn renew(self, key: Keypair, binding: Binding, routing: Routing, subject: String) -> (PeerId, Duration) {
+    /// Returns the name, its period of renewal, and the outcome.
+    async fn renew(
+        self,
+        key: Keypair,
+        binding: Binding,
+        routing: Routing,
+        subject: String,
+    ) -> (PeerId, Duration, Result<(), ()>) {
         let (id, failure) = (key.public().to_peer_id(), self.sign_and_put(&key, &routing).await.err());
         // A router may be meant for providers alone.
         let failure = failure.filter(|error| error.kind != Off);
-        let pause = if failure.is_some() { FAILURE_PAUSE } else { RENEWAL_PERIOD.min(binding.lifetime() / 4) };
+        let outcome = if failure.is_some() { Err(()) } else { Ok(()) };
         self.counters.note(&subject, failure.map(|error| format!("publishing {}: {error}", ipns_name(id))));
-        (id, pause)
+        (id, RENEWAL_PERIOD.min(binding.lifetime() / 4), outcome)
     }
 }
 
@@ -299,8 +319,6 @@ const FIRST_RECORD_PATIENCE: Duration = Duration::from_secs(80);
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
 
 const KEYS_PERIOD: Duration = Duration::from_secs(2);
-
-const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 
 const SIDE_BY_SIDE_MAX: usize = 16;
 

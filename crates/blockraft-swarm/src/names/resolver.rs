@@ -32,13 +32,16 @@ pub(crate) struct Resolver {
     dns: Option<Dns>,
     /// The records of foreign names, each with the end of the TTL.
     cache: Mutex<HashMap<PeerId, (Signed, Instant)>>,
-    lookups: Semaphore,
+    key_lookups: Semaphore,
+    /// Places that a silent router or DHT can't take.
+    domain_lookups: Semaphore,
 }
 
 impl Resolver {
     pub(crate) fn new(publisher: &Publisher, dns: Option<Dns>) -> Self {
-        let (Publisher { node, routings, keys, .. }, lookups) = (publisher.clone(), Semaphore::new(LOOKUPS_MAX));
-        Self { node, routings, signer: Signer::new(keys), dns, cache: Mutex::default(), lookups }
+        let Publisher { node, routings, keys, .. } = publisher.clone();
+        let [key_lookups, domain_lookups] = [LOOKUPS_MAX; 2].map(Semaphore::new);
+        Self { node, routings, signer: Signer::new(keys), dns, cache: Mutex::default(), key_lookups, domain_lookups }
     }
 
     /// The value and the signed record of a name. No router is asked, since a router may be the one that asks.
@@ -106,7 +109,11 @@ impl Resolver {
         }
         let lookups = self.routings.iter().filter(|routing| is_asked(routing)).map(|routing| routing.get(id)).collect();
         let absent = || Absent.because(format!("could not resolve name: found no valid record of {}", ipns_name(id)));
-        let signed = self.in_turn(best_of(lookups)).await??.ok_or_else(absent)?;
+        let found = in_turn(&self.key_lookups, best_of(lookups)).await??.ok_or_else(absent)?;
+        // The quickest source may have an older record than the node has seen.
+        let seen = self.cache.lock().get(&id).filter(|_| may_be_cached).map(|(seen, _)| seen.clone());
+        let seen = seen.filter(|seen| found.record.sequence < seen.record.sequence);
+        let signed = seen.and_then(|seen| Signed::validate(id, &seen.bytes)).unwrap_or(found);
         let ttl = signed.record.ttl_left().min(CACHE_TIME_MAX);
         let (mut cache, now) = (self.cache.lock(), Instant::now());
         if CACHED_MAX <= cache.len() {
@@ -129,7 +136,7 @@ impl Resolver {
         if !may_be_cached {
             dns.forget_texts(&name);
         }
-        let (links, end) = self.in_turn(dns.texts(&name, "dnslink=")).await?.map_err(|error| {
+        let (links, end) = in_turn(&self.domain_lookups, dns.texts(&name, "dnslink=")).await?.map_err(|error| {
             if error.is_no_records_found() {
                 absent()
             } else {
@@ -139,12 +146,12 @@ impl Resolver {
         let link = chosen_link(&links).ok_or_else(absent)?;
         Ok(Resolved::new(link, end.saturating_duration_since(std::time::Instant::now())))
     }
+}
 
-    async fn in_turn<T>(&self, lookup: impl Future<Output = T>) -> Result<T, SwarmError> {
-        let place = timeout(TURN_PATIENCE, self.lookups.acquire()).await;
-        let _place = place.map_err(|_| Unreachable.because("too many names are looked up at once: try again"))?;
-        Ok(lookup.await)
-    }
+async fn in_turn<T>(places: &Semaphore, lookup: impl Future<Output = T>) -> Result<T, SwarmError> {
+    let place = timeout(TURN_PATIENCE, places.acquire()).await;
+    let _place = place.map_err(|_| Unreachable.because("too many names are looked up at once: try again"))?;
+    Ok(lookup.await)
 }
 
 /// Of several valid links, the specification takes the first in the order of their texts. A bare CID is an older form.

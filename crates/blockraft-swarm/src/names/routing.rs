@@ -29,6 +29,11 @@ impl Routing {
         matches!(self, Self::Dht(_))
     }
 
+    /// The pause after a failed publication that follows `earlier` others. A router may limit or refuse requests.
+    pub(crate) fn failure_pause(&self, earlier: u32) -> Duration {
+        if self.is_dht() { FAILURE_PAUSE } else { FAILURE_PAUSE * (1 << earlier.min(DOUBLINGS_MAX)) }
+    }
+
     /// The valid records of a name.
     pub(crate) async fn get(&self, id: PeerId) -> Result<Vec<Signed>, SwarmError> {
         match self {
@@ -84,6 +89,10 @@ fn unreachable(router: &Router, reason: &str) -> SwarmError {
 
 const NOT_STORED: &str =
     "no peer of the DHT has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_dht";
+
+const FAILURE_PAUSE: Duration = Duration::from_secs(5);
+
+const DOUBLINGS_MAX: u32 = 6;
 
 /// How long the first record waits for a better one from elsewhere.
 const GRACE: Duration = Duration::from_secs(1);

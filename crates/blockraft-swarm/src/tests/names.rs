@@ -238,6 +238,40 @@ async fn a_name_travels_through_a_router_beside_a_silent_and_a_lying_one() {
     until(async || reader.swarm.resolve(&name, false).await.is_ok_and(|resolved| resolved.path == path)).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_router_with_an_old_record_turns_no_name_back() {
+    let key = Keypair::generate_ed25519();
+    let (name, sequences) = (ipns_name(key.public().to_peer_id()), Mutex::new([2, 1, 3, 1].into_iter()));
+    let router = WebServer::start(move |_| {
+        let (sequence, end) =
+            (sequences.lock().next().unwrap(), OffsetDateTime::now_utc() + Duration::from_secs(3_600));
+        let record = Record { sequence, end, value: format!("/ipfs/bafkqaaa/{sequence}"), ttl: Duration::ZERO };
+        Reply::ok("application/vnd.ipfs.ipns-record", record.sign(&key).unwrap())
+    })
+    .await;
+    let reader = Member::new(|config| config.routers = vec![router.url()]).await;
+    for (may_be_cached, sequence) in [(true, 2), (true, 2), (true, 3), (false, 1)] {
+        let resolved = reader.swarm.resolve(&name, may_be_cached).await.unwrap();
+        assert_eq!(resolved.path, format!("/ipfs/bafkqaaa/{sequence}"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_silent_router_delays_no_domain() {
+    let router = WebServer::always(Reply::default().unfinished()).await;
+    let dns = dns_server("_dnslink.site.example.", vec!["dnslink=/ipfs/bafkqaaa".to_owned()]).await;
+    let member = Member::new(|config| {
+        (config.routers, config.dnslink, config.dns_server) = (vec![router.url()], true, Some(dns));
+    });
+    let (member, name) = (member.await, ipns_name(Keypair::generate_ed25519().public().to_peer_id()));
+    let mut waiting = join_all([(); 16].map(|()| member.swarm.resolve(&name, true)));
+    tokio::select! {
+        ended = &mut waiting => panic!("{ended:?}"),
+        () = until(async || router.count("ipns") == 16) => {}
+    }
+    assert_eq!(member.swarm.resolve("site.example", true).await.unwrap().path, "/ipfs/bafkqaaa");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_look_up_waits_briefly_for_a_better_record_and_not_for_a_silent_router() {
     let after = async |milliseconds| {

@@ -7,6 +7,7 @@ use libp2p::PeerId;
 use serde_json::{Value, json};
 
 use crate::address::ipns_name;
+use crate::names::routing::Routing;
 use crate::routers::{Provider, Router};
 use crate::tests::member::unknown;
 use crate::tests::web::web;
@@ -94,4 +95,10 @@ async fn ipns_records_travel_as_bytes() {
     assert!(request.head.starts_with(&format!("PUT /routing/v1/ipns/{} ", ipns_name(name))));
     assert_eq!((request.header("content-type"), &request.body[..]), (Some(IPNS), &b"record"[..]));
     assert!(router(Reply::new("400 No", "")).await.0.put_record(name, Vec::new()).await.is_err());
+}
+
+#[tokio::test]
+async fn a_failing_router_gets_records_ever_more_rarely() {
+    let routing = Routing::Router(router(Reply::default()).await.0);
+    assert_eq!([0, 1, 6, u32::MAX].map(|earlier| routing.failure_pause(earlier).as_secs()), [5, 10, 320, 320]);
 }

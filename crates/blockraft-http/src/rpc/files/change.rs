@@ -9,6 +9,7 @@ use blockraft_node::{FoldersError, Obstacle, ReadError, WriteError};
 use serde_json::json;
 use tokio::io::AsyncReadExt;
 
+use crate::empty_folder;
 use crate::rpc::audit::outcome;
 use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
@@ -32,6 +33,7 @@ pub(crate) async fn cp(call: Call) -> Result<Response, Failure> {
             if let Some(name) = source.names().last().filter(|_| to.has_slash()) {
                 to = to.join(name.clone());
             }
+            empty_folder::store(&call.paid_access(), &cid).await?;
             Source::Content(Stat::read(&call.access(), &cid).await.map_err(refusal).map_err(unread)?)
         }
         None => Source::Path(source.clone()),

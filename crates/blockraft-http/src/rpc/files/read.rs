@@ -10,7 +10,7 @@ use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 
-use crate::node_access::NodeAccess;
+use crate::empty_folder::ReadAccess;
 use crate::rpc::block::size_of;
 use crate::rpc::call::{Call, json};
 use crate::rpc::cid_text::CidText;
@@ -96,7 +96,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
 /// The entries as JSON with commas between them; `None` if the text is too long.
 async fn listed(
     draft: Draft<'_>,
-    access: &NodeAccess,
+    access: &ReadAccess,
     path: &FolderPath,
     long: Option<CidText>,
 ) -> Result<Option<String>, FolderError> {
@@ -118,7 +118,7 @@ async fn listed(
     Ok(Some(text))
 }
 
-async fn line(access: &NodeAccess, name: Bytes, cid: Cid, long: Option<CidText>) -> Result<Value, FolderError> {
+async fn line(access: &ReadAccess, name: Bytes, cid: Cid, long: Option<CidText>) -> Result<Value, FolderError> {
     let name = String::from_utf8_lossy(&name);
     let Some(text) = long else { return Ok(json!({ "Name": name, "Type": 0, "Size": 0, "Hash": "" })) };
     let Stat { kind, size, .. } = Stat::read(access, &cid).await?;
@@ -168,7 +168,7 @@ async fn stat_of(call: &Call, path: &FolderPath) -> Result<Stat, Failure> {
 /// Reads from the folders as of now. If a change and a collection overtake the read, an import protects the second attempt.
 async fn latest<'a, T>(
     call: &Call,
-    access: &'a NodeAccess,
+    access: &'a ReadAccess,
     read: impl Fn(Draft<'a>) -> BoxFuture<'a, Result<T, FolderError>>,
 ) -> Result<T, Failure> {
     match read(Draft::new(access, call.node().folders_root().await?)).await {

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use crate::rpc::tests::client::{Served, serve};
 use crate::tests::fake_swarm::FakeSwarm;
-use crate::tests::site::Site;
+use crate::tests::secure::{Secure, token};
+use crate::token::Scope;
 
 async fn put(served: &Served, options: &str, value: Value) -> String {
     let put = served.upload(&format!("dag/put?{options}"), &[("", value.to_string().as_bytes())]).await.json();
@@ -29,15 +30,23 @@ async fn a_node_without_a_swarm_has_empty_lists_and_no_traffic() {
 }
 
 #[tokio::test]
-async fn the_root_of_untouched_folders_can_be_read_and_pinned_after_any_collection() {
+async fn the_root_of_untouched_folders_is_read_without_a_write_and_stored_for_writers() {
     let served = serve().await;
     let stat = served.post("files/stat?arg=/").await.json();
     let root = stat["Hash"].as_str().unwrap();
-    for command in ["ls", "dag/export", "pin/add"] {
+    for (command, stored) in [("ls", 0), ("dag/export", 0), ("dag/get", 0), ("block/stat", 1), ("pin/add", 1)] {
         served.post("repo/gc").await.lines();
-        assert_eq!(served.post(&format!("{command}/{root}")).await.status, 200, "{command}");
+        let answer = served.post(&format!("{command}/{root}")).await;
+        assert!(answer.status == 200 && answer.is_whole, "{command}");
+        assert_eq!(served.post("refs/local").await.lines().len(), stored, "{command}");
     }
-    assert_eq!(Site::new().await.get(&format!("/ipfs/{root}/"), &[]).await.status, 200);
+    let secure = Secure::new(|config| config.public_reads = true).await;
+    let reader = token(&secure.site.access.node, "reader", Scope::Read, None, None).await;
+    assert_eq!(secure.post(&reader, &format!("block/stat/{root}"), b"").await.status, 200);
+    for form in ["/", "?format=raw", "?format=car"] {
+        assert_eq!(secure.ask(secure.site.gateway, "GET", &format!("/ipfs/{root}{form}"), &[]).await.status, 200);
+    }
+    assert_eq!(secure.bytes().await, 0);
 }
 
 #[tokio::test]
@@ -51,14 +60,14 @@ async fn paths_lead_and_fail_as_in_kubo() {
     for root in [folder, &plain] {
         assert_eq!(
             served.post(&format!("cat?arg={root}/x")).await.failure(),
-            format!("no link named \"x\" under {root}")
+            format!("no link named \"x\" under {root} (no \"x\" in {root})")
         );
     }
     for (command, text) in [
         ("files/read?arg=/x", "/x: file does not exist"),
         ("files/cp?arg=/x&arg=/y", "cp: cannot get node from path /x: file does not exist"),
         ("files/cp?arg=/d&arg=/x/y", "cp: cannot put node in path /x/y: file does not exist"),
-        (&format!("dag/get?arg={value}/x"), "key not found: \"x\""),
+        (&format!("dag/get?arg={value}/x"), "key not found: \"x\" (no \"x\" after 0 steps of the path)"),
     ] {
         assert_eq!(served.post(command).await.failure(), text);
     }
