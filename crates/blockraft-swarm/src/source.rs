@@ -27,6 +27,8 @@ use crate::web_address::http_url;
 pub(crate) struct Source {
     search: Arc<Search>,
     origins: Mutex<HashSet<String>>,
+    /// The last report, until a block comes. A fetch that has failed reads it after its calls of `get` have ended.
+    reported: Mutex<Option<(Cid, Vec<String>)>>,
     _task: AbortOnDropHandle<Option<()>>,
 }
 
@@ -35,7 +37,18 @@ impl Source {
         let search = Arc::new(Search::new(candidates, root.clone()));
         let running = Arc::clone(&search);
         let _task = AbortOnDropHandle::new(tasks.spawn(async move { running.run().await }));
-        Self { search, origins: Mutex::default(), _task }
+        Self { search, origins: Mutex::default(), reported: Mutex::default(), _task }
+    }
+
+    /// The block that holds the fetch up, and who was asked.
+    fn report(&self) -> Option<(Cid, Vec<String>)> {
+        let (findings, mut reported) = (self.search.findings.lock().clone(), self.reported.lock());
+        if let Some((cid, suppliers)) = self.search.dispatch.schedule.lock().report() {
+            let finders = findings.iter().take(ASKED_MAX / 2).map(|(finder, finding)| format!("{finder}: {finding}"));
+            let lines: Vec<_> = finders.chain(suppliers).take(ASKED_MAX).collect();
+            *reported = Some((cid, if lines.is_empty() { vec![NOBODY.to_owned()] } else { lines }));
+        }
+        reported.clone()
     }
 }
 
@@ -53,20 +66,16 @@ impl BlockSource for Source {
 
     async fn get(&self, cid: &Cid) -> Fetched {
         let Received { block, room } = self.search.dispatch.get(cid).await;
+        *self.reported.lock() = None;
         Fetched::new(block, room)
     }
 
     fn asked(&self) -> Vec<String> {
-        let findings = self.search.findings.lock().clone();
-        let schedule = self.search.dispatch.schedule.lock();
-        let Some((_, suppliers)) = schedule.report() else { return Vec::new() };
-        let finders = findings.iter().take(ASKED_MAX / 2).map(|(finder, finding)| format!("{finder}: {finding}"));
-        let lines: Vec<_> = finders.chain(suppliers).take(ASKED_MAX).collect();
-        if lines.is_empty() { vec![NOBODY.to_owned()] } else { lines }
+        self.report().map(|(_, lines)| lines).unwrap_or_default()
     }
 
     fn sought(&self) -> Option<Cid> {
-        self.search.dispatch.schedule.lock().report().map(|(cid, _)| cid)
+        self.report().map(|(cid, _)| cid)
     }
 
     fn lacking(&self) -> usize {
