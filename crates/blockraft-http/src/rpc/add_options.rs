@@ -47,9 +47,16 @@ fn recipe(query: &Query, defaults: &AddDefaults, block_bytes_max: usize) -> Resu
     };
     let is_trickle = query.flag("trickle", recipe.layout == Layout::Trickle)?;
     recipe.layout = if is_trickle { Layout::Trickle } else { Layout::Balanced };
-    recipe.set_chunker(query.text("chunker").unwrap_or_default(), block_bytes_max).map_err(refusal)?;
-    if let Some(links) = query.number("max-file-links")?.filter(|links| *links != 0) {
-        recipe.set_file_links(links).map_err(refusal)?;
+    // In Kubo, `default` and 0 mean the built-in values, and not the configured ones.
+    let built_in = AddDefaults::default().recipe;
+    match query.text("chunker").unwrap_or_default() {
+        "default" => (recipe.chunker, recipe.profile.chunk_bytes) = (built_in.chunker, built_in.profile.chunk_bytes),
+        chunker => recipe.set_chunker(chunker, block_bytes_max).map_err(refusal)?,
+    }
+    match query.number("max-file-links")? {
+        None => {}
+        Some(0) => recipe.profile.links_per_node = built_in.profile.links_per_node,
+        Some(links) => recipe.set_file_links(links).map_err(refusal)?,
     }
     // Kubo's command always sends the limit, also without `inline`.
     if query.flag("inline", false)? {

@@ -35,6 +35,8 @@ async fn defaults_give_the_cids_of_a_kubo_with_that_import_section() {
             "QmQhPbasKv46ChVYuGu8roP1koXQDdp7VhF5f9wLCLHCtu",
         ),
         ("UnixFSDAGLayout=trickle", "trickle=false", plain),
+        ("UnixFSChunker=size-5", "chunker=default", plain),
+        ("UnixFSFileMaxLinks=2", "chunker=size-5&max-file-links=0", "QmfP7Kgghcn5FLmYSpDNcfBzMHe9qiEyacgpZHGTNcH5w6"),
         (
             "UnixFSDirectoryMaxLinks=2 UnixFSHAMTDirectoryMaxFanout=8",
             "",
