@@ -152,6 +152,9 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
 }
 
 async fn open_cache(cache: &Path, paths: &[PathBuf], hidden: bool) -> Result<FileCache, Failure> {
+    if cache == Path::new("-") || paths.iter().all(|path| path == Path::new("-")) {
+        return Err(Failure::usage("--cache doesn't work with standard input").hint("write --cache FILE FOLDER"));
+    }
     let place = || Some(absolute(cache).ok()?.parent()?.canonicalize().ok()?.join(cache.file_name()?));
     let place = cache.canonicalize().ok().or_else(place).unwrap_or_default();
     let is_added = |below: &Path| hidden || below.iter().all(|name| !name.as_encoded_bytes().starts_with(b"."));

@@ -37,10 +37,13 @@ pub(crate) async fn read(path: &Path) -> Result<PinList, Failure> {
 fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
     let failed = |error: io::Error| Failure::failed(attempt, &error);
     let mut objects = JsonObjects::new(source).map_err(failed)?;
-    let (mut pins, mut has_pin) = (PinList::new()?, false);
+    let (mut pins, mut has_pin, mut count) = (PinList::new()?, false, 0);
     while let Some((line, text)) = objects.next().map_err(failed)? {
         let mut pin = ForeignPin { line: Some(line), ..ForeignPin::default() };
         pin.flaw = fill(&mut pin, &text).err();
+        // A page of `/pins` takes all pins of its oldest millisecond, and many pins may share a whole second.
+        pin.created = pin.created.map(|time| if time % 1_000 == 0 { time + count % 1_000 } else { time });
+        count += 1;
         has_pin |= !pin.cid.is_empty();
         pins.push(&pin)?;
     }

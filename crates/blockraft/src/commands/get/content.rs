@@ -86,7 +86,8 @@ fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
             Failure::failed(attempt(path), &io::Error::other("it has other content")).hint("replace it with --force")
         }
         RestoreError::OtherKind { path } => {
-            Failure::failed(attempt(path), &io::Error::other("another kind of entry is there")).hint("move it away")
+            Failure::failed(attempt(path), &io::Error::other("another kind of entry is there"))
+                .hint("name another place with --output, or move the entry away")
         }
         _ => failure,
     }

@@ -38,6 +38,13 @@ fn each_layout_and_encoding_gives_the_same_pins() {
 }
 
 #[test]
+fn pins_of_one_whole_second_get_different_milliseconds() {
+    let pin = |second| json!({ "cid": "a", "timestamp": format!("1970-01-01T00:00:{second}Z") });
+    let times = pins(json!(["07", "07", "07.5"].map(pin)).to_string()).into_iter().map(|pin| pin.created.unwrap());
+    assert_eq!(times.collect::<Vec<_>>(), [7_000, 7_001, 7_500]);
+}
+
+#[test]
 fn a_bad_line_fails_alone() {
     let long = json!({ "cid": "a", "name": "n".repeat(300_000) }).to_string();
     for bad in [
