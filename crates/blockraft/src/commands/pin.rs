@@ -71,7 +71,7 @@ pub(crate) struct PinAddArguments {
     /// Fetch missing blocks from the IPFS network; needs a member with swarm_fetch
     #[arg(long)]
     fetch: bool,
-    /// A peer to fetch from, as a multiaddress with /p2p/ID; up to 20 times. Implies --fetch
+    /// A peer or gateway to fetch from, as a multiaddress with /p2p/ID, /http or /https; up to 20 times. Implies --fetch
     #[arg(long = "origin", value_name = "ADDRESS", value_parser = fetch::parse_origin)]
     origins: Vec<String>,
     #[command(flatten)]

@@ -79,6 +79,7 @@ fn a_node_without_a_swarm_names_the_settings() {
         (&["pin", "add", &absent][..], 3, "--fetch"),
         (&["pin", "add", "--fetch", &absent], 1, "swarm_fetch = true"),
         (&["pin", "add", "--origin", "localhost", &absent], 2, "peer id"),
+        (&["pin", "add", "--origin", "/dns4/a.example/https", &absent], 1, "swarm_fetch = true"),
         (&["key", "gen", "site"], 1, "swarm_bootstrap"),
         (&["key", "export", "site", "--json"], 2, "--output"),
         (&["name", "resolve", "k51"], 1, "swarm_bootstrap"),

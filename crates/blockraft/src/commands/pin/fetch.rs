@@ -159,11 +159,14 @@ fn sentence(status: &FetchStatus) -> Option<String> {
 /// Checks the form of an origin. The node checks the rest, if it has to fetch.
 pub(super) fn parse_origin(text: &str) -> Result<String, String> {
     let text = value::clean(text);
-    match text.starts_with('/') && (text.contains("/p2p/") || text.contains("/ipfs/")) {
+    match text.starts_with('/') && ["/p2p/", "/ipfs/", "/http"].iter().any(|part| text.contains(part)) {
         true => Ok(text.to_owned()),
-        false => Err("expected an address with a peer id, such as /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW…".to_owned()),
+        false => Err(NO_ORIGIN.to_owned()),
     }
 }
+
+const NO_ORIGIN: &str = "expected an address with a peer id, such as /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW…, or that of a \
+    gateway, such as /dns4/example.org/tcp/443/https";
 
 /// The fetches that are looked at in turn. The others go on unwatched.
 const FOLLOWED_MAX: usize = 32;
