@@ -13,14 +13,17 @@ use blockraft_graph::node::UnixFsNode;
 use blockraft_graph::unixfs::UnixFsKind;
 use blockraft_node::{Consistency, ReadError};
 use libp2p::Multiaddr;
+use parking_lot::Mutex;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use crate::backlog::{Backlog, Key, Rank};
 use crate::counters::Counters;
+use crate::dht::space::{Point, point_of};
 use crate::dht::sweep::Sweep;
 use crate::host::Host;
 use crate::position::{FILE, Position, wall_clock};
+use crate::receipts::Receipts;
 use crate::round::Round;
 use crate::share::Share;
 
@@ -39,6 +42,10 @@ struct Work {
     checking: Vec<Key>,
     /// By [`track_of`], so that new roots never wait for a sweep of other keys.
     tracks: [Track; 2],
+    /// Keys that this round announced before a restart. Each is skipped once.
+    earlier: HashSet<Point>,
+    /// Announced keys that the file of receipts lacks.
+    unsaved: Arc<Mutex<Vec<Point>>>,
 }
 
 #[derive(Default)]
@@ -95,7 +102,10 @@ impl Announcer {
 
     /// Returns when the round is over, or its terms have changed.
     async fn work_through(&self, mut round: Round, addresses: Vec<Multiaddr>) -> Position {
-        let (mut work, mut looks, mut saved) = (Work::default(), interval(LOOK_PERIOD), round.position.clone());
+        let receipts = self.receipts(&round.position);
+        let earlier = spawn_blocking(move || receipts.read()).await.unwrap_or_default();
+        let mut work = Work { earlier, ..Work::default() };
+        let (mut looks, mut saved) = (interval(LOOK_PERIOD), Position::default());
         let (mut resume, mut looked, mut may_list) = (Instant::now(), Instant::now(), true);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.counters.note(SUBJECT, None);
@@ -138,7 +148,8 @@ impl Announcer {
                         self.counters.note(SUBJECT, Some(NO_ADDRESS.to_owned()));
                     }
                     self.start_sweeps(&mut work, &addresses);
-                    self.save(&round.position, &mut saved).await;
+                    let announced = take(&mut *work.unsaved.lock());
+                    self.save(&round.position, announced, &mut saved).await;
                     // A long look leaves time for the work.
                     looks.reset();
                 }
@@ -146,14 +157,21 @@ impl Announcer {
         }
     }
 
-    async fn save(&self, position: &Position, saved: &mut Position) {
+    /// With room for the blocks below roots, and for a batch of each track.
+    fn receipts(&self, position: &Position) -> Receipts {
+        let config = &self.share.config;
+        Receipts::new(&config.folder, position.salt, config.announce_blocks.saturating_add(2 * BATCH_MAX))
+    }
+
+    async fn save(&self, position: &Position, announced: Vec<Point>, saved: &mut Position) {
         let has_moved = *saved != Position { clock: saved.clock, age: saved.age, ..position.clone() };
-        if has_moved || SAVE_PERIOD <= position.age.saturating_sub(saved.age) {
+        if has_moved || !announced.is_empty() || SAVE_PERIOD <= position.age.saturating_sub(saved.age) {
             saved.clone_from(position);
-            let (position, path) = (position.clone(), self.share.config.folder.join(FILE));
+            let (receipts, position, folder) =
+                (self.receipts(position), position.clone(), self.share.config.folder.clone());
             let trouble = spawn_blocking(move || {
-                let error = position.write(&path).err()?;
-                Some(format!("announcing begins again at a restart, unless {} can be written: {error}", path.display()))
+                let error = receipts.append(&announced).and(position.write(&folder.join(FILE))).err()?;
+                Some(format!("a restart repeats announcements, unless {} can be written: {error}", folder.display()))
             });
             self.counters.note("the position", trouble.await.unwrap_or_default());
         }
@@ -178,10 +196,12 @@ impl Announcer {
             track.unswept.store(track.sweeping.len(), Ordering::Relaxed);
             let names = track.sweeping.iter().map(|key| key.vertex.multihash).collect();
             let (counters, unswept) = (Arc::clone(&self.counters), Arc::clone(&track.unswept));
-            let count = move |keys: usize| {
+            let unsaved = Arc::clone(&work.unsaved);
+            let count = move |keys: Vec<Point>| {
                 counters.note(SUBJECT, None);
-                counters.change(|status| status.announced += keys as u64);
-                unswept.fetch_sub(keys, Ordering::Relaxed);
+                counters.change(|status| status.announced += keys.len() as u64);
+                unswept.fetch_sub(keys.len(), Ordering::Relaxed);
+                unsaved.lock().extend(keys);
             };
             let sweep = Sweep::new(self.host.clone(), addresses);
             work.tasks.spawn(async move { Outcome::Swept(number, sweep.run(names, count).await) });
@@ -224,7 +244,8 @@ impl Work {
                     backlog.queue(key.rank).push_back(key);
                     return Err("announcing: the catalog can't be read");
                 };
-                if shared.is_some() && !key.is_announced {
+                let is_announced = key.is_announced || self.earlier.remove(&point_of(key.vertex.multihash.as_bytes()));
+                if shared.is_some() && !is_announced {
                     self.tracks[track_of(key.rank)].checked.push(Key { has_graph: false, ..key });
                 }
                 shared.into_iter().flatten().for_each(|below| backlog.push(below));

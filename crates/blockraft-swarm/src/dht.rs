@@ -9,6 +9,7 @@ pub(crate) mod streams;
 pub(crate) mod sweep;
 pub(crate) mod table;
 
+use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -101,11 +102,13 @@ impl Host {
     }
 
     /// Fills the table, and stays connected to the peers closest to this node. Readers ask those for the address that a
-    /// record lacks after its server's restart.
+    /// record lacks after its server's restart. Peers that the operator has named lead into the DHT too.
     pub(crate) async fn stay_known(self) {
         let mut pause = REFRESH_PAUSE_MIN;
         loop {
-            let closest = self.look_up(Message::new(FIND_NODE, &self.id.to_bytes()), Vec::new(), drop).await;
+            let chosen = self.exchange.peers().into_iter().filter(|peer| peer.is_chosen.load(Ordering::Relaxed));
+            let hints = chosen.map(|peer| Contact::new(peer.id, Vec::new())).collect();
+            let closest = self.look_up(Message::new(FIND_NODE, &self.id.to_bytes()), hints, drop).await;
             let is_large = closest.is_some_and(|closest| REPLICAS <= closest.live.len());
             sleep(if is_large { REFRESH_PAUSE_LARGE } else { pause }).await;
             pause = (2 * pause).min(REFRESH_PAUSE_SMALL);

@@ -1,5 +1,6 @@
 //! The task that owns libp2p's swarm: listeners, dials and connections.
 
+use core::cmp::Reverse;
 use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::collections::HashMap;
@@ -232,14 +233,9 @@ impl Driver {
                 }
                 self.tell_addresses();
             }
-            SwarmEvent::Behaviour(BehavioursEvent::Ping(ping::Event {
-                connection,
-                result: Err(ping::Failure::Timeout),
-                peer,
-            })) => {
-                // On a thin link, the ping waits behind blocks.
+            SwarmEvent::Behaviour(BehavioursEvent::Ping(ping::Event { connection, result: Err(failure), peer })) => {
                 let peer = self.swarm.behaviour().bitswap.0.peer(peer);
-                if !peer.is_some_and(|peer| peer.is_reading() || peer.pulse.is_beating()) {
+                if peer.is_some_and(|peer| peer.has_lost(connection, &failure)) {
                     self.swarm.close_connection(connection);
                 }
             }
@@ -269,12 +265,14 @@ impl Driver {
         self.counters.change(|status| status.addresses = addresses);
     }
 
-    /// Disconnects stalled peers, and counts the routing table.
+    /// Disconnects surplus and stalled peers, and counts the routing table.
     fn do_chores(&mut self) {
-        for idle in surplus(&self.swarm.behaviour().bitswap.0.peers()) {
+        let (peers, dht) = (self.swarm.behaviour().bitswap.0.peers(), self.swarm.behaviour().dht.as_ref());
+        let dialled = dialled_surplus(&peers, |peer| dht.is_some_and(|dht| dht.has_stream(peer)));
+        for idle in surplus(&peers).into_iter().chain(dialled) {
             let _is_gone_already = self.swarm.disconnect_peer_id(idle);
         }
-        for peer in self.swarm.behaviour().bitswap.0.peers() {
+        for peer in peers {
             if peer.is_stalled.load(Ordering::Relaxed) {
                 let _is_gone_already = self.swarm.disconnect_peer_id(peer.id);
             }
@@ -282,6 +280,16 @@ impl Driver {
         let peers = self.table.lock().answering().count() as u64;
         self.counters.change(|status| status.dht_peers = peers);
     }
+}
+
+/// The dialled peers that make way for new dials, the longest idle first. A peer's stream of wants keeps its connection
+/// open, so the servers that a sweep has met would take all places.
+pub(crate) fn dialled_surplus(peers: &[Arc<Peer>], is_asked: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
+    let mut dialled: Vec<_> = peers.iter().filter(|peer| !peer.is_inbound).collect();
+    let Some(excess) = dialled.len().checked_sub(DIALLED_KEPT_MAX) else { return Vec::new() };
+    dialled.retain(|peer| IDLE_TIME_MAX <= peer.idle_time() && !peer.is_kept() && !is_asked(peer.id));
+    dialled.sort_by_cached_key(|peer| Reverse(peer.idle_time()));
+    dialled.into_iter().take(excess).map(|peer| peer.id).collect()
 }
 
 fn limits() -> connection_limits::ConnectionLimits {
@@ -296,6 +304,9 @@ const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 
 /// For connections that neither Bitswap nor the DHT keeps: a sweep of the public DHT meets thousands of peers.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Well below the limit of outgoing connections.
+const DIALLED_KEPT_MAX: usize = 640;
 
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
 

@@ -45,6 +45,7 @@ mod peer_list;
 mod plan;
 mod position;
 mod read_ahead;
+mod receipts;
 mod round;
 mod routers;
 mod running;

@@ -14,6 +14,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Position {
     /// All that the records depend on, apart from the pins.
     pub(crate) terms: String,
+    /// Tells the receipts of this round from those of others.
+    pub(crate) salt: u64,
     /// The wall clock, since 1970.
     pub(crate) clock: Duration,
     /// The round's age at that time.

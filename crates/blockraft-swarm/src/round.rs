@@ -1,6 +1,7 @@
 //! The pins of one round of announcements. A round pages through the older pins, and follows new ones.
 
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{PinId, Vertex};
@@ -40,7 +41,8 @@ impl Round {
         let known = position.newest();
         position.landmarks.retain(|landmark| Some(landmark.id) <= known);
         if known.is_none() {
-            position = Position { terms, clock: wall_clock(), ..Position::default() };
+            position =
+                Position { terms, salt: RandomState::new().hash_one(0), clock: wall_clock(), ..Position::default() };
         }
         let (mut unlisted, mut listing) = (0, Some(None));
         while let Some(after) = listing {

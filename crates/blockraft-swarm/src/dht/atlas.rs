@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use parking_lot::Mutex;
+
 use crate::dht::lookup::Closest;
 use crate::dht::space::{Contact, Point, REPLICAS, by_distance, point_of};
 
@@ -80,14 +82,25 @@ impl Atlas {
 impl Gap {
     /// A key in the cell, found by trial, since peers hash the key of a request. Some demand the form of a peer id.
     pub(crate) fn key(self) -> Vec<u8> {
-        let (mut key, mut trial) = ([&[0x12, 32][..], &[0; 32]].concat(), 0_u64);
-        while (point_of(&key) ^ self.0) >> CELL_BITS != 0 {
-            trial += 1;
-            key[2..10].copy_from_slice(&trial.to_le_bytes());
+        let (mut key, (last, by_cell)) = ([&[0x12, 32][..], &[0; 32]].concat(), &mut *TRIALS.lock());
+        let cell_of = |point: Point| (point >> CELL_BITS) as usize;
+        while by_cell[cell_of(self.0)] == 0 {
+            *last += 1;
+            key[2..6].copy_from_slice(&last.to_le_bytes());
+            let first = &mut by_cell[cell_of(point_of(&key))];
+            if *first == 0 {
+                *first = *last;
+            }
         }
+        key[2..6].copy_from_slice(&by_cell[cell_of(self.0)].to_le_bytes());
         key
     }
 }
+
+/// The last trial, and the first that fell into each cell, or zero. A cell takes thousands of trials, so none is repeated.
+static TRIALS: Mutex<(u32, [u32; CELLS])> = Mutex::new((0, [0; CELLS]));
+
+const CELLS: usize = 1 << (Point::BITS - CELL_BITS);
 
 /// The bits in which the points of a cell differ. That makes 8,192 cells.
 const CELL_BITS: u32 = 51;

@@ -1,13 +1,13 @@
 //! The key space of the DHT, in which the distance of two points is their XOR.
 
-use libp2p::kad::KBucketKey;
+use blockraft_blocks::{HashCode, Multihash};
 use libp2p::{Multiaddr, PeerId};
 
 /// The first 64 bits of a key's SHA-256.
 pub(crate) type Point = u64;
 
 pub(crate) fn point_of(key: &[u8]) -> Point {
-    KBucketKey::new(key).hashed_bytes().first_chunk().copied().map_or(0, u64::from_be_bytes)
+    Multihash::of(HashCode::Sha2_256, key).digest().first_chunk().copied().map_or(0, u64::from_be_bytes)
 }
 
 /// A peer of the DHT.

@@ -61,6 +61,11 @@ impl Streams {
         opened.await.ok()
     }
 
+    pub(crate) fn has_stream(&self, peer: PeerId) -> bool {
+        let is_used = |connection: &Connection| connection.places.available_permits() < STREAMS_MAX;
+        self.connections.lock().get(&peer).is_some_and(|connections| connections.iter().any(is_used))
+    }
+
     fn handler(&self, peer: PeerId) -> Handler {
         let (sender, requests) = mpsc::channel(STREAMS_MAX);
         let connection = Connection { requests: sender, places: Arc::new(Semaphore::new(STREAMS_MAX)) };

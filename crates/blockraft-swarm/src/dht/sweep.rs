@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::collections::{HashMap, HashSet};
 
 use blockraft_blocks::Multihash;
+use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
@@ -29,7 +30,8 @@ type Key = (Point, Multihash);
 struct Parcel {
     to: Contact,
     standing: Standing,
-    names: Vec<Multihash>,
+    /// Framed messages, which all holders of a key share.
+    records: Vec<Bytes>,
 }
 
 impl Sweep {
@@ -39,7 +41,7 @@ impl Sweep {
 
     /// Names this node as the provider of each key to its closest live peers. Tells `count` of announced keys on the way,
     /// and returns the others.
-    pub(crate) async fn run(&self, names: Vec<Multihash>, count: impl Fn(usize)) -> HashSet<Multihash> {
+    pub(crate) async fn run(&self, names: Vec<Multihash>, count: impl Fn(Vec<Point>)) -> HashSet<Multihash> {
         let mut keys: Vec<Key> = names.iter().map(|name| (point_of(name.as_bytes()), *name)).collect();
         keys.sort_unstable();
         // The first region of a small DHT serves all lanes.
@@ -52,7 +54,7 @@ impl Sweep {
     }
 
     /// Returns the keys that are left when no peer answers any more.
-    async fn lane<'a>(&self, mut keys: &'a [Key], count: &impl Fn(usize)) -> &'a [Key] {
+    async fn lane<'a>(&self, mut keys: &'a [Key], count: &impl Fn(Vec<Point>)) -> &'a [Key] {
         while let Some((first, _)) = keys.first()
             && self.explore(*first).await.is_some()
         {
@@ -61,7 +63,7 @@ impl Sweep {
             if self.announce(region).await.is_none() {
                 break;
             }
-            count(region.len());
+            count(region.iter().map(|(point, _)| *point).collect());
             keys = rest;
         }
         keys
@@ -77,7 +79,7 @@ impl Sweep {
         }
     }
 
-    /// A peer that fails or lags is replaced by the next closest.
+    /// A peer that fails or lags is replaced by the next closest, as long as the DHT has one.
     async fn announce(&self, keys: &[Key]) -> Option<()> {
         let (mut sent, mut is_taken) = (HashSet::new(), false);
         loop {
@@ -88,14 +90,14 @@ impl Sweep {
                     lagging.insert(point, parcel.to.clone());
                     deliveries = &awaited;
                 }
-                deliveries.push(parcel.deliver(self.host.clone(), self.provider.clone()).boxed());
+                deliveries.push(parcel.deliver(self.host.clone()).boxed());
             }
             self.host.leave_running(others);
             for point in self.host.gather(awaited).await {
                 lagging.remove(&point);
                 is_taken = true;
             }
-            if lagging.is_empty() || !is_taken {
+            if lagging.is_empty() {
                 return is_taken.then_some(());
             }
             lagging.into_values().for_each(|contact| self.atlas.lock().note(contact, Standing::Lagging));
@@ -105,12 +107,15 @@ impl Sweep {
     /// What the holders of the keys lack, by holder. `sent` has pairs of a holder and a key's index.
     async fn parcels(&self, keys: &[Key], sent: &mut HashSet<(Point, usize)>) -> Option<HashMap<Point, Parcel>> {
         let mut parcels = HashMap::new();
+        let mut message = Message { kind: ADD_PROVIDER, providers: vec![self.provider.clone()], ..Message::default() };
         for (index, (point, name)) in keys.iter().enumerate() {
             self.explore(*point).await?;
+            name.as_bytes().clone_into(&mut message.key);
+            let record = Bytes::from(message.framed());
             for (to, standing) in self.atlas.lock().holders(*point).ok()? {
                 if sent.insert((to.point, index)) {
-                    let empty = || Parcel { to: to.clone(), standing: *standing, names: Vec::new() };
-                    parcels.entry(to.point).or_insert_with(empty).names.push(*name);
+                    let empty = || Parcel { to: to.clone(), standing: *standing, records: Vec::new() };
+                    parcels.entry(to.point).or_insert_with(empty).records.push(record.clone());
                 }
             }
         }
@@ -120,16 +125,12 @@ impl Sweep {
 
 impl Parcel {
     /// Records get no answer. But a peer reads a stream in order, so the answer to a request behind them is their receipt.
-    async fn deliver(self, host: Host, provider: Named) -> Option<Point> {
+    async fn deliver(self, host: Host) -> Option<Point> {
         let (mut stream, _place) = timeout(SILENCE_MAX, host.open(&self.to)).await.ok()??;
-        let mut record = Message { kind: ADD_PROVIDER, providers: vec![provider], ..Message::default() };
-        let (mut names, mut burst) = (self.names.into_iter(), FIRST_BURST);
-        while !names.as_slice().is_empty() {
+        let (mut records, mut burst) = (self.records.into_iter(), FIRST_BURST);
+        while !records.as_slice().is_empty() {
             let (begun, mut messages) = (Instant::now(), Vec::new());
-            for name in names.by_ref().take(burst) {
-                name.as_bytes().clone_into(&mut record.key);
-                messages.extend(record.framed());
-            }
+            records.by_ref().take(burst).for_each(|record| messages.extend_from_slice(&record));
             messages.extend(Message::new(FIND_NODE, &host.id.to_bytes()).framed());
             timeout(SILENCE_MAX, exchange(&mut stream, &messages, FIND_NODE)).await.ok()??;
             burst = if begun.elapsed() < BURST_TIME { 4 * burst } else { burst / 2 }.clamp(FIRST_BURST, BURST_MAX);

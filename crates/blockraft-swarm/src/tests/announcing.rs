@@ -1,5 +1,6 @@
 //! Announcements, and fetches from providers.
 
+use core::time::Duration;
 use std::net::TcpListener;
 use std::sync::Arc;
 
@@ -8,10 +9,14 @@ use blockraft_catalog::{PinId, Vertex};
 use blockraft_node::swarm::{Sharing, SwarmConfig};
 use blockraft_types::LogIndex;
 use futures::future::join_all;
-use libp2p::PeerId;
+use libp2p::{Multiaddr, PeerId};
 use tokio::sync::Barrier;
 
+use crate::address::PeerAddress;
 use crate::backlog::{Backlog, Key, Rank};
+use crate::bitswap::peer::Peer;
+use crate::dht::space::point_of;
+use crate::host::dialled_surplus;
 use crate::incomplete::Incomplete;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::member::{Member, unknown, until};
@@ -136,6 +141,49 @@ async fn an_idle_node_returns_to_a_server_that_has_lost_its_connection() {
         until(async || dht.with_swarm(move |swarm| swarm.disconnect_peer_id(id).is_ok()).await).await;
         until(async || dht.with_swarm(move |swarm| swarm.disconnect_peer_id(id).is_err()).await).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_its_20_closest_servers_refuse_goes_to_the_next() {
+    let (willing, refusing) = (DhtServer::start().await, join_all((0..20).map(|_| DhtServer::refusing())).await);
+    let point = |server: &DhtServer| point_of(&PeerAddress::parse(&server.address).unwrap().peer.to_bytes());
+    let (far, near): (_, Vec<_>) = (point(&willing), refusing.iter().map(point).collect());
+    let text = (0..u32::MAX).map(u32::to_be_bytes).find(|text| {
+        let key = point_of(Multihash::of(HashCode::Sha2_256, text).as_bytes());
+        near.iter().all(|near| near ^ key < far ^ key)
+    });
+    let origin = Member::new(|config| {
+        announcing(&willing)(config);
+        config.bootstrap.extend(refusing.iter().map(|server| server.address.clone()));
+    });
+    let origin = origin.await;
+    let leaf = origin.leaf(text.unwrap()).await;
+    origin.pin(&leaf, "public/root").await;
+    until(async || origin.swarm.status().announced == 1 && willing.knows(&leaf).await).await;
+    assert!(!refusing[0].knows(&leaf).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_named_peer_leads_into_the_dht_if_no_bootstrap_peer_does() {
+    let (dht, no_server) = (DhtServer::start().await, Member::sharing().await);
+    let member = Member::new(|config| {
+        dht.join(config);
+        (config.bootstrap, config.peers) = (vec![no_server.address()], vec![dht.address.clone()]);
+    });
+    let member = member.await;
+    until(async || member.swarm.status().dht_peers == 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_longest_idle_of_too_many_dialled_peers_leave() {
+    let mut peers = Vec::new();
+    for number in 0..643 {
+        peers.push(Arc::new(Peer::new(PeerId::random(), Multiaddr::empty(), number == 0)));
+        tokio::time::advance(Duration::from_secs(1)).await;
+    }
+    peers[1].note_use();
+    assert_eq!(dialled_surplus(&peers, |peer| peer == peers[2].id), [peers[3].id, peers[4].id]);
+    assert_eq!(dialled_surplus(&peers[..641], |_| false), []);
 }
 
 #[test]

@@ -34,11 +34,20 @@ impl DhtServer {
     }
 
     /// A server that passes the barrier twice at the first record of either kind, and answers nothing in between.
-    pub(super) async fn pausing(mut barrier: Option<Arc<Barrier>>) -> Self {
+    pub(super) async fn pausing(barrier: Option<Arc<Barrier>>) -> Self {
+        Self::new(barrier, 16 << 10).await
+    }
+
+    /// A server that answers look-ups, and ends a stream at a provider record, which is longer.
+    pub(super) async fn refusing() -> Self {
+        Self::new(None, 64).await
+    }
+
+    async fn new(mut barrier: Option<Arc<Barrier>>, message_bytes_max: usize) -> Self {
         let key = Keypair::generate_ed25519();
         let (id, protocol) = (key.public().to_peer_id(), StreamProtocol::new("/ipfs/lan/kad/1.0.0"));
         let mut config = kad::Config::new(protocol);
-        config.set_record_filtering(kad::StoreInserts::FilterBoth);
+        config.set_record_filtering(kad::StoreInserts::FilterBoth).set_max_packet_size(message_bytes_max);
         let mut kademlia = kad::Behaviour::with_config(id, MemoryStore::new(id), config);
         kademlia.set_mode(Some(kad::Mode::Server));
         let transport = transport(&key, DialFilter::default(), Dns::new(None).unwrap()).unwrap();

@@ -11,7 +11,7 @@ use crate::address::PeerAddress;
 use crate::dht::atlas::{Atlas, Standing};
 use crate::dht::lookup::{Closest, Lookup, Next};
 use crate::dht::message::{Answer, GET_PROVIDERS, Message, Named};
-use crate::dht::space::{Contact, Point, point_of};
+use crate::dht::space::{Contact, Point, by_distance, point_of};
 use crate::dht::table::Table;
 use crate::tests::member::unknown;
 
@@ -117,6 +117,68 @@ async fn a_few_look_ups_give_every_key_its_closest_live_peers() {
         }
         assert!(lookups <= lookups_max, "{lookups} look-ups among {size} servers");
     }
+}
+
+/// Servers, sorted by their points. Each knows 20 per bucket, and a third are silent.
+struct LargeDht(Vec<Contact>);
+
+impl LargeDht {
+    fn is_live(point: Point) -> bool {
+        !point.is_multiple_of(3)
+    }
+
+    fn answer(&self, server: Point, target: Point) -> Vec<Contact> {
+        let mut known = Vec::new();
+        for bit in 40..64 {
+            let prefix = (server >> bit) ^ 1;
+            let [begin, end] = [0, 1].map(|more| self.0.partition_point(|peer| peer.point >> bit < prefix + more));
+            let step = ((end - begin) / 20).max(1);
+            known.extend(self.0[begin..end].iter().skip(server as usize % step).step_by(step).take(20));
+        }
+        known.sort_unstable_by_key(|peer| peer.point ^ target);
+        known.into_iter().take(20).cloned().collect()
+    }
+
+    async fn look_up(&self, target: Point, table: &mut Table, hints: Vec<Contact>) -> Closest {
+        let (mut lookup, mut open) = (Lookup::new(target, table, hints), FuturesUnordered::new());
+        loop {
+            match lookup.next(table) {
+                Next::Ask(peer) => {
+                    let milliseconds = if Self::is_live(peer.point) { 50 + peer.point % 1_201 } else { 10_000 };
+                    open.push(sleep(Duration::from_millis(milliseconds)).map(move |()| peer));
+                }
+                Next::Wait(until) => match timeout_at(until, open.next()).await {
+                    Ok(Some(peer)) if Self::is_live(peer.point) => {
+                        lookup.take(peer.point, Some(&self.answer(peer.point, target)));
+                        table.note_answer(peer);
+                    }
+                    Ok(peer) => lookup.take(peer.unwrap().point, None),
+                    Err(_) => {}
+                },
+                Next::End => return lookup.finish(table).unwrap(),
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn among_10_000_servers_keys_reach_their_closest_live_ones_and_hardly_an_honest_one_is_blamed() {
+    let (mut dht, mut table) = (LargeDht((1..=10_000).map(contact).collect()), Table::new(contact(0).id));
+    dht.0.sort_unstable_by_key(|server| server.point);
+    let live: Vec<_> = dht.0.iter().map(|server| server.point).filter(|point| LargeDht::is_live(*point)).collect();
+    table.note_answer(dht.0.iter().find(|server| server.point == live[0]).unwrap().clone());
+    let (mut atlas, mut found, mut lookups, begun) = (Atlas::new(), Vec::new(), 0, Instant::now());
+    for key in (0..10_u32).map(|number| point_of(&number.to_be_bytes())) {
+        while let Some(gap) = atlas.holders(key).err() {
+            atlas.take(dht.look_up(point_of(&gap.key()), &mut table, atlas.hints(gap)).await);
+            lookups += 1;
+        }
+        let holders: Vec<_> = atlas.holders(key).unwrap().iter().map(|(holder, _)| holder.point).collect();
+        found.push(by_distance(&live, key).take(20).filter(|point| holders.contains(point)).count());
+    }
+    let blamed = dht.0.iter().filter(|server| table.misleading.contains(server.id)).count();
+    let report = format!("found {found:?} and blamed {blamed} in {lookups} look-ups and {:?}", begun.elapsed());
+    assert!(found == [20; 10] && blamed <= 1 && lookups <= 40, "{report}");
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Announcements after a restart.
 
 use core::time::Duration;
+use std::collections::HashSet;
 use std::fs;
 
 use blockraft_blocks::{Block, Codec, HashCode};
@@ -8,6 +9,7 @@ use blockraft_node::swarm::Sharing;
 use tempfile::TempDir;
 
 use crate::position::{FILE, Position, Stage};
+use crate::receipts::Receipts;
 use crate::round::Round;
 use crate::share::Share;
 use crate::tests::dht_server::DhtServer;
@@ -50,6 +52,35 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
     origin.config.share = Sharing::All;
     origin.reopen().await;
     assert_eq!(announced(&origin, 3).await, 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restart_amid_a_batch_sends_only_the_keys_without_a_receipt() {
+    let (dht, mut origin) = (DhtServer::start().await, Member::sharing().await);
+    origin.pin(&origin.list(&[origin.leaf("one").await, origin.leaf("two").await]).await, "pin").await;
+    dht.join(&mut origin.config);
+    (origin.config.announce, origin.config.addresses) = (true, vec!["127.0.0.1:1".to_owned()]);
+    let [file, receipts] = [FILE, "receipts"].map(|name| origin.config.folder.join(name));
+    let saved = || serde_json::from_slice::<Position>(&fs::read(&file).ok()?).ok();
+    for due in [3, 1] {
+        origin.reopen().await;
+        until(async || saved().is_some_and(|position| position.stage == Stage::Done)).await;
+        assert_eq!(origin.swarm.status().announced, due);
+        Position { stage: Stage::Begin, ..saved().unwrap() }.write(&file).unwrap();
+        fs::write(&receipts, &fs::read(&receipts).unwrap()[..20]).unwrap();
+    }
+}
+
+#[test]
+fn receipts_are_bounded_outlast_a_torn_entry_and_hold_in_no_other_round() {
+    let folder = TempDir::new().unwrap();
+    let [own, other] = [1 << 40, 1 << 50].map(|salt| Receipts::new(folder.path(), salt, 2));
+    fs::write(folder.path().join("receipts"), "torn").unwrap();
+    own.append(&[1, 2, 3, 4]).unwrap();
+    assert_eq!(own.read(), HashSet::from([1, 2, 3, 4]));
+    own.append(&[5]).unwrap();
+    assert_eq!(own.read(), HashSet::from([4, 5]));
+    assert!(other.read().is_disjoint(&own.read()));
 }
 
 async fn listed(member: &Member, saved: Option<Position>) -> Round {
