@@ -58,7 +58,7 @@ pub(crate) struct Swarm {
     /// How many pins the part `move` takes over
     #[arg(long, value_name = "N", default_value_t = 30, requires = "swarm", conflicts_with = "small")]
     #[arg(value_parser = clap::value_parser!(u32).range(6..))]
-    pins: u32,
+    pinset: u32,
 
     /// How many keys the part `announce` times
     #[arg(long, value_name = "N", default_value_t = 10_000, requires_all = ["swarm", "only"])]
@@ -142,7 +142,7 @@ impl Swarm {
                 Part::Names => names::check(plan, &mut steps),
                 Part::Owners => owners::check(plan, &mut steps),
                 Part::Networks => networks::check(plan, &mut steps),
-                Part::Move => migration::check(plan, self.pins as usize, &mut steps),
+                Part::Move => migration::check(plan, self.pinset as usize, &mut steps),
                 Part::Roots => roots::check(plan, &mut steps),
                 Part::Load => load::check(plan, &mut steps),
                 Part::Compliance => compliance::check(plan, self.specification.as_deref(), &mut steps),

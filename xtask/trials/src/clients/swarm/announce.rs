@@ -52,7 +52,7 @@ pub(crate) fn measure(plan: &Plan<'_>, size: Size, pairs: u32, steps: &mut Steps
         "method: a file of {keys} leaves. Each run has {servers} new DHT servers of Kubo {VERSION}, at {LATENCY:?} each \
          way. Once the contestant has announced a key to all, {FROZEN} are frozen. The time runs from `pin/add` at the \
          node, or `routing/provide` at Kubo, until every live server has a record for each leaf in its datastore. \
-         All processes share this machine's cores."
+         If Kubo leaves records out, its time is scaled up to all records. All processes share this machine's cores."
     );
     steps.run("announcing at least as fast as Kubo", ("Kubo", 0), || {
         let [node, kubo] = [0, 1].map(|side| spread(times.iter().map(|pair| pair[side].as_secs_f64()))[1]);
@@ -75,7 +75,7 @@ fn one_run(plan: &Plan<'_>, folder: &Path, size: Size, side: Side, delay: Durati
         Side::Node => {
             let settings = format!("{ANNOUNCING}swarm_bootstrap = {addresses:?}");
             let node = Lone::start(plan, &folder.join("cluster"), &settings)?;
-            dht.time(node.rpc, "pin/add", size.keys, delay)
+            dht.time(node.rpc, side, size.keys, delay)
         }
         Side::Kubo => {
             let kubo = Peer::start_with(&folder.join("rival"), Role::Provider, |config| {
@@ -90,7 +90,7 @@ fn one_run(plan: &Plan<'_>, folder: &Path, size: Size, side: Side, delay: Durati
                 stat()?["Sweep"]["schedule"]["avg_prefix_length"].as_f64().filter(|bits| 0.0 <= *bits)
             })
             .context("the sweep stays offline")?;
-            dht.time(kubo.rpc, "routing/provide", size.keys, Duration::ZERO)
+            dht.time(kubo.rpc, side, size.keys, Duration::ZERO)
         }
     }
 }
@@ -102,7 +102,11 @@ struct Dht<'a> {
 }
 
 impl Dht<'_> {
-    fn time(&self, contestant: Rpc, command: &str, keys: usize, delay: Duration) -> Result<Duration> {
+    fn time(&self, contestant: Rpc, side: Side, keys: usize, delay: Duration) -> Result<Duration> {
+        let command = match side {
+            Side::Node => "pin/add",
+            Side::Kubo => "routing/provide",
+        };
         let announce = |cid: &str| contestant.call(&format!("{command}?arg={cid}&recursive=true"), &[]);
         let file = [("file".to_owned(), content::random(32 * keys)?)];
         let root = contestant.hash("add?pin=false&raw-leaves=true&chunker=size-32", &file)?;
@@ -112,7 +116,7 @@ impl Dht<'_> {
 
         let first = [content::block(contestant, 100)?];
         announce(&first[0])?;
-        self.until_stored(self.expect(&first)?, PATIENCE).context("before the freeze")?;
+        ensure!(self.until_stored(self.expect(&first)?)?.1 == 0, "the first key hasn't reached all servers");
         let (live, mut records) = (self.servers.len() - FROZEN, self.expect(&leaves)?);
         records.truncate(live);
         ensure!(records[0].lacking()? == keys, "keys were announced before the start");
@@ -120,32 +124,44 @@ impl Dht<'_> {
         let begun = Instant::now();
         wait::pause(delay);
         announce(&root)?;
-        self.until_stored(records, 10 * PATIENCE)?;
-        Ok(begun.elapsed())
+        let (last, lost) = self.until_stored(records)?;
+        let (took, all) = (last - begun, keys * live);
+        println!("{side:?}: {} of {all} records were stored in {took:.2?}", all - lost);
+        // Beside frozen servers, Kubo's sweep may end without having sent all keys.
+        ensure!(lost == 0 || (matches!(side, Side::Kubo) && lost < all), "{lost} records are lacking");
+        Ok(took.mul_f64(all as f64 / (all - lost) as f64))
     }
 
     fn expect(&self, cids: &[String]) -> Result<Vec<Records>> {
         (0..self.servers.len()).map(|place| Records::expect(&self.folder.join(place.to_string()), cids)).collect()
     }
 
+    /// Waits until all records are stored, or no more come. Returns when the last was seen, and how many are lacking.
     /// Watches one server at a time, which leaves the processors to the contestant.
-    fn until_stored(&self, records: Vec<Records>, limit: Duration) -> Result<()> {
-        let begun = Instant::now();
+    fn until_stored(&self, records: Vec<Records>) -> Result<(Instant, usize)> {
+        let (mut last, mut lost) = (Instant::now(), 0);
         for (server, mut records) in self.servers.iter().zip(records) {
-            while let lacking @ 1.. = records.lacking()? {
-                ensure!(begun.elapsed() < limit, "after {limit:?}, a server lacks up to {lacking} records");
-                if lacking <= UNWRITTEN_MAX {
-                    let _timed_out = server.rpc.ask(&format!("routing/findprovs?arg={ABSENT}&timeout=20ms"), &[])?;
+            let flush = || server.rpc.ask(&format!("routing/findprovs?arg={ABSENT}&timeout=50ms"), &[]).map(drop);
+            let mut lacking = records.lacking()?;
+            while 0 < lacking && last.elapsed() < PATIENCE {
+                if lacking <= UNWRITTEN_MAX || 8 * POLL < last.elapsed() {
+                    flush()?;
                 }
-                if 0 < records.lacking()? {
-                    wait::pause(Duration::from_millis(250));
+                let before = std::mem::replace(&mut lacking, records.lacking()?);
+                if lacking < before {
+                    last = Instant::now();
+                }
+                if 0 < lacking {
+                    wait::pause(POLL);
                 }
             }
+            lost += lacking;
         }
-        Ok(())
+        Ok((last, lost))
     }
 }
 
+const POLL: Duration = Duration::from_millis(250);
 const FROZEN: usize = 3;
 const ANNOUNCING: &str = "swarm_share = \"pinned\"\nswarm_announce = true\nswarm_dht = \"lan\"\n";
 
