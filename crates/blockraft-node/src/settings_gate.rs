@@ -54,7 +54,7 @@ impl Node {
         if reader.freshness.proof(reader.now()).is_none() {
             // At the clock's origin, a proof of any age is valid.
             let has_caught_up = reader.freshness.proof(Moment(Duration::ZERO)).is_some();
-            if has_caught_up && self.settings_references()?.all.is_empty() {
+            if has_caught_up && self.has_no_settings()? {
                 return Ok(());
             }
             let mut is_alone = gate.is_alone.subscribe();
@@ -83,6 +83,17 @@ impl Node {
     #[must_use]
     pub fn cluster_sharing(&self) -> Option<Sharing> {
         *self.shared.settings.sharing.lock()
+    }
+
+    /// Remembers a yes until the next entry, since every served block asks.
+    fn has_no_settings(&self) -> Result<bool, ReadError> {
+        let (applied, none_as_of) = (self.shared.reader.rows.state().position.index, &self.shared.settings.none_as_of);
+        if Some(applied) <= *none_as_of.lock() {
+            return Ok(true);
+        }
+        let found = self.settings_references()?;
+        *none_as_of.lock() = found.all.is_empty().then_some(found.applied);
+        Ok(found.all.is_empty())
     }
 
     fn settings_references(&self) -> Result<SettingsReferences, ReadError> {

@@ -10,6 +10,8 @@ use crate::swarm::config::Sharing;
 pub(crate) struct SettingsState {
     /// The entry whose settings are in force; `None` if nobody follows the settings.
     pub(crate) in_force: watch::Sender<Option<LogIndex>>,
+    /// An entry as of which the cluster had no settings.
+    pub(crate) none_as_of: Mutex<Option<LogIndex>>,
     /// Whether the node has given up waiting for a leader.
     pub(crate) is_alone: watch::Sender<bool>,
     /// Notified by a request that waits for newer settings.
