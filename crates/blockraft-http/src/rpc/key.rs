@@ -19,7 +19,7 @@ pub(crate) async fn generate(call: Call) -> Result<Response, Failure> {
 /// Leaves out the keys that only other members have.
 pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
     let (text, mut told) = (NameText::of(&call.query)?, Vec::new());
-    let mut keys = call.swarm()?.keys().await?;
+    let mut keys = if let Some(swarm) = call.node().swarm() { swarm.keys().await? } else { Vec::new() };
     keys.retain(|key| key.name.is_some());
     keys.sort_by_cached_key(|key| key.name.clone().filter(|name| name != OWN_KEY));
     for key in keys {
