@@ -39,11 +39,12 @@ async fn want(peer: &Peer, cid: &Cid, wanted: Wanted) -> Result<Reply, Miss> {
         };
         let _place = places.acquire().await;
         peer.note_use();
-        let (_ticket, reply) = peer.wants.add(cid, wanted);
+        let (ticket, reply) = peer.wants.add(cid, wanted);
         tokio::select! {
             biased;
             reply = reply => reply.map_err(|_| failed("takes no Bitswap messages")),
             () = peer.pulse.silence(patience) => Err(failed("sent no answer, or wrong bytes")),
+            never = ticket.remind() => match never {},
         }
     };
     peer.gone.run_until_cancelled(asking).await.unwrap_or_else(|| Err(failed(CLOSED)))

@@ -2,10 +2,11 @@
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
+use std::io;
 use std::sync::Arc;
 
 use libp2p::swarm::ConnectionId;
-use libp2p::{Multiaddr, PeerId, Stream};
+use libp2p::{Multiaddr, PeerId, Stream, ping};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -90,7 +91,7 @@ impl Peer {
     }
 
     /// Whether blocks are on their way to the peer.
-    pub(crate) fn is_reading(&self) -> bool {
+    fn is_reading(&self) -> bool {
         self.sending.available_permits() < MESSAGE_BYTES_MAX
     }
 
@@ -98,6 +99,21 @@ impl Peer {
     pub(crate) fn idle_time(&self) -> Duration {
         let is_busy = self.is_reading() || self.blocks.available_permits() < BLOCKS_MAX;
         if is_busy || self.is_chosen.load(Ordering::Relaxed) { Duration::ZERO } else { self.served.lock().elapsed() }
+    }
+
+    /// Whether a failed ping shows that `connection` is dead. On a thin link, the ping only waits behind blocks.
+    pub(crate) fn has_lost(&self, connection: ConnectionId, failure: &ping::Failure) -> bool {
+        let is_late = match failure {
+            ping::Failure::Timeout => true,
+            // libp2p hides the first failure, and the next ping gets no stream.
+            ping::Failure::Other { error } => {
+                error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::TimedOut)
+            }
+            ping::Failure::Unsupported => false,
+        };
+        let is_newest = self.connections.lock().last().is_some_and(|(id, _)| *id == connection);
+        let is_busy = self.is_reading() || self.served.lock().elapsed() < DRAIN_TIME || self.pulse.is_beating();
+        is_late && !(is_newest && is_busy)
     }
 
     /// Whether the connections stay without a stream.
@@ -125,6 +141,9 @@ const STREAMS_MAX: usize = 128;
 
 /// Longer than the pause between two questions of a fetch.
 const KEPT_AFTER_USE: Duration = Duration::from_secs(60);
+
+/// How long a sent block may stay in the buffers of a thin link.
+const DRAIN_TIME: Duration = Duration::from_secs(60);
 
 const READING_LONG_BYTES_MAX: usize = 8 << 20;
 

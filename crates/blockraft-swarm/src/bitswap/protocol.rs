@@ -2,6 +2,7 @@
 
 use core::convert::Infallible;
 use core::task::{Context, Poll};
+use core::time::Duration;
 use std::sync::Arc;
 
 use libp2p::core::Endpoint;
@@ -68,7 +69,7 @@ impl ConnectionHandler for Handler {
     type OutboundOpenInfo = StreamRequest;
 
     fn listen_protocol(&self) -> SubstreamProtocol<Upgrade, ()> {
-        SubstreamProtocol::new(ReadyUpgrade::new(PROTOCOL), ())
+        SubstreamProtocol::new(ReadyUpgrade::new(PROTOCOL), ()).with_timeout(OPENING_TIME_MAX)
     }
 
     fn connection_keep_alive(&self) -> bool {
@@ -77,7 +78,7 @@ impl ConnectionHandler for Handler {
 
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<ConnectionHandlerEvent<Upgrade, StreamRequest, Infallible>> {
         let Poll::Ready(Some(request)) = self.0.requests.poll_recv(context) else { return Poll::Pending };
-        let protocol = SubstreamProtocol::new(ReadyUpgrade::new(PROTOCOL), request);
+        let protocol = SubstreamProtocol::new(ReadyUpgrade::new(PROTOCOL), request).with_timeout(OPENING_TIME_MAX);
         Poll::Ready(ConnectionHandlerEvent::OutboundSubstreamRequest { protocol })
     }
 
@@ -95,3 +96,6 @@ impl ConnectionHandler for Handler {
 }
 
 pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/ipfs/bitswap/1.2.0");
+
+/// On a thin link, the first bytes of a stream wait behind blocks.
+const OPENING_TIME_MAX: Duration = Duration::from_secs(60);

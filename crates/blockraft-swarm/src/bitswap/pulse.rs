@@ -33,9 +33,9 @@ impl Pulse {
         Arrival(self)
     }
 
-    /// Whether blocks are coming, behind which a ping may wait.
+    /// Whether messages are coming, behind which a ping may wait.
     pub(crate) fn is_beating(&self) -> bool {
-        0 < self.arriving.load(Ordering::Relaxed) || self.delivered.lock().elapsed() < BEAT_TIME
+        0 < self.arriving.load(Ordering::Relaxed) || self.heard.lock().elapsed() < BEAT_TIME
     }
 
     /// Reads until `buffer` is full or the stream ends, and returns the length. `count` learns of each part.
@@ -98,4 +98,4 @@ const STREAM_SILENCE_MAX: Duration = Duration::from_secs(300);
 /// For a sender of messages without blocks.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
-const BEAT_TIME: Duration = Duration::from_secs(10);
+const BEAT_TIME: Duration = Duration::from_secs(45);

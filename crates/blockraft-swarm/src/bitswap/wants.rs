@@ -1,11 +1,14 @@
 //! The blocks that this node wants from one peer.
 
+use core::convert::Infallible;
+use core::time::Duration;
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid, Multihash};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
+use tokio::time::sleep;
 
 use crate::bitswap::message::Entry;
 
@@ -24,6 +27,8 @@ struct State {
     /// Whether the peer may have lost the wants that were sent.
     is_lost: bool,
     next_id: u64,
+    /// The newest waiter that got its block.
+    delivered_id: u64,
     /// The number of entries sent.
     sent: u32,
 }
@@ -84,7 +89,10 @@ impl Wants {
 
     /// Hands a block to its waiters; false if there are none.
     pub(crate) fn deliver(&self, received: Received) -> bool {
-        let waiters = self.state.lock().waiters.remove(received.block.multihash());
+        let mut state = self.state.lock();
+        let waiters = state.waiters.remove(received.block.multihash());
+        state.delivered_id = waiters.iter().flatten().map(|waiter| waiter.id).fold(state.delivered_id, u64::max);
+        drop(state);
         let is_wanted = waiters.is_some();
         waiters.into_iter().flatten().for_each(|waiter| drop(waiter.reply.send(Reply::Block(received.clone()))));
         is_wanted
@@ -140,6 +148,22 @@ impl Wants {
     }
 }
 
+impl Ticket<'_> {
+    /// Sends the want again when the peer has answered much later ones. Kubo forgets a want whose answer it couldn't send,
+    /// and a peer that serves other fetches is never silent.
+    pub(crate) async fn remind(&self) -> Infallible {
+        loop {
+            sleep(REMINDER_PERIOD).await;
+            let newest = self.wants.state.lock().next_id;
+            while self.wants.state.lock().delivered_id <= newest {
+                sleep(REMINDER_PERIOD).await;
+            }
+            self.wants.state.lock().unsent.push(self.cid.clone());
+            self.wants.changed.notify_one();
+        }
+    }
+}
+
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
         let mut state = self.wants.state.lock();
@@ -153,3 +177,5 @@ impl Drop for Ticket<'_> {
         }
     }
 }
+
+const REMINDER_PERIOD: Duration = Duration::from_secs(15);

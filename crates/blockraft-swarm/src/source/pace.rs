@@ -70,14 +70,18 @@ impl Pace {
         self.narrow();
     }
 
-    fn narrow(&mut self) {
-        self.window = (self.window - self.window / 8).max(WINDOW_MIN);
+    /// Kubo sends several blocks side by side, and on a very thin link gives all of them up before one is complete.
+    pub(super) const fn failed(&mut self) {
+        self.window = 1;
+    }
+
+    /// Keeps a window of less than eight.
+    const fn narrow(&mut self) {
+        self.window -= self.window / 8;
     }
 }
 
 const FIRST_WINDOW: u32 = 64;
-
-const WINDOW_MIN: u32 = 8;
 
 /// A longer queue at a supplier gains nothing, and holds up the other fetches from it.
 const QUEUE_TIME_MAX: Duration = Duration::from_secs(3);

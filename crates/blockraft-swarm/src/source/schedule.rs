@@ -77,6 +77,10 @@ struct Lane {
     state: State,
     pace: Pace,
     probes: usize,
+    /// One at first, since all suppliers may send the same blocks. One after a failed order too.
+    probes_max: usize,
+    /// The end of a [rest](REST).
+    rested: Instant,
     last_miss: Option<Miss>,
     after_failure: Backoff,
     /// For probes with blocks that aren't sought.
@@ -156,6 +160,7 @@ impl Schedule {
         let now = Instant::now();
         let mut questions = self.orders(now);
         let is_seeking = self.needs.values().any(|need| need.sought_since.is_some());
+        let is_large = PAIRS_MAX < self.needs.len() * self.lanes.len();
         for (id, lane) in &mut self.lanes {
             let places = lane.places_for_probes(now);
             // A supplier that lacked one block may be the fastest for the others.
@@ -170,6 +175,9 @@ impl Schedule {
             let due = self.needs.iter_mut().filter(|(_, need)| is_due(need));
             let (mut chosen, mut others): (Vec<_>, Vec<_>) = due.partition(|(_, need)| need.sought_since.is_some());
             chosen.sort_by_key(|(_, need)| need.misses.get(id).map(|miss| miss.until));
+            if is_large && lane.standing == Standing::Passing && chosen.len() < places {
+                lane.rested = now + REST;
+            }
             chosen.truncate(places);
             if scouts && let Some(newest) = others.pop() {
                 lane.scouting.extend(now, PAUSE_MAX);
@@ -310,17 +318,28 @@ impl Lane {
     fn new(supplier: Arc<dyn Supplier>, standing: Standing) -> Self {
         let (probes, last_miss, after_failure, scouting) = Default::default();
         let (id, pace, next_repeat) = (supplier.id(), Pace::new(supplier.wants_max()), Instant::now());
-        let state = State::Unproven;
-        Self { id, supplier, standing, state, pace, probes, last_miss, after_failure, scouting, next_repeat }
+        let (state, probes_max, rested) = (State::Unproven, 1, Instant::now());
+        Self {
+            id,
+            supplier,
+            standing,
+            state,
+            pace,
+            probes,
+            probes_max,
+            rested,
+            last_miss,
+            after_failure,
+            scouting,
+            next_repeat,
+        }
     }
 
-    /// Only one before the first miss, since all suppliers may send the same blocks.
     fn places_for_probes(&self, now: Instant) -> usize {
-        if self.state == State::Dormant || now < self.after_failure.until {
+        if self.state == State::Dormant || now < self.after_failure.until.max(self.rested) {
             return 0;
         }
-        let places = if self.last_miss.is_some() { PROBES_MAX } else { 1 };
-        places.saturating_sub(self.probes)
+        self.probes_max.saturating_sub(self.probes)
     }
 
     fn delivered(&mut self, wanted: Wanted, took: Duration, now: Instant) {
@@ -340,6 +359,7 @@ impl Lane {
     }
 
     fn missed(&mut self, wanted: Wanted, miss: Miss, now: Instant) -> Option<Instant> {
+        self.probes_max = PROBES_MAX;
         if *self.last_miss.insert(miss) == Miss::Absent {
             return None;
         }
@@ -347,7 +367,8 @@ impl Lane {
         if self.standing == Standing::Passing {
             self.state = State::Dormant;
         } else if wanted == Wanted::Block {
-            self.state = State::Unproven;
+            (self.state, self.probes_max) = (State::Unproven, 1);
+            self.pace.failed();
         }
         (self.after_failure.until <= now).then(|| {
             self.after_failure.extend(now, PAUSE_MAX);
@@ -389,6 +410,12 @@ const REPEAT_GAP: Duration = Duration::from_millis(200);
 
 /// The probes of one supplier at once.
 const PROBES_MAX: usize = 8;
+
+/// With more pairs of block and supplier, a look at all of them after each answer would fill a processor.
+const PAIRS_MAX: usize = 4_096;
+
+/// The pause of a stranger for which no more probes are due, beyond [`PAIRS_MAX`].
+const REST: Duration = Duration::from_secs(1);
 
 /// Enough for the connected peers that are asked, and the providers of several look-ups.
 const LANES_MAX: usize = 384;

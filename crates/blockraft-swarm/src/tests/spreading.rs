@@ -34,6 +34,8 @@ enum Conduct {
     Sends,
     Lacks,
     Withholds,
+    /// Fails if it is asked for several blocks at once.
+    Chokes,
 }
 
 static NUMBERS: LazyLock<HashMap<Cid, u32>> = LazyLock::new(|| (0..=400).map(|n| (unknown(n), n)).collect());
@@ -56,6 +58,13 @@ impl Supplier for Model {
             Conduct::Withholds => {
                 sleep(Duration::from_secs(30)).await;
                 return Err(Miss::Failed("is silent".to_owned()));
+            }
+            Conduct::Chokes => {
+                let (turn, asked) = (self.link.try_lock(), self.asked.load(Ordering::Relaxed));
+                sleep(self.per_block).await;
+                if turn.is_err() || asked < self.asked.load(Ordering::Relaxed) {
+                    return Err(Miss::Failed("gave up".to_owned()));
+                }
             }
             Conduct::Sends if NUMBERS[cid] == 0 => {}
             Conduct::Sends => {
@@ -186,4 +195,12 @@ async fn strangers_are_needed_only_beside_a_slow_supplier() {
         })
         .await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_supplier_that_fails_with_many_orders_gets_one_at_a_time() {
+    let thin = [model(50, 10_000, |number| if number == 0 { Conduct::Sends } else { Conduct::Chokes })];
+    fetch(&thin, 16, 16).await;
+    let asked = thin[0].asked.load(Ordering::Relaxed);
+    assert!(asked <= 34, "{asked}");
 }

@@ -10,7 +10,9 @@ use bytes::Bytes;
 use futures::future::{join, join_all};
 use futures::io::Cursor;
 use futures::{AsyncRead, StreamExt, TryStreamExt, stream};
-use libp2p::{Multiaddr, PeerId};
+use libp2p::swarm::ConnectionId;
+use libp2p::{Multiaddr, PeerId, ping};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use crate::bitswap::asking::ask;
@@ -93,4 +95,46 @@ fn open_wants_are_sent_again_after_a_change_of_connections() {
     assert_eq!((wants.changes().len(), wants.changes().len()), (1, 0));
     wants.repeat();
     assert!(matches!(&wants.changes()[..], [entry] if !entry.cancels && entry.cid == unknown(1).to_bytes()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_want_is_sent_again_once_the_peer_has_passed_it_over() {
+    let (inbox, peer, forgotten) = (Inbox::new(Arc::default()), peer(), unknown(1));
+    let blocks = [0, 1, 2, 3].map(|byte| Block::hash(HashCode::Blake3, vec![byte]));
+    let want = |block: &Block| peer.wants.add(&block.cid(Codec::RAW), Wanted::Block);
+    let is_sent = || peer.wants.changes().iter().any(|entry| entry.cid == forgotten.to_bytes());
+    let deliver = async |block| {
+        inbox.read(&peer, Cursor::new(frame(block))).await;
+        sleep(Duration::from_secs(20)).await;
+    };
+    let serving = async {
+        let _neighbours: Vec<_> = blocks[..3].iter().map(want).collect();
+        assert!(is_sent());
+        for block in &blocks[..3] {
+            deliver(block).await;
+        }
+        assert!(!is_sent());
+        let _later = want(&blocks[3]);
+        deliver(&blocks[3]).await;
+        assert!(is_sent());
+    };
+    tokio::select! {
+        biased;
+        answer = ask(&peer, &forgotten, Wanted::Block) => panic!("{answer:?}"),
+        () = serving => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ping_without_a_stream_ends_a_connection_that_is_quiet_or_replaced() {
+    let (peer, connections) = (peer(), [1, 2].map(ConnectionId::new_unchecked));
+    peer.connections.lock().extend(connections.map(|id| (id, mpsc::channel(1).0)));
+    let lost = |kind: io::ErrorKind| {
+        connections.map(|id| peer.has_lost(id, &ping::Failure::Other { error: Box::new(io::Error::from(kind)) }))
+    };
+    sleep(Duration::from_secs(100)).await;
+    assert_eq!(lost(io::ErrorKind::TimedOut), [true, true]);
+    assert_eq!(lost(io::ErrorKind::ConnectionReset), [false, false]);
+    peer.note_served();
+    assert_eq!(lost(io::ErrorKind::TimedOut), [true, false]);
 }
