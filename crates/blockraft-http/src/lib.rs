@@ -16,8 +16,8 @@ pub mod token;
 
 mod access;
 mod active_denylist;
-mod admission;
 mod add_defaults;
+mod admission;
 mod api_origin;
 mod archive;
 mod audit;

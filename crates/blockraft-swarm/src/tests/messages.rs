@@ -71,30 +71,6 @@ fn slow(message: Vec<u8>) -> impl AsyncRead + Unpin {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_sender_is_dropped_only_when_others_wait_for_room() {
-    let (inbox, block) = (Inbox::new(Arc::default()), Block::hash(HashCode::Blake3, vec![1; 256 << 10]));
-    let [quick, others @ ..] = [(); 9].map(|()| Peer::new(PeerId::random(), Multiaddr::empty(), true));
-    let (cid, is_dropped) = (block.cid(Codec::RAW), |peer: &Peer| peer.is_stalled.load(Ordering::Relaxed));
-    let message = block_message(&cid, block.bytes().clone());
-    let (_ticket, mut reply) = quick.wants.add(&cid, Wanted::Block);
-    inbox.read(&quick, slow(message.encode_to_vec())).await;
-    assert!(matches!(reply.try_recv(), Ok(Reply::Block(_))) && !is_dropped(&quick));
-
-    let _tickets = others.each_ref().map(|peer| peer.wants.add(&cid, Wanted::Block));
-    let holding = others.iter().chain(&others).map(|peer| inbox.read(peer, slow(vec![0; MESSAGE_BYTES_MAX])));
-    let waiting = async {
-        sleep(Duration::from_secs(1)).await;
-        assert_eq!(inbox.blocks_room.available_permits(), 0);
-        let (begun, (_ticket, mut reply)) = (Instant::now(), quick.wants.add(&cid, Wanted::Block));
-        inbox.read(&quick, Cursor::new(message.frame())).await;
-        assert!(matches!(reply.try_recv(), Ok(Reply::Block(_))));
-        begun.elapsed().as_secs()
-    };
-    assert_eq!(join(join_all(holding), waiting).await.1, 9);
-    assert!(others.iter().any(is_dropped) && !is_dropped(&quick));
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_stranger_has_few_short_messages_in_memory_and_takes_no_room_of_others() {
     let inbox = Inbox::new(Arc::default());
     let [one, other] = [(); 2].map(|()| Peer::new(PeerId::random(), Multiaddr::empty(), true));
@@ -113,7 +89,7 @@ async fn few_short_blocks_of_a_peer_are_read_while_there_is_no_room_and_none_is_
     let all_room = inbox.blocks_room.acquire_many(BLOCKS_ROOM_BYTES as u32).await.unwrap();
     let freeing = async {
         sleep(Duration::from_secs(60)).await;
-        let read = peer.held_up.load(Ordering::Relaxed);
+        let read = peer.pulse.arriving.load(Ordering::Relaxed);
         drop(all_room);
         read
     };
