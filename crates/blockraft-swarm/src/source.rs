@@ -84,7 +84,7 @@ impl BlockSource for Source {
 }
 
 const NOBODY: &str =
-    "nobody: give an origin, or set swarm_bootstrap, swarm_peers, swarm_gateways or swarm_ask_connected";
+    "nobody: give an origin, or set swarm_bootstrap, swarm_peers, swarm_gateways, swarm_routers or swarm_ask_connected";
 
 const ORIGINS_MAX: usize = 64;
 

@@ -73,7 +73,7 @@ async fn crowd(head: usize) -> (u64, usize) {
     let waited = join(join_all(sending), waiting).await.1;
     assert_eq!(inbox.blocks_room.available_permits(), BLOCKS_ROOM_BYTES);
     let is_dropped = |peer: &Peer| peer.is_stalled.load(Ordering::Relaxed);
-    assert!(slow.iter().all(|peer| is_dropped(peer) != peer.wants.is_empty()));
+    assert!(slow.iter().all(|peer| is_dropped(peer) != peer.wants.is_empty()) && !is_dropped(&quick));
     (waited, slow.iter().filter(|peer| is_dropped(peer)).count())
 }
 
