@@ -32,6 +32,8 @@ pub(crate) struct Announcer {
     pub(crate) host: Host,
     pub(crate) share: Share,
     pub(crate) counters: Arc<Counters>,
+    /// See [`Plan::network`](crate::plan::Plan::network).
+    pub(crate) network: String,
 }
 
 /// The keys that have left the backlog, and aren't announced yet.
@@ -96,8 +98,8 @@ impl Announcer {
         let addresses = self.host.with(|driver| driver.swarm.external_addresses().cloned().collect::<Vec<_>>());
         let (mut addresses, config) = (addresses.await.unwrap_or_default(), &self.share.config);
         addresses.sort();
-        let dht = (&config.dht, &config.bootstrap, &config.key_file);
-        (format!("{:?}", (self.host.id, &addresses, dht, self.share.sharing(), config.announce_blocks)), addresses)
+        let terms = (self.host.id, &addresses, &self.network, self.share.sharing(), config.announce_blocks);
+        (format!("{terms:?}"), addresses)
     }
 
     /// Returns when the round is over, or its terms have changed.

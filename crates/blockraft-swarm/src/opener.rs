@@ -91,7 +91,8 @@ async fn assemble(share: Share) -> Result<Running, SwarmError> {
         tasks.spawn(watch.endless("swarm names", publisher.clone().run()));
     }
     if config.announce {
-        let announcer = Announcer { host: host.clone(), share: share.clone(), counters: Arc::clone(&counters) };
+        let (share, counters) = (share.clone(), Arc::clone(&counters));
+        let announcer = Announcer { host: host.clone(), share, counters, network: plan.network() };
         tasks.spawn(watch.endless("swarm announcements", announcer.run()));
     }
     // The same list may stand in the settings of all members.

@@ -85,7 +85,7 @@ pub(super) async fn closed(digit: &str) -> Member {
     Member::new(|config| (config.share, config.key_file) = (Sharing::All, Some(file.path().into()))).await
 }
 
-fn key_file(digit: &str) -> NamedTempFile {
+pub(super) fn key_file(digit: &str) -> NamedTempFile {
     saved(format!("{HEADING}/base16/\n{}", digit.repeat(64)).as_bytes())
 }
 

@@ -12,6 +12,7 @@ use crate::position::{FILE, Position, Stage};
 use crate::receipts::Receipts;
 use crate::round::Round;
 use crate::share::Share;
+use crate::tests::closed::key_file;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::member::{Member, until};
 
@@ -52,6 +53,22 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
     origin.config.share = Sharing::All;
     origin.reopen().await;
     assert_eq!(announced(&origin, 3).await, 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_key_in_the_same_file_begins_a_new_round() {
+    let (dht, mut origin, key) = (DhtServer::start().await, Member::sharing().await, key_file("0"));
+    dht.join(&mut origin.config);
+    (origin.config.announce, origin.config.addresses) = (true, vec!["127.0.0.1:1".to_owned()]);
+    origin.config.key_file = Some(key.path().into());
+    let file = origin.config.folder.join(FILE);
+    let salt = || Some(serde_json::from_slice::<Position>(&fs::read(&file).ok()?).ok()?.salt);
+    for digit in ["1", "2"] {
+        let earlier = salt();
+        fs::copy(key_file(digit).path(), key.path()).unwrap();
+        origin.reopen().await;
+        until(async || salt().is_some_and(|salt| Some(salt) != earlier)).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
