@@ -52,7 +52,7 @@ pub(crate) fn request(node: Rpc, line: &str, body: &str) -> Result<Value> {
     let request = format!("{line} | Authorization: Bearer any | Content-Type: application/json");
     let reply = Reply::send(node.0, &request, body.as_bytes(), PATIENCE)?;
     ensure!(reply.status < 300, "{line}: {} {}", reply.status, String::from_utf8_lossy(&reply.body));
-    if reply.body.is_empty() {
+    if line.starts_with("DELETE ") && reply.body.is_empty() {
         return Ok(Value::Null);
     }
     serde_json::from_slice(&reply.body).with_context(|| format!("{line}: no JSON"))
