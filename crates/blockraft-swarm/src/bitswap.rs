@@ -2,6 +2,7 @@
 
 pub(crate) mod answers;
 pub(crate) mod asking;
+mod burst;
 pub(crate) mod exchange;
 pub(crate) mod inbox;
 pub(crate) mod intake;

@@ -109,6 +109,7 @@ impl Answers {
                 match (peer.ledger.finish(&found.cid), found.shared) {
                     (Some(want), Some(shared)) if want.wants_block || length <= SMALL_BYTES_MAX => {
                         bytes += length;
+                        peer.ledger.note_sent(found.cid.clone());
                         blocks.push((found.cid, want, shared));
                     }
                     (Some(_), Some(_)) => presences.push(Presence { cid: found.cid, is_absent: false }),

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
+use crate::bitswap::burst::Burst;
 use crate::bitswap::message::Wantlist;
 
 /// Wants by the bytes of their CIDs. A want stays until its answer, so that a cancel is honoured to the last moment.
@@ -25,6 +26,7 @@ struct State {
     /// The wants that weren't taken yet.
     queue: BTreeMap<Place, Bytes>,
     next: u64,
+    burst: Burst,
 }
 
 /// When a want is due, and a number for the order.
@@ -51,6 +53,7 @@ impl Ledger {
                 state.remove(&entry.cid);
             }
             if entry.cancels {
+                state.burst.note_cancel(&entry.cid);
                 continue;
             }
             if !state.wants.contains_key(&entry.cid) {
@@ -68,17 +71,14 @@ impl Ledger {
 
     /// The CID of the next want that is due.
     pub(crate) fn take(&self) -> Option<Bytes> {
-        self.state
-            .lock()
-            .queue
-            .first_entry()
-            .filter(|first| first.key().0 <= Instant::now())
-            .map(|first| first.remove())
+        let mut state = self.state.lock();
+        state.due().filter(|due| *due <= Instant::now())?;
+        state.queue.pop_first().map(|(_, cid)| cid)
     }
 
     /// Waits until a want may be due.
     pub(crate) async fn news(&self) {
-        let due = self.state.lock().queue.first_key_value().map(|((due, _), _)| *due);
+        let due = self.state.lock().due();
         match due {
             Some(due) => drop(timeout_at(due, self.changed.notified()).await),
             None => self.changed.notified().await,
@@ -88,6 +88,11 @@ impl Ledger {
     /// Removes a want for the answer; `None` after a cancel.
     pub(crate) fn finish(&self, cid: &Bytes) -> Option<Want> {
         self.state.lock().remove(cid)
+    }
+
+    /// Notes that the answer to a want is the block.
+    pub(crate) fn note_sent(&self, cid: Bytes) {
+        self.state.lock().burst.note_sent(cid);
     }
 
     /// Keeps the want of a block that wasn't sent, for further looks at growing distances. Helia sends a want only once,
@@ -102,6 +107,13 @@ impl Ledger {
 }
 
 impl State {
+    /// When the first want may be taken. A [hold](Burst::hold) ends as soon as a second want is due.
+    fn due(&self) -> Option<Instant> {
+        let mut times = self.queue.keys().map(|(due, _)| *due);
+        let (first, second) = (times.next()?, times.next());
+        Some(self.burst.hold().map_or(first, |end| second.unwrap_or(end).min(end).max(first)))
+    }
+
     fn insert(&mut self, cid: Bytes, want: Want, due: Instant) {
         if self.wants.len() < WANTS_MAX {
             self.next += 1;

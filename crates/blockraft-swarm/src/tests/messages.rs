@@ -129,6 +129,31 @@ fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
     assert_eq!((ledger.take(), ledger.take(), ledger.finish(&entry(2_997).cid)), (Some(entry(1).cid), None, None));
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_last_answer_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
+    let (ledger, begun) = (Ledger::default(), Instant::now());
+    let answers = |numbers: core::ops::Range<u32>, cancels| {
+        let entry = |number| Entry { cid: unknown(number).to_bytes().into(), cancels, ..Entry::default() };
+        ledger.update(Wantlist { entries: numbers.map(entry).collect(), is_full: false });
+        let finished = core::iter::from_fn(|| ledger.take()).filter(|cid| ledger.finish(cid).is_some());
+        finished.inspect(|cid| ledger.note_sent(cid.clone())).count()
+    };
+    assert_eq!([answers(0..32, false), answers(0..32, true)], [32, 0], "no block was confirmed before");
+    assert_eq!([answers(100..116, false), answers(100..116, true)], [16, 0], "too few for a burst");
+    assert_eq!([answers(200..232, false), answers(999..1_000, true), answers(200..231, true)], [31, 0, 1]);
+
+    assert_eq!(answers(300..332, false), 31);
+    let last = loop {
+        match ledger.take() {
+            Some(cid) => break cid,
+            None => ledger.news().await,
+        }
+    };
+    assert_eq!(begun.elapsed(), Duration::from_secs(1));
+    ledger.note_sent(last);
+    assert_eq!(answers(400..432, false), 32, "a peer that has stopped confirming waits only once");
+}
+
 #[test]
 fn a_want_is_cancelled_after_its_last_waiter_and_after_dont_have() {
     let (wants, cid) = (Wants::default(), unknown(1));

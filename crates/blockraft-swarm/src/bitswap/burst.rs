@@ -1,0 +1,46 @@
+//! The latest blocks that a peer hasn't confirmed by a cancel.
+//!
+//! Kubo 0.40.1 removes a peer from a session after 17 late answers, and takes the peer back with its next block. If the
+//! last open wants are answered during the removal of the only peer, the session never sends a want again. So the last
+//! answer of a burst waits until Kubo has taken the others.
+
+use core::time::Duration;
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+#[derive(Debug, Default)]
+pub(crate) struct Burst {
+    /// CIDs, and when their blocks were sent. The oldest comes first.
+    unconfirmed: VecDeque<(Bytes, Instant)>,
+    /// Whether the peer is known to cancel the wants of blocks that it has received. Other peers never wait.
+    confirms: bool,
+}
+
+impl Burst {
+    pub(crate) fn note_sent(&mut self, cid: Bytes) {
+        let now = Instant::now();
+        self.confirms &= self.hold().is_none_or(|end| now < end);
+        if self.unconfirmed.len() == BLOCKS_MAX {
+            self.unconfirmed.pop_front();
+        }
+        self.unconfirmed.push_back((cid, now));
+    }
+
+    pub(crate) fn note_cancel(&mut self, cid: &Bytes) {
+        if let Some(place) = self.unconfirmed.iter().position(|(sent, _)| sent == cid) {
+            self.unconfirmed.drain(..=place);
+            self.confirms = true;
+        }
+    }
+
+    /// The time until which the peer's last want waits for a confirmation.
+    pub(crate) fn hold(&self) -> Option<Instant> {
+        self.unconfirmed.get(BLOCKS_MAX - 1).filter(|_| self.confirms).map(|(_, sent)| *sent + HOLD_TIME_MAX)
+    }
+}
+
+const BLOCKS_MAX: usize = 16;
+
+const HOLD_TIME_MAX: Duration = Duration::from_secs(1);
