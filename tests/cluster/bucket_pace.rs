@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use blockraft_node::BucketStatus;
 use blockraft_tests::Cluster;
-use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until};
+use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{DumpAnswer, DumpOperation};
 use tokio::time::timeout;
@@ -55,6 +55,9 @@ async fn the_cold_blocks_of_a_backup_share_their_requests() {
     let node = cluster.node(NodeId(1));
     cluster.bucket.tune(cluster.running(), |policy| policy.pack_delay = Duration::from_secs(60));
     put_all(node, 0..128).await;
+    for number in 0..64 {
+        until_evicted(cluster.member(NodeId(1)).blocks.as_ref(), number).await;
+    }
     let before = until(node, "the full packs are stored", |status| status.backlog_blocks < 8).await.traffic;
     let blocks = (0..64).map(|number| (*block(number).multihash(), BLOCK_BYTES as u32)).collect();
     let copied = node.dump(DumpOperation::Blocks { dump: 1, blocks }).await.unwrap();
