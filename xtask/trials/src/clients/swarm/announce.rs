@@ -52,7 +52,7 @@ pub(crate) fn measure(plan: &Plan<'_>, size: Size, pairs: u32, steps: &mut Steps
         "method: a file of {keys} leaves. Each run has {servers} new DHT servers of Kubo {VERSION}, at {LATENCY:?} each \
          way. Once the contestant has announced a key to all, {FROZEN} are frozen. The time runs from `pin/add` at the \
          node, or `routing/provide` at Kubo, until every live server has a record for each leaf in its datastore. \
-         If Kubo leaves records out, its time is scaled up to all records. All processes share this machine's cores."
+         All processes share this machine's cores."
     );
     steps.run("announcing at least as fast as Kubo", ("Kubo", 0), || {
         let [node, kubo] = [0, 1].map(|side| spread(times.iter().map(|pair| pair[side].as_secs_f64()))[1]);
@@ -127,9 +127,8 @@ impl Dht<'_> {
         let (last, lost) = self.until_stored(records)?;
         let (took, all) = (last - begun, keys * live);
         println!("{side:?}: {} of {all} records were stored in {took:.2?}", all - lost);
-        // Beside frozen servers, Kubo's sweep may end without having sent all keys.
-        ensure!(lost == 0 || (matches!(side, Side::Kubo) && lost < all), "{lost} records are lacking");
-        Ok(took.mul_f64(all as f64 / (all - lost) as f64))
+        ensure!(lost == 0, "{lost} records are lacking");
+        Ok(took)
     }
 
     fn expect(&self, cids: &[String]) -> Result<Vec<Records>> {
