@@ -3,7 +3,7 @@
 use blockraft_blocks::BlockStore;
 use blockraft_node::Consistency;
 use blockraft_tests::bucket::{Fault, block, put_all, read_all, until, until_evicted};
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
 use blockraft_types::NodeId;
 use futures::FutureExt;
 
@@ -21,14 +21,24 @@ async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_block
     read_all(node, [0, 1, 1, 2, 2]).await;
     eventually("the copies return", PATIENCE, || (0..3).all(has_copy).then_some(())).await;
     node.delete(*block(2).multihash()).await.unwrap();
-    // Blocks that wait for a pack would displace any copy.
-    for first in (70..134).step_by(8) {
-        put_all(node, first..first + 8).await;
-        until(node, "the blocks are packed", has_settled).await;
+    let mut next = 70;
+    while next < 134 {
+        // The walk through the store begins at 39 copies, and also finds the later ones. From 47 on, puts would wait for
+        // room, and displace any copy.
+        cluster.member(NodeId(1)).store.set(Trouble::StalledList);
+        for copies in [39, 46] {
+            while store.count().await.unwrap() < copies {
+                put_all(node, [next]).await;
+                next += 1;
+            }
+            until(node, "the blocks are packed", |status| status.backlog_blocks == 0).await;
+        }
+        cluster.member(NodeId(1)).store.set(Trouble::None);
+        until(node, "the eviction has ended", has_settled).await;
     }
     until_evicted(store, 0).await;
     until_evicted(store, 70).await;
-    assert!(has_copy(1) && !has_copy(3));
+    assert_eq!((has_copy(1), has_copy(3)), (true, false));
     assert_eq!(node.get(*block(2).multihash(), Consistency::default()).await.unwrap().value, None);
     until_evicted(store, 2).await;
     cluster.stop().await;

@@ -44,6 +44,8 @@ pub enum Trouble {
     Rotten,
     /// Closing hangs until the trouble changes; all else goes on.
     StalledClose,
+    /// Listings hang until the trouble changes; all else goes on.
+    StalledList,
 }
 
 /// Whether a put finds room.
@@ -97,9 +99,12 @@ impl TroubledStore {
         let mut trouble = self.trouble.subscribe();
         let found = *trouble.wait_for(|trouble| *trouble != Trouble::Stalled).await.expect("the sender lives in self");
         match found {
-            Trouble::None | Trouble::Stalled | Trouble::Unresponsive | Trouble::Rotten | Trouble::StalledClose => {
-                Ok(Room::Enough)
-            }
+            Trouble::None
+            | Trouble::Stalled
+            | Trouble::Unresponsive
+            | Trouble::Rotten
+            | Trouble::StalledClose
+            | Trouble::StalledList => Ok(Room::Enough),
             Trouble::Full => Ok(Room::Reserve),
             Trouble::Small { blocks } => {
                 Ok(if self.inner.count().await.is_ok_and(|count| blocks <= count) { Room::None } else { Room::Enough })
@@ -150,6 +155,8 @@ impl BlockStore for TroubledStore {
     }
 
     async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
+        let mut trouble = self.trouble.subscribe();
+        trouble.wait_for(|trouble| *trouble != Trouble::StalledList).await.expect("the sender lives in self");
         self.inner.list(after, limit).await
     }
 

@@ -54,17 +54,19 @@ impl Evictor {
         {
             return Ok(1);
         }
-        let counted = gauge.local_bytes();
         let (bytes, ranks) = measure(round, LogIndex(u64::MAX)).await?;
-        gauge.measured(counted, bytes);
         let walk = round.host.now().saturating_sub(begun);
         if high < bytes
             && let Some((mut rank, through)) = ranks.covering(bytes - low)
         {
             let compacted = compact(round, through).await?;
-            if compacted < through && round.policy.eighths(6) < Some(gauge.local_bytes()) {
+            if compacted < through && gauge.is_crowded(&round.policy) {
                 // The log needs some of the chosen copies, and puts wait for room: copies of a higher rank go instead.
-                rank = measure(round, compacted).await?.1.covering(bytes - low).map_or(rank, |(rank, _)| rank);
+                // A new measurement decides, since the gauge may have counted the puts during the first walk twice.
+                let (present, ranks) = measure(round, compacted).await?;
+                if round.policy.is_crowded_by(present) {
+                    rank = ranks.covering(bytes - low).map_or(rank, |(rank, _)| rank);
+                }
             }
             let evicted = gauge.evicted_bytes();
             evict(round, rank, compacted).await?;
@@ -83,8 +85,9 @@ fn recount(round: &Round<'_>, rest: Duration) -> Duration {
     (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
 }
 
-/// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs.
+/// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the gauge.
 async fn measure(round: &Round<'_>, through: LogIndex) -> Result<(u64, Ranks), ColdError> {
+    let counted = round.work.gauge.local_bytes();
     let (mut bytes, mut ranks, mut after) = (0, Ranks::default(), None);
     loop {
         let page = round.member.list_copies(after).await?;
@@ -94,6 +97,7 @@ async fn measure(round: &Round<'_>, through: LogIndex) -> Result<(u64, Ranks), C
         }
         after = page.next;
         if after.is_none() {
+            round.work.gauge.measured(counted, bytes);
             return Ok((bytes, ranks));
         }
     }

@@ -16,7 +16,7 @@ use crate::policy::{ColdPolicy, room_for};
 /// A member's local bytes and present failures.
 #[derive(Debug, Default)]
 pub struct Gauge {
-    /// The bytes of the last measurement, and all bytes stored since.
+    /// The bytes of the last measurement, and all bytes stored since that measurement began.
     local_bytes: AtomicU64,
     evicted_bytes: AtomicU64,
     /// When a pack last made room, in milliseconds since 1970.
@@ -75,7 +75,7 @@ impl Gauge {
     /// Whether the local room is nearly used up.
     #[must_use]
     pub fn is_crowded(&self, policy: &ColdPolicy) -> bool {
-        policy.eighths(6).is_some_and(|bytes| bytes < self.local_bytes())
+        policy.is_crowded_by(self.local_bytes())
     }
 
     /// Whether a put should wait a moment: the local room is nearly used up, and packs keep making room.
@@ -110,10 +110,9 @@ impl Gauge {
         self.troubles.lock().first_key_value().map(|(chore, trouble)| format!("{chore}: {trouble}"))
     }
 
-    /// Replaces the `counted` bytes with their measurement.
+    /// Replaces the `counted` bytes with their measurement, in one step: no reader sees the sum of both.
     pub(crate) fn measured(&self, counted: u64, bytes: u64) {
-        self.local_bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.local_bytes.fetch_sub(counted, Ordering::Relaxed);
+        self.local_bytes.fetch_add(bytes.wrapping_sub(counted), Ordering::Relaxed);
     }
 
     pub(crate) fn evicted(&self, length: u32) {

@@ -75,6 +75,11 @@ impl ColdPolicy {
         self.scrub_bytes_per_second.max(needed.unwrap_or(0)).max(1)
     }
 
+    /// Whether copies of so many bytes nearly use up the local room.
+    pub(crate) fn is_crowded_by(&self, bytes: u64) -> bool {
+        self.eighths(6).is_some_and(|mark| mark < bytes)
+    }
+
     /// So many eighths of the local room.
     pub(crate) fn eighths(&self, eighths: u64) -> Option<u64> {
         self.local_bytes.map(|bytes| bytes / 8 * eighths)
