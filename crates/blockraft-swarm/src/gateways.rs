@@ -12,7 +12,7 @@ use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use reqwest::{Response, StatusCode, Url};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{AcquireError, Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -59,11 +59,19 @@ pub(crate) struct Gateway {
 #[derive(Debug)]
 struct Places {
     /// For the first requests of fetches. A gateway may search long for a block that nobody has.
-    searches: Semaphore,
+    searches: Pool,
     /// For the requests of fetches that the gateway has served.
-    requests: Semaphore,
+    requests: Pool,
     /// For CAR files. Nobody waits for these.
     files: Arc<Semaphore>,
+}
+
+#[derive(Debug)]
+struct Pool {
+    places: Semaphore,
+    /// A request to a stranger needs its server's pass, or one of the passes of all strangers. So a few silent servers
+    /// can't take all places.
+    passes: Semaphore,
 }
 
 impl Gateways {
@@ -127,22 +135,29 @@ impl Gateway {
         self.ahead.get(cid, |file| self.begin(file), self.ask_alone(cid, wanted).boxed()).await
     }
 
-    /// From the narrowest to the widest, so that a request which waits holds no place that more others need.
-    fn places(&self) -> Vec<&Places> {
-        let strangers = (self.named_by == NamedBy::Stranger).then_some(&self.all.strangers);
-        [&self.own, &*self.server].into_iter().chain(strangers).collect()
+    /// Takes places from the narrowest to the widest, so that a request which waits holds no place that more others need.
+    pub(crate) async fn admit(&self, wanted: Wanted) -> Result<Vec<SemaphorePermit<'_>>, AcquireError> {
+        let [own, server, strangers] = [&self.own, &*self.server, &self.all.strangers]
+            .map(|places| if wanted == Wanted::Block { &places.requests } else { &places.searches });
+        let mut held = vec![own.places.acquire().await?, server.places.acquire().await?];
+        if self.named_by == NamedBy::Stranger {
+            held.push(tokio::select! {
+                biased;
+                pass = server.passes.acquire() => pass?,
+                pass = strangers.passes.acquire() => pass?,
+            });
+            held.push(strangers.places.acquire().await?);
+        }
+        Ok(held)
     }
 
     async fn ask_alone(&self, cid: &Cid, wanted: Wanted) -> Result<Received, Miss> {
-        let (mut failure, mut held) = (self.failure.subscribe(), Vec::new());
-        for places in self.places() {
-            let places = if wanted == Wanted::Block { &places.requests } else { &places.searches };
-            tokio::select! {
-                biased;
-                _ = failure.changed(), if wanted == Wanted::Block => return Err(Miss::Failed(self.failure.borrow().clone())),
-                place = places.acquire() => held.push(place),
-            }
-        }
+        let mut failure = self.failure.subscribe();
+        let _places = tokio::select! {
+            biased;
+            _ = failure.changed(), if wanted == Wanted::Block => return Err(Miss::Failed(self.failure.borrow().clone())),
+            places = self.admit(wanted) => places,
+        };
         let received = Box::pin(self.request(cid)).await;
         if let (Err(reason), Wanted::Block) = (&received, wanted) {
             self.failure.send_replace(reason.clone());
@@ -175,7 +190,9 @@ impl Gateway {
 
     /// Begins to read a CAR file, if places are free.
     fn begin(&self, file: Arc<File>) -> bool {
-        let places = self.places().into_iter().map(|places| Arc::clone(&places.files).try_acquire_owned());
+        let strangers = (self.named_by == NamedBy::Stranger).then_some(&self.all.strangers);
+        let places = [&self.own, &*self.server].into_iter().chain(strangers);
+        let places = places.map(|places| Arc::clone(&places.files).try_acquire_owned());
         let Ok(places) = places.collect::<Result<Vec<_>, _>>() else { return false };
         let (web, ahead, named_by) = (Arc::clone(&self.all.web), Arc::clone(&self.ahead), self.named_by);
         let url = format!("{}ipfs/{}?format=car&dag-scope=all", self.url, file.root);
@@ -199,14 +216,15 @@ impl Drop for Gateway {
 }
 
 impl Places {
-    fn new(Limits { requests, files }: Limits) -> Self {
-        let files = Arc::new(Semaphore::new(files));
-        Self { searches: Semaphore::new(requests), requests: Semaphore::new(requests), files }
+    fn new(Limits { requests, passes, files }: Limits) -> Self {
+        let pool = || Pool { places: Semaphore::new(requests), passes: Semaphore::new(passes) };
+        Self { searches: pool(), requests: pool(), files: Arc::new(Semaphore::new(files)) }
     }
 }
 
 struct Limits {
     requests: usize,
+    passes: usize,
     files: usize,
 }
 
@@ -228,10 +246,10 @@ const TOO_LONG: &str = "sent more than block_bytes_max";
 /// The time until an answer begins.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 
-const OF_FETCH: Limits = Limits { requests: 8, files: 8 };
+const OF_FETCH: Limits = Limits { requests: 8, passes: 0, files: 8 };
 
-const OF_NAMED: Limits = Limits { requests: 128, files: 16 };
+const OF_NAMED: Limits = Limits { requests: 128, passes: 0, files: 16 };
 
-const OF_STRANGER: Limits = Limits { requests: 32, files: 8 };
+const OF_STRANGER: Limits = Limits { requests: 32, passes: 1, files: 8 };
 
-const OF_ALL_STRANGERS: Limits = Limits { requests: 512, files: 32 };
+const OF_ALL_STRANGERS: Limits = Limits { requests: 512, passes: 256, files: 32 };

@@ -1,13 +1,21 @@
 //! Pins that fetch from gateways, HTTP origins, and the providers that routers name.
 
 use core::time::Duration;
+use std::sync::Arc;
 
+use futures::FutureExt;
 use futures::future::join_all;
 use serde_json::json;
+use tokio::task::unconstrained;
 use tokio::time::timeout;
 
+use crate::bitswap::inbox::Inbox;
+use crate::bitswap::wants::Wanted;
+use crate::gateways::Gateways;
+use crate::tasks::Tasks;
 use crate::tests::member::{Member, unknown, until};
 use crate::tests::read_ahead::{Named, car, flat, leaf};
+use crate::tests::web::web;
 use crate::tests::web_server::{Reply, WebServer};
 
 /// Serves the root alone, and the other blocks only in the CAR file.
@@ -71,6 +79,21 @@ async fn a_gateway_that_begins_many_long_answers_delays_no_other_fetch() {
     until(async || 70 <= slow.count("")).await;
     let cid = origin.leaf(vec![1; 1 << 20]).await;
     timeout(BEFORE_TIMEOUTS, member.fetch(&cid, &[origin.address()])).await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn silent_servers_that_many_fetches_name_leave_a_place_for_each_of_256_servers() {
+    let all = Gateways::new(&web(None).await, &[], 1, &Inbox::new(Arc::default()), &Tasks::new());
+    let open = |server| all.open(&format!("http://s{server}.example/").parse().unwrap());
+    let fetches: Vec<_> = (0..300).map(|server| [server; 40].map(open)).collect();
+    for wanted in [Wanted::Presence, Wanted::Block] {
+        let admitted: Vec<Vec<_>> = fetches
+            .iter()
+            .map(|of_server| of_server.iter().filter_map(|it| unconstrained(it.admit(wanted)).now_or_never()).collect())
+            .collect();
+        assert_eq!(admitted.iter().position(Vec::is_empty), Some(256));
+        assert_eq!((admitted[0].len(), admitted.iter().flatten().count()), (32, 512));
+    }
 }
 
 const BEFORE_TIMEOUTS: Duration = Duration::from_secs(25);
