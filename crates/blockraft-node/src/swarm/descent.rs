@@ -80,9 +80,10 @@ impl Fetch<'_> {
                 () = sleep_until(next_look), if !getting.is_empty() => {
                     (lacking, next_look) = (self.source.lacking().min(LACKING_MAX), Instant::now() + LACK_LOOK_PERIOD);
                     // Only the pin knows the links that were forgotten, or are below blocks that were present.
-                    if has_news && under_way.len() <= lacking && frontier.is_empty() && linking.is_empty() {
-                        frontier = self.advance().await?;
-                        has_news = frontier.is_empty();
+                    if under_way.len() <= lacking && frontier.is_empty() && linking.is_empty() {
+                        // The watch and the leader take steps too, and may have found further blocks.
+                        frontier = if has_news { self.advance().await? } else { self.progress.lock().missing.clone() };
+                        has_news &= frontier.is_empty();
                     }
                 }
                 else => return Ok(()),
