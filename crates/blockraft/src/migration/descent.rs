@@ -15,7 +15,7 @@ use crate::migration::sources::{Miss, Search, Sources};
 
 #[derive(Debug)]
 pub(crate) struct Descent<'a> {
-    sources: Sources,
+    pub(crate) sources: Sources,
     carrier: &'a Carrier<'a>,
     /// The blocks under way, at most [`CLAIMED_MAX`]. Pins that share a block take turns, so it is fetched once.
     claimed: watch::Sender<BTreeSet<Multihash>>,

@@ -4,6 +4,7 @@
 //! move continues without a record of its own.
 
 use std::path::Path;
+use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
@@ -11,6 +12,7 @@ use blockraft_client::{Client, Consistency, GraphError, PinExtent, PinOptions, P
 use blockraft_input::shown::escaped;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
+use tokio::time::timeout;
 
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
@@ -138,10 +140,18 @@ fn unlisted(address: &str, error: &RpcError) -> Failure {
 impl Move<'_> {
     /// Direct pins come first, and pins that wait for a silent Kubo last.
     async fn all(&self, pins: &mut PinList, counts: &mut Counts, output: &mut Output) -> Result<(), Failure> {
-        let mut postponed = PinList::new()?;
+        let (mut postponed, mut changes) = (PinList::new()?, self.descent.sources.changes());
         for extent in [PinExtent::Direct, PinExtent::Recursive] {
             let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
             self.round(pins, Some(&mut postponed), counts, output).await?;
+        }
+        // The pins of a Kubo that answers again must not queue behind those of a Kubo that stays silent.
+        for _ in 0..REPETITIONS_MAX {
+            if postponed.read()?.next().is_none() || timeout(RETURN_TIME_MAX, changes.changed()).await.is_err() {
+                break;
+            }
+            let mut pins = core::mem::replace(&mut postponed, PinList::new()?);
+            self.round(pins.read()?, Some(&mut postponed), counts, output).await?;
         }
         self.round(postponed.read()?, None, counts, output).await
     }
@@ -297,3 +307,9 @@ impl Move<'_> {
 
 /// The pins that are worked on at a time.
 const PINS_MAX: usize = 32;
+
+/// How often a pin is postponed again. A Kubo that answers each request late would postpone its pins for ever.
+const REPETITIONS_MAX: usize = 4;
+
+/// After this time, a silent Kubo is asked for the other blocks too: perhaps only one request hangs.
+const RETURN_TIME_MAX: Duration = Duration::from_secs(5);

@@ -10,6 +10,7 @@ use blockraft_blocks::{Block, Cid};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use crate::exit::causes;
 use crate::migration::rpc::{Rpc, RpcError};
@@ -18,7 +19,10 @@ use crate::migration::rpc::{Rpc, RpcError};
 mod tests;
 
 #[derive(Debug)]
-pub(crate) struct Sources(Vec<Arc<Source>>);
+pub(crate) struct Sources {
+    all: Vec<Arc<Source>>,
+    changes: watch::Sender<()>,
+}
 
 /// The search for the blocks of one pin.
 #[derive(Debug)]
@@ -49,6 +53,7 @@ struct Source {
     rpc: Rpc,
     block_max: usize,
     state: Mutex<State>,
+    changes: watch::Sender<()>,
     /// How long the last block took.
     pace: Mutex<Duration>,
     /// Each request under way holds a clone.
@@ -70,20 +75,27 @@ impl Search {
 
 impl Sources {
     pub(crate) fn new(rpcs: &[Rpc], block_max: usize) -> Self {
+        let changes = watch::Sender::new(());
         let source = |rpc: &Rpc| Source {
             rpc: rpc.clone(),
             block_max,
             state: State::Answering.into(),
+            changes: changes.clone(),
             pace: SILENCE.into(),
             requests: Arc::new(()),
         };
-        Self(rpcs.iter().map(source).map(Arc::new).collect())
+        Self { all: rpcs.iter().map(source).map(Arc::new).collect(), changes }
+    }
+
+    /// Tells when a Kubo answers again, or is given up.
+    pub(crate) fn changes(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
     }
 
     pub(crate) async fn block(&self, cid: &Cid, search: &Search) -> Result<Block, Miss> {
         let (mut reasons, mut silent) = (Vec::new(), FuturesUnordered::new());
         for (place, source) in self.order(search) {
-            let answer = if self.0.len() == 1 { Some(source.ask(cid).await) } else { source.ask_briefly(cid).await };
+            let answer = if self.all.len() == 1 { Some(source.ask(cid).await) } else { source.ask_briefly(cid).await };
             match answer {
                 Some(Ok(block)) => {
                     search.lacking.lock().remove(&place);
@@ -105,13 +117,13 @@ impl Sources {
                 Err(reason) => reasons.push(reason),
             }
         }
-        let are_gone = self.0.iter().all(|source| matches!(source.state(), State::Gone(_)));
+        let are_gone = self.all.iter().all(|source| matches!(source.state(), State::Gone(_)));
         Err(if are_gone { Miss::AllGone(reasons.join("; ")) } else { Miss::Refused(reasons.join("; ")) })
     }
 
     /// The sources with their places, by the time that one more block would take.
     fn order(&self, search: &Search) -> Vec<(usize, &Arc<Source>)> {
-        let mut order: Vec<_> = self.0.iter().enumerate().collect();
+        let mut order: Vec<_> = self.all.iter().enumerate().collect();
         order.sort_by_cached_key(|(place, source)| {
             let wait = source.pace.lock().as_nanos() * Arc::strong_count(&source.requests) as u128;
             (search.lacking.lock().contains(place), wait)
@@ -170,10 +182,13 @@ impl Source {
         if block.is_ok() {
             *self.pace.lock() = start.elapsed();
         }
-        *self.state.lock() = match &block {
+        let state = match &block {
             Err(reason) if is_gone => State::Gone(reason.clone()),
             _ => State::Answering,
         };
+        if core::mem::replace(&mut *self.state.lock(), state.clone()) != state {
+            self.changes.send_replace(());
+        }
         block
     }
 }

@@ -15,8 +15,11 @@ use crate::migration::{Mock, raw, sums};
 
 /// A Kubo with these blocks, a key, a setting, and a pin of the block `own`. It gives blocks only offline.
 fn kubo(blocks: impl IntoIterator<Item = Block>) -> Mock {
-    let blocks: Vec<Block> = blocks.into_iter().collect();
-    Mock::start(move |command| {
+    Mock::start(answers(blocks.into_iter().collect()))
+}
+
+fn answers(blocks: Vec<Block>) -> impl Fn(&str) -> (u16, Vec<u8>) {
+    move |command| {
         let is_asked = |block: &&Block| {
             let cids = [Codec::RAW, Codec::DAG_JSON].map(|codec| block.cid(codec));
             cids.iter().any(|cid| command == format!("block/get?arg={cid}&offline=true"))
@@ -29,7 +32,7 @@ fn kubo(blocks: impl IntoIterator<Item = Block>) -> Mock {
             _ => return blocks.iter().find(is_asked).map_or((500, Vec::new()), |block| (200, block.bytes().to_vec())),
         };
         (200, answer.to_string().into_bytes())
-    })
+    }
 }
 
 fn leaf(text: &str) -> Block {
@@ -113,7 +116,16 @@ fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
     let texts: Vec<String> = (0..50).map(|number| number.to_string()).collect();
     let pins: Vec<Value> = texts.iter().map(|text| json!({ "cid": cid(text), "name": text })).collect();
     // More pins wait than are worked on at a time.
-    let [first, last] = [&texts[..40], &texts[40..]].map(|texts| kubo(texts.iter().map(|text| leaf(text))));
+    let [first, last] =
+        [&texts[..40], &texts[40..]].map(|texts| answers(texts.iter().map(|text| leaf(text)).collect()));
+    // The other Kubo is silent once, too: the first request for its last block gets no answer.
+    let (first, was_asked) = (Mock::start(first), AtomicBool::new(false));
+    let last = Mock::start(move |command| {
+        if command.contains(&cid("49")) && !was_asked.swap(true, Ordering::Relaxed) {
+            std::thread::park();
+        }
+        last(command)
+    });
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let import = command(&node, &pins, &[silent.local_addr().unwrap(), last.address]);
     let mut moving = program(node.folder()).args(import.split(' ')).stdout(Stdio::null()).spawn().unwrap();

@@ -15,9 +15,9 @@ async fn a_slow_kubo_comes_first_only_if_the_quick_one_is_busy_or_lacks_the_pin(
     let rpc = Rpc::new("http://127.0.0.1:1").unwrap();
     let (sources, search) = (Sources::new(&[rpc.clone(), rpc], 1), Search::new(OnSilence::Wait));
     let (slow, quick, first) = (0, 1, || sources.order(&search)[0].0);
-    *sources.0[slow].pace.lock() = Duration::from_millis(100);
-    *sources.0[quick].pace.lock() = Duration::from_millis(10);
-    let mut under_way: Vec<_> = (0..10).map(|_| Arc::clone(&sources.0[quick].requests)).collect();
+    *sources.all[slow].pace.lock() = Duration::from_millis(100);
+    *sources.all[quick].pace.lock() = Duration::from_millis(10);
+    let mut under_way: Vec<_> = (0..10).map(|_| Arc::clone(&sources.all[quick].requests)).collect();
     assert_eq!(first(), slow);
     under_way.truncate(5);
     assert_eq!(first(), quick);
