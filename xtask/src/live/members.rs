@@ -7,6 +7,8 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -364,9 +366,7 @@ pub fn free_addresses(count: usize) -> Result<Vec<SocketAddr>> {
     let range = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
     let first_given = range.split_whitespace().next().and_then(|port| port.parse().ok()).unwrap_or(FIRST_GIVEN_PORT);
     let ours = FIRST_PORT..first_given.max(FIRST_PORT + 1);
-    // Each run begins elsewhere, so that two runs don't try the same ports.
-    let begin = RandomState::new().hash_one(std::process::id()) as usize % ours.len();
-    let ports = ours.clone().cycle().skip(begin).take(ours.len());
+    let ports = ours.clone().filter_map(|_| ours.clone().nth(NEXT_PORT.fetch_add(1, Ordering::Relaxed) % ours.len()));
     let addresses = ports.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let free = addresses.filter_map(|address| Some((UdpSocket::bind(address).ok()?, TcpListener::bind(address).ok()?)));
     let sockets: Vec<(UdpSocket, TcpListener)> = free.take(count).collect();
@@ -375,6 +375,11 @@ pub fn free_addresses(count: usize) -> Result<Vec<SocketAddr>> {
     }
     sockets.iter().map(|(socket, _)| Ok(socket.local_addr()?)).collect()
 }
+
+/// Each run begins elsewhere, so that two runs don't try the same ports. Within a run, a port that is handed out but not yet
+/// bound comes again only after all others.
+static NEXT_PORT: LazyLock<AtomicUsize> =
+    LazyLock::new(|| AtomicUsize::new(RandomState::new().hash_one(std::process::id()) as usize));
 
 /// Lower ports belong to well-known services.
 const FIRST_PORT: u16 = 10_000;
@@ -416,8 +421,8 @@ mod tests {
     }
 
     #[test]
-    fn free_addresses_differ() {
-        let addresses: BTreeSet<_> = free_addresses(3).unwrap().into_iter().collect();
-        assert_eq!(addresses.len(), 3);
+    fn free_addresses_differ_also_between_calls() {
+        let addresses: BTreeSet<_> = (0..200).flat_map(|_| free_addresses(3).unwrap()).collect();
+        assert_eq!(addresses.len(), 600);
     }
 }

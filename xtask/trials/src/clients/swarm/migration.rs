@@ -112,6 +112,8 @@ fn remove(scene: &Scene, cid: &str) -> Result<()> {
     request(node, &format!("DELETE /pins/{}", id.as_str().context("the pin has no id")?), "")?;
     let collected = collect()?;
     ensure!(collected["blocks"] == blocks, "the pin had {blocks} blocks, and collection tells {collected}");
+    // `block/stat` may miss the latest deletes through other members. A listing is linearizable.
+    request(node, "GET /pins?limit=1", "")?;
     ensure!(node.ask(&format!("block/stat?arg={cid}"), &[])?.is_err(), "the root is still stored");
     Ok(())
 }
