@@ -98,7 +98,9 @@ impl<'a> Fetch<'a> {
             Ok(PinProgress::Complete { .. }) => return Err(End::Complete),
             Ok(PinProgress::GoesOn { .. }) => {}
             Err(PinError::Incomplete { missing, .. }) => {
-                return Ok(missing.iter().filter(|lack| lack.lack == Lack::Block).map(|lack| lack.vertex).collect());
+                let absent = missing.iter().filter(|lack| lack.lack == Lack::Block).map(|lack| lack.vertex).collect();
+                self.progress.lock().missing.clone_from(&absent);
+                return Ok(absent);
             }
             Err(PinError::Gone { .. }) => return Err(End::Gone),
             Err(error @ (PinError::Write(_) | PinError::Read(_))) => self.hindered(&error).await,
