@@ -121,7 +121,11 @@ impl<'a> Descent<'a> {
                     walk.obstacle.get_or_insert_with(|| lack(&cid));
                     self.carrier.leave_out(name, &cid, reason);
                 }
-                Err(Miss::Postponed) => return Err(Halt::Postponed),
+                Err(Miss::Postponed) => {
+                    drop(answers);
+                    self.carrier.put(blocks).await?;
+                    return Err(Halt::Postponed);
+                }
                 Err(Miss::AllGone(reason)) => {
                     let message = format!("fetching block {cid}: {reason}");
                     let hint = "start Kubo with `ipfs daemon`, and repeat the command: it goes on where it stopped";

@@ -143,9 +143,11 @@ impl Move<'_> {
         let (mut postponed, mut changes) = (PinList::new()?, self.descent.sources.changes());
         for extent in [PinExtent::Direct, PinExtent::Recursive] {
             let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
-            self.round(pins, Some(&mut postponed), counts, output).await?;
+            // A dry run stores nothing, so a second attempt at a pin would count its blocks again.
+            let postponed = (self.carrier.effect != Effect::DryRun).then_some(&mut postponed);
+            self.round(pins, postponed, counts, output).await?;
         }
-        // The pins of a Kubo that answers again must not queue behind those of a Kubo that stays silent.
+        // The pins of a Kubo that answers again soon must not queue behind those of a Kubo that stays silent.
         for _ in 0..REPETITIONS_MAX {
             if postponed.read()?.next().is_none() || timeout(RETURN_TIME_MAX, changes.changed()).await.is_err() {
                 break;

@@ -35,6 +35,17 @@ fn answers(blocks: Vec<Block>) -> impl Fn(&str) -> (u16, Vec<u8>) {
     }
 }
 
+/// As [`kubo`], but the first request for the block `text` gets no answer.
+fn kubo_silent_once(blocks: impl IntoIterator<Item = Block>, text: &str) -> Mock {
+    let (answer, cid, was_asked) = (answers(blocks.into_iter().collect()), cid(text), AtomicBool::new(false));
+    Mock::start(move |command| {
+        if command.contains(&cid) && !was_asked.swap(true, Ordering::Relaxed) {
+            std::thread::park();
+        }
+        answer(command)
+    })
+}
+
 fn leaf(text: &str) -> Block {
     Block::hash(HashCode::Sha2_256, text.to_owned())
 }
@@ -116,16 +127,8 @@ fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
     let texts: Vec<String> = (0..50).map(|number| number.to_string()).collect();
     let pins: Vec<Value> = texts.iter().map(|text| json!({ "cid": cid(text), "name": text })).collect();
     // More pins wait than are worked on at a time.
-    let [first, last] =
-        [&texts[..40], &texts[40..]].map(|texts| answers(texts.iter().map(|text| leaf(text)).collect()));
-    // The other Kubo is silent once, too: the first request for its last block gets no answer.
-    let (first, was_asked) = (Mock::start(first), AtomicBool::new(false));
-    let last = Mock::start(move |command| {
-        if command.contains(&cid("49")) && !was_asked.swap(true, Ordering::Relaxed) {
-            std::thread::park();
-        }
-        last(command)
-    });
+    let [first, last] = [&texts[..40], &texts[40..]].map(|texts| texts.iter().map(|text| leaf(text)));
+    let (first, last) = (kubo(first), kubo_silent_once(last, "49"));
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let import = command(&node, &pins, &[silent.local_addr().unwrap(), last.address]);
     let mut moving = program(node.folder()).args(import.split(' ')).stdout(Stdio::null()).spawn().unwrap();
@@ -136,6 +139,17 @@ fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
 
     assert_eq!(counts(&run(&node, &command(&node, &pins, &[first.address])), 0), [40, 10, 0, 0, 0]);
     assert_eq!(node.done(&["pin", "ls", "--long"]).len(), 50);
+}
+
+#[test]
+fn blocks_count_once_although_their_kubo_falls_silent_in_between() {
+    let (node, tree) = (LoneNode::start(), list_of(&[raw(b"one"), raw(b"two")]));
+    let pins = [json!({ "cid": tree.cid(Codec::DAG_JSON).to_string() })];
+    for option in [" --dry-run", ""] {
+        let kubos = [kubo([]), kubo_silent_once([tree.clone(), leaf("one"), leaf("two")], "two")];
+        let import = command(&node, &pins, &kubos.map(|kubo| kubo.address));
+        assert_eq!(sums(&run(&node, &(import + option)), 0)["blocks"], 3, "{option}");
+    }
 }
 
 #[test]
