@@ -23,8 +23,8 @@ async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_block
     node.delete(*block(2).multihash()).await.unwrap();
     let mut next = 70;
     while next < 134 {
-        // The walk through the store begins at 39 copies, and also finds the later ones. From 47 on, puts would wait for
-        // room, and displace any copy.
+        // The walk through the store begins at 39 copies at the latest, and the gauge counts the later ones twice. Only from
+        // 47 real copies on may puts displace popular blocks.
         cluster.member(NodeId(1)).store.set(Trouble::StalledList);
         for copies in [39, 46] {
             while store.count().await.unwrap() < copies {

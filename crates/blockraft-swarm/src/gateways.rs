@@ -34,7 +34,7 @@ pub(crate) struct Gateways {
     intake: Arc<Intake>,
     room: Arc<Semaphore>,
     tasks: Tasks,
-    /// The places of each named gateway, and of each stranger's host.
+    /// The places of each named gateway, and of each stranger by scheme, host and port.
     servers: Mutex<HashMap<String, Weak<Places>>>,
     /// The places of all strangers together.
     strangers: Places,

@@ -135,6 +135,7 @@ fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
     // Without a quorum, a wait ends, and `status` still tells of the bucket.
     let abandoned = Waiting::begin(trio.folder(), &["bucket", "detach", "--timeout", "5"]);
     abandoned.until("node 3");
+    // Node 1 catches up before the quorum goes.
     trio.done(&["bucket", "status", "--node", "1"]);
     trio.kill(2);
     let (end, said) = abandoned.end();
