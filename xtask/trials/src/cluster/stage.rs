@@ -19,7 +19,6 @@ pub(crate) struct Stage {
     pub(crate) links: Links,
     pub(crate) apis: Apis,
     pub(crate) equipment: Equipment,
-    taken: Vec<SocketAddr>,
 }
 
 /// What each node gets.
@@ -39,9 +38,8 @@ pub(crate) struct Apis(Arc<Mutex<BTreeMap<usize, SocketAddr>>>);
 impl Stage {
     /// The nodes don't run yet.
     pub(crate) fn new(members: Members, equipment: Equipment) -> Result<Self> {
-        let taken = (0..members.count()).filter_map(|place| members.address(place)).collect();
         let (disks, links, apis) = Default::default();
-        let mut stage = Self { members, disks, links, apis, equipment, taken };
+        let mut stage = Self { members, disks, links, apis, equipment };
         (0..stage.members.count()).try_for_each(|place| stage.equip(place))?;
         Ok(stage)
     }
@@ -49,7 +47,6 @@ impl Stage {
     /// Invites a node and starts it.
     pub(crate) fn take_in(&mut self) -> Result<usize> {
         let place = self.members.join()?;
-        self.taken.extend(self.members.address(place));
         self.equip(place)?;
         self.members.start(place)?;
         Ok(place)
@@ -74,12 +71,12 @@ impl Stage {
         let (mut settings, data) = (self.equipment.settings.clone(), self.members.data(place));
         if self.equipment.has_relay {
             let front = UdpSocket::bind(self.members.address(place).context("no such node")?)?;
-            let listener = self.free_address()?;
+            let listener = free_address()?;
             self.links.relay(place, front, listener)?;
             settings.push_str(&format!("listen = \"{listener}\"\n"));
         }
         if self.equipment.has_api {
-            let api = self.free_address()?;
+            let api = free_address()?;
             self.apis.lock().insert(place, api);
             settings.push_str(&format!("http_api = \"{api}\"\n"));
         }
@@ -95,13 +92,10 @@ impl Stage {
         }
         Ok(())
     }
+}
 
-    /// The ports of nodes that don't run look free.
-    fn free_address(&mut self) -> Result<SocketAddr> {
-        let found = free_addresses(self.taken.len() + 1)?.into_iter().find(|address| !self.taken.contains(address));
-        self.taken.extend(found);
-        found.context("no port is free")
-    }
+fn free_address() -> Result<SocketAddr> {
+    free_addresses(1)?.pop().context("no port is free")
 }
 
 impl Apis {
