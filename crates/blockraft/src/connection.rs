@@ -21,13 +21,14 @@ use crate::typed;
 /// The cluster to connect to, and the time limit of requests.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ConnectionArguments {
-    /// The client folder of the cluster
+    /// The client directory, which holds the credentials and the cluster's addresses
     #[arg(long = "client", value_name = "DIR", env = "BLOCKRAFT_CLIENT", default_value = "blockraft-data/client", value_parser = typed::path())]
     dir: PathBuf,
-    /// The node to ask first, by id or name; any node can serve any request
+    /// The node to contact first, by id or name. Any node can serve any request
     #[arg(long, value_name = "MEMBER")]
     node: Option<IdOrName>,
-    /// How long one request may take, such as 30 or 5m, including all attempts; longer over a slow link or at full disks
+    /// The timeout for each request, including retries, such as 30 or 5m. It is extended on slow links and when disks
+    /// are full
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = typed::seconds(1..=86_400))]
     timeout: u64,
 }
@@ -35,18 +36,18 @@ pub(crate) struct ConnectionArguments {
 /// How certain an answer about presence must be.
 #[derive(Debug, Args)]
 pub(crate) struct ConsistencyArgument {
-    /// How certain an answer about presence must be. The bytes are always verified
+    /// The read consistency for whether a block exists. Block data is always verified against its CID
     #[arg(long, value_enum, ignore_case = true, default_value = "confirmed")]
     consistency: ConsistencyName,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum ConsistencyName {
-    /// What the asked node knows, which may be out of date
+    /// Use the contacted node's state, which may be stale
     Local,
-    /// "Absent" is confirmed by a quorum; "present" may miss a delete that this client hasn't heard of
+    /// Confirm "absent" with a quorum. "Present" may miss a delete that this client has not seen
     Confirmed,
-    /// Always confirmed by a quorum
+    /// Confirm every result with a quorum
     Linearizable,
 }
 
@@ -163,7 +164,7 @@ pub(crate) fn parse_cid(text: &str) -> Result<Cid, String> {
     let path = parse_path(text)?;
     match path.names.is_empty() {
         true => Ok(path.root),
-        false => Err("a path or a link, and not a CID alone: name the CID of the block".to_owned()),
+        false => Err("expected a bare CID, not a path: name the CID of the block".to_owned()),
     }
 }
 
@@ -171,7 +172,7 @@ pub(crate) fn parse_cid(text: &str) -> Result<Cid, String> {
 pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
     trimmed(text).parse().map_err(|error| match error {
         ParsePathError::Cid { text, .. } if text.starts_with("qm") && text.len() == CIDV0_LENGTH => {
-            "a CID that begins with Qm, in lower case: the case of its letters matters, and is lost here".to_owned()
+            "this looks like a CIDv0 (Qm…) in lower case, but such CIDs are case-sensitive".to_owned()
         }
         // Some words are valid multibase, and fail only as bytes.
         ParsePathError::Cid {

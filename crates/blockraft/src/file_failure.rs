@@ -40,7 +40,10 @@ fn known(cause: &(dyn Error + 'static)) -> Option<(Exit, Option<&'static str>)> 
     if let Some(CatError::File(ReadFileError::Kind { .. })) = cause.downcast_ref() {
         return Some((
             Exit::Failed,
-            Some("`blockraft files` lists a folder, and `blockraft get CID/`, with the slash, writes one to the disk"),
+            Some(
+                "`blockraft files` lists a directory, and `blockraft get CID/`, with the slash, writes one to the \
+                disk",
+            ),
         ));
     }
     match cause.downcast_ref() {

@@ -37,7 +37,7 @@ pub(crate) fn write(key: &PrivateKey, path: &Path) -> Result<(), Failure> {
 /// Refuses a standard output that is no place for a key.
 pub(crate) fn check_stdout(format: Format) -> Result<(), Failure> {
     let reason = match format {
-        Format::Json => "a key is no JSON",
+        Format::Json => "a private key can't be printed as JSON",
         Format::Text if io::stdout().is_terminal() => "a private key isn't written to a terminal",
         Format::Text => return Ok(()),
     };
@@ -50,6 +50,6 @@ pub(crate) fn print(key: &PrivateKey, output: &mut Output) -> Result<(), Failure
         let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         if file.metadata()?.is_file() { file.set_permissions(Permissions::from_mode(0o600)) } else { Ok(()) }
     };
-    restrict().map_err(|error| Failure::failed("closing the output file to other users", &error))?;
+    restrict().map_err(|error| Failure::failed("restricting the permissions of the output file", &error))?;
     output.bytes(key.expose())
 }

@@ -21,10 +21,11 @@ use crate::{key_file, typed};
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct KuboKeys {
-    /// Store the IPNS keys of a Kubo repository, such as ~/.ipfs, on all members
+    /// Copy the IPNS keys of a Kubo repository, such as ~/.ipfs, to all members
     #[arg(long, value_name = "REPOSITORY", value_parser = typed::path(), conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
     keys: Option<PathBuf>,
-    /// Give this member the key `self` of that repository: Kubo's default IPNS name, and from its next start Kubo's peer id
+    /// Give that repository's key `self` to this member. It takes over Kubo's default IPNS name and, after a restart,
+    /// Kubo's peer id
     #[arg(long, value_name = "MEMBER", requires = "keys", conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
     peer_id: Option<IdOrName>,
 }
@@ -78,7 +79,7 @@ impl KuboKeys {
         let Some(repository) = &self.keys else { return Ok(Exit::Done) };
         let files = keystore(repository).map_err(|error| {
             Failure::failed(format_args!("reading the keystore of {}", escaped(repository.display())), &error)
-                .hint("--keys takes the folder of a Kubo repository, such as ~/.ipfs")
+                .hint("--keys takes the directory of a Kubo repository, such as ~/.ipfs")
         })?;
         let member = connection.id_if_given(self.peer_id.as_ref()).await?;
         let (set, mut exit) = (client.key_set().await.map_err(|error| swarm_failure(&error))?, Exit::Done);
@@ -93,10 +94,12 @@ impl KuboKeys {
         output.flush()?;
         if run == Run::Real {
             if let (Some(member), Ok(_)) = (member, outcome) {
-                output.remark(format_args!("node {member} takes Kubo's peer id when it starts: stop Kubo before"));
+                output.remark(format_args!("node {member} takes Kubo's peer id when it starts: stop Kubo before that"));
             }
-            output
-                .remark("publish each name at the cluster before Kubo's last record ends: see `blockraft name --help`");
+            output.remark(
+                "publish each name at the cluster before Kubo's last record expires: see \
+                    `blockraft name --help`",
+            );
         }
         Ok(if member.is_some() { exit.max(own_exit) } else { exit })
     }
@@ -205,7 +208,7 @@ fn print(name: &str, key: Option<Key>, outcome: &Outcome, output: &mut Output) -
 
 /// For a move without `--keys`.
 pub(crate) const LEFT_BEHIND: &str =
-    "IPNS keys and the peer id come along only with `blockraft import --keys REPOSITORY --peer-id MEMBER`";
+    "IPNS keys and the peer id are migrated only with `blockraft import --keys REPOSITORY --peer-id MEMBER`";
 
 const STORED: &str = "stored";
 const WOULD_BE_STORED: &str = "would be stored";

@@ -43,12 +43,14 @@ pub(crate) async fn run(
             }
         } else if from.starts_with("/ip4/") || from.starts_with("/ip6/") || from.starts_with("/dns") {
             let hint = "write the address as http://127.0.0.1:5001";
-            return Err(Failure::usage(format!("{from} is a multiaddr, and no address for HTTP")).hint(hint));
+            return Err(Failure::usage(format!("{from} is a multiaddr, but an HTTP URL is required")).hint(hint));
         } else if sources.len() == 1 && pinset.is_none() {
             return flatfs::run(carrier, Path::new(from), keys, output).await;
         } else {
             let hint = "start Kubo with `ipfs daemon --offline`, and name its address, such as http://127.0.0.1:5001";
-            return Err(Failure::usage("a repository goes neither with --pinset nor with other sources").hint(hint));
+            return Err(
+                Failure::usage("a repository path can't be combined with --pinset or with other sources").hint(hint)
+            );
         }
     }
     let pins = match (pinset, rpcs.as_slice()) {

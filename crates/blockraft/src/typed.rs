@@ -48,7 +48,7 @@ pub(crate) fn check_label(text: &str) -> Result<(), &'static str> {
 /// Warns of a look-up by a name that [`check_label`] refuses. Other clients and older releases store such names.
 pub(crate) fn warn_of_label(text: &str, output: &Output) {
     if check_label(text).is_err() {
-        output.warn(format_args!("{text:?} is taken as it is, with the spaces, quotes or line ends around it"));
+        output.warn(format_args!("{text:?} is used as typed, including the spaces, quotes or line ends around it"));
     }
 }
 

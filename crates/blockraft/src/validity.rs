@@ -19,8 +19,8 @@ pub(crate) fn trouble_with_authority(error: &ConnectError) -> Option<String> {
     let ConnectError::Unreachable { source, .. } = error else { return None };
     let is_foreign = |trouble: &Trouble| matches!(trouble, Trouble::Connect(error) if error.is_of_another_authority());
     source.members.iter().any(|member| is_foreign(&member.trouble)).then(|| {
-        "the client folder is of another cluster, or older than the cluster's secret or authority: copy a current client \
-         folder from a member, or see `blockraft client renew --help`"
+        "the client credentials belong to another cluster, or are older than the cluster's secret or CA: copy a \
+         current client folder from a member, or see `blockraft client renew --help`"
             .to_owned()
     })
 }

@@ -14,7 +14,7 @@ use crate::output::Output;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct AdmitArguments {
-    /// The name or the HOST:PORT of the waiting member, as in `serve --members`
+    /// The name or HOST:PORT of the waiting member, as given to `serve --members`
     #[arg(value_name = "MEMBER", value_parser = parse_waiting)]
     waiting: Waiting,
     #[command(flatten)]
@@ -57,14 +57,16 @@ pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Resul
             output.warn(failure.message);
         }
     }
-    output.remark("other client folders than this one and those on the members' volumes need `blockraft members save`");
+    output.remark(
+        "run `blockraft members save` for each client directory, except this one and those on the members' volumes",
+    );
     Ok(Exit::Done)
 }
 
 async fn address_of(name: &str, connection: &ConnectionArguments) -> Result<PeerAddress, Failure> {
     let message = match connection.names().await?.addresses(name).as_slice() {
         [address] => return Ok(address.clone()),
-        [] => format!("no running member tells an address for the name {name:?}"),
+        [] => format!("no running member reports an address for the name {name:?}"),
         [one, other, ..] => format!("the name {name:?} is ambiguous: it stands for {one} and {other}"),
     };
     Err(Failure::usage(message).hint("use HOST:PORT, and give all members the same --members"))
@@ -90,7 +92,9 @@ const AGAIN: &str =
     "repeating the command is safe; if a majority of the volumes is lost, see `blockraft recover --help`";
 
 const AFTER_HELP: &str = "\
-The member gets a new id, copies all data, and then votes. A member that had the same address is removed permanently.
-The command waits for the vote until --timeout; after that, the member goes on by itself.
+The member gets a new id, copies all data, and then becomes a voter. Any
+previous member with the same address is removed permanently. The command waits
+up to --timeout for the promotion. After that, the member continues in the
+background.
 
 JSON: {\"node\", \"replaced\": the removed ids, \"votes\"}";

@@ -21,9 +21,9 @@ use crate::validity;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum AuthorityCommand {
-    /// Make a new authority, which signs all certificates from now on; the old one stays trusted
+    /// Create a new certificate authority (CA) that signs all future certificates. The old CA stays trusted
     Renew(RenewArguments),
-    /// Drop the old authority, once all members and clients have certificates of its successor
+    /// Stop trusting the old CA, once all members and clients have certificates from the new one
     Retire(RetireArguments),
 }
 
@@ -43,7 +43,8 @@ pub(crate) struct RetireArguments {
 
 #[derive(Debug, Args)]
 struct AuthorityArgument {
-    /// The folder with the authority's key: the one that `init` made, or the volume of a member with a secret
+    /// The directory with the CA key: the one that `init` created, or the volume of a member that was started with a
+    /// cluster secret
     #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
     ca: PathBuf,
 }
@@ -61,8 +62,9 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
                 || json!({ "authority_days": days }),
             )?;
             output.remark(
-                "next, once no program of an older release runs: `blockraft members renew` for each member and `blockraft \
-                 client renew` for each client; start clients that run anew; then `blockraft authority retire`",
+                "next: upgrade any older members and clients, run `blockraft members renew` for each member and \
+                 `blockraft client renew` for each client, restart running clients, then run \
+                 `blockraft authority retire`",
             );
             output.remark(WITH_A_SECRET);
         }
@@ -79,8 +81,9 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
             };
             output.line(outcome, || json!({ "outcome": outcome }))?;
             output.remark(
-                "next: `blockraft members renew` for each member and `blockraft client renew` for each client, and new copies \
-                 of the folder where `renew_from` names one: until then they go on trusting the old authority",
+                "next: run `blockraft members renew` for each member and `blockraft client renew` for each \
+                 client, and replace any copy of the CA directory that `renew_from` names; until then they \
+                 still trust the old CA",
             );
             output.remark(WITH_A_SECRET);
         }
@@ -93,7 +96,7 @@ fn check_client(folder: &AuthorityFolder, connection: &ConnectionArguments) -> R
     if folder.authority().has_issued(&connection.credentials()?) {
         return Ok(());
     }
-    let message = "the certificate of this client is one of the old authority".to_owned();
+    let message = "this client's certificate was signed by the old authority (CA)".to_owned();
     let hint = "nothing was changed; give it a new one with `blockraft client renew --client DIR`".to_owned();
     Err(Failure { exit: Exit::Failed, message, hint: Some(hint) })
 }
@@ -107,15 +110,15 @@ async fn check_members(folder: &AuthorityFolder, connection: &ConnectionArgument
     let newest = furthest(&members).and_then(|status| status.groups.first());
     let named = newest.iter().flat_map(|group| &group.members).map(|member| member.node);
     let unknown = named.filter(|node| members.iter().all(|(member, _)| member.node != *node));
-    let unknown = unknown.map(|node| format!("node {node}: nobody says where it listens"));
+    let unknown = unknown.map(|node| format!("node {node}: its address is unknown"));
     let meeting = members.iter().map(|(member, _)| meet(member, &shown, folder.birth.cluster));
     let failed: Vec<String> = join_all(meeting).await.into_iter().filter_map(Result::err).chain(unknown).collect();
     if failed.is_empty() {
         return Ok(());
     }
     let message = format!("members need the old authority, or can't be reached: {}", failed.join("; "));
-    let hint = "nothing was changed; `blockraft members renew` gives a member a certificate of the new authority, and `blockraft \
-                members remove` takes one out that is lost";
+    let hint = "nothing was changed; `blockraft members renew` gives a member a certificate from the new CA, and \
+        `blockraft members remove` removes a lost member";
     Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) })
 }
 
@@ -137,19 +140,25 @@ const WITH_A_SECRET: &str = "\
 members that start with a secret need no `members renew`: restart them with the output of `blockraft secret --ca DIR`";
 
 const AFTER_HELP: &str = "\
-The authority lasts ten years, and `blockraft status` warns 90 days before its end. To replace it, also earlier:
-  blockraft authority renew --ca cluster
-  blockraft members renew --data node-1 --ca cluster      for each member, and
-  blockraft client renew --client admin --ca cluster      for each client, in any order and at any time
-From then on both authorities are trusted, and members and clients with old certificates can still connect. If there are copies of
-the authority's folder, such as one that `renew_from` in a blockraft.toml names, replace them. Restart running clients: each keeps
-the certificate that it started with. Then drop the old authority:
-  blockraft authority retire --ca cluster
-The command changes nothing if a member doesn't answer, or if a member or client still needs the old authority. Afterwards renew
-each member and each client once more, and replace copies of the authority's folder again.
+The certificate authority (CA) is valid for ten years, and `blockraft status`
+warns 90 days before it expires. You can rotate it at any time:
 
-Upgrade all members and clients first. The 0.1.0 preview, whose --version also says 0.1.0, doesn't send the certificate in which
-the old authority vouches for the new one, so whoever trusts only the old authority refuses it.
+  1. Create the new CA:
+       blockraft authority renew --ca cluster
+  2. Renew each member and each client, in any order. Both CAs are trusted
+     meanwhile, so old certificates still work:
+       blockraft members renew --data node-1 --ca cluster
+       blockraft client renew --client admin --ca cluster
+  3. Replace all copies of the CA directory, such as the one that `renew_from`
+     names in blockraft.toml. Restart clients to load their new certificates.
+  4. Retire the old CA. This changes nothing if a member is unreachable, or if
+     a member or client still needs the old CA:
+       blockraft authority retire --ca cluster
+  5. Renew each member and client again, and replace the copies again.
 
-JSON of renew: {\"authority_days\": how many days the new authority lasts}
+Upgrade all members and clients first. The 0.1.0 preview, whose --version also
+prints 0.1.0, does not send the cross-signed certificate of the new CA, so peers
+that trust only the old CA reject it.
+
+JSON of renew: {\"authority_days\": days until the new CA expires}
 JSON of retire: {\"outcome\": \"changed\" | \"already so\"}";

@@ -17,15 +17,15 @@ use crate::output::Output;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum BackupCommand {
-    /// Store one state of the running cluster; only new blocks are copied
+    /// Create a consistent, incremental backup of the running cluster
     Create(create::Arguments),
     /// List the backups, or the pins and references of one backup
     Ls(ls::Arguments),
     /// Check that every backup can be restored
     Verify(verify::Arguments),
-    /// Remove old backups, and the blocks that only they need
+    /// Remove old backups and the blocks that no other backup needs
     Prune(prune::Arguments),
-    /// Make a new lone node from a backup, or bring one root back into a running cluster
+    /// Restore a backup as a new single-node cluster, or restore one DAG into a running cluster
     Restore(Box<restore::Arguments>),
 }
 
@@ -46,8 +46,9 @@ Examples:
   blockraft backup verify /mnt/backups
   blockraft backup prune /mnt/backups --keep-last 7
   blockraft backup restore /mnt/backups --data restored     then: blockraft serve --data restored
-  blockraft backup restore /mnt/backups --root bafybei…     after a wrong delete
+  blockraft backup restore /mnt/backups --root bafybei…     undo an accidental delete
   blockraft backup restore s3://bucket/prefix --data restored --bucket s3://bucket/prefix
 
-A bucket needs AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and perhaps AWS_REGION.
-Every command can be interrupted and repeated. Temporary files go to TMPDIR.";
+For S3, set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if
+the server needs it, AWS_REGION. You can safely interrupt any backup command and
+run it again. Temporary files are written to TMPDIR.";

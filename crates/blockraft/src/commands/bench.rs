@@ -32,16 +32,16 @@ use self::load::{Load, Measured, Operation};
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct BenchArguments {
-    /// How many blocks are put or got at once
+    /// The number of concurrent puts or gets
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     clients: u16,
-    /// Size of a block, from 32 bytes to 2 MiB
+    /// The block size, from 32 bytes to 2 MiB
     #[arg(long, value_name = "SIZE", default_value = "256KiB", value_parser = parse_block_size)]
     size: usize,
-    /// How many seconds to put blocks, and then as many to get them
+    /// The duration in seconds of each phase: first puts, then gets
     #[arg(long, default_value_t = 5, value_parser = typed::seconds(1..=3_600))]
     seconds: u64,
-    /// How many bytes to put at most; every node stores the blocks until the end
+    /// The maximum amount of data to write. Every node stores it until the benchmark finishes
     #[arg(long, value_name = "SIZE", default_value = "1GiB", value_parser = size::parse)]
     bytes_max: u64,
     #[command(flatten)]
@@ -196,19 +196,26 @@ const AFTER_HELP: &str = "\
 Example:
   blockraft bench --size 4KiB --clients 64
 
-Prints the throughput of puts and gets. For each node it also prints, for the puts that clients sent to that node, the median and
-the 99th percentile of the time that each stage took, in ms:
-  hash         hashing the blocks of a request, with the wait for a thread
-  put          a whole put at the node, after the hash
-  room         waiting while too much was being put at once
-  copies       the bytes of blocks that aren't inside their log entry, until a majority of the nodes had them on disk
-  entry        the entry in the log, until a majority had it on disk and the node had applied it
-  block_write  one synced write of blocks to this node's disk, for puts through any node
-  log_write    one synced write to this node's log, for puts through any node
-The last line says where most of the time of a median put goes: a stage, a node's disk, or the client and its network.
-`status --json` shows the times of the same stages, counted since each node started.
-Ctrl-C ends the measurement, and the blocks are deleted. A run that is killed leaves them.
-JSON, a line each: for put and get
-{\"operation\", \"blocks_per_second\", \"bytes_per_second\", \"median_ms\", \"p99_ms\", \"failed\"},
-{\"node\", \"put_times\": {STAGE: {\"count\", \"median_ms\", \"p99_ms\", \"histogram\": [{\"up_to_ms\", \"count\"}]}}}, {\"limit\"}
-A histogram lists only the steps that aren't empty. Each step counts the times from `up_to_ms` / 1.41 to `up_to_ms`.";
+Writes random blocks, reads them back, deletes them, and prints the throughput.
+For the puts that each node received, it also prints the median and 99th
+percentile latency of these stages, in ms:
+  hash         hashing a request's blocks, including the wait for a thread
+  put          the whole put on the node, after hashing
+  room         backpressure: waiting because too many puts were in progress
+  copies       replicating blocks that aren't inlined in the log to a majority
+  entry        committing the log entry and applying it on the node
+  block_write  one synced block write on this node, for puts through any node
+  log_write    one synced log write on this node, for puts through any node
+
+The last line names the bottleneck of the median put: a stage, a node's disk, or
+the client and its network. `status --json` shows the same latencies since each
+node started. Ctrl-C stops the benchmark and deletes its blocks. If the process
+is killed, the blocks remain.
+
+JSON for put and for get: {\"operation\", \"blocks_per_second\", \"bytes_per_second\",
+  \"median_ms\", \"p99_ms\", \"failed\"}
+JSON for each node: {\"node\", \"put_times\": {STAGE: {\"count\", \"median_ms\",
+  \"p99_ms\", \"histogram\": [{\"up_to_ms\", \"count\"}]}}}
+JSON for the bottleneck: {\"limit\"}
+Histograms omit empty bins. Each bin counts the latencies from `up_to_ms` / 1.41
+to `up_to_ms`.";

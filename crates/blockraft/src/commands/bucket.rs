@@ -26,50 +26,50 @@ use self::work::{Work, WorkArguments};
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum BucketCommand {
-    /// Begin to use a bucket, once every member has tried it; also cancels a detachment or a move
+    /// Start using a bucket, after every member has tested its access. Also cancels a detach or a move
     #[command(after_help = ATTACH_HELP)]
     Attach {
-        /// s3://bucket/prefix, or the absolute path of a folder that all members share
+        /// s3://bucket/prefix, or the absolute path of a directory that all members share
         #[arg(value_parser = parse_target)]
         target: String,
         #[command(flatten)]
         connection: ConnectionArguments,
     },
-    /// Go on in a copy of the cluster's folder, once every member has found the copy complete
+    /// Switch to a copy of the cluster's S3 prefix, after every member has checked that the copy is complete
     #[command(after_help = MOVE_HELP)]
     Move {
-        /// The copy of the cluster's folder, or the address that it was copied into
+        /// The copy of the cluster's prefix, or the location that contains the copy
         #[arg(value_parser = parse_target)]
         target: String,
         #[command(flatten)]
         connection: ConnectionArguments,
     },
-    /// Show the backlog, the packs, the checkpoints, and how each member fares
+    /// Show the upload backlog, the packs, the checkpoints and the state of each member
     #[command(after_help = STATUS_HELP)]
     Status(ConnectionArguments),
-    /// Store the present state in the bucket, for `backup restore` after the loss of all members
+    /// Save the current state to the bucket, so that `backup restore` can recover from the loss of all members
     #[command(after_help = WORK_HELP)]
     Checkpoint(WorkArguments),
-    /// Remove the bytes of all deleted blocks from the bucket now
+    /// Erase the data of all deleted blocks from the bucket now
     #[command(after_help = [PURGE_HELP, WORK_HELP].join("\n\n"))]
     Purge {
-        /// Blocks that must be gone: the purge doesn't start while one of them is present
+        /// Blocks that must be erased. The purge does not start if the cluster still stores any of them
         #[arg(value_name = "CID", value_parser = parse_cid)]
         cids: Vec<Cid>,
         #[command(flatten)]
         work: WorkArguments,
     },
-    /// Bring all blocks back to every member, and forget the bucket
+    /// Download all blocks to every member, and stop using the bucket
     #[command(after_help = [DETACH_HELP, WORK_HELP].join("\n\n"))]
     Detach(WorkArguments),
-    /// After a forced recovery or a takeover, allow the removal of the objects from before; may lose data of the lost members
+    /// Allow deleting objects written before a forced recovery or a takeover. May destroy data of the lost members
     #[command(after_help = [ADOPT_DANGER, ADOPT_HELP].join("\n\n"))]
     Adopt(AdoptArguments),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct AdoptArguments {
-    /// Confirm that the lost members never run again, and give up the blocks that only they know
+    /// Confirm that the lost members will never run again, and that blocks known only to them may be deleted
     #[arg(long)]
     accept_data_loss: bool,
     #[command(flatten)]
@@ -180,7 +180,8 @@ pub(crate) fn parse_target(text: &str) -> Result<String, String> {
         return Ok(address);
     }
     if Path::new(&address).is_relative() {
-        return Err("the nodes open the folder, so write its absolute path; or write s3://bucket/prefix".to_owned());
+        return Err("expected s3://bucket/prefix or an absolute path, because the nodes open the directory themselves"
+            .to_owned());
     }
     Ok(Path::new(&address).components().collect::<PathBuf>().display().to_string())
 }
@@ -191,60 +192,75 @@ Examples:
   blockraft bucket status
   blockraft rm bafkrei… && blockraft bucket purge bafkrei…     a takedown
 
-The cluster stores each block in the bucket once, in packs. A node evicts its own copies only if its setting \
-`local_bytes` is given. Only the client called `admin` may use other commands than `status`.";
+With tiered storage, the cluster stores each block once in the bucket, grouped
+into objects called packs. A node evicts its local copies only if `local_bytes`
+is set. All commands except `status` require the `admin` credentials.";
 
 const ATTACH_HELP: &str = "\
-Every node needs AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and perhaps AWS_REGION: in its \
-environment, or in the file bucket.env of its data directory. This command doesn't read them. A folder has to exist.
+Every node needs AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and,
+if the server needs it, AWS_REGION. Set them in the node's environment, or in
+bucket.env in its data directory. This command does not read them itself. If the
+target is a directory, it must exist.
 
-All members must be up and of this release, and none can go back to an earlier release afterwards. The command may \
-take three times --timeout, and prints the cluster's own folder in the bucket.
+All members must be running this release, and cannot be downgraded afterwards.
+The command may take up to three times --timeout.
 
+Prints the cluster's own prefix in the bucket.
 JSON: {\"folder\"}";
 
 const MOVE_HELP: &str = "\
-First copy the cluster's folder under its name, as with `rclone copy --checksum`. The command pauses all uploads and \
-removals. If the copy lacks an object, they stay paused: copy again and repeat the command, or cancel the move with \
-`blockraft bucket attach` and the old address. The old folder stays for you to delete. Never run `rclone sync` after \
-the move: it would delete the new packs.
+First copy the cluster's prefix, keeping its name, for example with
+`rclone copy --checksum`. This command pauses all uploads and deletions. If an
+object is missing from the copy, they stay paused. Either copy again and repeat
+the command, or cancel the move by running `blockraft bucket attach` with the
+old location.
+
+The old prefix is not deleted. Never run `rclone sync` after the move: it would
+delete the new packs.
 
 JSON: {\"folder\"}";
 
 const STATUS_HELP: &str = "\
-`backlog` counts the blocks that are in no pack yet, and `in packs` the others. Packs also hold deleted blocks. The \
-last lines are about the node that answered, since its start; choose the node with --node.
+`backlog` counts the blocks that have not been uploaded yet, and `in packs`
+those that have. Packs may also contain deleted blocks. The last lines show the
+counters of the responding node since it started. Use --node to choose the node.
 
-JSON: {\"phase\": \"none\" | \"probing\" | \"attached\" | \"detaching\", \"folder\", \"backlog_blocks\", \
-\"backlog_bytes\", \"cold_blocks\", \"cold_bytes\", \"packs\", \"pack_bytes\", \"damaged_packs\", \"checkpoints\", \
-\"last_checkpoint\" and \"last_point\": seconds since 1970, \"changed_since_checkpoint\", \"checkpoint_under_way\", \
-\"purge_under_way\", \"awaits_adoption\", \"members\": [{\"node\", \"ready\", \"trouble\"}], \"node\": the node that \
-answered, \"local_bytes\" and \"local_bytes_max\": null without a bound, \"traffic\": {\"reads\", \"cold_reads\", \
-\"cache_hits\", \"failed_reads\", \"evicted_bytes\", \"gets\", \"puts\", \"lists\", \"deletes\", \"failures\", \
-\"read_bytes\", \"written_bytes\"}}";
+JSON: {\"phase\": \"none\" | \"probing\" | \"attached\" | \"detaching\", \"folder\",
+  \"backlog_blocks\", \"backlog_bytes\", \"cold_blocks\", \"cold_bytes\", \"packs\",
+  \"pack_bytes\", \"damaged_packs\", \"checkpoints\", \"last_checkpoint\" and
+  \"last_point\": Unix time in seconds, \"changed_since_checkpoint\",
+  \"checkpoint_under_way\", \"purge_under_way\", \"awaits_adoption\", \"members\":
+  [{\"node\", \"ready\", \"trouble\"}], \"node\": the responding node, \"local_bytes\" and
+  \"local_bytes_max\": null without a limit, \"traffic\": {\"reads\", \"cold_reads\",
+  \"cache_hits\", \"failed_reads\", \"evicted_bytes\", \"gets\", \"puts\", \"lists\",
+  \"deletes\", \"failures\", \"read_bytes\", \"written_bytes\"}}";
 
 const PURGE_HELP: &str = "\
-When the purge is done, no object of the cluster's folder holds a block that was deleted before it began. A purge \
-that erases a block removes all earlier restore points. It \
-doesn't reach backups, other clusters' folders, or the old versions of a versioned bucket. On the members' disks, \
-deleted bytes stay until their segment and the log are compacted.";
+After a purge, no object under the cluster's prefix contains a block that was
+deleted before the purge began. A purge that erases a block also removes all
+earlier restore points. It does not affect backups, other clusters' prefixes, or
+old object versions in a versioned bucket. Deleted data remains on the members'
+disks until its segment and the log are compacted.";
 
 const DETACH_HELP: &str = "\
-First remove `local_bytes` from all nodes, or raise it well above the size of the blocks. The detachment waits while \
-a member lacks room or is down; `blockraft bucket attach` cancels it. The folder stays for you to delete.";
+First remove `local_bytes` from all nodes, or raise it well above the total size
+of the blocks. Detaching waits while any member is down or short of disk space.
+To cancel it, run `blockraft bucket attach`. The objects in the bucket are not
+deleted.";
 
 const WORK_HELP: &str = "\
-The command waits for the end, however long that takes; --timeout limits each request. After Ctrl-C, the work goes \
-on.
+The command waits until the operation finishes; --timeout applies only to each
+request. If you press Ctrl-C, the operation continues in the cluster.
 
 JSON: {\"outcome\": \"done\" | \"under way\", \"folder\"}
-Exit code 1: another command ended the work, or the checkpoint needs damaged packs. 4: the cluster stopped answering; \
-the work goes on once it is back.";
+Exit code 1: another command cancelled the operation, or the checkpoint depends
+on damaged packs.
+Exit code 4: the cluster stopped responding. The operation resumes when the
+cluster is available again.";
 
-const ADOPT_DANGER: &str = "\
-After a forced recovery or a takeover, the cluster removes no object from before, since the lost members may be alive and need \
-them. Adoption lets the cluster remove such objects. Members that still run, or start again, then lose blocks for \
-good.";
+const ADOPT_DANGER: &str = "After a forced recovery or a takeover, the cluster keeps all older objects, because the lost members may still \
+    be running and need them. Adoption allows the cluster to delete those objects. Any old member that is running, \
+    or starts again, then loses blocks permanently.";
 
 const ADOPT_HELP: &str = "JSON: {\"outcome\": \"adopted\" | \"nothing to adopt\", \"folder\"}";
 

@@ -18,7 +18,7 @@ pub(crate) struct CanStopArguments {
     /// The member to stop, by id or name
     #[arg(value_name = "MEMBER")]
     member: IdOrName,
-    /// Wait for a yes, at most this long
+    /// How long to wait for the member to become safe to stop
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = typed::seconds(1..=86_400))]
     wait: u64,
     #[command(flatten)]
@@ -53,8 +53,13 @@ const AFTER_HELP: &str = "\
 Example:
   blockraft members can-stop 2 --wait 600 && systemctl restart blockraft
 
-Yes means: the other voters that answer, reach each other, have caught up, have a working disk and lack no copies are a
-majority; during a change of members, of the old and of the new voters. The answer reserves nothing: stop one node at a time.
-A node of release 0.1.0 doesn't report its disk and copies, and is judged by its log, with a warning.
+A member can stop if the other healthy voters form a quorum. A voter is healthy
+if it responds, reaches the others, is up to date, has a working disk and is
+missing no blocks. During a membership change, both the old and the new voters
+need a quorum. The check takes no lock, so stop only one node at a time.
 
-JSON: {\"node\", \"can_stop\", \"reasons\"}. Exit code 0: yes; 1: no; 2: no such member; 5: no node was reached.";
+Nodes of release 0.1.0 do not report their disk or missing blocks. Only their
+log is checked, and a warning is printed.
+
+JSON: {\"node\", \"can_stop\", \"reasons\"}
+Exit codes: 0 safe to stop, 1 not safe, 2 no such member, 5 no node reachable.";

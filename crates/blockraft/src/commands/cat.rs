@@ -18,10 +18,10 @@ use crate::size;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct CatArguments {
-    /// The file: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or the address of a gateway
+    /// The file: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or a gateway URL
     #[arg(value_name = "PATH", value_parser = parse_path)]
     path: ContentPath,
-    /// Begin at this byte, such as 1048576 or 1MiB
+    /// Start at this byte offset, such as 1048576 or 1MiB
     #[arg(long, value_name = "SIZE", default_value = "0", value_parser = size::parse)]
     offset: u64,
     /// Write at most this many bytes
@@ -35,7 +35,7 @@ pub(crate) struct CatArguments {
 
 pub(crate) async fn run(arguments: CatArguments, output: &mut Output) -> Result<Exit, Failure> {
     if output.format() == Format::Json {
-        return Err(Failure::usage("--json: objects and the file's bytes can't share one stream"));
+        return Err(Failure::usage("--json can't be used here, because the file is written to standard output"));
     }
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client).reading_ahead();
@@ -56,4 +56,4 @@ Examples:
   blockraft cat bafybei…/notes/may.txt
   blockraft cat ipfs://bafybei…/movie.mkv --offset 1GiB --length 10MiB > part
 
-Exit code 3: there is no such file, or a block of it is absent.";
+Exit code 3: the file does not exist, or one of its blocks is missing.";

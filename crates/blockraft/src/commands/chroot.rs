@@ -14,14 +14,14 @@ use crate::file_failure::file_failure;
 use crate::migration::folders::{ATTEMPTS_MAX, publish};
 use crate::output::Output;
 
-/// Replace the root of the mutable folders, even a lost one.
+/// Replace the root of MFS (`ipfs files`), even if the current root is lost.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ChrootArguments {
-    /// The new root, a folder in the cluster; an empty folder, if left out
+    /// The new root: a directory stored in the cluster. Defaults to an empty directory
     #[arg(value_name = "CID", value_parser = parse_cid)]
     cid: Option<Cid>,
-    /// Accept that the present content becomes garbage, unless a pin or the new root covers it
+    /// Confirm that the current MFS content may be garbage collected, unless it is pinned or part of the new root
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]
@@ -30,7 +30,9 @@ pub(crate) struct ChrootArguments {
 
 pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Result<Exit, Failure> {
     if !arguments.confirm {
-        return Err(Failure::usage("the present content of the mutable folders would become garbage; add --confirm"));
+        return Err(Failure::usage(
+            "this replaces all MFS content, which may then be garbage collected; add --confirm",
+        ));
     }
     let client = arguments.connection.connect().await?;
     let import = open_import(&client).await.map_err(|error| failure(&error))?;
@@ -55,15 +57,15 @@ async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid
             return Ok((before, root));
         }
     }
-    let message = "others change the folders all the time; stop them, and try again".to_owned();
+    let message = "other clients keep changing MFS; stop them, and try again".to_owned();
     Err(Failure { exit: Exit::Failed, message, hint: None })
 }
 
 const AFTER_HELP: &str = "\
 Examples:
-  blockraft ref log blockraft/files            the last roots
-  blockraft files chroot --confirm bafybei…    go back to one of them
-  blockraft files chroot --confirm             begin with an empty folder
+  blockraft ref log blockraft/files            list recent MFS roots
+  blockraft files chroot --confirm bafybei…    roll back to one of them
+  blockraft files chroot --confirm             reset MFS to an empty directory
 
-Needs an admin's client folder. Prints the new root.
+Requires the `admin` credentials. Prints the new root.
 JSON: {\"cid\", \"before\"}";

@@ -16,21 +16,21 @@ use crate::validity;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum ClientCommand {
-    /// Make the folder of a new client
+    /// Create credentials for a new client
     Issue(IssueArguments),
-    /// Give a client a new certificate before the old one ends, or after
+    /// Renew a client's certificate, even if it has expired
     Renew(RenewArguments),
-    /// List the clients and when their certificates end
+    /// List the clients and when their certificates expire
     List(ListArguments),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct IssueArguments {
-    /// The client's name: 1 to 64 of a-z A-Z 0-9 - _ .
+    /// The client's name: 1 to 64 characters from a-z A-Z 0-9 - _ .
     #[arg(value_name = "NAME", value_parser = name)]
     name: ClientName,
-    /// The client's folder, to be made
-    #[arg(long, value_name = "DIR", value_parser = typed::path())]
+    /// The directory to create for the client's credentials
+    #[arg(long, visible_alias = "output", value_name = "DIR", value_parser = typed::path())]
     out: PathBuf,
     #[command(flatten)]
     authority: AuthorityArgument,
@@ -38,7 +38,7 @@ pub(crate) struct IssueArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct RenewArguments {
-    /// The client's folder
+    /// The directory with the client's credentials
     #[arg(long = "client", value_name = "DIR", env = "BLOCKRAFT_CLIENT", default_value = "blockraft-data/client", value_parser = typed::path())]
     dir: PathBuf,
     #[command(flatten)]
@@ -53,7 +53,8 @@ pub(crate) struct ListArguments {
 
 #[derive(Debug, Args)]
 struct AuthorityArgument {
-    /// The folder with the authority's key: the one that `init` made, or the volume of a member with a secret
+    /// The directory with the CA key: the one that `init` created, or the volume of a member that was started with a
+    /// cluster secret
     #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
     ca: PathBuf,
 }
@@ -82,17 +83,21 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
 }
 
 fn name(text: &str) -> Result<ClientName, String> {
-    typed::name(text).map_err(|_| "expected 1 to 64 of a-z A-Z 0-9 - _ .".to_owned())
+    typed::name(text).map_err(|_| "expected 1 to 64 characters from a-z A-Z 0-9 - _ .".to_owned())
 }
 
 const AFTER_HELP: &str = "\
 Examples:
-  blockraft client issue backup --ca cluster --out backup      then: blockraft put --client backup …
+  blockraft client issue backup --ca cluster --out backup
+  blockraft put --client backup notes.txt
   blockraft client renew --client backup --ca cluster
   blockraft client list --ca cluster
 
-Whoever has a client's folder can read, put and delete; only the client called `admin`, which `init` makes, may change members.
-Clients that run go on with the certificate that they began with.
-If a client's folder or machine was stolen: `blockraft lost-key add NAME`.
-JSON: {\"name\", \"certificate_days\": how many days its newest certificate is valid, below 0 once it has ended,
-\"signer\": \"authority\", or \"predecessor\" for a certificate of an authority that was replaced}";
+Anyone with client credentials can read, write and delete data. Only the client
+`admin`, which `init` creates, can change the membership. A running client keeps
+its old certificate until you restart it. To revoke stolen credentials, run
+`blockraft lost-key add NAME`.
+
+JSON: {\"name\", \"certificate_days\": days until the newest certificate expires
+  (negative if expired), \"signer\": \"authority\", or \"predecessor\" if the previous
+  CA signed it}";

@@ -26,7 +26,7 @@ use crate::typed;
 pub(crate) enum DagCommand {
     /// Print a block, or a part of it, as dag-json
     Get(DagGetArguments),
-    /// Put a value as a block and print its CID
+    /// Store a value as a block and print its CID
     Put(DagPutArguments),
 }
 
@@ -36,7 +36,7 @@ pub(crate) enum DagCommand {
 #[derive(Debug, Args)]
 #[command(after_help = GET_AFTER_HELP)]
 pub(crate) struct DagGetArguments {
-    /// The place: a CID, CID/name/0, /ipfs/CID/name or ipfs://CID/name
+    /// The IPLD path: a CID, CID/name/0, /ipfs/CID/name or ipfs://CID/name
     #[arg(value_name = "PATH", value_parser = parse_path)]
     path: ContentPath,
     #[command(flatten)]
@@ -49,13 +49,13 @@ pub(crate) struct DagGetArguments {
 #[derive(Debug, Args)]
 #[command(after_help = PUT_AFTER_HELP)]
 pub(crate) struct DagPutArguments {
-    /// The file with the value; `-` or no file is standard input
+    /// The file that contains the value, or `-` for standard input
     #[arg(value_name = "FILE", default_value = "-", value_parser = typed::path())]
     file: PathBuf,
-    /// The codec of the file: dag-json, dag-cbor, dag-jose, dag-pb or raw
+    /// The codec of the input: dag-json, dag-cbor, dag-jose, dag-pb or raw
     #[arg(long, default_value = "dag-json", value_parser = codec_named)]
     input_codec: Codec,
-    /// The codec of the block: dag-cbor, dag-json, dag-jose, dag-pb or raw
+    /// The codec of the stored block: dag-cbor, dag-json, dag-jose, dag-pb or raw
     #[arg(long, default_value = "dag-cbor", value_parser = codec_named)]
     store_codec: Codec,
     #[command(flatten)]
@@ -174,7 +174,8 @@ Examples:
   blockraft dag get bafyrei…
   blockraft dag get bafyrei…/authors/0/name
 
-Prints dag-json, also with --json. Exit code 3: there is no such path, or a block is absent.";
+Prints dag-json, with or without --json.
+Exit code 3: the path does not exist, or a block is missing.";
 
 const PUT_AFTER_HELP: &str = "\
 Examples:

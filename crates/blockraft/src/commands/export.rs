@@ -25,7 +25,7 @@ use self::record::Record;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ExportArguments {
-    /// The root: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or the address of a gateway
+    /// The root: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or a gateway URL
     #[arg(value_name = "PATH", value_parser = parse_path)]
     path: ContentPath,
     #[command(flatten)]
@@ -36,10 +36,11 @@ pub(crate) struct ExportArguments {
 
 pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Result<Exit, Failure> {
     if output.format() == Format::Json {
-        return Err(Failure::usage("--json: objects and the CAR file can't share one stream"));
+        return Err(Failure::usage("--json can't be used here, because the CAR file is written to standard output"));
     }
     if io::stdout().is_terminal() {
-        return Err(Failure::usage("a CAR file is no text for a terminal").hint("write it to a file: `> graph.car`"));
+        return Err(Failure::usage("refusing to write a binary CAR file to a terminal")
+            .hint("write it to a file: `> graph.car`"));
     }
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);
@@ -55,8 +56,8 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
             Failure { exit: Exit::ClosedPipe, message: "the output is closed".to_owned(), hint: None }
         }
         ExportError::Record(_) => file_failure(&attempt, &error)
-            .hint("what was written is no whole CAR file; set TMPDIR to a folder with free space"),
-        _ => file_failure(&attempt, &error).hint("what was written is no whole CAR file"),
+            .hint("the CAR output is incomplete; set TMPDIR to a directory with free space"),
+        _ => file_failure(&attempt, &error).hint("the CAR output is incomplete"),
     })?;
     client.close().await;
     output.remark(format_args!("{} in {} blocks", size::human(exported.bytes), exported.blocks));
@@ -74,5 +75,8 @@ Examples:
   blockraft export bafybei… > site.car
   blockraft export bafybei…/photos | ipfs dag import
 
-Above 262144 blocks, the names of the written blocks are kept in temporary files, in TMPDIR.
-Exit code 3: there is no such path, or a block of the graph is absent.";
+Writes a CARv1 file that contains each block once, in depth-first order. For
+DAGs of more than 262144 blocks, the list of written blocks is kept in temporary
+files in TMPDIR.
+
+Exit code 3: the path does not exist, or a block of the DAG is missing.";

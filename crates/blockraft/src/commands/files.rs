@@ -20,7 +20,7 @@ use crate::output::Output;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 pub(crate) struct FilesArguments {
-    /// The folder: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or the address of a gateway
+    /// The directory: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or a gateway URL
     #[arg(value_name = "PATH", value_parser = parse_path, required = true)]
     path: Option<ContentPath>,
     #[command(subcommand)]
@@ -40,7 +40,7 @@ pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Resul
     if let Some(FilesCommand::Chroot(arguments)) = arguments.command {
         return chroot::run(*arguments, output).await;
     }
-    let path = arguments.path.ok_or_else(|| Failure::usage("name the folder to list"))?;
+    let path = arguments.path.ok_or_else(|| Failure::usage("specify the directory to list"))?;
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);
     let attempt = format!("listing {}", escaped(&path));
@@ -113,5 +113,9 @@ Examples:
   blockraft files bafybei…
   blockraft files ipfs://bafybei…/photos
 
-Prints `CID  bytes  name`, with a `/` behind the names of folders. `blockraft ls` lists all blocks of the cluster.
-JSON: {\"name\", \"cid\", \"kind\": \"file\" | \"folder\" | \"link\" | \"unknown\", \"bytes\", \"target\", \"error\"}";
+This is the equivalent of `ipfs ls`. To list all blocks in the cluster, use
+`blockraft ls`.
+
+Prints `CID  bytes  name`. Directory names end with `/`.
+JSON: {\"name\", \"cid\", \"kind\": \"file\" | \"folder\" | \"link\" | \"unknown\", \"bytes\",
+  \"target\", \"error\"}";

@@ -24,10 +24,10 @@ use crate::typed;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct GcArguments {
-    /// Remove the blocks
+    /// Delete the unpinned blocks instead of only counting them
     #[arg(long)]
     remove: bool,
-    /// How long a removal waits at a time for pins and imports that hold it up
+    /// How long to wait each time that pins or imports in progress block garbage collection
     #[arg(long, value_name = "SECONDS", default_value_t = 300, value_parser = typed::seconds(0..=u64::MAX))]
     wait: u64,
     #[command(flatten)]
@@ -79,7 +79,8 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
 async fn why_spared(client: &Client) -> String {
     match client.imports().await.as_deref() {
         Ok(all @ [oldest, ..]) => format!(
-            "Open imports: {}. Blocks stay that were put, found or unpinned since import {} began. {ABOUT_IMPORTS}",
+            "Open imports: {}. GC keeps blocks that were stored, found or unpinned since import {} began. \
+             {ABOUT_IMPORTS}",
             all.len(),
             oldest.id
         ),
@@ -184,9 +185,9 @@ fn about_continuous(survey: &Survey) -> String {
 const NAMED_PINS_MAX: usize = 3;
 const SEARCH_TIME: Duration = Duration::from_secs(2);
 
-const ABOUT_SPACE: &str = "\
-The space returns once a node has compacted its log (within `log_seconds_max`, 10 minutes by default; sooner on a full disk),
-for each segment that is half dead, or a tenth when space is short. `blockraft status` shows the free space.";
+const ABOUT_SPACE: &str = "The space returns after a node compacts its log (within `log_seconds_max`, 10 minutes by default; sooner on \
+    a full disk). A segment is rewritten once half of it is deleted data, or a tenth if space is low. \
+    `blockraft status` shows the free space.";
 
 const ABOUT_IMPORTS: &str = "`blockraft imports ls` lists the imports, and `blockraft imports end ID` ends one.";
 
@@ -195,6 +196,13 @@ Examples:
   blockraft gc
   blockraft gc --remove
 
-Prints how many blocks, and their size. JSON: {\"blocks\", \"bytes\", \"removed\"}; without --remove also \"old_blocks\",
-\"old_bytes\", \"continuous\" and \"collect_after_seconds\": what a continuous collection would take, and whether it is on.
-With --remove also \"spared_blocks\" and \"spared_bytes\": blocks without a pin that stay, mostly for an open import.";
+--remove deletes even blocks that were stored a moment ago, so pin what you want
+to keep. Uploads in progress that will be pinned are protected. To collect
+garbage automatically, set `collect = \"continuous\"`.
+
+Prints the number of blocks and their total size.
+JSON: {\"blocks\", \"bytes\", \"removed\"}
+Without --remove, \"old_blocks\" and \"old_bytes\" show what continuous GC would
+delete, and \"continuous\" and \"collect_after_seconds\" show its settings.
+With --remove, \"spared_blocks\" and \"spared_bytes\" count the unpinned blocks that
+were kept, usually for an open import.";

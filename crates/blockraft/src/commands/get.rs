@@ -34,18 +34,18 @@ use crate::typed;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct GetArguments {
-    /// The blocks, in the order of writing, or the paths of files and folders
+    /// Paths of files or directories (CID/ or CID/name), or bare CIDs of single blocks
     #[arg(value_name = "CID", required = true, value_parser = parse_wanted)]
     wanted: Vec<Wanted>,
-    /// Where to write; `-` is standard output. By default blocks go to standard output, and files and folders keep the last
-    /// name of their path
-    #[arg(short, long, value_name = "FILE", value_parser = typed::path())]
+    /// The output path, or `-` for standard output. By default, blocks go to standard output, and files and directories
+    /// are named after the last component of their path
+    #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
     output: Option<PathBuf>,
-    /// Replace an existing file by the file or folder of a path. Blocks always replace a file
+    /// Overwrite an existing file when downloading a path. Single blocks always overwrite the output file
     #[arg(short, long)]
     force: bool,
-    /// For paths: write in place, keep the written part after a failure, and complete what is there. With --force, also
-    /// replace files with other content
+    /// Resume the download of a path: write in place, and keep partial output after a failure. With --force, also
+    /// overwrite files whose content differs
     #[arg(short = 'c', long = "continue")]
     resumes: bool,
     #[command(flatten)]
@@ -77,15 +77,14 @@ pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<
     }
     let to = arguments.output.as_deref();
     if arguments.resumes && (!cids.is_empty() || to == Some(Path::new("-"))) {
-        return Err(
-            Failure::usage("--continue completes files and folders on the disk").hint("write CID/ --output PATH")
-        );
+        return Err(Failure::usage("--continue only resumes downloads of files and directories on the disk")
+            .hint("write CID/ --output PATH"));
     }
     match (cids.is_empty(), paths.is_empty()) {
         (_, true) => get_blocks(&cids, to.unwrap_or(Path::new("-")), &arguments, output).await,
         (true, false) => get_content(paths, to, &arguments, output).await,
         (false, false) => {
-            let hint = "a CID alone is a block; write CID/ for the file or folder";
+            let hint = "a bare CID means one block; write CID/ for the whole file or directory";
             Err(Failure::usage("one command can't get both blocks and paths").hint(hint))
         }
     }
@@ -98,7 +97,7 @@ async fn get_content(
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     if to.is_some() && 1 < paths.len() {
-        return Err(Failure::usage("--output names one place, and there are several paths"));
+        return Err(Failure::usage("--output can't be used with several paths"));
     }
     if arguments.force || arguments.resumes {
         refuse_equal_names(&paths)?;
@@ -106,7 +105,7 @@ async fn get_content(
     let to_stdout = to == Some(Path::new("-"));
     if to_stdout && output.format() == Format::Json {
         return Err(Failure::usage(
-            "--json needs another --output: objects and the file's bytes can't share one stream",
+            "--json needs another --output: JSON and file data can't both go to standard output",
         ));
     }
     let client = arguments.connection.connect().await?;
@@ -142,7 +141,7 @@ fn refuse_equal_names(paths: &[ContentPath]) -> Result<(), Failure> {
 async fn get_blocks(cids: &[Cid], path: &Path, arguments: &GetArguments, output: &mut Output) -> Result<Exit, Failure> {
     let to_stdout = path == Path::new("-");
     if to_stdout && output.format() == Format::Json {
-        return Err(Failure::usage("--json needs --output FILE: objects and the blocks' bytes can't share one stream"));
+        return Err(Failure::usage("--json needs --output FILE: JSON and block data can't both go to standard output"));
     }
     let client = arguments.connection.connect().await?;
     let consistency = arguments.consistency.get();
@@ -246,7 +245,9 @@ async fn write_all(blocks: &Blocks<'_>, output: &mut Output, sink: &mut Sink<'_>
     reach.report(cids.len(), output);
     if let Some(cid) = file_root {
         output.remark(format_args!(
-            "A CID alone means one block. For the file or folder, add a slash: blockraft get {cid}/"
+            "hint: a bare CID gets only the root block, not the content of the file or directory.\n  \
+             To download the content, add a slash: blockraft get {cid}/\n  \
+             To print a file: blockraft cat {cid}"
         ));
     }
     Ok(exit)
@@ -265,14 +266,18 @@ fn print(output: &mut Output, cid: &Cid, bytes: Option<usize>, error: Option<Str
 const BLOCKS_AHEAD: usize = 8;
 
 const AFTER_HELP: &str = "\
-Examples:
-  blockraft get bafkrei… > hello.txt
-  blockraft get bafkrei… bafkrei… --output both.bin
-  blockraft get --consistency linearizable bafkrei…
-  blockraft get bafybei…/photos/may          the folder, as ./may
-  blockraft get ipfs://bafybei… --output site
-  blockraft get --continue bafybei…/data     repeat after a failure
+Unlike `ipfs get`, a bare CID fetches only that one block. To download a whole
+file or directory, add a slash (CID/). To print a file, use `blockraft cat CID`.
 
-JSON, for blocks with --output FILE: {\"cid\", \"present\", \"bytes\", \"error\"}
-JSON, for paths: {\"path\", \"output\", \"files\", \"bytes\"}
-Exit code 3: at least one block is absent, or there is no such path.";
+Examples:
+  blockraft get bafybei…/ --output movie.mkv    a whole file
+  blockraft get bafybei…/photos/may             a directory, saved as ./may
+  blockraft get ipfs://bafybei… --output site
+  blockraft get --continue bafybei…/data        a resumable download
+  blockraft get bafkrei… > block.bin            one block
+  blockraft get bafkrei… bafkrei… -o both.bin   two blocks, concatenated
+  blockraft get --consistency linearizable bafkrei…
+
+JSON for blocks, with --output FILE: {\"cid\", \"present\", \"bytes\", \"error\"}
+JSON for paths: {\"path\", \"output\", \"files\", \"bytes\"}
+Exit code 3: at least one block is missing, or the path does not exist.";

@@ -13,7 +13,7 @@ use crate::output::Output;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct HasArguments {
-    /// The blocks
+    /// The CIDs of the blocks
     #[arg(value_name = "CID", required = true, value_parser = parse_cid)]
     cids: Vec<Cid>,
     #[command(flatten)]

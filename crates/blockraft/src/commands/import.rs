@@ -36,30 +36,32 @@ use crate::{size, typed, versions};
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("kubo").args(["from", "keys"]).multiple(true))]
 pub(crate) struct ImportArguments {
-    /// The CAR files; `-` or no file is standard input
+    /// The CAR files. Reads standard input if you give `-` or no file
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Take over from Kubo: the address of a running one, such as http://127.0.0.1:5001, with all pins and `ipfs files`; or a repository on the disk, such as ~/.ipfs, without pins
+    /// Migrate from Kubo. An RPC address, such as http://127.0.0.1:5001, migrates all pins and MFS (`ipfs files`). A
+    /// repository path, such as ~/.ipfs, copies the blocks without pins
     #[arg(long, value_name = "SOURCE", conflicts_with_all = ["files", "no_pin", "reference"])]
     from: Vec<String>,
-    /// Set the pins of an IPFS Cluster instead: the output of `ipfs-cluster-service state export`, or `-`. Repeat --from for each of its Kubos
+    /// Migrate the pins of an IPFS Cluster instead, from the output of `ipfs-cluster-service state export` (`-` for
+    /// standard input). Repeat --from for each of its Kubo nodes
     #[arg(long, value_name = "FILE", requires = "from", conflicts_with_all = ["files", "no_pin", "reference", "keep"], value_parser = typed::path())]
     pinset: Option<PathBuf>,
     #[command(flatten)]
     keys: KuboKeys,
-    /// With --from or --keys: change nothing, and list what would stay behind
+    /// With --from or --keys: change nothing, and list what would not be migrated
     #[arg(long, requires = "kubo", conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
     dry_run: bool,
-    /// The longest block to accept; nodes have a limit of their own
+    /// The maximum block size to accept. Nodes also enforce their own limit
     #[arg(long, value_name = "SIZE", default_value = "2MiB", value_parser = size::parse)]
     block_max: u64,
-    /// Don't pin the roots, so that `gc` may remove what was imported
+    /// Do not pin the roots, so garbage collection may delete the imported blocks
     #[arg(long)]
     no_pin: bool,
-    /// Give the reference NAME the root, once all of it is stored and pinned; there has to be one root
+    /// Point the reference NAME at the root once the DAG is stored and pinned. Requires exactly one root
     #[arg(long = "ref", value_name = "NAME", value_parser = parse_name, conflicts_with = "no_pin")]
     reference: Option<String>,
-    /// From now on, the reference keeps its last N versions pinned, and releases older ones
+    /// From now on, keep the last N versions of the reference pinned, and unpin older ones
     #[arg(long, value_name = "N", requires = "reference", conflicts_with_all = ["from", "no_pin"], value_parser = versions::number(1))]
     keep: Option<u8>,
     #[command(flatten)]
@@ -231,7 +233,9 @@ async fn report(
         // A pin searches graphs of any size, and names what is missing.
         Err(MissingError::TooLarge { blocks_max }) if !arguments.no_pin => {
             let source = escaped(&source);
-            output.remark(format_args!("{source}: more than {blocks_max} blocks, so the pin looks for missing ones"));
+            output.remark(format_args!(
+                "{source}: more than {blocks_max} blocks, so missing blocks are only detected while pinning"
+            ));
             whole.extend(roots.iter().cloned());
             (None, None, Exit::Done)
         }
@@ -245,7 +249,7 @@ async fn report(
         let count = missing.as_ref().map_or(0, Vec::len);
         let least = if count == MissingLimits::default().missing_max { "at least " } else { "" };
         output.complain(format_args!(
-            "{}: all its blocks were put, but the graph lacks {least}{count} more, such as {first}",
+            "{}: all its blocks were put, but the DAG lacks {least}{count} more, such as {first}",
             escaped(&source)
         ));
     }
@@ -285,7 +289,7 @@ async fn add_whole_roots(
         match missing(client, std::slice::from_ref(root), MissingLimits { missing_max: 1, ..limits }).await {
             Ok(found) => match found.missing.first() {
                 None => whole.push(root.clone()),
-                Some(first) => output.complain(format_args!("{root} isn't pinned: its graph lacks {first}")),
+                Some(first) => output.complain(format_args!("{root} isn't pinned: its DAG lacks {first}")),
             },
             Err(MissingError::TooLarge { .. }) => whole.push(root.clone()),
             Err(error @ MissingError::Links { .. }) => output.complain(format_args!("{root} isn't pinned: {error}")),
@@ -299,24 +303,35 @@ async fn add_whole_roots(
 const SEARCHED_BEFORE_PIN_MAX: usize = 1 << 18;
 
 const AFTER_HELP: &str = "\
-Examples:
+Import CAR files:
   blockraft import site.car
   ipfs dag export bafybei… | blockraft import
   blockraft import --ref site site.car
-  blockraft import part1.car part2.car            a graph that is split over files
-  blockraft import --from http://127.0.0.1:5001   the pins of a running Kubo with names and blocks, and `ipfs files`
-  blockraft import --from ~/.ipfs                 all blocks of a repository on the disk
+  blockraft import part1.car part2.car            one DAG split across files
+
+Migrate from Kubo or IPFS Cluster:
+  blockraft import --from http://127.0.0.1:5001   pins, their blocks, and MFS
+  blockraft import --from ~/.ipfs                 all blocks, but no pins
   blockraft import --pinset pins.json --from http://kubo1:5001 --from http://kubo2:5001
 
-With --from, blocks and pins that the cluster has aren't fetched again, so repeat the command after a failure. Kubo's own
-data stays as it is. Only a running Kubo can tell its pins. Without it, pin each root with `blockraft pin add CID`.
-Blocks over the limit are named and left out; the exit code is then 1.
+A migration does not change Kubo's data. After a failure, run the command again:
+it skips the blocks and pins that the cluster already has. Pins and their names
+can only be read from a running Kubo. After importing a repository from disk,
+pin each root with `blockraft pin add CID`. Blocks over the size limit are
+listed and skipped, and the exit code is then 1.
 
-Prints `CID  file` for each root. Exit code 3: all blocks of the files were put, and the graph below a root lacks others.
-The complete roots are pinned all the same, and a reference stays as it is.
-JSON: {\"source\", \"roots\", \"blocks\", \"created\", \"bytes\", \"missing\", \"error\"}, an object per file.
-In graphs of more than 262144 blocks besides raw leaves, the pin alone looks for missing ones: \"missing\" is null, and the exit code tells.
-From a running Kubo: {\"cid\", \"type\", \"name\", \"outcome\", \"error\"} per pin, with the outcome pinned, present, skipped or failed. The
-last object has the sums: {\"source\", \"blocks\", \"bytes\", \"present\", \"left_out\"}, and from a running Kubo \"pinned\", \"failed\",
-and unless they are 0: \"skipped\", \"paths_left\" of `ipfs files`, and \"lacking\" for pins that the final comparison didn't find.
-In a dry run, each object has \"dry_run\": true";
+Prints `CID  file` for each root.
+Exit code 3: all blocks in the files were stored, but a DAG is incomplete.
+Complete DAGs are still pinned, and the reference is not changed.
+
+JSON for each file: {\"source\", \"roots\", \"blocks\", \"created\", \"bytes\", \"missing\",
+  \"error\"}. For DAGs of more than 262144 blocks, not counting raw leaves,
+  missing blocks are only detected by pinning: \"missing\" is null, so check the
+  exit code.
+JSON for each pin of a running Kubo: {\"cid\", \"type\", \"name\", \"outcome\": \"pinned\"
+  | \"present\" | \"skipped\" | \"failed\", \"error\"}
+JSON totals, at the end of a migration: {\"source\", \"blocks\", \"bytes\", \"present\",
+  \"left_out\"}. A running Kubo adds \"pinned\" and \"failed\" and, unless they are 0,
+  \"skipped\", \"paths_left\" (MFS paths not migrated) and \"lacking\" (pins that the
+  final comparison did not find).
+In a dry run, each object has \"dry_run\": true.";

@@ -15,9 +15,9 @@ use crate::output::Output;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum ImportsCommand {
-    /// List the open imports, the oldest first
+    /// List the open imports, oldest first
     Ls(ImportsLsArguments),
-    /// End imports; an upload that is still under way fails if `gc` then takes one of its blocks
+    /// Close imports. An upload still in progress fails if garbage collection then deletes one of its blocks
     End(ImportsEndArguments),
 }
 
@@ -29,10 +29,10 @@ pub(crate) struct ImportsLsArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportsEndArguments {
-    /// The imports, as `imports ls` prints them
+    /// The import ids, as printed by `imports ls`
     #[arg(value_name = "ID", required_unless_present = "all", value_parser = parse_id)]
     ids: Vec<ImportId>,
-    /// End all open imports
+    /// Close all open imports
     #[arg(long, conflicts_with = "ids")]
     all: bool,
     #[command(flatten)]
@@ -101,7 +101,12 @@ Examples:
   blockraft imports ls
   blockraft imports end 12.3456
 
-Prints `ID  client|node  idle for N s of LEASE s`. A node holds the import of an upload over HTTP. An import expires when
-its idle time reaches the lease. A running client renews its import every 60 s. Only the client `admin` may list imports.
-JSON: {\"id\", \"holder\", \"idle_seconds\", \"lease_seconds\"}; end: {\"id\", \"outcome\": \"ended\" | \"not open\"}
-Exit code 3: a named import isn't open.";
+An import is a lease that protects an upload from garbage collection. It is held
+by the client, or by a node for uploads over HTTP. It expires when its idle time
+reaches the lease time. A running client renews it every 60 s. Listing imports
+requires the `admin` credentials.
+
+Prints `ID  client|node  idle for N s of LEASE s`.
+JSON of ls: {\"id\", \"holder\", \"idle_seconds\", \"lease_seconds\"}
+JSON of end: {\"id\", \"outcome\": \"ended\" | \"not open\"}
+Exit code 3: one of the given imports is not open.";

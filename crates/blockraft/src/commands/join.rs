@@ -16,10 +16,10 @@ use crate::typed;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct JoinArguments {
-    /// The file that `blockraft members invite` wrote
+    /// The join token file written by `blockraft members invite`
     #[arg(long, value_name = "FILE", value_parser = typed::path())]
     token: PathBuf,
-    /// The directory to make; must be empty, or not exist yet
+    /// The data directory to create. It must be empty or not exist
     #[arg(long, value_name = "DIR", value_parser = typed::path())]
     data: PathBuf,
 }
@@ -55,5 +55,8 @@ const AFTER_HELP: &str = "\
 Example:
   blockraft join --token node-4.token --data node-4 && blockraft serve --data node-4
 
-A token is used once, and is deleted then: its identity belongs to the directory that is made from it, for ever.
-JSON: {\"node\", \"address\": 0.0.0.0 with the port for all addresses of the machine, \"data_dir\"}";
+A join token is for one use only, and the command deletes it. The node identity
+in the token belongs permanently to the new data directory.
+
+JSON: {\"node\", \"address\": 0.0.0.0:PORT if the node listens on all interfaces,
+  \"data_dir\"}";

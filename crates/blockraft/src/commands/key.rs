@@ -18,16 +18,16 @@ use crate::{key_file, typed};
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum KeyCommand {
-    /// Make a new key, and store it on all members
+    /// Generate a new key and store it on all members
     Gen(GenArguments),
-    /// Store the output of `ipfs key export`, or a key in PEM, on all members
+    /// Import a key from `ipfs key export` or a PEM file, and store it on all members
     Import(ImportArguments),
     /// Write a private key to a file or a pipe
     Export(ExportArguments),
     /// List the keys, their references, and the members that lack them
     #[command(visible_alias = "ls")]
     List(ConnectionArguments),
-    /// Bring keys to the members that lack them
+    /// Copy keys to the members that do not have them
     Copy(CopyArguments),
     /// Delete a key from all members
     Rm(RmArguments),
@@ -47,7 +47,7 @@ pub(crate) struct ImportArguments {
     /// The name of the key
     #[arg(value_parser = typed::name::<String>)]
     name: String,
-    /// The file with the private key; - for standard input
+    /// The private key file, or `-` for standard input
     #[arg(value_parser = typed::path())]
     file: PathBuf,
     #[command(flatten)]
@@ -59,8 +59,8 @@ pub(crate) struct ExportArguments {
     /// The name of the key
     #[arg(value_parser = typed::name::<String>)]
     name: String,
-    /// The new file, readable by its owner only; instead of standard output
-    #[arg(short, long, value_name = "FILE", value_parser = typed::path())]
+    /// Write to this new file, readable only by its owner, instead of to standard output
+    #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
     output: Option<PathBuf>,
     #[command(flatten)]
     keys: KeysArguments,
@@ -68,7 +68,7 @@ pub(crate) struct ExportArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct CopyArguments {
-    /// The name of the key; without one, all keys
+    /// The name of the key. Defaults to all keys
     #[arg(value_parser = typed::name::<String>)]
     name: Option<String>,
     #[command(flatten)]
@@ -87,7 +87,7 @@ pub(crate) struct RmArguments {
 /// The cluster, and the member whose key a name stands for.
 #[derive(Debug, Args)]
 pub(crate) struct KeysArguments {
-    /// The member whose key is meant, if members hold different keys under the name, as with `self`
+    /// Use this member's key, if members have different keys with the same name, such as `self`
     #[arg(long, value_name = "MEMBER")]
     of: Option<IdOrName>,
     #[command(flatten)]
@@ -176,7 +176,7 @@ fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, Failure> {
         output.warn(escaped(format_args!("{conflict}: {CONFLICT_HINT}")));
     }
     if list.names().into_iter().any(|name| keys.get(name).is_ok_and(|key| !key.lacking.is_empty())) {
-        output.remark("`blockraft key copy` brings the keys to the members that lack them");
+        output.remark("`blockraft key copy` copies the keys to the members that lack them");
     }
     Ok(Exit::Done)
 }
@@ -241,15 +241,17 @@ fn ids(nodes: &[NodeId]) -> Vec<u64> {
 const AFTER_HELP: &str = "\
 Examples:
   blockraft key gen site
-  blockraft key export site --output site.key      keep a copy: no backup has the key
-  blockraft key import site site.key               also takes the file of `ipfs key export`
-  blockraft key copy                               after a join, and after `ipfs key gen`
+  blockraft key export site --output site.key   backups do not include keys
+  blockraft key import site site.key            also reads `ipfs key export` files
+  blockraft key copy                            after a join or `ipfs key gen`
   blockraft key list
 
-Only the client `admin` may do more than list. No command replaces a key. A warning names each
-member that was left out, and the command to run later. The exit code is 1 then, unless the member
-has no swarm.
+All commands except `list` require the `admin` credentials. No command
+overwrites a key. If a member is skipped, a warning names it and the command to
+run later. The exit code is then 1, unless that member's IPFS swarm is disabled.
 
-JSON: {\"name\", \"id\": the IPNS name, \"nodes\": the changed members, \"left\": the members left out};
-list: {\"name\": null for a published key that no member holds, \"id\", \"reference\", \"nodes\",
-\"missing\"}; export --output: {\"name\", \"id\", \"file\"}";
+JSON: {\"name\", \"id\": the IPNS name, \"nodes\": the changed members, \"left\": the
+  skipped members}
+JSON of list: {\"name\": null for a published key that no member has, \"id\",
+  \"reference\", \"nodes\", \"missing\"}
+JSON of export --output: {\"name\", \"id\", \"file\"}";

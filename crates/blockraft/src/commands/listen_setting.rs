@@ -20,6 +20,6 @@ pub(crate) fn remind(data: &Path, address: &PeerAddress, output: &Output) {
         && listen != listening_for(address)
         && !(listen.ip().is_unspecified() && listen.port() == listening_for(address).port())
     {
-        output.remark(format_args!("{} lets the node listen at {listen}: change that, too", path.display()));
+        output.remark(format_args!("{} sets the node's listen address to {listen}: change that, too", path.display()));
     }
 }

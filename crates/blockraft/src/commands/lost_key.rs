@@ -23,26 +23,26 @@ use crate::typed;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum LostKeyCommand {
-    /// Refuse a key on all nodes, and end its connections
+    /// Revoke a key on all nodes and close its connections
     Add(AddArguments),
-    /// List the refused keys
+    /// List the revoked keys
     Ls(LsArguments),
-    /// Accept a key again
+    /// Undo the revocation of a key
     Rm(RmArguments),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct AddArguments {
-    /// The name of the client whose keys are lost, or a key's fingerprint
+    /// The client whose keys to revoke, or the fingerprint of one key
     #[arg(value_name = "NAME|FINGERPRINT", required_unless_present = "certificate", value_parser = named)]
     whose: Option<Named>,
-    /// A file with the certificate of the lost key, such as the node.pem of a node
+    /// Revoke the key of this certificate file, such as a node's node.pem
     #[arg(long, value_name = "FILE", conflicts_with = "whose", value_parser = typed::path())]
     certificate: Option<PathBuf>,
-    /// The folder that `init` made, which knows the keys of each client
+    /// The CA directory that `init` created, which records the keys of each client
     #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
     ca: PathBuf,
-    /// Refuse the key although a member or this client uses it
+    /// Revoke the key even if a member or this client is using it
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -57,7 +57,7 @@ pub(crate) struct LsArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct RmArguments {
-    /// The client whose keys are accepted again, or a key's fingerprint
+    /// The client whose keys to accept again, or the fingerprint of one key
     #[arg(value_name = "NAME|FINGERPRINT", value_parser = named)]
     whose: Named,
     #[command(flatten)]
@@ -97,7 +97,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     };
     if !force && keys.iter().any(|(key, _)| *key == own) {
         let message = "this command itself uses that key, and would lock this client out".to_owned();
-        let hint = "get a new key with `blockraft client renew` and ask again; --force refuses the key all the same";
+        let hint = "get a new key with `blockraft client renew` and try again; --force revokes the key anyway";
         return Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) });
     }
     let client = connection.connect().await?;
@@ -107,7 +107,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     let listed = listed(&client, output).await?;
     if LOST_KEYS_MAX < listed.len() + keys.len() {
         let message = format!("the list has {} keys, and may have {LOST_KEYS_MAX}", listed.len());
-        let hint = "take back keys whose certificates have ended".to_owned();
+        let hint = "use `blockraft lost-key rm` to remove keys whose certificates have expired".to_owned();
         return Err(Failure { exit: Exit::Failed, message, hint: Some(hint) });
     }
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
@@ -167,8 +167,8 @@ async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Re
             let uses = if used.is_some() { "uses" } else { "doesn't answer, and may use" };
             let message = format!("node {node} {uses} that key, and would be cut off from the cluster");
             let hint = format!(
-                "give node {node} a new key with `blockraft members renew` and ask again after 5 seconds, \
-                 or remove a stolen node with `blockraft members remove {node}`; --force refuses the key all the same"
+                "give node {node} a new key with `blockraft members renew` and try again after 5 seconds, or \
+                 remove a stolen node with `blockraft members remove {node}`; --force revokes the key anyway"
             );
             return Err(Failure { exit: Exit::Failed, message, hint: Some(hint) });
         }
@@ -209,7 +209,7 @@ async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Fai
         exit = Exit::Done;
     }
     if exit == Exit::Absent {
-        output.complain("no such key is refused");
+        output.complain("no such key is on the revocation list");
     }
     client.close().await;
     Ok(exit)
@@ -262,18 +262,23 @@ fn named(text: &str) -> Result<Named, String> {
 
 const AFTER_HELP: &str = "\
 Examples:
-  blockraft lost-key add laptop --ca cluster             all keys that the client `laptop` ever got
-  blockraft lost-key add --certificate backup/node.pem   the key of a node's stolen backup
+  blockraft lost-key add laptop --ca cluster             all keys ever issued to `laptop`
+  blockraft lost-key add --certificate backup/node.pem   the key in a stolen copy of a node
   blockraft lost-key ls
   blockraft lost-key rm laptop
 
-Every node refuses a lost key within 5 seconds, and ends its connections. A node that is cut off from the cluster learns of it
-when it is back. The holder's name stays valid: `blockraft client renew` and `blockraft members renew` make a new key for it.
-Only the client called `admin` may change the list. If the key of `admin` is lost, renew that client first; then `lost-key add
-admin` refuses the earlier keys. If the authority's key, ca.key, is lost, form a new cluster.
+Within 5 seconds, every node rejects a revoked key and closes its connections. A
+partitioned node does so once it reconnects. The name of the client or member
+stays valid: issue a new key with `blockraft client renew` or
+`blockraft members renew`.
 
-A fingerprint is the SHA-256 of the public key:
+Changing the revocation list requires the `admin` credentials. If those are
+compromised, renew them first, then run `lost-key add admin` to revoke the
+earlier keys. If the CA key (ca.key) is compromised, create a new cluster.
+
+A fingerprint is the SHA-256 hash of the public key:
   openssl x509 -in node.pem -pubkey -noout | openssl pkey -pubin -outform DER | sha256sum
 
-JSON: {\"key\", \"holder\": null if only the fingerprint was named, \"outcome\": \"refused\" | \"already refused\" | \"accepted again\"};
-ls: {\"key\", \"holder\", \"since\": in seconds since 1970}";
+JSON: {\"key\", \"holder\": null if only a fingerprint was given, \"outcome\":
+  \"refused\" | \"already refused\" | \"accepted again\"}
+JSON of ls: {\"key\", \"holder\", \"since\": Unix time in seconds}";

@@ -21,10 +21,10 @@ pub(crate) struct LsArguments {
     /// Stop after this many blocks
     #[arg(long, value_name = "COUNT")]
     limit: Option<usize>,
-    /// The codec to name blocks with
+    /// The codec of the printed CIDs. Blocks are stored by hash, without their original codec
     #[arg(long, default_value = "raw", value_parser = typed::word::<Codec>)]
     codec: Codec,
-    /// Print CIDs alone
+    /// Print only CIDs
     #[arg(short, long)]
     quiet: bool,
     #[command(flatten)]
@@ -56,7 +56,7 @@ fn failure(error: &ListError) -> Failure {
         ListError::Unavailable(unavailable) => of_unavailable(unavailable),
         _ => Exit::Failed,
     };
-    let hint = Some("what was printed is the beginning of the list".to_owned());
+    let hint = Some("the printed list is incomplete".to_owned());
     Failure { exit, message: causes(error), hint }
 }
 

@@ -42,29 +42,29 @@ use crate::typed;
 pub(crate) enum MembersCommand {
     /// List the members
     List(ListArguments),
-    /// Tell by the exit code whether the cluster keeps working if a member stops now
+    /// Check whether a member can stop now without loss of quorum, and set the exit code accordingly
     CanStop(CanStopArguments),
-    /// Take in a member that waits on an empty volume, in place of the member that had its address
+    /// Admit a member that is waiting on an empty volume. It replaces any member with the same address
     Admit(AdmitArguments),
-    /// Add a new node as a learner, and write the token with which the node joins
+    /// Add a new node as a learner and write its join token
     Invite(InviteArguments),
-    /// Add a node with an existing identity as a learner, which receives all data but isn't counted
+    /// Add a node that already has an identity as a learner, which receives all data but does not vote
     Add(AddArguments),
-    /// Give a member a new address while the cluster runs
+    /// Change a member's address while the cluster is running
     Move(MoveArguments),
-    /// Tell stopped nodes and client folders the new addresses of members: for a cluster that moves as a whole
+    /// Write new member addresses to stopped nodes and client directories, when the whole cluster moves
     Relocate(RelocateArguments),
-    /// Give a member a new certificate before the old one ends, or after; also while the member runs
+    /// Renew a member's certificate, even if it has expired. The member can keep running
     Renew(RenewArguments),
-    /// Make a learner a voter, once caught up
+    /// Promote a learner to a voter once it has caught up
     Promote(PromoteArguments),
-    /// Remove a member, for ever
+    /// Remove a member permanently
     Remove(RemoveArguments),
-    /// Make a learner a voter and remove a member in one step, once the learner has caught up
+    /// Promote a learner and remove a member in one step, once the learner has caught up
     Replace(ReplaceArguments),
-    /// Give up a pending change that isn't committed
+    /// Cancel a membership change that is not committed yet
     Revert(RevertArguments),
-    /// Write the current addresses of the members into the client folder, for clients that start later
+    /// Save the current member addresses in the client directory, for clients that start later
     Save(SaveArguments),
 }
 
@@ -79,13 +79,14 @@ pub(crate) struct InviteArguments {
     /// The address at which others reach the new node
     #[arg(long, value_name = "HOST:PORT", value_parser = address::parse)]
     address: PeerAddress,
-    /// The folder with the authority's key: the one that `init` made, or the volume of a member with a secret
+    /// The directory with the CA key: the one that `init` created, or the volume of a member that was started with a
+    /// cluster secret
     #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
     ca: PathBuf,
-    /// The token file to write; as secret as the node's key
-    #[arg(long, value_name = "FILE", value_parser = typed::path())]
+    /// The token file to write. Keep it secret: it contains the node's private key
+    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = typed::path())]
     out: PathBuf,
-    /// How long the token is valid, such as 24 or 7d
+    /// How long the token is valid, such as 24 (hours) or 7d
     #[arg(long, value_name = "HOURS", default_value_t = 24, value_parser = typed::hours(1..=8_760))]
     valid: u64,
     #[command(flatten)]
@@ -94,10 +95,10 @@ pub(crate) struct InviteArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct AddArguments {
-    /// The new node's id, never used before
+    /// The new node's id, which must never have been used in this cluster
     #[arg(value_name = "ID")]
     id: u64,
-    /// The incarnation of the node's data directory
+    /// The incarnation (unique id) of the node's data directory, from its node.toml
     #[arg(long, value_name = "HEX")]
     incarnation: Incarnation,
     /// The node's address
@@ -109,7 +110,7 @@ pub(crate) struct AddArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct MoveArguments {
-    /// The member's data directory, which may be in use
+    /// The member's data directory. The member may be running
     #[arg(long, value_name = "DIR", value_parser = typed::path())]
     data: PathBuf,
     /// The member's new address
@@ -139,7 +140,7 @@ pub(crate) struct RemoveArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplaceArguments {
-    /// The member to remove, which may be dead, by id or name
+    /// The member to remove, by id or name. It may be down
     #[arg(value_name = "MEMBER")]
     old: IdOrName,
     /// The learner to promote, by id or name
@@ -208,7 +209,7 @@ async fn newest_status(client: &Client) -> Result<NodeStatus, Failure> {
 }
 
 fn nobody_says() -> Failure {
-    Failure { exit: Exit::Unreachable, message: "no node says who the members are".to_owned(), hint: None }
+    Failure { exit: Exit::Unreachable, message: "no node returned the member list".to_owned(), hint: None }
 }
 
 async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -284,7 +285,7 @@ fn addresses(client: &Client, status: &NodeStatus) -> Vec<Member> {
 async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<Exit, Failure> {
     let MoveArguments { data, address, connection } = arguments;
     check_dialable(address)?;
-    let file = NodeFile::read(data).map_err(|error| Failure::failed("reading who the member is", &error))?;
+    let file = NodeFile::read(data).map_err(|error| Failure::failed("reading the member's identity", &error))?;
     let client = connection.connect().await?;
     let status = newest_status(&client).await?;
     let is_member = status.groups.iter().flat_map(|group| &group.members).any(|member| member.node == file.node);
@@ -299,7 +300,7 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
         keep_up(&client, connection, Some(moved), output).await;
         whereabouts::tell(data, &Whereabouts::from([(file.node, address.clone())])).map_err(|error| {
             Failure::failed("the members know the new address, and the data directory doesn't", &error)
-                .hint("ask again, or name the address with `blockraft serve --listen`")
+                .hint("run the command again, or set the address with `blockraft serve --listen`")
         })?;
         if outcome == ChangeMembersOutcome::Changed {
             // Clients learn of the new address before the user can stop the node. Otherwise, moving all members one
@@ -307,7 +308,7 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
             sleep(CLIENTS_HEAR_WITHIN).await;
         }
         listen_setting::remind(data, address, output);
-        output.remark(format_args!("next: start node {} anew", file.node));
+        output.remark(format_args!("next: restart node {}", file.node));
     }
     client.close().await;
     Ok(exit)
@@ -337,13 +338,15 @@ async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Optio
         connection.save_members(&members).map(|()| members)
     });
     let Ok(members) = saved else {
-        return output.remark("clients that run learn of it; for those that start later, see `blockraft members save`");
+        return output
+            .remark("running clients learn of the change; for clients that start later, run `blockraft members save`");
     };
-    output.remark("clients that run learn of it; other client folders than this one need `blockraft members save`");
+    output.remark("running clients learn of the change; update other client directories with `blockraft members save`");
     if !before.iter().any(|old| members.iter().any(|member| member.node == old.node)) {
         let addresses: Vec<_> = members.iter().map(|member| format!("{}={}", member.node, member.address)).collect();
         output.remark(format_args!(
-            "folders that name none of the present members need `blockraft members relocate --client DIR {}` instead",
+            "client directories that list none of the current members need \
+             `blockraft members relocate --client DIR {}` instead",
             addresses.join(" ")
         ));
     }
@@ -377,8 +380,8 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
                 save_name(connection, Member { node, address: address.clone() }, output);
             }
             output.remark(format_args!(
-                "next, where node {node} shall run: blockraft join --token {} --data node-{node}, \
-                 then blockraft serve --data node-{node}, then blockraft members promote {node}",
+                "next, on the machine for node {node}: blockraft join --token {} --data node-{node}, then \
+                 blockraft serve --data node-{node}, then blockraft members promote {node}",
                 out.display()
             ));
         }
@@ -436,7 +439,8 @@ async fn warn_of_troubles(client: &Client, change: &MembershipChange, output: &O
     {
         for member in bucket.members.iter().filter(|member| !member.is_ready && promote.contains(&member.node)) {
             output.warn(format_args!(
-                "node {} becomes a voter only after it has used the cluster's bucket: it must run, and have the keys",
+                "node {} becomes a voter only after it has used the cluster's bucket: it must be running and \
+                 have the S3 credentials",
                 member.node
             ));
         }
@@ -468,7 +472,7 @@ async fn ask(
                     _ => Exit::Failed,
                 };
                 let message = format!("changing the members: {}", causes(&error));
-                return Err(Failure { exit, message, hint: Some("it is safe to ask again".to_owned()) });
+                return Err(Failure { exit, message, hint: Some("it is safe to run the command again".to_owned()) });
             }
         }
     }
@@ -502,51 +506,55 @@ const CLIENTS_HEAR_WITHIN: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(300);
 
 const AFTER_HELP: &str = "\
-A member that starts with `serve --members` is new, or has lost its volume:
+Admit a `serve --members` node that is new or has lost its volume:
   blockraft members admit db-3
-Such a member keeps its name when it gets a new id. A number always means an id.
+It keeps its name but gets a new id. A number always means an id. Ids are never
+reused.
 
-A fourth node, in a cluster that `init` formed:
+Add a fourth node to a cluster created by `init`:
   blockraft members invite --address 10.0.0.4:4001 --ca cluster --out node-4.token
-  blockraft join --token node-4.token --data node-4      (on its machine, with the token)
+  blockraft join --token node-4.token --data node-4      (on the new machine)
   blockraft serve --data node-4
   blockraft members promote 4
 
-Node 3 is dead, and node 4 was invited and runs:
+Replace the failed node 3 with node 4, which has joined and is running:
   blockraft members replace 3 --with 4
 
-Node 3 gets another address, while a majority of the cluster runs:
+Change the address of node 3 while the cluster has a quorum, then restart it:
   blockraft members move --data node-3 --address 10.0.0.9:4001
-  blockraft serve --data node-3                          (if node 3 was running, stop it after `move` and before this)
-To move all members under load, do so with one after the other, and wait for `blockraft status --wait 60` in between.
+To move all members without downtime, move one at a time and run
+`blockraft status --wait 60` in between. To move them all at once, see
+`blockraft members relocate --help`.
 
-All members get other addresses at once: stop them, and run `blockraft members relocate` on each machine; see its --help.
+Addresses are HOST:PORT, with a host name, an IPv4 address or an IPv6 address in
+brackets. Host names are resolved on every connection attempt. Nodes resolve
+them for clients and send IP addresses.
 
-Addresses are HOST:PORT: a host name, an IPv4 address, or an IPv6 address in brackets. A host name is looked up again at each
-attempt to connect. Nodes resolve host names for clients, and send them IP addresses.
+Certificates expire after at most five years, and `blockraft status` warns 90
+days ahead. See `blockraft members renew --help` and
+`blockraft client renew --help`.
 
-Certificates end after five years at most; `blockraft status` warns 90 days before. To renew one, with the authority's key:
-  blockraft members renew --data node-3 --ca cluster
-A running member loads its new certificate within seconds. If the member is on another machine, a token carries the
-certificate there: see `blockraft members renew --help`. For clients, see `blockraft client renew --help`.
-
-A node that is to become a voter stopped answering during the change, and `list` shows `joining` or `leaving`:
+Cancel a change that is stuck, with `joining` or `leaving` shown by `list`:
   blockraft members revert
-If a change can't be committed for a while, the leader that began it reverts it by itself; `revert` doesn't wait for that.
-Learners that were to be promoted stay learners. A change that is already committed is completed instead: `list` shows the
-result. If no change is under way, `revert` says `already so`. If it keeps saying `not yet`, too few voters answer, of those
-before the change or of those after it: bring them back.
+The leader that began the change also reverts it after a while. Learners stay
+learners, and a change that is already committed is completed instead. If no
+change is in progress, `revert` prints `already so`. If it keeps printing
+`not yet`, the old or the new voters have no quorum: bring them back online.
 
-Only the client called `admin`, which `init` makes, may change members. A change that says `not yet` may never end by
-itself: repeat the command. Ids are never given twice.
-Clients learn from the nodes that answer them who the members are; client.toml only says where a client starts. Every change
-of members updates client.toml in the client folder that it uses, `invite` only for a host name; `save` updates any other folder.
+Membership changes require the `admin` credentials, which `init` creates. If a
+change prints `not yet`, run the command again: it may not finish by itself.
 
-`list` shows how many bytes of blocks each member lacks, as the leader knows it. Of one that lacks entries that the leader's
-log doesn't hold any more, all blocks are counted, although it may have most of them.
+Clients discover members from the nodes; client.toml only lists the initial
+endpoints. Each membership change updates the client.toml that it uses (`invite`
+only for a host name). Use `save` to update other client directories.
 
-JSON of list: {\"node\", \"kind\": \"voter\" | \"learner\" | \"joining\" | \"leaving\", \"address\", \"leads\",
-\"payload_lag_bytes\": null if nobody says, \"name\": only if it has one}
+`list` shows how many bytes of blocks each member is missing, according to the
+leader. If a member needs log entries that the leader has compacted, all blocks
+count as missing, although it may have most of them.
+
+JSON of list: {\"node\", \"kind\": \"voter\" | \"learner\" | \"joining\" | \"leaving\",
+  \"address\", \"leads\", \"payload_lag_bytes\": null if unknown, \"name\": if any}
 JSON of save: {\"node\", \"address\"}
-JSON of renew: {\"node\", \"certificate_days\": how many days the certificate is valid}
-JSON of the others: {\"outcome\": \"already so\" | \"changed\" | \"not yet\" | \"refused\", \"reason\"}, and \"node\" if invited";
+JSON of renew: {\"node\", \"certificate_days\": days until the certificate expires}
+JSON of the others: {\"outcome\": \"already so\" | \"changed\" | \"not yet\" |
+  \"refused\", \"reason\"}; invite adds \"node\"";

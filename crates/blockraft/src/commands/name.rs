@@ -19,11 +19,11 @@ use crate::typed;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum NameCommand {
-    /// Publish a reference under a key from now on, and wait for the first record in the DHT or at a router
+    /// Keep a reference published under an IPNS key. Waits until the DHT or a router has the first record
     Publish(PublishArguments),
-    /// End the publishing under a key; the last record stays valid until its end
+    /// Stop publishing under a key. The last record stays valid until it expires
     Unpublish(KeyArguments),
-    /// Print the path that an IPNS name or a DNSLink domain leads to
+    /// Resolve an IPNS name or a DNSLink domain to a path
     Resolve(ResolveArguments),
 }
 
@@ -34,10 +34,10 @@ pub(crate) struct PublishArguments {
     /// How long each record is valid; 48h by default
     #[arg(short = 't', long, value_name = "TIME", value_parser = parse_time)]
     lifetime: Option<Duration>,
-    /// How long readers may cache a record; 5m by default, and the lifetime at most
+    /// How long resolvers may cache a record; 5m by default, and never longer than its lifetime
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     ttl: Option<Duration>,
-    /// The least sequence number; by default the Unix time in microseconds
+    /// The minimum sequence number. Defaults to the Unix time in microseconds
     #[arg(long, value_name = "N")]
     sequence: Option<u64>,
     /// Succeed even if only the cluster's gateways serve the name
@@ -58,9 +58,9 @@ pub(crate) struct KeyArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct ResolveArguments {
-    /// The name or domain, with or without /ipns/; a path may follow
+    /// The IPNS name or domain, with or without /ipns/, optionally followed by a path
     name: String,
-    /// Ask the network even if the node has a cached answer
+    /// Query the network even if the node has a cached result
     #[arg(short, long)]
     nocache: bool,
     #[command(flatten)]
@@ -117,7 +117,7 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
                 .hint("the reference is published: its record follows when the DHT or a router takes it")
         }
         SwarmError::Failed { fault: SwarmFault::Absent, .. } => swarm_failure(&error)
-            .hint("a name follows a reference, and not a CID: `blockraft ref set NAME CID` sets one"),
+            .hint("an IPNS name publishes a reference, not a CID: create one with `blockraft ref set NAME CID`"),
         _ => swarm_failure(&error),
     })?;
     output.line(
@@ -140,9 +140,11 @@ Examples:
   blockraft name resolve k51…
   blockraft name unpublish --key site
 
-Publishing needs swarm_bootstrap, swarm_routers or --allow-offline.
-Only the client `admin` may publish and unpublish. In a large DHT,
-`publish` and `resolve` may take a minute beyond --timeout. A name shares no content: see swarm_share.
+Publishing needs the setting `swarm_bootstrap` or `swarm_routers`, unless you
+pass --allow-offline. It does not make the content available to IPFS peers: use
+`swarm_share` for that. `publish` and `unpublish` require the `admin`
+credentials. In a large DHT, `publish` and `resolve` may take a minute longer
+than --timeout.
 
-JSON: {\"id\": the IPNS name, \"key\", \"reference\": null after unpublish};
-resolve: {\"name\", \"path\", \"ttl\": in seconds}";
+JSON: {\"id\": the IPNS name, \"key\", \"reference\": null after unpublish}
+JSON of resolve: {\"name\", \"path\", \"ttl\": in seconds}";

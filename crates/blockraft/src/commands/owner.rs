@@ -18,7 +18,7 @@ use crate::typed;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum OwnerCommand {
-    /// Make an owner, or change the given rights
+    /// Create an owner (a user or tenant), or change its quota and permissions
     Set(SetArguments),
     /// List all owners with their usage
     Ls(LsArguments),
@@ -28,22 +28,22 @@ pub(crate) enum OwnerCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct SetArguments {
-    /// The limit for the sizes of the owner's pins and its unpinned uploads, such as 10GiB
+    /// The maximum total size of the owner's pins and unpinned uploads, such as 10GiB
     #[arg(long, value_name = "SIZE", value_parser = size::parse)]
     quota: Option<u64>,
     /// Remove the quota
     #[arg(long, conflicts_with = "quota")]
     no_quota: bool,
-    /// Let the owner move this reference; may be repeated
+    /// Allow the owner to update this reference; may be repeated
     #[arg(long = "ref", value_name = "NAME", value_parser = reference::parse_name)]
     grant: Vec<String>,
-    /// Withdraw a reference; may be repeated
+    /// Revoke the permission to update this reference; may be repeated
     #[arg(long = "no-ref", value_name = "NAME", value_parser = reference::parse_name)]
     revoke: Vec<String>,
-    /// Let the owner share pins with everybody, by names that begin with public/
+    /// Allow the owner to share pins publicly, by giving them names that begin with public/
     #[arg(long)]
     share: bool,
-    /// Withdraw the right to share; remove the shared pins first
+    /// Revoke the permission to share. Remove the owner's shared pins first
     #[arg(long, conflicts_with = "share")]
     no_share: bool,
     #[command(flatten)]
@@ -58,7 +58,7 @@ pub(crate) struct LsArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct OwnerArguments {
-    /// The owner's name: 1 to 64 of a-z A-Z 0-9 - . _ @
+    /// The owner's name: 1 to 64 characters from a-z A-Z 0-9 - . _ @
     #[arg(value_name = "OWNER", value_parser = typed::name::<Owner>)]
     owner: Owner,
     #[command(flatten)]
@@ -150,6 +150,9 @@ Examples:
   blockraft owner ls
   blockraft owner rm alice
 
-`blockraft token add NAME --owner OWNER` makes a token for an owner.
-JSON: set, rm: {\"name\", \"outcome\"}; ls: {\"name\", \"quota\", \"used\", \"pins\", \"pinned_bytes\",
-\"uploaded_bytes\", \"references\", \"share\"}";
+To create an access token for an owner, run
+`blockraft token add NAME --owner OWNER`.
+
+JSON of set and rm: {\"name\", \"outcome\"}
+JSON of ls: {\"name\", \"quota\", \"used\", \"pins\", \"pinned_bytes\", \"uploaded_bytes\",
+  \"references\", \"share\"}";

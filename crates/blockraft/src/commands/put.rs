@@ -34,25 +34,25 @@ use self::pieces::{Piece, PieceError};
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct PutArguments {
-    /// The files; `-` or no file is standard input
+    /// The files to store. Reads standard input if you give `-` or no file
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Put every file below the folders given, links to files included
+    /// Store every file under the given directories, following symbolic links to files
     #[arg(short, long)]
     recursive: bool,
-    /// Cut files into raw blocks of this size, such as 256KiB or 1MiB
+    /// Split files into raw blocks of this size, such as 256KiB or 1MiB
     #[arg(long, value_name = "SIZE", value_parser = size::parse)]
     chunk: Option<u64>,
-    /// The codec of the bytes: raw, dag-pb, dag-cbor, dag-json, cbor, json or a number such as 0x55
+    /// The codec of the data: raw, dag-pb, dag-cbor, dag-json, cbor, json or a number such as 0x55
     #[arg(long, default_value = "raw", value_parser = typed::word::<Codec>)]
     codec: Codec,
     /// The hash function: sha2-256, sha2-512, sha3-256, blake3 or blake2b-256
     #[arg(long, default_value = "sha2-256", value_parser = typed::word::<HashCode>)]
     hash: HashCode,
-    /// How many requests run at once, with one large block or many small blocks per request
+    /// The number of concurrent requests. Each carries one large block or many small ones
     #[arg(short, long, default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=256))]
     jobs: u16,
-    /// Print CIDs alone
+    /// Print only CIDs
     #[arg(short, long)]
     quiet: bool,
     #[command(flatten)]
@@ -213,7 +213,7 @@ fn check(arguments: &PutArguments) -> Result<(), Failure> {
     match arguments.chunk {
         Some(0) => Err(Failure::usage("--chunk must be at least 1 byte")),
         Some(_) if arguments.codec != Codec::RAW => {
-            Err(Failure::usage("--chunk makes raw blocks: a piece of a file isn't of its codec any more"))
+            Err(Failure::usage("--chunk makes raw blocks, so it can't be used with another --codec"))
         }
         Some(_) | None => Ok(()),
     }
@@ -228,5 +228,10 @@ Examples:
   blockraft put --chunk 1MiB movie.mkv > movie.cids
   blockraft get $(cut -d' ' -f1 movie.cids) > movie.mkv
 
-Prints `CID  file`, and with --chunk `CID  file  offset`.
-JSON: {\"source\", \"offset\", \"cid\", \"bytes\", \"outcome\": \"created\" | \"already_present\" | \"unknown\" | \"failed\", \"error\"}";
+Like `ipfs block put`, this stores each file as one block. Files over the block
+size limit (2 MiB by default) need --chunk, and nothing links the resulting
+blocks. To store a file of any size under one CID, use `blockraft add`.
+
+Prints `CID  file`, or `CID  file  offset` with --chunk.
+JSON: {\"source\", \"offset\", \"cid\", \"bytes\", \"outcome\": \"created\" |
+  \"already_present\" | \"unknown\" | \"failed\", \"error\"}";

@@ -21,13 +21,13 @@ use crate::typed;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct RecoverArguments {
-    /// The data directory or the volume of a stopped node; several to find the furthest, one to recover
+    /// The data directory or volume of a stopped node. Repeat it to compare nodes; give it once to recover
     #[arg(long, value_name = "DIR", required = true, value_parser = typed::path())]
     data: Vec<PathBuf>,
-    /// The ids or names of the nodes that never come back, such as 2,3 or db-2,db-3
+    /// The ids or names of the permanently lost nodes, such as 2,3 or db-2,db-3
     #[arg(long, value_name = "MEMBERS", value_delimiter = ',', requires = "accept_data_loss")]
     lost: Vec<IdOrName>,
-    /// Recover the node, and lose all data that only the lost nodes had
+    /// Perform the recovery, and accept the loss of all data that only the lost nodes had
     #[arg(long)]
     accept_data_loss: bool,
 }
@@ -39,7 +39,7 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
     match data.as_slice() {
         [survivor] if *accept_data_loss => go_on(survivor, lost, output).await,
         _ if *accept_data_loss => {
-            Err(Failure::usage("one node goes on alone: name its data directory, and no other, with --data"))
+            Err(Failure::usage("give --data only once: after a recovery, one node goes on alone"))
         }
         directories => compare(directories, output).await,
     }
@@ -108,7 +108,7 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
         }
         name_checkpoint(path, survey.remnant.reach(), output).await;
     }
-    output.remark("nothing was changed; see `blockraft recover --help` before you go on with one of them");
+    output.remark("nothing was changed; see `blockraft recover --help` before you recover one of them");
     Ok(Exit::Done)
 }
 
@@ -161,13 +161,10 @@ async fn go_on(path: &Path, lost: &[IdOrName], output: &mut Output) -> Result<Ex
         },
     )?;
     output.remark(format_args!(
-        "lost: all that the others committed and node {node} had not got: its log ends at entry {last}"
+        "lost: all committed writes that had not reached node {node}: its log ends at entry {last}"
     ));
     if committed < last {
-        output.remark(format_args!(
-            "kept: entries {} to {last}, of which nobody knows here whether they were committed",
-            committed.next()
-        ));
+        output.remark(format_args!("kept: entries {} to {last}, which may not have been committed", committed.next()));
     }
     if let Some(lost) = remnant.lost_tail {
         output.remark(format_args!(
@@ -176,11 +173,11 @@ async fn go_on(path: &Path, lost: &[IdOrName], output: &mut Output) -> Result<Ex
         ));
     }
     output.remark(format_args!(
-        "next: blockraft serve --data {}; then invite new nodes. Never start the removed ones again, and start clients anew",
+        "next: blockraft serve --data {}; then invite new nodes. Never start the removed ones again, and \
+         restart running clients",
         path.display()
     ));
-    output
-        .remark("a member with a secret starts with its usual command; `blockraft members admit` takes in the others");
+    output.remark("a member with a secret starts with its usual command; `blockraft members admit` adds the others");
     name_checkpoint(path, remnant.reach(), output).await;
     Ok(Exit::Done)
 }
@@ -203,7 +200,8 @@ async fn name_checkpoint(path: &Path, reach: Position, output: &Output) {
             checkpoint.position.index, path.display(), reach.index, checkpoint.id
         )),
         Err(error) => output.warn(format_args!(
-            "if the cluster has a bucket, look for a further checkpoint with `blockraft backup ls`; the search failed: {error:#}"
+            "if the cluster has a bucket, look for a newer checkpoint with `blockraft backup ls`; the search \
+             failed: {error:#}"
         )),
     }
 }
@@ -225,32 +223,45 @@ fn shown(ids: &[u64]) -> String {
 }
 
 const AFTER_HELP: &str = "\
-Only when so many voters are permanently lost that the others are no majority. As long as they are, replace the lost ones with
-`blockraft members replace`.
-  1. Stop all nodes that are left, and see which one is furthest, by its log or its catalog:
+Use this only after permanent quorum loss. If the cluster still has a quorum,
+use `blockraft members replace` instead.
+
+  1. Stop all surviving nodes. Find the one whose log or catalog is the most
+     up to date (marked `furthest`):
        blockraft recover --data node-1 --data node-4
-  2. Let that one go on alone, naming the nodes whose disks are gone:
+  2. Make that node the only voter, and list the nodes whose disks are lost:
        blockraft recover --data node-1 --lost 2,3,5 --accept-data-loss
        blockraft serve --data node-1
-  3. Invite new nodes, also in place of others that are left, whose data directories are of no use any more:
-     see `blockraft members --help`. Write their addresses into the client folder with `blockraft members save`.
+  3. Invite new nodes (see `blockraft members --help`). Replace the other
+     survivors too, because their data directories can no longer be used.
+  4. Run `blockraft members save` to update the client directory.
 
-What the lost nodes had committed and the survivor hadn't got is gone, although it was acknowledged. All that stands in the
-survivor's log is kept, also what was never committed: a put or rm that seemed to fail may turn out to be done.
-All other members are permanently removed, and end when the survivor tells them. If a majority of the old voters ever runs again,
-it goes on as a cluster of its own and takes what clients send it: destroy their disks. Clients that ran meanwhile may wait for
-entries that are gone: start them anew.
-A node that has its disk but can't vote any more counts as lost: name it too. Its log lost its end, or its `serve` ends with
-exit code 7. Such a node can still be the furthest: then recover it, and name all other voters as lost. Of several that are
-furthest, recover one without such a loss.
-In a group of one or two voters, a node whose log lost its end doesn't start. In a group of any size, a node whose log or
-watermark is damaged doesn't start. If no other node is as far, recover that node, without --lost if it was the only voter.
-`recover` keeps the catalog and the entries that follow it up to the next damage, and keeps the damaged log in the
-data directory as log.damaged-1.
-A node that dropped its log to rebuild its catalog goes back to the files in catalog/damaged, if those are readable.
-A running node is refused. It is safe to repeat, and says `already so`.
+Consequences:
+- Acknowledged writes that had not reached the recovered node are lost.
+- Its whole log is kept, including uncommitted entries, so a put or rm that
+  appeared to fail may take effect.
+- All other members are removed permanently, and exit when they learn of it.
+- Wipe the removed nodes' disks. If a majority of the old voters ever runs
+  again, it forms a separate cluster that accepts writes (split brain).
+- Restart running clients, which may be waiting for lost log entries.
 
-JSON of what is held: {\"data_dir\", \"cluster\", \"node\", \"term\", \"last_index\", \"last_term\", \"committed\", \"lost_tail\",
-  \"reach_index\", \"reach_term\", \"rolled_back\", \"voters\", \"outgoing\", \"learners\", \"furthest\"}
-JSON of a recovery: {\"outcome\": \"recovered\" | \"already so\", \"node\"}, and if recovered \"index\", \"term\", \"removed\",
-  \"committed\", \"lost_tail\"";
+Damaged nodes:
+- A node cannot vote if the tail of its log is lost, or if `serve` exits with
+  code 7. Include it in --lost. If it is the most up-to-date node, recover it
+  instead and list all other voters as lost. In a tie, prefer an undamaged node.
+- A node does not start if its log or watermark is damaged or, in a cluster of
+  one or two voters, if the tail of its log is lost. Recover it if no other node
+  is as up to date. Omit --lost if it was the only voter. `recover` keeps the
+  catalog and the entries after it, up to the first damage, and saves the
+  damaged log as log.damaged-1 in the data directory.
+- A node that discarded its log to rebuild its catalog falls back to the files
+  in catalog/damaged, if they are readable.
+
+The command refuses a running node. Repeating it is safe, and prints
+`already so`.
+
+JSON of a comparison: {\"data_dir\", \"cluster\", \"node\", \"term\", \"last_index\",
+  \"last_term\", \"committed\", \"lost_tail\", \"reach_index\", \"reach_term\",
+  \"rolled_back\", \"voters\", \"outgoing\", \"learners\", \"furthest\"}
+JSON of a recovery: {\"outcome\": \"recovered\" | \"already so\", \"node\"}, and if
+  recovered also \"index\", \"term\", \"removed\", \"committed\", \"lost_tail\"";

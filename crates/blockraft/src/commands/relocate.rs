@@ -22,13 +22,13 @@ use crate::typed;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct RelocateArguments {
-    /// The moved members with their new addresses, such as 1=10.0.0.1:4001
+    /// The id and new address of each member that moved, such as 1=10.0.0.1:4001
     #[arg(value_name = "ID=HOST:PORT", value_parser = parse_move, required = true)]
     moves: Vec<(NodeId, PeerAddress)>,
     /// The data directory of a stopped node; may be repeated
     #[arg(long, value_name = "DIR", required_unless_present = "client", value_parser = typed::path())]
     data: Vec<PathBuf>,
-    /// The folder of a client; may be repeated
+    /// A directory with client credentials; may be repeated
     #[arg(long, value_name = "DIR", value_parser = typed::path())]
     client: Vec<PathBuf>,
 }
@@ -91,7 +91,7 @@ fn check(path: &Path, moved: &Whereabouts) -> Result<DataDir, Failure> {
             let failure = Failure::failed("nothing was changed", &error);
             match error {
                 DataDirError::Locked { .. } => {
-                    failure.hint("stop the node first; in a cluster that goes on running, use `blockraft members move`")
+                    failure.hint("stop the node first; if the cluster stays online, use `blockraft members move`")
                 }
                 _ => failure,
             }
@@ -124,14 +124,17 @@ fn parse_move(text: &str) -> Result<(NodeId, PeerAddress), String> {
 }
 
 const AFTER_HELP: &str = "\
-All three nodes of a cluster were moved. While they are stopped, on the machine of each, with its own data directory:
+To move all three nodes of a cluster, stop them. Run this on each machine, with
+that node's data directory:
   blockraft members relocate --data node-1 1=10.1.0.1:4001 2=10.1.0.2:4001 3=10.1.0.3:4001
-and for clients:
+Update each client directory:
   blockraft members relocate --client client 1=10.1.0.1:4001 2=10.1.0.2:4001 3=10.1.0.3:4001
-Then start the nodes. Each reports its address to the cluster, which passes it on to nodes that join later. Restart running
-clients.
+Then start the nodes and restart running clients. Each node reports its address
+to the cluster, which passes it on to nodes that join later.
 
-Give every node the new address of every member that moved. Nodes that have only old addresses can't find each other. The command
-is safe to repeat. While a majority runs, `blockraft members move` moves one member after the other without a pause.
+Give every node all new addresses, or the nodes may not find each other. The
+command is safe to repeat. If the cluster has a quorum, you can instead move one
+member at a time without downtime, with `blockraft members move`.
 
-JSON, an object per folder: {\"data_dir\", \"node\", \"address\": null if it stays} or {\"client_dir\"}";
+JSON for each directory: {\"data_dir\", \"node\", \"address\": null if unchanged} or
+  {\"client_dir\"}";

@@ -21,25 +21,26 @@ use crate::validity;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct RenewArguments {
-    /// The member for which to write a token, by id or name, with --out
+    /// With --out: the member to write a renewal token for, by id or name
     #[arg(value_name = "MEMBER")]
     member: Option<IdOrName>,
-    /// The member's data directory, which may be in use
+    /// The member's data directory. The member may be running
     #[arg(long, value_name = "DIR", value_parser = typed::path())]
     data: Option<PathBuf>,
-    /// The folder with the authority's key: the one that `init` made, or the volume of a member with a secret
+    /// The directory with the CA key: the one that `init` created, or the volume of a member that was started with a
+    /// cluster secret
     #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
     ca: PathBuf,
-    /// The token file to write; as secret as the node's key
-    #[arg(long, value_name = "FILE", value_parser = typed::path())]
+    /// The token file to write. Keep it secret: it contains the node's private key
+    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = typed::path())]
     out: Option<PathBuf>,
-    /// How long the token is accepted, such as 24 or 7d
+    /// How long the token is valid, such as 24 (hours) or 7d
     #[arg(long, value_name = "HOURS", default_value_t = 24, conflicts_with = "data", value_parser = typed::hours(1..=8_760))]
     valid: u64,
-    /// The incarnation in the member's node.toml; needed for a member that joined later and doesn't answer
+    /// The incarnation from the member's node.toml. Required if the member joined after bootstrap and is unreachable
     #[arg(long, value_name = "HEX", conflicts_with = "data")]
     incarnation: Option<Incarnation>,
-    /// The token with the new certificate, instead of --ca
+    /// Install the certificate from this renewal token instead of signing one with --ca
     #[arg(long, value_name = "FILE", conflicts_with = "ca", value_parser = typed::path())]
     token: Option<PathBuf>,
     #[command(flatten)]
@@ -56,7 +57,7 @@ pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Resu
             .and_then(|token| token.renew(data))
             .map_err(|error| Failure::failed(format_args!("renewing with {}", path.display()), &error))?,
         (Some(node), Some(out), None, None) => (node, write_token(arguments, node, out).await?),
-        _ => return Err(Failure::usage("name `--data DIR`, or `ID --out FILE`, or `--data DIR --token FILE`")),
+        _ => return Err(Failure::usage("specify `--data DIR`, or `ID --out FILE`, or `--data DIR --token FILE`")),
     };
     let days = validity.days_left();
     let holder = if arguments.out.is_some() { "the token of node" } else { "node" };
@@ -105,13 +106,14 @@ async fn ask_incarnation(
 }
 
 const AFTER_HELP: &str = "\
-With the authority's key on the member's machine:
+If the CA key is on the member's machine:
   blockraft members renew --data node-3 --ca cluster
 
-With the key on another machine:
+If the CA key is on another machine:
   blockraft members renew 3 --ca cluster --out node-3.token     (where ca.key is)
   blockraft members renew --data node-3 --token node-3.token    (on the member's machine)
-Delete the token afterwards: it holds the node's key. A member that joined later is asked for its incarnation, unless
---incarnation names it. Nothing else needs a running cluster, except a name in place of the id.
+Delete the token afterwards, because it contains the node's private key.
 
-A running member loads its new certificate within seconds.";
+A running member loads its new certificate within seconds. The cluster only has
+to be running if you give a name instead of an id, or if you write a token
+without --incarnation for a member that joined after bootstrap.";

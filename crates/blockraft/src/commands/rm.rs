@@ -18,7 +18,7 @@ use crate::versions::remark_on_keeper;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct RmArguments {
-    /// The blocks
+    /// The CIDs of the blocks to delete
     #[arg(value_name = "CID", required = true, value_parser = parse_cid)]
     cids: Vec<Cid>,
     #[command(flatten)]
@@ -65,6 +65,9 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
         )?;
     }
     if let Some(cid) = held {
+        output.remark(format_args!(
+            "hint: `blockraft pin ls {cid}` lists the pins that protect the block; remove them with `blockraft pin rm`"
+        ));
         remark_on_keeper(&client, cid, output).await;
     }
     reach.report(arguments.cids.len(), output);
@@ -79,6 +82,11 @@ const AFTER_HELP: &str = "\
 Example:
   blockraft rm bafkrei…
 
-Prints `CID  deleted`, or `CID  absent` if it was not there, which is no failure. A block that a pin
-holds stays, and that is one.
-JSON: {\"cid\", \"outcome\": \"deleted\" | \"absent\" | \"held\" | \"unknown\" | \"failed\", \"error\"}";
+Blocks are stored by hash, so this deletes a block under all of its CIDs.
+Deleting a pinned block fails: find its pins with `blockraft pin ls CID`, and
+remove them first.
+
+Prints `CID  deleted`, or `CID  absent` if the block was not stored, which is
+not an error.
+JSON: {\"cid\", \"outcome\": \"deleted\" | \"absent\" | \"held\" | \"unknown\" | \"failed\",
+  \"error\"}";

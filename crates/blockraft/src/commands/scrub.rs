@@ -154,7 +154,7 @@ fn print_losses(losses: &Losses, members: usize, output: &mut Output) -> Result<
     }
     output.flush()?;
     if losses.has_more {
-        output.warn(format_args!("only the first {LISTED_MAX} blocks are listed; cure these, and scrub again"));
+        output.warn(format_args!("only the first {LISTED_MAX} blocks are listed; repair these, and scrub again"));
     }
     output.remark(CURE);
     if losses.affect_folders() {
@@ -167,14 +167,12 @@ fn print_losses(losses: &Losses, members: usize, output: &mut Output) -> Result<
 const RETRIES_MAX: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-const CURE: &str = "\
-Start members that are away, and free full disks: repairs then go on by themselves. If no member has a good copy, store the
-data again as at first, with `blockraft add`, `import` or `put`. To give a block up, remove its pins and references, then
-use `blockraft rm CID`.";
+const CURE: &str = "Start the members that are down, and free up space on full disks: repairs then continue automatically. If no \
+    member has a good copy, store the data again with `blockraft add`, `import` or `put`. To abandon a block, \
+    remove its pins and references, then use `blockraft rm CID`.";
 
-const FOLDERS_CURE: &str = "\
-The mutable folders are affected. Remove the file with `ipfs files rm`. If that fails, give the folders another root with
-`blockraft files chroot --confirm [CID]`; without a CID, they begin empty.";
+const FOLDERS_CURE: &str = "MFS is affected. Remove the file with `ipfs files rm`. If that fails, replace the MFS root with \
+    `blockraft files chroot --confirm [CID]`; without a CID, MFS is reset to an empty directory.";
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -182,14 +180,18 @@ Examples:
   blockraft scrub --node 2
   blockraft scrub --holds
 
-Without --node, the members first compare their catalogs at one log entry. A difference stops the collection.
+Requires the `admin` credentials. Without --node, the members first compare
+their catalogs at the same log index. A mismatch suspends garbage collection.
 
-All members read their disks at once, at full speed. Ctrl-C ends the pass; repairs that were made stay. Only the client
-called `admin` may scrub. Blocks that stay without a good copy are listed with the pins and references that they affect.
-Packs in a bucket are checked for presence and length, and not read.
+All members then read their disks in parallel, at full speed. Ctrl-C stops the
+scrub and keeps the repairs made so far. Blocks that cannot be repaired are
+listed with the affected pins and references. Packs in a bucket are only checked
+for presence and size.
 
-JSON, an object per member: {\"node\", \"checked\", \"repaired\", \"unrepairable\", \"error\"}, then an object per listed block:
-{\"cid\", \"nodes\", \"lost\": whether every member was found to lack it, \"pins\": [{\"cid\", \"name\"}], \"references\"}.
-Without --node, a member also has \"catalog\": {\"state\", \"index\", \"digest\", \"faults\", \"cause\"}; the state is equal,
-differs, miscounted or not compared.
-Exit code 1: a catalog wasn't found equal, a copy couldn't be repaired, or a member couldn't be scrubbed to the end.";
+JSON for each member: {\"node\", \"checked\", \"repaired\", \"unrepairable\", \"error\"}.
+  Without --node it also has \"catalog\": {\"state\": \"equal\" | \"differs\" |
+  \"miscounted\" | \"not compared\", \"index\", \"digest\", \"faults\", \"cause\"}
+JSON for each listed block: {\"cid\", \"nodes\", \"lost\": true if every member was
+  found to lack it, \"pins\": [{\"cid\", \"name\"}], \"references\"}
+Exit code 1: a catalog's state is not \"equal\", a copy could not be repaired, or
+a member's scrub did not finish.";

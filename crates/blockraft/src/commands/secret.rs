@@ -16,10 +16,10 @@ use crate::typed;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct SecretArguments {
-    /// The new file, readable by its owner only; instead of standard output
-    #[arg(long, value_name = "FILE", value_parser = typed::path())]
+    /// Write to this new file, readable only by its owner, instead of to standard output
+    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = typed::path())]
     out: Option<PathBuf>,
-    /// Give the secret of an existing cluster, from a member's volume or the folder that `init` made
+    /// Output the secret of an existing cluster, read from a member's volume or from the directory that `init` created
     #[arg(long, value_name = "DIR", value_parser = typed::path())]
     ca: Option<PathBuf>,
 }
@@ -51,6 +51,7 @@ Example, with the second command on each of the three hosts:
   blockraft serve --data /srv/blockraft --secret-file cluster.secret \\
       --name db-1 --members db-1:4001,db-2:4001,db-3:4001
 
-The holder of the secret can read, change and delete all data. Each cluster needs its own secret.
+Anyone who has the secret can read, change and delete all data. Use a different
+secret for each cluster.
 
 JSON: {\"cluster\", \"secret\"}, or {\"cluster\", \"file\"} with --out";

@@ -15,7 +15,7 @@ use crate::reach::Reach;
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct StatArguments {
-    /// The blocks
+    /// The CIDs of the blocks
     #[arg(value_name = "CID", required = true, value_parser = parse_cid)]
     cids: Vec<Cid>,
     #[command(flatten)]

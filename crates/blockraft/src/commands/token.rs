@@ -24,35 +24,37 @@ use crate::typed;
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum TokenCommand {
-    /// Make a token and print the text, which is never shown again
+    /// Create an access token and print it. It cannot be shown again
     Add(AddArguments),
     /// List all tokens, without their secrets
     Ls(LsArguments),
-    /// Remove a token, which ends at once
+    /// Revoke a token immediately
     Rm(RmArguments),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct AddArguments {
-    /// The token's name: 1 to 64 of a-z A-Z 0-9 - .
+    /// The token's name: 1 to 64 characters from a-z A-Z 0-9 - .
     #[arg(value_name = "NAME", value_parser = typed::name::<TokenName>)]
     name: TokenName,
-    /// Act for this owner, and see only its pins; a new owner is made
+    /// Restrict the token to this owner (a user or tenant) and its pins. The owner is created if it does not exist
     #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>)]
     owner: Option<Owner>,
-    /// The permissions: read, write (with pins of written files), pin (set and remove pins; the default with --owner), or admin (also delete)
+    /// The permission level: read, write (also upload files and pin those uploads), pin (also add and remove pins; the
+    /// default with --owner), or admin (also delete)
     #[arg(long, value_name = "SCOPE", value_parser = typed::word::<Scope>, required_unless_present = "owner")]
     scope: Option<Scope>,
-    /// Let the owner move this reference; may be repeated
+    /// Allow the owner to update this reference; may be repeated
     #[arg(long = "ref", value_name = "NAME", value_parser = reference::parse_name, requires = "owner")]
     references: Vec<String>,
-    /// Let the owner share pins with everybody, by names that begin with public/
+    /// Allow the owner to share pins publicly, by giving them names that begin with public/
     #[arg(long, requires = "owner")]
     share: bool,
-    /// The owner's quota, such as 10GiB; without an owner, the limit for all bytes ever stored with the token
+    /// The owner's quota, such as 10GiB. Without --owner, it limits the total bytes ever stored with this token
     #[arg(long, value_name = "SIZE", value_parser = size::parse)]
     quota: Option<u64>,
-    /// When the token ends: after a time such as 90d or 1h30m, or at a date in UTC such as 2030-01-31; by default the token never ends
+    /// When the token expires: a duration such as 90d or 1h30m, or a UTC date such as 2030-01-31. By default it never
+    /// expires
     #[arg(long, value_name = "TIME", value_parser = parse_end)]
     expires: Option<u64>,
     #[command(flatten)]
@@ -167,7 +169,7 @@ fn failure(error: HttpTokenError) -> Failure {
     match error {
         HttpTokenError::Cluster(error) => pin::failure(&error),
         HttpTokenError::Exists(name) => {
-            failed.hint(format!("take another name, or remove the token with `blockraft token rm {name}`"))
+            failed.hint(format!("choose another name, or remove the token with `blockraft token rm {name}`"))
         }
         HttpTokenError::OwnedAdmin => Failure::usage(failed.message),
         _ => failed,
@@ -182,7 +184,7 @@ fn parse_end(text: &str) -> Result<u64, String> {
         (_, Ok(lifetime)) => now.saturating_add(lifetime.as_secs()),
         (_, Err(error)) => return Err(format!("{error}, or a date such as 2030-01-31")),
     };
-    if now < end { Ok(end) } else { Err("the token would have ended already: name a later time".to_owned()) }
+    if now < end { Ok(end) } else { Err("the expiry is in the past: give a later time".to_owned()) }
 }
 
 fn now() -> u64 {
@@ -198,6 +200,9 @@ Examples:
   blockraft token ls
   blockraft token rm ci
 
-Programs send the token as `Authorization: Bearer blockraft_…`.
-JSON: add: {\"name\", \"token\", \"owner\", \"scope\", \"quota\", \"end\": in seconds since 1970}; ls: the same with \"used\" and without
-\"token\"; rm: {\"name\", \"outcome\"}";
+HTTP clients send the token as `Authorization: Bearer blockraft_…`.
+
+JSON of add: {\"name\", \"token\", \"owner\", \"scope\", \"quota\", \"end\": the expiry as
+  Unix time in seconds}
+JSON of ls: the same, with \"used\" and without \"token\"
+JSON of rm: {\"name\", \"outcome\"}";

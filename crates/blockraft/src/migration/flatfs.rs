@@ -67,7 +67,7 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, output: &mut Output) -> 
     ));
     output.remark(effect.choose(
         "The blocks have no pins yet. Pin each root with `blockraft pin add CID` before blocks are collected; `ipfs pin ls --type=recursive` lists the roots.",
-        "All pins and `ipfs files` would stay behind: only a running Kubo can tell them.",
+        "All pins and MFS (`ipfs files`) would be skipped: they can only be read from a running Kubo.",
     ));
     Ok(if skipped == 0 { carrier.exit() } else { Exit::Failed })
 }
@@ -134,7 +134,7 @@ async fn take_over(carrier: &Carrier<'_>, files: &[(Multihash, PathBuf)]) -> Res
 async fn read(name: Multihash, file: &Path, block_max: usize) -> Result<Block, String> {
     let found = tokio::fs::metadata(file).await.map_err(|error| causes(&error))?;
     if !found.is_file() {
-        return Err("it is no plain file".to_owned());
+        return Err("it is not a regular file".to_owned());
     }
     if (block_max as u64) < found.len() {
         return Err(format!("the block has {} bytes, more than --block-max allows", found.len()));

@@ -80,7 +80,7 @@ fn from_utf16(
         let first = next_unit()?;
         let second = if matches!(first, Some(0xd800..0xdc00)) { next_unit()? } else { None };
         let letter = char::decode_utf16(first.into_iter().chain(second)).next().transpose();
-        letter.map_err(|_| io::Error::new(ErrorKind::InvalidData, "this is no text in UTF-8 or UTF-16"))
+        letter.map_err(|_| io::Error::new(ErrorKind::InvalidData, "the input is not UTF-8 or UTF-16 text"))
     };
     iter::from_fn(move || next_letter().transpose()).flat_map(|letter| {
         let mut bytes = [0; 4];

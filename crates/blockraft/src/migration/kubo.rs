@@ -128,7 +128,7 @@ fn unlisted(address: &str, error: &RpcError) -> Failure {
             "is Kubo running? Start it with `ipfs daemon`; `ipfs config Addresses.API` tells its address. For a repository without a daemon, name its folder: --from ~/.ipfs",
         ),
         RpcError::Refused { status: 404 | 405, .. } => {
-            failure.hint("this is no RPC of Kubo, perhaps its gateway: `ipfs config Addresses.API` tells the address")
+            failure.hint("this is not Kubo's RPC API, but may be its gateway: `ipfs config Addresses.API` prints the address")
         }
         RpcError::Refused { status: 401 | 403, .. } => {
             failure.hint("the RPC asks for a password or token: name an address that needs none, on Kubo's own machine")

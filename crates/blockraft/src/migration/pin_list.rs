@@ -54,7 +54,7 @@ fn next(lines: &mut impl BufRead) -> Result<Option<ForeignPin>, Failure> {
 }
 
 fn unusable(error: io::Error) -> Failure {
-    Failure::failed("keeping the pins in a temporary file", &error).hint("TMPDIR names another folder for it")
+    Failure::failed("keeping the pins in a temporary file", &error).hint("set TMPDIR to use another directory")
 }
 
 /// Room for the longest object of a pinset, also in the quotation of an error.

@@ -70,9 +70,10 @@ impl Rpc {
     pub(crate) fn new(text: &str) -> Result<Self, Failure> {
         // The text may have a password.
         let usage = |message: &str| Failure::usage(format!("--from: {message}"));
-        let uri: Uri = text.parse().map_err(|_| usage("this is no address such as http://127.0.0.1:5001"))?;
+        let uri: Uri = text.parse().map_err(|_| usage("expected a URL such as http://127.0.0.1:5001"))?;
         if uri.scheme_str() != Some("http") {
-            let hint = "run this command beside Kubo, or reach Kubo through a tunnel such as `ssh -L 5001:127.0.0.1:5001 HOST`";
+            let hint = "run this command on Kubo's machine, or reach Kubo through a tunnel such as \
+                `ssh -L 5001:127.0.0.1:5001 HOST`";
             return Err(usage("only http:// works here").hint(hint));
         }
         let path = uri.path().trim_end_matches('/');

@@ -41,7 +41,8 @@ pub(super) async fn run(
     }
     if backup.formation.is_none() {
         output.warn(
-            "the backup is complete, but names no formation, since the cluster took no write; see `blockraft status`",
+            "the backup is complete, but has no formation (bootstrap id) because the cluster did not accept a \
+             write; see `blockraft status`",
         );
     }
     let nodes = client.status_all().await;
@@ -67,14 +68,16 @@ pub(super) async fn run(
         "backup {} was made without {} of its blocks, which the cluster has lost",
         backup.id, backup.lost_blocks
     );
-    let hint = "`blockraft scrub` names their pins, and the cure; `backup restore --accept-data-loss` restores all other blocks";
+    let hint = "`blockraft scrub` lists their pins and how to repair them; `backup restore --accept-data-loss` restores \
+        all other blocks";
     Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) })
 }
 
 const AFTER_HELP: &str = "\
-Needs the client `admin`. After a failure, repeat the command: the copied blocks are kept.
-Blocks that all members have lost are left out and listed, up to 10,000. The exit code is then 1.
+Requires the `admin` credentials. After a failure, run the command again: blocks
+that were already copied are kept. Up to 10,000 blocks that all members have
+lost are skipped and listed, and the exit code is then 1.
 
-Prints the id of the backup.
-JSON: {\"id\", \"cluster\", \"formation\", \"time\", \"index\", \"blocks\", \"bytes\", \"new_blocks\", \"written_bytes\",
-  \"lost_blocks\", \"lost\": their CIDs}";
+Prints the backup id.
+JSON: {\"id\", \"cluster\", \"formation\", \"time\", \"index\", \"blocks\", \"bytes\",
+  \"new_blocks\", \"written_bytes\", \"lost_blocks\", \"lost\": their CIDs}";

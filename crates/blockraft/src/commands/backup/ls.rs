@@ -128,7 +128,8 @@ async fn print_page(page: &DumpPage, roots: &mut Roots<'_>, output: &mut Output)
 }
 
 const AFTER_HELP: &str = "\
-Prints a line per backup, oldest first. An id begins with the time in UTC.
-JSON: {\"id\", \"cluster\", \"formation\", \"time\": seconds since 1970, \"index\": the last log entry, \"blocks\", \"bytes\", \"lost_blocks\"}
-With --points: {\"id\"}
-With --id: {\"cid\", \"type\": recursive, direct or reference, \"name\"}";
+Prints one line per backup, oldest first. Each id begins with the time in UTC.
+JSON: {\"id\", \"cluster\", \"formation\", \"time\": Unix time in seconds, \"index\": the
+  last log entry, \"blocks\", \"bytes\", \"lost_blocks\"}
+JSON with --points: {\"id\"}
+JSON with --id: {\"cid\", \"type\": recursive, direct or reference, \"name\"}";

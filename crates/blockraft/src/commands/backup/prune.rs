@@ -68,8 +68,9 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
 }
 
 const AFTER_HELP: &str = "\
-A backup stays if any --keep option keeps it. The newest backup of each cluster goes only with --remove,
-and so does the newest without lost blocks.
-A cluster that formed again on empty volumes counts apart. No backup can be made meanwhile.
+A backup is kept if any --keep option selects it. The newest backup of each
+cluster, and its newest backup without lost blocks, can only be deleted with
+--remove. A cluster that was bootstrapped again on empty volumes counts as a
+separate cluster. You cannot create a backup while pruning is in progress.
 
 JSON: {\"removed\": the ids, \"kept\", \"freed_bytes\": null with --dry-run}";

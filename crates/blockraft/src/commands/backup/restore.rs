@@ -27,37 +27,41 @@ use crate::typed;
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: TargetArgument,
-    /// The backup. By default the newest, or the newest whole checkpoint; with --root, the newest that pins the root
+    /// The backup to restore. Defaults to the newest backup or intact checkpoint; with --root, to the newest one that
+    /// pins the root
     #[arg(long, value_parser = parse_id)]
     id: Option<String>,
-    /// The last backup or restore point up to this time, such as "2030-01-31 12:00"; UTC without an offset
+    /// Point-in-time recovery: use the last backup or restore point up to this time, such as "2030-01-31 12:00" (UTC
+    /// unless you give an offset)
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "id")]
     at: Option<u64>,
-    /// Make a new cluster of one node in this empty or missing folder
+    /// Create a new single-node cluster in this directory, which must be empty or not exist
     #[arg(long, value_name = "DIR", group = "into", conflicts_with_all = ["node", "timeout"], value_parser = typed::path())]
     data: Option<PathBuf>,
-    /// Where clients and later members reach the new node [default: 127.0.0.1:4001]
+    /// The address at which clients and future members reach the new node [default: 127.0.0.1:4001]
     #[arg(long, alias = "listen", value_name = "HOST:PORT", value_parser = address::parse, conflicts_with = "root")]
     address: Option<PeerAddress>,
-    /// Make the backup's tokens valid again, also those that were removed since
+    /// Also restore access tokens, including any that were revoked after the backup
     #[arg(long, conflicts_with = "root")]
     with_tokens: bool,
-    /// Go on without lost blocks and those of damaged packs; the node lists those blocks as damaged
+    /// Skip blocks that are lost or in damaged packs. The new node reports them as damaged
     #[arg(long, conflicts_with = "root")]
     accept_data_loss: bool,
-    /// Start the new cluster with this bucket, and put all blocks there instead of on the disk
+    /// Attach this bucket to the new cluster, and restore all blocks into it instead of to the local disk
     #[arg(long, value_name = "TARGET", value_parser = parse_target, conflicts_with = "root")]
     bucket: Option<String>,
-    /// Copy no blocks: the new cluster takes the checkpoint's folder from the original, which must be stopped
+    /// Take over the original cluster's S3 prefix or directory instead of copying its blocks. The original cluster must
+    /// be stopped
     #[arg(long, conflicts_with_all = ["root", "bucket"])]
     take_over: bool,
-    /// With --take-over: how long a running original has to answer. Its members look every 30 seconds [default: 45]
+    /// With --take-over: how long to wait for a sign that the original cluster is still running. Its members check
+    /// every 30 seconds [default: 45]
     #[arg(long, value_name = "SECONDS", requires = "take_over", conflicts_with_all = ["root", "bucket"], value_parser = typed::seconds(0..=3_600))]
     wait: Option<u64>,
-    /// Put the graph below this CID into the running cluster, with its pins
+    /// Restore the DAG with this root, and its pins, into the running cluster
     #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]
     root: Option<Cid>,
-    /// With --root: restore and pin the whole graph, even if the root had only direct pins
+    /// With --root: restore and pin the whole DAG, even if the root had only direct pins
     #[arg(long, conflicts_with = "data")]
     recursive: bool,
     #[command(flatten)]
@@ -75,7 +79,7 @@ pub(super) async fn run(mut arguments: Arguments, output: &mut Output) -> Result
         (_, Some(root)) => {
             restore_root::run(target, id.as_deref(), root, arguments.recursive, connection, output).await
         }
-        _ => Err(Failure::usage("name --data or --root")),
+        _ => Err(Failure::usage("specify --data or --root")),
     }
 }
 
@@ -111,11 +115,14 @@ async fn new_node(
     options.address.clone_from(&arguments.address);
     options.bucket.clone_from(&arguments.bucket);
     if arguments.take_over {
-        let unfit = || Failure::usage("--take-over needs a cluster's folder, such as s3://bucket/prefix/FOLDER");
+        let unfit = || Failure::usage("--take-over needs a cluster's own prefix, such as s3://bucket/prefix/FOLDER");
         let (bucket, name) = target.split().ok_or_else(unfit)?;
         let mut takeover = Takeover::new(name);
         takeover.wait = arguments.wait.map_or(takeover.wait, Duration::from_secs);
-        output.remark(format_args!("A running original has {} s to answer each call.", takeover.wait.as_secs()));
+        output.remark(format_args!(
+            "Checking that the original cluster is stopped: it has {} s to respond to each probe.",
+            takeover.wait.as_secs()
+        ));
         (options.bucket, options.takeover) = (Some(bucket), Some(takeover));
         options.bucket_opener = Some(s3_opener(target.settings()?.clone()));
     }
@@ -131,7 +138,8 @@ async fn new_node(
         let failure = Failure::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
         match (error.find_cause(), error.find_cause()) {
             (Some(BackupError::Incomplete { .. } | BackupError::Lost { .. }), _) => failure.hint(
-                "`blockraft backup verify` tells which backups are whole; --accept-data-loss restores all other blocks",
+                "`blockraft backup verify` shows which backups are intact; --accept-data-loss restores all \
+                 other blocks",
             ),
             (Some(cause), _) => Failure { hint: target.failure(cause).hint, ..failure },
             (_, Some(InitError::Folder(DataDirError::Exists { .. }))) => {
@@ -142,7 +150,7 @@ async fn new_node(
     })?;
     if 0 < lack.blocks {
         output.warn(format_args!(
-            "lost blocks: {}; once the node runs, `blockraft scrub` lists them, and the cure",
+            "lost blocks: {}; once the node runs, `blockraft scrub` lists them and how to repair them",
             lack.blocks
         ));
     }
@@ -176,7 +184,7 @@ async fn new_node(
     if bucket_folder.is_some_and(|folder| folder.starts_with("s3:")) {
         let file = folder.join("bucket.env");
         output.remark(format_args!(
-            "The node needs the bucket to read blocks. Give it the keys of an S3 server in its environment or in {}.",
+            "The node needs the bucket to read blocks. Give it the S3 credentials in its environment or in {}.",
             file.display()
         ));
     }
@@ -185,7 +193,10 @@ async fn new_node(
     ));
     remarks.into_iter().for_each(|remark| output.remark(remark));
     if arguments.take_over {
-        output.remark("All old objects stay. Once the original is gone for good, see `blockraft bucket adopt --help`.");
+        output.remark(
+            "All old objects are kept. Once the original cluster is permanently shut down, see \
+            `blockraft bucket adopt --help`.",
+        );
     }
     Ok(Exit::Done)
 }
@@ -194,25 +205,33 @@ async fn new_node(
 const NOT_RESTORED: [(&str, &str); 3] = [
     ("ipns_keys", "IPNS keys and the peer id aren't restored: import your copies of the keys, and publish again."),
     ("local_settings", "Local settings aren't restored: copy blockraft.toml and the files that it names."),
-    ("certificates", "The old clients' certificates don't fit the new cluster; see `blockraft client --help`."),
+    ("certificates", "The old clients' certificates aren't valid for the new cluster; see `blockraft client --help`."),
 ];
 
 const TOKENS: (&str, &str) = ("tokens", "The new cluster has no tokens; `blockraft token add` makes new ones.");
 
 const AFTER_HELP: &str = "\
---data needs no cluster. The new cluster has a new id and new keys, and grows with `blockraft members
-invite --ca DIR`. After a failure, repeat the command: the restored blocks are kept.
-DIR is also a volume for `serve --members`, which needs no --address: give all members the output of
-`blockraft secret --ca DIR`, start the others on empty volumes, and run `blockraft members admit` for each.
-JSON: {\"backup\": as from `backup ls`, \"data_dir\", \"client_dir\", \"lost_blocks\", \"bucket_folder\",
-\"not_restored\": [\"ipns_keys\", \"local_settings\", \"certificates\", \"tokens\"]}
+--data works without a running cluster. The new cluster has a new id and new
+keys. Add members to it with `blockraft members invite --ca DIR`. After a
+failure, run the command again: blocks that were already restored are kept.
 
---bucket takes s3://bucket/prefix or an absolute folder, and makes a folder of the new cluster's own there.
-Its keys come from DIR/bucket.env, or else from the environment. A repeated restore keeps its packs.
+You can also use DIR as a volume for `serve --members`, without --address. Give
+all members the output of `blockraft secret --ca DIR`, start the other members
+on empty volumes, and run `blockraft members admit` for each.
 
---take-over reads only the catalog and the indexes. It is refused if a member of the original answers. Afterwards
-the original can't use the folder, so rehearse without this option.
+--bucket takes s3://bucket/prefix or an absolute directory path. The new cluster
+gets its own prefix below it. S3 credentials are read from DIR/bucket.env, or
+else from the environment. A repeated restore reuses the uploaded packs.
 
---root takes any CID in a backup; `blockraft backup ls TARGET --id ID` lists the pinned ones. References
-stay as they are. Exit code 3: the backups lack a block of the graph.
-JSON: {\"cid\", \"blocks\", \"created\", \"bytes\", \"pins\"}";
+--take-over reads only the catalog and the indexes, and fails if a member of the
+original cluster responds. Afterwards the original cluster can no longer use its
+prefix, so do not use this option to rehearse a restore.
+
+--root accepts any CID in a backup; `blockraft backup ls TARGET --id ID` lists
+the pinned ones. References are not changed.
+
+JSON with --data: {\"backup\": as in `backup ls`, \"data_dir\", \"client_dir\",
+  \"lost_blocks\", \"bucket_folder\", \"not_restored\": [\"ipns_keys\",
+  \"local_settings\", \"certificates\", \"tokens\"]}
+JSON with --root: {\"cid\", \"blocks\", \"created\", \"bytes\", \"pins\"}
+Exit code 3: with --root, a block of the DAG is missing from the backups.";

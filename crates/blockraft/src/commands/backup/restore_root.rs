@@ -42,10 +42,12 @@ pub(super) async fn run(
     let plan = if is_recursive { plan.recursive() } else { plan };
     plan.skipped().iter().for_each(|error| output.warn(error));
     if plan.pins().iter().any(|pin| pin.has_expired) {
-        output.warn("pins whose expiry has passed return without one; `blockraft pin expire` sets a new time");
+        output.warn("expired pins were restored without an expiry; set a new one with `blockraft pin expire`");
     }
     if plan.is_direct() && root.codec() != Codec::RAW {
-        output.warn("the root had only direct pins, so only its own block is restored; --recursive restores the graph");
+        output.warn(
+            "the root had only direct pins, so only its own block is restored; --recursive restores the whole DAG",
+        );
     }
 
     await_imports_of(&client);

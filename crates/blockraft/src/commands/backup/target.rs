@@ -20,13 +20,15 @@ use crate::typed;
 
 #[derive(Clone, Debug, Args)]
 pub(super) struct TargetArgument {
-    /// Where the backups are: a folder, or s3://bucket/prefix. A cluster's bucket can be read too
+    /// The backup location: a directory or s3://bucket/prefix. Commands that only read also accept a cluster's attached
+    /// bucket
     #[arg(value_parser = typed::target)]
     target: Target,
-    /// Take the target's AWS_ variables from this file, as in bucket.env. New keys in the file apply at once
+    /// Read the S3 credentials (AWS_ variables) from this file, in the format of bucket.env. Changed credentials apply
+    /// immediately
     #[arg(long, value_name = "FILE", value_parser = typed::path())]
     keys: Option<PathBuf>,
-    /// How long to wait for the end of each outage of a bucket
+    /// How long to keep retrying each time the bucket is unavailable
     #[arg(long, value_name = "TIME", default_value = "15m", value_parser = typed::seconds(0..=7 * 24 * 3_600))]
     retry_for: u64,
     /// Read once, since the file may be a pipe.
@@ -36,7 +38,8 @@ pub(super) struct TargetArgument {
 
 #[derive(Debug, Args)]
 pub(super) struct LockArgument {
-    /// Take the locks of other runs for dead, without waiting ten minutes. Only after those runs have ended
+    /// Treat the locks of other backup commands as stale without waiting ten minutes. Use this only if those commands
+    /// have exited
     #[arg(long)]
     break_locks: bool,
 }
@@ -96,7 +99,7 @@ impl TargetArgument {
             (Some(known), _) => return Ok(known),
             (None, None) => S3Settings::from_variables(|name| std::env::var(name).ok()),
             (None, Some(_)) if !self.target.is_bucket() => {
-                return Err(Failure::usage("the target is a folder, which needs no --keys"));
+                return Err(Failure::usage("--keys is for S3 credentials, but the target is a directory"));
             }
             (None, Some(file)) => s3_settings(file).map_err(|error| self.failure(&error.into()))?,
         };
@@ -119,11 +122,13 @@ impl TargetArgument {
         let failure = Failure::failed(format_args!("backups in {}", self.target), error);
         match error {
             BackupError::Source(cause) => match cause.downcast_ref() {
-                Some(GraphError::Refused { reason: GiveUpReason::Forbidden, .. }) => {
-                    failure.hint("only the client `admin` may make backups; name its folder with --client")
-                }
+                Some(GraphError::Refused { reason: GiveUpReason::Forbidden, .. }) => failure
+                    .hint("only the client `admin` may make backups; pass its credentials directory with --client"),
                 Some(cause) => Failure { exit: of_graph(cause), ..failure },
-                None => failure.hint("a block counts as lost, and is left out, only while all members answer: see `blockraft status`, and start or remove the others"),
+                None => failure.hint(
+                    "a lost block is skipped only if all members answer: check `blockraft status`, and start or \
+                    remove the members that are down",
+                ),
             },
             BackupError::Unknown { .. } | BackupError::Ambiguous => {
                 failure.hint("`blockraft backup ls` lists the ids; `restore` takes one with --id")
@@ -132,7 +137,7 @@ impl TargetArgument {
                 failure.hint(format!("restore another backup with --id; `backup prune --remove {id}` removes this one"))
             }
             BackupError::Incomplete { .. } | BackupError::KeptIncomplete { .. } => {
-                failure.hint("`blockraft backup verify` names the packs, and the cure")
+                failure.hint("`blockraft backup verify` lists the damaged packs and how to repair them")
             }
             BackupError::SeveralFolders { folders } => {
                 let line = |(name, id): &(String, String)| format!("\n  {}  {id}", self.below(name));

@@ -13,10 +13,10 @@ use crate::output::Output;
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: TargetArgument,
-    /// Read no blocks: find only missing and cut packs, and damaged catalogs and indexes
+    /// Do not read blocks. Check only for missing or truncated packs, and for damaged catalogs and indexes
     #[arg(long, conflicts_with = "repair")]
     quick: bool,
-    /// Forget damaged copies, so that the next `backup create` copies those blocks again
+    /// Discard damaged copies, so that the next `backup create` copies those blocks again
     #[arg(long)]
     repair: bool,
 }
@@ -67,6 +67,8 @@ only the cluster may change this folder: look at `blockraft bucket status`, and 
 no pack is damaged: that replaces the old objects. Without the cluster, `backup restore --accept-data-loss` restores the other blocks";
 
 const AFTER_HELP: &str = "\
-Reads and hashes all blocks, and needs no cluster. Exit code 1: something is damaged.
+Reads all blocks and verifies their hashes. No running cluster is needed.
 
-Prints `ID  ok` or the fault, for each backup. JSON: {\"id\", \"restorable\", \"error\"}";
+Prints `ID  ok` or an error for each backup.
+JSON: {\"id\", \"restorable\", \"error\"}
+Exit code 1: damage was found.";

@@ -16,10 +16,11 @@ pub(super) async fn ask(
     client.bucket(operation).await.map_err(|error| {
         let (exit, hint) = match &error {
             BucketError::Unavailable(unavailable) => (of_unavailable(unavailable), None),
-            BucketError::Unknown { .. } => (Exit::Unknown, Some("it is safe to ask again")),
-            BucketError::Refused { reason: GiveUpReason::Forbidden, .. } => {
-                (Exit::Failed, Some("only the client `admin` may do this; name its folder with --client"))
-            }
+            BucketError::Unknown { .. } => (Exit::Unknown, Some("it is safe to run the command again")),
+            BucketError::Refused { reason: GiveUpReason::Forbidden, .. } => (
+                Exit::Failed,
+                Some("only the client `admin` may do this; pass its credentials directory with --client"),
+            ),
             _ => (Exit::Failed, None),
         };
         Failure { exit, message: format!("{attempt}: {}", escaped(&error)), hint: hint.map(str::to_owned) }

@@ -17,7 +17,7 @@ use crate::size;
 
 #[derive(Debug, Args)]
 pub(crate) struct WorkArguments {
-    /// End once the work has begun; `blockraft bucket status` shows the rest
+    /// Exit as soon as the operation has started. Follow its progress with `blockraft bucket status`
     #[arg(long)]
     no_wait: bool,
     #[command(flatten)]
@@ -62,7 +62,7 @@ impl Work {
         )?;
         output.flush()?;
         if self == Self::Detach && !is_left && !begun.folder.is_empty() {
-            output.remark(format_args!("the folder {} stays for you to delete", escaped(&begun.folder)));
+            output.remark(format_args!("the data in {} was kept; you can delete it now", escaped(&begun.folder)));
         }
         Ok(())
     }

@@ -76,10 +76,11 @@ fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
     match error {
         RestoreError::FileExists => failure.hint("replace it with --force, or name another place with --output"),
         RestoreError::FolderExists => failure.hint(format!(
-            "a folder is never replaced: complete it with --continue, or name a new path with --output, such as {}",
+            "a directory is never replaced: resume the download with --continue, or name a new path with \
+             --output, such as {}",
             escaped(target.join(name).display())
         )),
-        RestoreError::TooManyEntries => failure.hint("get the folders below one by one"),
+        RestoreError::TooManyEntries => failure.hint("get the subdirectories one at a time"),
         RestoreError::Read { path, source } => file_failure(attempt(path), &**source),
         RestoreError::Write { path, source } => Failure::failed(attempt(path), source),
         RestoreError::OtherContent { path } => {

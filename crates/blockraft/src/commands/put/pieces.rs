@@ -49,7 +49,7 @@ pub(super) enum PieceError {
         source: io::Error,
     },
     /// The entry is a pipe, a device, a link to a folder, or a broken link.
-    #[error("left out: it is no file, and no link to one")]
+    #[error("left out: not a regular file or a link to one")]
     NoFile {
         /// The path of the entry.
         name: String,
@@ -82,7 +82,7 @@ pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<Files, Failure>
         let metadata = fs::metadata(path).map_err(failed)?;
         if metadata.is_dir() && !recursive {
             let hint = "--recursive puts every file below it";
-            let message = format!("putting {}: it is a folder", escaped(path.display()));
+            let message = format!("putting {}: it is a directory", escaped(path.display()));
             return Err(Failure::usage(message).hint(hint));
         }
         let mut found = Vec::new();

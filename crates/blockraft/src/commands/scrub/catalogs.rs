@@ -14,10 +14,12 @@ use crate::output::Output;
 
 #[derive(Debug, Args)]
 pub(super) struct CatalogArguments {
-    /// Also recompute each member's holds from its pins and links
+    /// Also check each member's holds (the reference counts that protect pinned blocks) by recomputing them from pins
+    /// and links
     #[arg(long, conflicts_with = "node")]
     holds: bool,
-    /// Let collection go on although all members have the same wrong counts; pinned blocks may then be collected
+    /// Resume garbage collection even though all members have the same wrong reference counts. Pinned blocks may then
+    /// be deleted
     #[arg(long, conflicts_with_all = ["node", "holds"])]
     accept_counts: bool,
 }
@@ -109,7 +111,7 @@ impl Catalogs {
         if let Some(alarm) = self.alarm() {
             output.warn(alarm);
             if nodes.iter().any(|node| self.read(*node).is_err()) {
-                output.remark("The alarm stays until all members are compared: start or remove those that are away.");
+                output.remark("The alarm stays until all members are compared: start or remove those that are down.");
             }
         }
     }
