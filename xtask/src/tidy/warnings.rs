@@ -6,28 +6,18 @@ use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
-    let explains = |page: &str, event: &str| tree.file(page).is_some_and(|it| it.text.contains(&format!("`{event}`")));
+    let explains = |event: &str| tree.file(MANUAL).is_some_and(|it| it.text.contains(&format!("`{event}`")));
     let is_shipped = |path: &str| path.starts_with("crates/") && path.contains("/src/") && !path.contains("/tests");
     let traces = |text: &str| LEVELS.iter().any(|level| text.contains(&format!("{level}!(")));
     let mut findings = Vec::new();
     for file in tree.rust_files().filter(|file| is_shipped(&file.path) && traces(&file.text)) {
         let events = events(file.text.parse().unwrap_or_default());
-        let pages = pages_for(&file.path);
-        for (line, event) in events.into_iter().filter(|(_, event)| !pages.iter().any(|page| explains(page, event))) {
-            let what = format!("`{event}` isn't explained in {}", pages.join(" or "));
+        for (line, event) in events.into_iter().filter(|(_, event)| !explains(event)) {
+            let what = format!("`{event}` isn't explained in {MANUAL}");
             findings.push(Finding::at_line(&file.path, line, what, "add a row with the cause and the remedy"));
         }
     }
     findings
-}
-
-/// The pages that may explain the events of a source file. The driver serves the block store and other programs.
-fn pages_for(path: &str) -> &'static [&'static str] {
-    match path.split('/').nth(1) {
-        Some("blockraft-raft" | "blockraft-testkit") => &[RAFT_MANUAL],
-        Some("blockraft-driver") => &[MANUAL, RAFT_MANUAL],
-        _ => &[MANUAL, "docs/reference/bucket-events.md", "docs/reference/swarm-events.md"],
-    }
 }
 
 /// The line and the name of every traced warning and error. The name is the last literal of the macro.
@@ -50,13 +40,12 @@ fn events(tokens: TokenStream) -> Vec<(usize, String)> {
 }
 
 const MANUAL: &str = "docs/reference/events.md";
-const RAFT_MANUAL: &str = "docs/reference/raft-events.md";
 
 const LEVELS: [&str; 2] = ["warn", "error"];
 
 #[cfg(test)]
 mod tests {
-    use super::{MANUAL, RAFT_MANUAL, check};
+    use super::{MANUAL, check};
     use crate::tidy::tree::Tree;
 
     #[test]
@@ -65,15 +54,5 @@ mod tests {
         let findings = check(&Tree::of_files(&[("crates/a/src/b.rs", source), (MANUAL, "| `disk_full` |")]));
         let places: Vec<&str> = findings.iter().map(|finding| finding.place.as_str()).collect();
         assert_eq!(places, ["crates/a/src/b.rs:3"]);
-    }
-
-    #[test]
-    fn a_row_counts_only_on_a_page_for_the_users_of_its_crate() {
-        for (name, expected) in [("raft", [1, 0]), ("driver", [0, 0]), ("node", [0, 1])] {
-            let path = format!("crates/blockraft-{name}/src/a.rs");
-            let source = (path.as_str(), "fn f() { warn!(\"slow\"); }");
-            let found = [MANUAL, RAFT_MANUAL].map(|page| check(&Tree::of_files(&[source, (page, "`slow`")])).len());
-            assert_eq!(found, expected, "{name}");
-        }
     }
 }
