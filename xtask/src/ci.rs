@@ -1,12 +1,14 @@
 //! `cargo xtask ci`: the checks of the main branch, in two tiers, with their times.
 //!
-//! The first tier always runs. Its time tells the speed of the machine, and so which steps of the second tier fit into
-//! the hour. A failed step doesn't hide later failures: the table at the end names them all.
+//! The first tier always runs, and so do `seeds` and one rotating step of the second tier. The first tier's duration
+//! predicts which further steps fit into the hour. A failed step doesn't hide later failures: the table at the end
+//! names them all.
 
 mod bare;
 mod deny;
 mod dependents;
 mod doc;
+mod rotation;
 mod runs;
 mod seeded;
 mod steps;
@@ -17,19 +19,26 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 
+use crate::ci::rotation::Rotation;
 use crate::ci::steps::{QUICK, SHORTENED, STEPS, Step, When};
 use crate::setup;
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 
-/// Run the first tier of CI, and the steps of the second tier that can end within 60 minutes of the start
+/// Run the checks of the main branch
+///
+/// The first tier always runs. Of the second tier, `seeds` and at least one rotating step always run. Further steps
+/// run if they are expected to finish within 60 minutes of the start.
+///
+/// Rotating steps whose paths changed in the last 50 commits go first. The commit hash breaks ties, and for half of
+/// all commits it alone picks the first step, so that no step is skipped for ever.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Ci {
     /// Run only the named steps
     #[arg(long = "only", value_name = "STEP")]
     only: Vec<String>,
 
-    /// Run the checks for use between commits, and name the others
+    /// Run the static checks, clippy, 200 simulation runs and `test --quick`; for use between commits
     #[arg(long, conflicts_with = "only")]
     quick: bool,
 
@@ -50,7 +59,11 @@ impl Ci {
         let steps = self.steps();
         if self.list {
             for step in steps {
-                let tier = if matches!(step.when, When::TimeAllows { .. }) { " (second tier)" } else { "" };
+                let tier = match step.when {
+                    When::Alone | When::Waiting | When::Background => "",
+                    When::Afterwards => " (second tier, always)",
+                    When::Rotating { .. } => " (second tier, in rotation)",
+                };
                 println!("{:<10} {}{tier}", step.name, step.about);
             }
             return Ok(());
@@ -63,7 +76,7 @@ impl Ci {
         }
         let first = started.elapsed();
         if is_ready {
-            rows.extend(self.second_tier(&steps, workspace, first));
+            rows.extend(self.second_tier(&steps, &Rotation::of(workspace.root()), workspace, first));
         }
         report(&rows, first, started.elapsed());
         if self.quick {
@@ -81,18 +94,24 @@ impl Ci {
     }
 
     /// `first` is the time that the first tier took.
-    fn second_tier(&self, steps: &[&Step], workspace: &Workspace, first: Duration) -> Vec<Row> {
+    fn second_tier(&self, steps: &[&Step], rotation: &Rotation, workspace: &Workspace, first: Duration) -> Vec<Row> {
         let started = Instant::now();
-        let row = |step: &&Step| {
-            let When::TimeAllows { percent } = step.when else { return None };
+        let mut rows = run_all(steps, When::Afterwards, workspace);
+        let mut one_has_run = false;
+        for step in rotation.order(steps) {
+            let When::Rotating { percent, .. } = step.when else { continue };
             let end = first + started.elapsed() + first * percent / 100;
-            if self.full || !self.only.is_empty() || end <= TIME_MAX {
-                return Some(Row::of(step, workspace));
-            }
-            let reason = format!("would end at about {}; `cargo xtask ci --full` runs everything", clock(end));
-            Some(Row::time(step.name, || bail!(Skipped(reason))))
-        };
-        steps.iter().filter_map(row).collect()
+            let row = if !one_has_run || self.full || !self.only.is_empty() || end <= TIME_MAX {
+                Row::of(step, workspace)
+            } else {
+                let reason = format!("would end at about {}; `cargo xtask ci --full` runs everything", clock(end));
+                Row::time(step.name, || bail!(Skipped(reason)))
+            };
+            // A step that lacks a tool passes its turn to the next one.
+            one_has_run |= !row.result.as_ref().is_err_and(|error| error.is::<Skipped>());
+            rows.push(row);
+        }
+        rows
     }
 
     fn judge(&self, rows: &[Row]) -> Result<()> {
@@ -108,7 +127,7 @@ fn left_out(steps: &[&Step]) -> Vec<&'static str> {
 }
 
 fn first_tier(steps: &[&Step], workspace: &Workspace) -> Vec<Row> {
-    let run = |when| Vec::from_iter(steps.iter().filter(|step| step.when == when).map(|step| Row::of(step, workspace)));
+    let run = |when| run_all(steps, when, workspace);
     let mut rows = run(When::Alone);
     thread::scope(|scope| {
         let background = scope.spawn(|| run(When::Background));
@@ -116,6 +135,10 @@ fn first_tier(steps: &[&Step], workspace: &Workspace) -> Vec<Row> {
         rows.extend(background.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
     });
     rows
+}
+
+fn run_all(steps: &[&Step], when: When, workspace: &Workspace) -> Vec<Row> {
+    steps.iter().filter(|step| step.when == when).map(|step| Row::of(step, workspace)).collect()
 }
 
 /// A line of the closing table.
@@ -173,7 +196,7 @@ mod tests {
 
     use anyhow::bail;
 
-    use super::{Ci, Row, STEPS, Step, When, Workspace, first_tier, left_out};
+    use super::{Ci, Rotation, Row, STEPS, Skipped, Step, When, Workspace, first_tier, left_out};
 
     fn passing(name: &'static str, when: When) -> Step {
         Step { name, about: "", when, run: |_| Ok(()) }
@@ -189,20 +212,34 @@ mod tests {
         assert!(Ci::default().judge(&rows[..2]).is_ok());
     }
 
+    fn rotating(name: &'static str, percent: u32) -> Step {
+        passing(name, When::Rotating { percent, paths: &[] })
+    }
+
+    fn second_tier(ci: &Ci, steps: &[&Step], minutes: u64) -> Vec<Row> {
+        ci.second_tier(steps, &Rotation::default(), &Workspace::find().unwrap(), Duration::from_mins(minutes))
+    }
+
     #[test]
-    fn a_step_that_would_end_after_the_hour_is_skipped_unless_asked_for_and_is_never_ok() {
-        let [long, short] =
-            [("long", 30), ("short", 10)].map(|(name, percent)| passing(name, When::TimeAllows { percent }));
-        let workspace = Workspace::find().unwrap();
-        let after = |ci: &Ci, minutes| ci.second_tier(&[&long, &short], &workspace, Duration::from_mins(minutes));
+    fn a_slow_machine_runs_seeds_and_the_first_rotating_step_that_can_run() {
+        let seeds = passing("seeds", STEPS.iter().find(|step| step.name == "seeds").unwrap().when);
+        let unable = Step { run: |_| bail!(Skipped("no tool".to_owned())), ..rotating("unable", 10) };
+        let rows = second_tier(&Ci::default(), &[&seeds, &unable, &rotating("next", 10), &rotating("last", 10)], 70);
+        assert!(rows.iter().filter(|row| row.result.is_ok()).map(|row| row.name).eq(["seeds", "next"]));
+    }
+
+    #[test]
+    fn a_further_step_that_would_end_after_the_hour_is_skipped_unless_asked_for_and_is_never_ok() {
+        let steps = [&rotating("first", 30), &rotating("long", 30), &rotating("short", 10)];
+        let after = |ci: &Ci, minutes| second_tier(ci, &steps, minutes);
         let (plain, full) = (Ci::default(), Ci { full: true, ..Ci::default() });
         let named = Ci { only: vec!["long".to_owned()], ..Ci::default() };
         for rows in [after(&plain, 40), after(&full, 70), after(&named, 70)] {
-            assert!(rows.iter().map(Row::verdict).eq(["ok", "ok"]));
+            assert!(rows.iter().map(Row::verdict).eq(["ok"; 3]));
         }
         let rows = after(&plain, 50);
-        assert!(rows[0].verdict().starts_with("SKIPPED: would end at about 65:"));
-        assert_eq!(rows[1].verdict(), "ok");
+        assert!(rows[1].verdict().starts_with("SKIPPED: would end at about 65:"));
+        assert_eq!(rows[2].verdict(), "ok");
         assert!(plain.judge(&rows).is_ok() && full.judge(&rows).is_err());
     }
 
@@ -210,7 +247,7 @@ mod tests {
     fn a_quick_run_names_the_steps_that_it_leaves_out() {
         let without = |quick| left_out(&Ci { quick, ..Ci::default() }.steps()).join(" ");
         assert_eq!(without(false), "");
-        assert_eq!(without(true), "deny package programs s3 cluster clients doc seeds seeded api dependents");
+        assert_eq!(without(true), "deny package programs s3 cluster clients doc seeds seeded api dependents bucket");
     }
 
     #[test]

@@ -33,7 +33,10 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
 }
 
 pub(crate) fn s3(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "s3")?;
+    trial(workspace, "s3")
+}
+
+pub(crate) fn bucket(workspace: &Workspace) -> Result<()> {
     trial(workspace, "cluster --bucket --local-mib 256 --data-mib 1024 --part-mib 128 --outage-seconds 15")
 }
 

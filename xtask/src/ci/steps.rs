@@ -17,7 +17,7 @@ pub(crate) struct Step {
     pub(crate) run: fn(&Workspace) -> Result<()>,
 }
 
-/// The place of a step in a run. All but the last belong to the first tier.
+/// The place of a step in a run. The first three belong to the first tier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum When {
     /// At the beginning, with the whole machine.
@@ -26,8 +26,15 @@ pub(crate) enum When {
     Waiting,
     /// The step needs only processor time, and runs at the lowest priority beside the waiting steps.
     Background,
-    /// The second tier. In a clean clone, the step takes up to about `percent` of the first tier's time.
-    TimeAllows { percent: u32 },
+    /// The second tier, in every run.
+    Afterwards,
+    /// The second tier, when it is the step's turn or time allows.
+    Rotating {
+        /// In a clean clone, the step takes up to about this share of the first tier's time.
+        percent: u32,
+        /// The step gets priority if the path of a changed file contains one of these.
+        paths: &'static [&'static str],
+    },
 }
 
 /// All steps, in order.
@@ -36,13 +43,13 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "tidy", about: "names, first lines, links, manifests, banned calls", when: When::Alone, run: tidy },
     Step {
         name: "arrows",
-        about: "no arrow between crates or files points up or in a circle",
+        about: "dependencies between crates and files follow the layers, without cycles",
         when: When::Alone,
         run: arrows,
     },
     Step {
         name: "bare",
-        about: "the core and the seams pull in no storage, network or runtime, and RaftNode few packages",
+        about: "the core and the interface crates pull in no storage, network or runtime, and RaftNode few packages",
         when: When::Alone,
         run: bare::check,
     },
@@ -63,19 +70,19 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "s3",
-        about: "the adapter, backups and a cluster with a bucket work with a real S3 server",
+        about: "the S3 adapter, backups and restores work with a real S3 server",
         when: When::Waiting,
         run: runs::s3,
     },
     Step {
         name: "cluster",
-        about: "processes under kills, pauses, cut links and changes of members keep every promise",
+        about: "real processes keep every guarantee under kills, pauses, partitions and membership changes",
         when: When::Waiting,
         run: runs::cluster,
     },
     Step {
         name: "clients",
-        about: "unmodified IPFS clients get right answers, also while the leader is killed",
+        about: "unmodified IPFS clients get correct responses, also while the leader is killed",
         when: When::Waiting,
         run: runs::clients,
     },
@@ -83,33 +90,53 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "doc", about: "the documentation builds without a warning", when: When::Background, run: doc::check },
     Step {
         name: "sim",
-        about: "200 simulated clusters break no law",
+        about: "200 simulated clusters violate no invariant",
         when: When::Background,
         run: |workspace| runs::sim(workspace, "--seeds 200"),
     },
     Step {
         name: "seeds",
-        about: "2,000 simulated clusters and 1,000 groups of RaftNodes break no law and meet every situation",
-        when: When::TimeAllows { percent: 10 },
+        about: "2,000 simulated clusters and 1,000 RaftNode groups violate no invariant and cover every scenario",
+        when: When::Afterwards,
         run: seeds,
     },
     Step {
         name: "seeded",
-        about: "tests and simulated clusters notice every known mistake",
-        when: When::TimeAllows { percent: 25 },
+        about: "tests and simulated clusters detect every injected bug",
+        when: When::Rotating {
+            percent: 25,
+            paths: &[
+                "mistakes",
+                "seeded",
+                "-core/",
+                "-driver/",
+                "-exchange/",
+                "-catalog/",
+                "-member/",
+                "-keeper/",
+                "-cold/",
+                "-sim/",
+            ],
+        },
         run: seeded::check,
     },
     Step {
         name: "api",
         about: "the published crates offer all that the last release did",
-        when: When::TimeAllows { percent: 25 },
+        when: When::Rotating { percent: 25, paths: &["/src/lib.rs", "xtask/src/api"] },
         run: |workspace| Api::whole().run(workspace),
     },
     Step {
         name: "dependents",
         about: "from a git URL, the program installs, the README's example runs, key_value, core and client build",
-        when: When::TimeAllows { percent: 20 },
+        when: When::Rotating { percent: 20, paths: &["Cargo.", "README.md", "/examples/", "ci/dependents"] },
         run: dependents::check,
+    },
+    Step {
+        name: "bucket",
+        about: "a cluster stores more than its disks hold in a real S3 server, under kills and an outage",
+        when: When::Rotating { percent: 20, paths: &["bucket", "-cold/", "-packs/", "-objects", "-backup/"] },
+        run: runs::bucket,
     },
 ];
 
