@@ -120,8 +120,8 @@ fn profile(workspace: &Workspace, work: &Path) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// Release 0.2.0.
-const LAST_RELEASE: &str = "4f7a993";
+/// Release 0.3.0.
+const LAST_RELEASE: &str = "5d76c4c";
 
 /// The version has to read the JSON of the pinned toolchain.
 const SEMVER_CHECKS: Tool = Tool { name: "cargo-semver-checks", version: "0.51.0" };
