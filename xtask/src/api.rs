@@ -20,7 +20,11 @@ use crate::skipped::Skipped;
 use crate::tool::Tool;
 use crate::workspace::Workspace;
 
-/// Check that the published libraries break no program that was written for the last release
+/// Check that the published crates have no breaking change since the last release
+///
+/// Runs cargo-semver-checks, which is installed on first use. An item that moved to another crate is followed if its
+/// old path re-exports it by name. The tool doesn't detect changed types of arguments, results or fields, and doesn't
+/// check items that the release already re-exported from another crate.
 #[derive(Debug, Args)]
 pub(crate) struct Api {
     /// Check only these crates

@@ -14,7 +14,7 @@ use clap::Args;
 use crate::graph;
 use crate::workspace::{Member, Workspace};
 
-/// Draw the floors of crates and files; fail on an arrow that points up, sideways or in a circle
+/// Print the dependencies between crates and between files; fail on a layering violation or a cycle
 #[derive(Debug, Default, Args)]
 pub(crate) struct Arrows {
     /// Draw the crates only

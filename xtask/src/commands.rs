@@ -8,9 +8,9 @@ use crate::trials::Trial;
 use crate::workspace::Workspace;
 use crate::{api, arrows, ci, demo, dist, janitor, setup, sim, test, tidy};
 
-/// All tasks of this repository, by name.
+/// Build, test and benchmark blockraft
 #[derive(Debug, Parser)]
-#[command(name = "cargo xtask", bin_name = "cargo xtask")]
+#[command(name = "cargo xtask", bin_name = "cargo xtask", after_help = AFTER_HELP)]
 struct Door {
     #[command(subcommand)]
     command: Command,
@@ -38,17 +38,17 @@ commands! {
     Setup(setup::Setup),
     Test(test::Test),
     Demo(demo::Demo),
-    /// Run real processes under faults, and check what clients were told
+    /// Run real processes under faults, and check the responses that clients got
     Cluster(Trial),
     Sim(sim::Sim),
-    /// Measure speed and memory beside baselines
+    /// Measure speed and memory against baselines
     Bench(Trial),
     /// Measure backups, scrubs and joins
     Upkeep(Trial),
     /// Put and get blocks over slow and lossy links
     Lines(Trial),
     Dist(dist::Dist),
-    /// Let Kubo and other IPFS clients use a cluster
+    /// Test a cluster with Kubo and other IPFS clients
     Clients(Trial),
     /// Check buckets and backups against a real S3 server
     S3(Trial),
@@ -76,3 +76,19 @@ pub fn in_workspace(command: impl FnOnce(&Workspace) -> anyhow::Result<()>) -> E
         }
     }
 }
+
+const AFTER_HELP: &str = "\
+Daily work:
+  cargo xtask test -- -p blockraft-core   Test one crate
+  cargo xtask tidy                        Check the conventions
+  cargo xtask ci --quick                  Run the fast checks before a commit
+  cargo xtask test                        Run all tests; with cargo-nextest, each has a timeout
+  cargo xtask ci                          Run what CI runs
+
+Simulation:
+  cargo xtask sim --seeds 10000                Run many seeds; --bucket adds a faulty bucket to each
+  cargo xtask sim --catch-up 10240             Join a cluster that holds 10 GiB, with a power cut at 90 %
+  cargo xtask sim --seeded-bugs --seconds 60   Check that the simulator detects the bugs in tests/mistakes
+
+`cargo xtask COMMAND --help` describes a command. Commands that start clusters use a temporary directory.
+It is deleted on exit, even after a signal, except for files that the command reports as kept.";

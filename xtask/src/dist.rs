@@ -26,7 +26,7 @@ use crate::process;
 use crate::setup;
 use crate::workspace::Workspace;
 
-/// Make a tarball and a Debian package of the program `blockraft`
+/// Build a tarball and a Debian package of `blockraft` in target/packages
 #[derive(Debug, Args)]
 pub(crate) struct Dist {
     /// Also install the Debian package in an empty Debian system, run a node there, and remove the package (as root)

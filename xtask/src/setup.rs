@@ -18,7 +18,7 @@ use crate::setup::local_config::LocalConfig;
 use crate::setup::rocksdb::Purpose;
 use crate::workspace::Workspace;
 
-/// Find or install everything for the build, and build RocksDB's library once for this machine
+/// Find or install the build prerequisites, and compile RocksDB once for this machine
 #[derive(Debug, Args)]
 pub struct Setup {}
 

@@ -14,7 +14,7 @@ use crate::seeded;
 use crate::setup;
 use crate::workspace::Workspace;
 
-/// Simulate clusters under faults and judge them; `--help` lists the options of the simulator
+/// Simulate clusters under faults in virtual time, one run per seed; a failure prints the command that repeats it
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
 pub(crate) struct Sim {

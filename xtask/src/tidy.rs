@@ -23,7 +23,7 @@ use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 use crate::workspace::Workspace;
 
-/// Check names, first lines, sizes, links, manifests, floors, banned calls and the lines that known mistakes change
+/// Check the repository's conventions: names, file headers and sizes, links, manifests, layers, banned calls, mutations
 #[derive(Debug, Args)]
 pub(crate) struct Tidy {}
 

@@ -25,7 +25,7 @@ pub enum Profile {
 /// The choice of programs.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Choice {
-    /// Run `blockraft` and `blockraft-load` from this folder, such as an older release's, instead of building them
+    /// Run `blockraft` and `blockraft-load` from this directory, such as an older release's, instead of building them
     #[arg(long, value_name = "DIR")]
     pub programs: Option<PathBuf>,
 }

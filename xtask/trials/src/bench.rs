@@ -54,7 +54,7 @@ use crate::bench::row::{Row, table};
 use crate::bench::stage::Stage;
 use crate::clients::kubo::{self, Kubo};
 
-/// Measure a cluster beside the machine's own limits
+/// Benchmark a cluster, and compare it with baselines on the same machine
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
     /// Write the rows to this file too; unless a part or a comparison is chosen, measure the parts from puts to stall
@@ -85,7 +85,7 @@ pub(crate) struct Bench {
     #[arg(long, default_value_t = 20)]
     restarts: u32,
 
-    /// How much 64 clients put while the memory of the nodes is watched, in MiB
+    /// How much 64 clients put while the nodes' memory is measured, in MiB
     #[arg(long, default_value_t = 4096)]
     memory_mib: u64,
 
@@ -97,7 +97,7 @@ pub(crate) struct Bench {
     #[arg(long, default_value_t = 60)]
     stall_seconds: u64,
 
-    /// How many blocks a second are collected at most
+    /// The rate limit of garbage collection, in blocks per second
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
     collect_rate: u32,
 
@@ -113,12 +113,12 @@ pub(crate) struct Bench {
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(pins::FEW + 1..))]
     many_pins: u64,
 
-    /// Create the run's folder here instead of in the system's folder for temporary files; it takes up to 30 GB, and with
-    /// --hosts all that the systems write in their rounds
+    /// Create the working directory here instead of in the system's temporary directory. It needs up to 30 GB, and with
+    /// --hosts space for everything that the compared systems write
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 
-    /// Measure only the Raft core, its driver and `RaftNode` in memory, beside the crates `raft` and `openraft`
+    /// Only compare the Raft core, its driver and `RaftNode` in memory with the crates `raft` and `openraft`
     #[arg(long, exclusive = true)]
     rafts: bool,
 
@@ -144,9 +144,9 @@ pub(crate) struct Bench {
 /// A part of the benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// Puts of three lengths beside a floor without consensus, and beside the systems that you name
+    /// Puts of three block sizes, compared with a baseline without consensus and with the systems that you name
     Compare,
-    /// Throughput, latency and device bytes of puts, beside the floors
+    /// Throughput, latency and disk writes of puts, compared with the baselines
     Puts,
     /// How long writes stop when the leader is killed
     Kills,
@@ -154,25 +154,25 @@ enum Part {
     Restarts,
     /// The memory of nodes: with all up, with one follower dead, with one paused
     Memory,
-    /// How a new node catches up by a snapshot, killed on the way
+    /// How a new node catches up from a snapshot if it is killed midway
     CatchUp,
     /// The cost of a frozen segment disk, a follower's and the leader's (as root, on Linux)
     Stall,
-    /// Imports beside puts, a large pin, and look-ups among many pins (only if named)
+    /// Imports compared with puts, a large pin, and lookups among many pins (only if named)
     Imports,
-    /// The latency of puts with continuous collection and without (only if named)
+    /// Put latency with and without continuous garbage collection (only if named)
     Collection,
-    /// Gets over the gateway beside the native client, and beside idle and slow connections (only if named)
+    /// Gateway reads compared with the native client, and under idle and slow connections (only if named)
     Http,
-    /// A change in a mutable folder of 100,000 files, beside one of 1,000 (only if named)
+    /// A change in an MFS directory of 100,000 files, compared with one of 1,000 (only if named)
     Folders,
-    /// Requests at /pins, memory and a restart among many pins, beside 2,000 (only if named)
+    /// Requests to /pins, memory and restart time with --many-pins, compared with 2,000 pins (only if named)
     Pins,
     /// Requests, cold reads, hot reads and memory with an S3 bucket (only if named; needs micromamba and curl)
     Bucket,
-    /// Traffic and memory of a lone node with a bucket behind 30 ms (only if named; needs micromamba and curl)
+    /// Traffic and memory of a single node whose bucket is 30 ms away (only if named; needs micromamba and curl)
     FarBucket,
-    /// Adds, imports, pins and gets over Kubo's RPC; with --peers beside Kubo (only if named, or with --hosts)
+    /// Adds, imports, pins and gets over the Kubo RPC; --peers compares with Kubo (only if named, or with --hosts)
     Jobs,
     /// The speed of puts while a node fills (only if named, or with --hosts)
     Growth,

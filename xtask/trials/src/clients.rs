@@ -62,22 +62,21 @@ use crate::clients::stage::{Cast, Stage};
 use crate::clients::swarm::Swarm;
 use crate::clients::swarm::plan::{Control, Plan};
 
-/// Let Kubo's command line and IPFS clients for JavaScript and Python use a cluster, also while its leader is killed
+/// Test a cluster with Kubo's CLI and unmodified JavaScript and Python IPFS clients, also during failover
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("has_parts").args(["compare", "swarm"]))]
 #[command(group = ArgGroup::new("has_sizes").args(["kubo", "swarm"]))]
 pub(crate) struct Clients {
-    /// Test the check itself: scripts and cases get a wrong CID, or the swarm gets the named fault, so the command
-    /// has to fail
+    /// Negative control: expect a wrong CID, or inject the named fault into the swarm test. The command must then fail
     #[arg(long, value_name = "FAULT", num_args = 0..=1, default_missing_value = "wrong-cid")]
     control: Option<Control>,
 
-    /// Only play the table of cases against Kubo and three nodes
+    /// Only run the table of commands and gateway requests against both Kubo and three nodes
     #[arg(long, conflicts_with = "kubo")]
     compare: bool,
 
-    /// Play only the table's paragraphs with this text in a line or in the file's name; or only one part of the swarm:
-    /// pins, privacy, names, owners, networks, move, roots, load, compliance, bench, announce, sources or cache
+    /// Run only the table's paragraphs with this text in a line or in the file name; or only one part of --swarm: pins,
+    /// privacy, names, owners, networks, move, roots, load, compliance, bench, announce, sources or cache
     #[arg(long, value_name = "TEXT", requires = "has_parts")]
     only: Option<String>,
 
@@ -89,15 +88,15 @@ pub(crate) struct Clients {
     #[arg(long, value_name = "N", default_value = "1", requires = "kubo")]
     rounds: NonZeroU32,
 
-    /// Upload this folder instead of the sources in cargo's registry
+    /// Upload this directory instead of the sources in cargo's registry
     #[arg(long, value_name = "DIR", requires = "kubo")]
     tree: Option<PathBuf>,
 
-    /// The length of the file
+    /// The size of the file, in MiB
     #[arg(long, value_name = "M", default_value = "1024", requires = "has_sizes")]
     file_mib: NonZeroU32,
 
-    /// Create the run's folder here instead of in the system's folder for temporary files
+    /// Create the working directory here instead of in the system's temporary directory
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 

@@ -69,14 +69,14 @@ use crate::cluster::workload::{LEVEL_TIME_MAX, Progress, Workload};
 use crate::s3::server::{Kind, Server};
 use crate::s3::tenant::Tenant;
 
-/// Cause faults in a cluster under load, heal them, and judge the answers to the clients
+/// Inject faults into a cluster of real processes under load, and check the responses that clients got
 #[derive(Debug, Args)]
 pub(crate) struct Cluster {
     /// How long clients work and faults happen, in seconds [default: 120]
     #[arg(long)]
     seconds: Option<u64>,
 
-    /// Decides the load and the faults
+    /// The random seed for the workload and the faults
     #[arg(long, default_value_t = 1)]
     seed: u64,
 
@@ -88,8 +88,8 @@ pub(crate) struct Cluster {
     #[arg(long)]
     nodes: Option<usize>,
 
-    /// Entries that a node's log may hold: if they are few, nodes that were down for a moment need a snapshot. With
-    /// --members the default is 1,000, so that new nodes need a snapshot, and with features 200
+    /// The maximum number of entries in a node's log. With a short log, a node needs a snapshot after a brief outage.
+    /// The default is 1,000 with --members, so that new nodes need a snapshot, and 200 with features
     #[arg(long, value_name = "COUNT")]
     log_entries: Option<u64>,
 
@@ -100,9 +100,10 @@ pub(crate) struct Cluster {
     #[arg(long, value_name = "COUNT")]
     threads: Option<NonZeroU16>,
 
-    /// Upgrade the cluster: run half of the nodes from this folder with an older release's `blockraft` and
-    /// `blockraft-load`, and upgrade them from half time on. Two seeds in a row begin with different nodes old; of
-    /// four, two run the old load. With features, all nodes begin old, and are new by half time
+    /// Test a rolling upgrade from the `blockraft` and `blockraft-load` in this directory. Half of the nodes start on
+    /// the old release, and are upgraded in the second half of the run. Consecutive seeds start with different old
+    /// nodes, and two seeds in four use the old load generator. With features, all nodes start old, and are upgraded in
+    /// the first half
     #[arg(long, value_name = "DIR")]
     old: Option<PathBuf>,
 
@@ -111,11 +112,11 @@ pub(crate) struct Cluster {
     #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with = "old")]
     server_program: Option<PathBuf>,
 
-    /// Build and run the programs as for users, instead of as for tests
+    /// Use an optimised build instead of the test build
     #[arg(long)]
     release: bool,
 
-    /// Create the run's folder here instead of in the system's folder for temporary files
+    /// Create the working directory here instead of in the system's temporary directory
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 

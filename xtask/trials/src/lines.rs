@@ -27,22 +27,25 @@ use crate::lines::line::{LINES, Line};
 use crate::lines::passage::{Passage, table};
 use crate::lines::user::User;
 
-/// Put and get blocks over long, lossy and narrow lines
+/// Put and get 2 MiB blocks over emulated network links, and print the throughput
+///
+/// The links have a 300 ms round trip with up to 20 ms of jitter each way; 2 % packet loss; a limit of 2 Mbit/s; or all
+/// three. They are placed first between client and nodes, and then between the nodes.
 #[derive(Debug, Args)]
 pub(crate) struct Lines {
     /// How many blocks a command puts or gets in the second half of each row
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..))]
     at_once: u16,
 
-    /// Try only lines with this word in their name
+    /// Test only links with this word in their name
     #[arg(long, value_name = "WORD")]
     only: Option<String>,
 
-    /// Try lines only in this place
+    /// Test links only in this position
     #[arg(long, value_enum)]
     between: Option<Between>,
 
-    /// Create the run's folder here instead of in the system's folder for temporary files
+    /// Create the working directory here instead of in the system's temporary directory
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 

@@ -7,6 +7,7 @@ mod cluster;
 mod lines;
 mod s3;
 
+mod examples;
 mod proxy;
 mod reply;
 
@@ -19,10 +20,13 @@ use xtask::janitor::Janitor;
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask")]
 enum Command {
+    #[command(after_help = examples::CLUSTER)]
     Cluster(cluster::Cluster),
+    #[command(after_help = examples::BENCH)]
     Bench(Box<bench::Bench>),
     Upkeep(bench::upkeep::Upkeep),
     Lines(lines::Lines),
+    #[command(after_help = examples::CLIENTS)]
     Clients(clients::Clients),
     S3(s3::S3),
     #[command(hide = true)]

@@ -23,7 +23,9 @@ use xtask::workspace::Workspace;
 
 use crate::s3::server::{BUCKET, Kind, Server, variables};
 
-/// Check the adapter for buckets, backup and restore against a real S3 server on loopback
+/// Test the S3 adapter against a real server on loopback
+///
+/// Runs the object store test suite, wrong settings, a backup, a restore and faulty connections. Needs micromamba.
 #[derive(Debug, Args)]
 pub(crate) struct S3 {
     /// The server, which micromamba installs from conda-forge
@@ -34,7 +36,7 @@ pub(crate) struct S3 {
     #[arg(long, conflicts_with = "programs")]
     serve: bool,
 
-    /// Run `blockraft` and `examples/check_bucket` from this folder instead of building them
+    /// Run `blockraft` and `examples/check_bucket` from this directory instead of building them
     #[arg(long, value_name = "DIR")]
     programs: Option<PathBuf>,
 }

@@ -37,7 +37,7 @@ use crate::bench::stage::Stage;
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Comparison")]
 pub(crate) struct Compare {
-    /// Judge the project's goals for speed: measure their loads beside pipe, etcd and the naive copies
+    /// Check the project's performance goals: compare their workloads with the baseline `pipe`, etcd and --naive
     #[arg(long, conflicts_with_all = ["beside", "minutes", "operations", "block_kib", "block_bytes", "clients"])]
     goals: bool,
 
@@ -54,7 +54,7 @@ pub(crate) struct Compare {
     #[arg(long)]
     pub(crate) peers: bool,
 
-    /// Compare with an older program too: a folder with `blockraft`, or a checkout with its release build
+    /// Also compare with an older program: a directory with `blockraft`, or a checkout with its release build
     #[arg(long, value_name = "DIR")]
     beside: Vec<PathBuf>,
 
@@ -63,7 +63,7 @@ pub(crate) struct Compare {
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1_440))]
     minutes: u64,
 
-    /// Compare with copies without consensus too, written first to a log in RocksDB and again to a store in RocksDB
+    /// Also compare with naive replication without consensus, which writes to a RocksDB log and then to a RocksDB store
     #[arg(long)]
     naive: bool,
 
@@ -71,11 +71,11 @@ pub(crate) struct Compare {
     #[arg(long, value_enum, value_delimiter = ',', default_value = "put")]
     operations: Vec<Kind>,
 
-    /// The lengths of the blocks, in KiB
+    /// The block sizes, in KiB
     #[arg(long, value_delimiter = ',', default_value = "1,256,1024", default_value_if("hosts", "true", "1,256"), value_parser = clap::value_parser!(u64).range(1..=4_096))]
     block_kib: Vec<u64>,
 
-    /// The lengths of the blocks in bytes, instead of --block-kib
+    /// The block sizes in bytes, instead of --block-kib
     #[arg(long, value_delimiter = ',', conflicts_with = "block_kib", value_parser = clap::value_parser!(u64).range(16..=4 << 20))]
     block_bytes: Vec<u64>,
 

@@ -47,15 +47,15 @@ pub(crate) struct FarBucket {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Case {
-    /// Skewed reads of a cold site, on a node with room for it
+    /// Skewed reads of a cold site, on a node with enough free space for it
     Site,
     /// Ranges of a cold file
     Ranges,
-    /// A checkpoint after 100 changes, beside a full one
+    /// A checkpoint after 100 changes, compared with a full one
     Checkpoint,
     /// A restore without copying
     Takeover,
-    /// An upload and twelve downloads at once, beside a node without a bucket
+    /// An upload and twelve concurrent downloads, compared with a node without a bucket
     Memory,
 }
 

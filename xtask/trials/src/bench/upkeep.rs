@@ -40,7 +40,7 @@ pub(crate) struct Upkeep {
     #[command(flatten)]
     scrub: Scrub,
 
-    /// Create the run's folders here instead of in the system's folder for temporary files
+    /// Create the working directory here instead of in the system's temporary directory
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 
@@ -51,7 +51,7 @@ pub(crate) struct Upkeep {
 /// A part of the benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// Backup beside export, and restore beside import
+    /// Backup compared with export, and restore compared with import
     Backup,
     /// The latency of puts with the scrub and without
     Scrub,

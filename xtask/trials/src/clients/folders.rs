@@ -17,11 +17,11 @@ use crate::clients::writers;
 
 #[derive(Debug, Args)]
 pub(crate) struct Folders {
-    /// Only check `ipfs files`: random sequences beside Kubo, and three writers under kills
+    /// Only test MFS: random `ipfs files` commands compared with Kubo, and three writers under kills and continuous GC
     #[arg(long = "folders", conflicts_with_all = ["kubo", "compare"])]
     pub(crate) alone: bool,
 
-    /// How many sequences of `ipfs files` commands are played
+    /// How many sequences of `ipfs files` commands to run
     #[arg(long, value_name = "N", default_value_t = 25, requires = "alone")]
     sequences: u64,
 
@@ -29,7 +29,7 @@ pub(crate) struct Folders {
     #[arg(long, default_value_t = 0, requires = "alone")]
     seed: u64,
 
-    /// How long the writers change their folder
+    /// How long the writers change their directory
     #[arg(long, default_value_t = 15, requires = "alone")]
     seconds: u64,
 }

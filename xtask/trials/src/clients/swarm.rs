@@ -46,7 +46,7 @@ pub(crate) struct Swarm {
     #[arg(long, conflicts_with = "alone")]
     pub(crate) swarm: bool,
 
-    /// The number of files in the sharded folder, and in the part `cache`
+    /// The number of files in the sharded directory, and in the part `cache`
     #[arg(long, value_name = "N", default_value_t = 10_000, requires = "swarm")]
     #[arg(value_parser = clap::value_parser!(u32).range(300..))]
     files: u32,
@@ -55,7 +55,7 @@ pub(crate) struct Swarm {
     #[arg(long, value_name = "N", default_value = "5000", requires = "swarm")]
     roots: NonZeroU32,
 
-    /// How many pins the part `move` takes over
+    /// How many pins the part `move` migrates
     #[arg(long, value_name = "N", default_value_t = 30, requires = "swarm", conflicts_with = "small")]
     #[arg(value_parser = clap::value_parser!(u32).range(6..))]
     pinset: u32,

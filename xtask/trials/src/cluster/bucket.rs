@@ -31,9 +31,9 @@ use crate::s3::tenant::Tenant;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "With a bucket")]
 pub(crate) struct BucketRun {
-    /// Instead of histories, check a cluster with a bucket: more data than the nodes hold, under kills and an outage;
-    /// then a join, a restore, and the return of space (needs micromamba and curl). With options for load or faults: the
-    /// features blocks, bucket and eviction
+    /// Test tiered storage instead of histories: store more data than the nodes hold, under kills and a bucket outage;
+    /// then test a join, a restore, and that space is freed (needs micromamba and curl). Together with workload or
+    /// fault options, this selects the features blocks, bucket and eviction
     #[arg(long)]
     pub(crate) bucket: bool,
 
@@ -54,11 +54,11 @@ pub(crate) struct BucketRun {
     #[arg(long, default_value_t = 1_024, value_parser = value_parser!(u64).range(64..), requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     part_mib: u64,
 
-    /// How long the bucket is out, in seconds
+    /// How long the bucket is down, in seconds
     #[arg(long, default_value_t = 60, value_parser = value_parser!(u64).range(1..=600), requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     outage_seconds: u64,
 
-    /// Instead of the cluster, test a check: succeed only if the check detects this fault
+    /// Negative control: inject this fault, and succeed only if a check detects it
     #[arg(long, value_enum, value_name = "WHAT", requires = "bucket", conflicts_with_all = OTHER_RUNS)]
     bucket_control: Option<BucketControl>,
 }

@@ -10,9 +10,9 @@ pub(crate) enum Control {
     SwallowedSyncs,
     /// An acknowledged pin is removed
     LostPin,
-    /// A file of the mutable folders is removed
+    /// An MFS file is removed
     LostFile,
-    /// A block without a pin is there after the last collection
+    /// An unpinned block survives the last garbage collection
     KeptGarbage,
     /// The restored backup lacks the last change
     StaleBackup,
@@ -20,7 +20,7 @@ pub(crate) enum Control {
     LatePoint,
     /// The members are killed instead of stopped, so the bucket lacks the last pin
     UncleanStop,
-    /// A takeover doesn't wait for the answer of the original
+    /// A takeover doesn't wait for the original cluster to respond
     UnheardOriginal,
     /// The cluster's denylist is removed
     LostDenial,

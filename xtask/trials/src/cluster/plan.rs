@@ -25,13 +25,13 @@ pub(crate) struct Selection {
     #[arg(long, value_enum, value_delimiter = ',', value_name = "NAMES", num_args = 0..)]
     faults: Option<Vec<Fault>>,
 
-    /// Change the members: add nodes, remove the leader, replace nodes that lost their disks. Alone, the option causes
-    /// no other fault, and the run also fails if a write fails in a step that kills no node
+    /// Test membership changes: add nodes, remove the leader, replace nodes that lost their disks. On its own, this
+    /// option injects no other fault, and the run also fails if a write fails in a step that kills no node
     #[arg(long)]
     members: bool,
 
-    /// Instead of blocks, check files, pins and references: HTTP and native clients beside continuous collection. With
-    /// --old, all nodes begin old, and are upgraded under load before the faults begin
+    /// Test files, pins and references instead of blocks, with HTTP and native clients during continuous garbage
+    /// collection. With --old, all nodes start old, and are upgraded under load before the faults begin
     #[arg(long)]
     files: bool,
 
@@ -39,7 +39,7 @@ pub(crate) struct Selection {
     #[arg(long)]
     power_cut: bool,
 
-    /// Instead of the cluster, test the check itself: succeed only if the check detects this fault
+    /// Negative control: inject this fault, and succeed only if the checker detects it
     #[arg(long, value_enum, value_name = "WHAT")]
     pub(crate) control: Option<Control>,
 }

@@ -5,9 +5,9 @@ use clap::ValueEnum;
 /// The two sides of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Between {
-    /// A single line, with the client alone behind it
+    /// One link between the client and all nodes
     ClientAndNodes,
-    /// A line before each node; the client is near all nodes
+    /// One link in front of each node; the client reaches all nodes directly
     Nodes,
 }
 

@@ -19,7 +19,7 @@ use crate::reply::Reply;
 /// The sizes of the part `scrub`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Scrub {
-    /// How much is stored before puts are measured beside the scrub, in MiB
+    /// How much is stored before puts are measured during a scrub, in MiB
     #[arg(long, default_value_t = 128, value_parser = value_parser!(u64).range(1..=1 << 20))]
     scrub_mib: u64,
 

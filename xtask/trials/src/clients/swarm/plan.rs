@@ -58,19 +58,19 @@ pub(crate) enum Part {
 pub(crate) enum Control {
     /// Readers expect other content
     WrongCid,
-    /// The fetching node, or the moving command, is killed only after its work
+    /// The fetching node, or the migration command, is killed only after it has finished
     LateKill,
     /// The nodes announce nothing
     Silent,
     /// The nodes share every block, and have an empty denylist
     ShareAll,
-    /// The nodes may dial the listener that has to stay alone
+    /// The nodes may dial the listener that must get no connection
     AllowAll,
     /// The nodes with default settings listen for peers
     Listening,
     /// The name is unpublished before the leader's death
     Unpublished,
-    /// The good pin is ordered late beside the stuck pins
+    /// The valid pin is requested late, while other pins are stuck
     SlowPin,
     /// The leader pauses under load
     Election,
@@ -80,13 +80,13 @@ pub(crate) enum Control {
     WrongToken,
     /// The tokens of two users have no owners
     NoOwners,
-    /// The node of a closed network has no key
+    /// The node in a private network has no key
     NoKey,
     /// Nobody names the good origin, the gateway or the router
     NoSource,
     /// The idle reader disconnects
     IdleLeaves,
-    /// A move also takes the Kubos' own pins, and leaves the peer id behind
+    /// The migration also copies the Kubo nodes' own pins, and omits the peer id
     CarelessMove,
     /// The node gets its work late in a measurement
     LateStart,
