@@ -44,9 +44,7 @@ pub enum BackupError {
         oldest: String,
     },
     /// The newest backup can't be told.
-    #[error(
-        "the backups are of several clusters or formations, or a clock or a cluster went back, so one backup has to be named"
-    )]
+    #[error("specify a backup: they come from several clusters or bootstraps, or a clock or cluster was rolled back")]
     Ambiguous,
     /// The manifest or the catalog of a backup can't be read.
     #[error("backup {id} can't be read, since {key} is damaged or missing")]
@@ -73,7 +71,7 @@ pub enum BackupError {
         first: Multihash,
     },
     /// A prune would keep a backup that lacks blocks, and perhaps remove the last whole one.
-    #[error("nothing is pruned while backup {id}, which is to stay, lacks blocks")]
+    #[error("nothing is pruned while backup {id}, which is retained, lacks blocks")]
     KeptIncomplete {
         /// The backup.
         id: String,
@@ -88,7 +86,7 @@ pub enum BackupError {
     #[error("this is the bucket of a cluster, which only that cluster may change: keep backups in another place")]
     BucketOfCluster,
     /// The store holds no backups, but the checkpoints of several clusters or attachments.
-    #[error("several folders of clusters have checkpoints, so one folder has to be named")]
+    #[error("several cluster prefixes have checkpoints: specify one prefix")]
     SeveralFolders {
         /// The name of each folder and the id of its newest checkpoint, oldest first.
         folders: Vec<(String, String)>,
@@ -97,7 +95,7 @@ pub enum BackupError {
     #[error("the backups were replaced while they were checked; repeat the command")]
     Replaced,
     /// Pruning excludes all other writers.
-    #[error("another run was at work {seconds} s ago, and holds {key}")]
+    #[error("another run was active {seconds} s ago, and holds the lock {key}")]
     Locked {
         /// The lock.
         key: String,

@@ -52,7 +52,7 @@ use crate::table::{Adapted, Table};
 #[non_exhaustive]
 pub enum OpenError {
     /// The directory has no segment, though a store has to exist.
-    #[error("{path} holds no segments, and no store is made in place of one that may be lost")]
+    #[error("{path} holds no segments: refusing to create an empty store, because data may have been lost")]
     Missing {
         /// The directory.
         path: String,

@@ -299,7 +299,7 @@ pub struct Listed {
 pub enum WriteError {
     /// Try later: the store has no room for another block. Some blocks of the call may be stored. Deletes go on
     /// working, and puts do when space is free again.
-    #[error("no room: {free_bytes} bytes are free, of which {reserve_bytes} are kept in reserve")]
+    #[error("not enough disk space: {free_bytes} bytes are free, of which {reserve_bytes} are kept in reserve")]
     Full {
         /// The free space in bytes.
         free_bytes: u64,
@@ -308,13 +308,13 @@ pub enum WriteError {
     },
     /// Try later: the process is at its limit of open files, and the store needs another file. Blocks of the call that
     /// found room may be stored. Deletes go on working, and puts do when files are closed or the limit is raised.
-    #[error("another file is needed, and as many are open as the system allows")]
+    #[error("the limit of open files is reached")]
     TooManyFiles,
     /// Don't try again: a block is larger than any store accepts.
     #[error(transparent)]
     TooLarge(#[from] BlockTooLarge),
     /// Don't try again: [vouched](crate::VouchedBlock) bytes don't hash to the multihash of their block.
-    #[error("the bytes are another block")]
+    #[error("the bytes don't match the block's hash")]
     Mismatch(#[from] VerifyError),
     /// Give the store up: a write or sync failed. The outcome of the call is open.
     #[error("could not {attempt}")]

@@ -35,13 +35,13 @@ pub enum ConnectError {
     #[error("the configuration names no member")]
     NoMembers,
     /// The preferred member isn't in the configuration.
-    #[error("node {node} is to be preferred, but is no member of the configuration")]
+    #[error("the preferred node {node} is not in the client configuration")]
     UnknownPreference {
         /// The node.
         node: NodeId,
     },
     /// The certificate can't be used.
-    #[error("the client's credentials")]
+    #[error("invalid client credentials")]
     Credentials(#[source] CredentialsError),
     /// The certificate is for another cluster, or not for a client.
     #[error("the certificate names {found}, not a client of cluster {cluster}")]

@@ -20,7 +20,7 @@ use crate::config::{ClientConfig, Member};
 #[non_exhaustive]
 pub enum LoadError {
     /// The folder has no `client.toml`, so it is no client's folder.
-    #[error("{} is not a client folder: it has no {FILE}", dir.display())]
+    #[error("{} is not a client credentials directory: it has no {FILE}", dir.display())]
     NotAClientFolder {
         /// The folder.
         dir: PathBuf,
@@ -34,7 +34,7 @@ pub enum LoadError {
         source: io::Error,
     },
     /// The private key can't be read, or isn't private.
-    #[error("the client's key")]
+    #[error("can't load the client key")]
     Key(#[from] ReadSecretError),
     /// The file isn't TOML of the expected form.
     #[error("{} is not a client's configuration", path.display())]
@@ -53,7 +53,7 @@ pub enum LoadError {
         found: u64,
     },
     /// The cluster's id is invalid.
-    #[error("the cluster's id in {}", path.display())]
+    #[error("invalid cluster id in {}", path.display())]
     Cluster {
         /// The file.
         path: PathBuf,
@@ -61,7 +61,7 @@ pub enum LoadError {
         source: ParseIdError,
     },
     /// The address of a member is invalid.
-    #[error("the address of node {node} in {}", path.display())]
+    #[error("invalid address of node {node} in {}", path.display())]
     Address {
         /// The file.
         path: PathBuf,

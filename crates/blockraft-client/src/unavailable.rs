@@ -47,7 +47,7 @@ pub enum Trouble {
         found: NodeId,
     },
     /// The member refuses the client's key, which was reported as lost.
-    #[error("the node refuses this client's key, which was reported as lost")]
+    #[error("the node refuses this client's key, which was revoked (reported as lost)")]
     LostKey,
     /// No answer came, or the connection ended.
     #[error("no answer")]

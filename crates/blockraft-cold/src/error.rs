@@ -53,7 +53,7 @@ pub enum ColdError {
     Local(String),
     /// Another cluster has marked the folder as its own.
     #[error(
-        "another cluster has taken over the folder: stop one for good. To keep this one, unless the other ran \
+        "another cluster has taken over the prefix: stop one permanently. To keep this one, unless the other ran \
          `bucket adopt`, delete {key} and run `bucket attach`"
     )]
     TakenOver {

@@ -63,7 +63,7 @@ impl Round<'_> {
 
     /// Fails while the catalog proves no object to be unneeded.
     pub(crate) fn trust_catalog(&self) -> Result<(), ColdError> {
-        let cause = "the members' catalogs differ or miscount: `blockraft status` names the cure";
+        let cause = "the members' catalogs differ or have wrong counts: see `blockraft status`";
         if self.host.rows().is_suspect()? { Err(ColdError::Local(cause.to_owned())) } else { Ok(()) }
     }
 

@@ -60,7 +60,7 @@ pub struct AppendSent {
 #[non_exhaustive]
 pub enum FillError {
     /// The range has entries and none was given.
-    #[error("no entry was given for a range that has some")]
+    #[error("no entries were supplied for a non-empty range")]
     Empty,
     /// More entries were given than the range has.
     #[error("entry {index} lies beyond the range")]
@@ -77,7 +77,7 @@ pub enum FillError {
         found: Position,
     },
     /// A digest differs from the expected digest: damage, or a log of another history.
-    #[error("the digest chain does not lead through {position}")]
+    #[error("the hash chain doesn't match at {position}")]
     OtherChain {
         /// The first position with a difference.
         position: Position,

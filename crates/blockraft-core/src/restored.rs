@@ -46,7 +46,7 @@ pub struct Restored {
 #[non_exhaustive]
 pub enum RestoreError {
     /// Zero is not a node.
-    #[error("node id zero names nobody")]
+    #[error("node id 0 is invalid")]
     NoId,
     /// The state machine holds entries that the log does not reach.
     #[error("applied up to entry {applied}, but the log ends at {last}")]
@@ -60,7 +60,7 @@ pub enum RestoreError {
     #[error("the term boundaries don't lead from the anchor to the last entry")]
     Terms,
     /// The tail isn't the end of the log: a gap, another term, or a broken digest chain.
-    #[error("the heads after the applied entry break off at {index}")]
+    #[error("the entry headers after the applied entry are incomplete at {index}")]
     Tail {
         /// The first entry that is missing or doesn't fit.
         index: LogIndex,
@@ -74,7 +74,7 @@ pub enum RestoreError {
     /// The log lost acknowledged entries at its end, and the other voters are no quorum: without this member no leader
     /// can be elected, and with this member the committed entries can't be known.
     #[error(
-        "the log lost acknowledged entries up to at least {}, and without node {id} the voters are no quorum that could \
+        "the log lost acknowledged entries up to at least {}, and without node {id} the voters have no quorum to \
          tell which of them were committed", lost.index
     )]
     Irrecoverable {

@@ -36,10 +36,10 @@ pub enum Finding {
     },
     /// The log on disk has another digest than the process remembers: the memory was wrong. A restart reads the log
     /// again.
-    #[error("this process remembers another digest than its log has on disk")]
+    #[error("the digest in memory differs from the one in the log on disk")]
     Misremembered,
     /// The local log is as written, as far as hashing tells, and so is the other log: no disk is the cause. Possible
     /// causes are two clusters under the same name, or a bug.
-    #[error("this log holds together, so both do")]
+    #[error("the local log passed its hash check: suspect two clusters with one id, or a bug")]
     Sound,
 }

@@ -81,7 +81,7 @@ pub struct DriverParts<SM: StateMachine, G: AppendGate> {
 #[non_exhaustive]
 pub enum StartError {
     /// The node has no log of the group, or another driver of the process has taken the log.
-    #[error("group {group} has no log here that a driver could take")]
+    #[error("group {group} has no log on this node, or another driver is using it")]
     NoLog {
         /// The group.
         group: GroupId,

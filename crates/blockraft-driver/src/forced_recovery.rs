@@ -103,7 +103,7 @@ pub struct Succession {
 #[non_exhaustive]
 pub enum RecoveryRefusal {
     /// The configuration in force doesn't name this member, so the group can't go on from its log.
-    #[error("node {node} is no member of the group, as far as its own log tells")]
+    #[error("node {node} is not a member of the group, according to its own log")]
     NotAMember {
         /// The member.
         node: NodeId,
@@ -127,7 +127,7 @@ pub enum RecoveryRefusal {
         node: NodeId,
     },
     /// A node named as lost has an id so far beyond all assigned ids that the id must be a typing error.
-    #[error("node {node} can't be: the survivor knows of no id beyond {known}")]
+    #[error("node {node} can't be a member: the highest id that the survivor knows is {known}")]
     ImplausibleLost {
         /// The named node.
         node: NodeId,
@@ -136,7 +136,7 @@ pub enum RecoveryRefusal {
     },
     /// The remaining voters can elect a leader.
     #[error(
-        "nothing calls for it: without those who are named as lost, the voters {} are a quorum still. If one of them can't \
+        "recovery refused, nothing calls for it: without the nodes named as lost, the voters {} are a quorum still. If one of them can't \
          vote any more, since its disk lost something, name it as lost too",
         names(voters)
     )]
@@ -146,8 +146,8 @@ pub enum RecoveryRefusal {
     },
     /// The survivor's log lost its end, and other voters may still hold the lost entries.
     #[error(
-        "the log of node {node} lost its end, and the voters {} may hold that: compare all data directories first. If \
-         one of those voters is furthest, go on with it, and name node {node} as lost; if only node {node} is, name them as \
+        "the log of node {node} lost its last entries, which the voters {} may have: compare all data directories first. If \
+         one of those voters is furthest ahead, recover it, and name node {node} as lost; if only node {node} is, name them as \
          lost too",
         names(voters)
     )]
@@ -158,7 +158,7 @@ pub enum RecoveryRefusal {
         voters: BTreeSet<NodeId>,
     },
     /// No higher term exists.
-    #[error("no term is left beyond {term}")]
+    #[error("the term can't be increased beyond {term}")]
     NoTermLeft {
         /// The highest term seen.
         term: Term,

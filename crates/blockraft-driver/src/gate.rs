@@ -111,13 +111,13 @@ pub enum Admission {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum GateRefusal {
     /// The same proposal may be admitted later.
-    #[error("not now: {0}")]
+    #[error("temporarily refused: {0}")]
     Later(&'static str),
     /// The same proposal may be admitted once its payloads have room.
-    #[error("there is no room for the entry's payloads")]
+    #[error("not enough space for the entry's payloads")]
     NoRoom,
     /// The proposal is never admitted.
-    #[error("never: {0}")]
+    #[error("permanently refused: {0}")]
     Never(&'static str),
 }
 

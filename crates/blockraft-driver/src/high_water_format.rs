@@ -13,7 +13,7 @@ use crate::high_water::{HighWaterMark, HighWaterMarks};
 #[non_exhaustive]
 pub enum DecodeMarksError {
     /// The bytes were written in part, or changed since.
-    #[error("it is torn or damaged")]
+    #[error("the high-water marks are incomplete or damaged")]
     Damaged,
     /// A later release wrote the bytes.
     #[error("it has version {found}, and this release reads version {VERSION}")]

@@ -57,7 +57,7 @@ pub enum NotProposed {
         to: NodeId,
     },
     /// Too many proposals wait or are uncommitted. Repeat later.
-    #[error("too much is uncommitted")]
+    #[error("too many proposals are waiting to be committed")]
     Full,
     /// The body is larger than the driver ever accepts.
     #[error("the body of {bytes} bytes is over the limit of {bytes_max}")]
@@ -68,7 +68,7 @@ pub enum NotProposed {
         bytes_max: u64,
     },
     /// The gate refused the proposal.
-    #[error("the gate refused it")]
+    #[error("the append gate refused the proposal")]
     Gate(#[source] GateRefusal),
     /// The proposal was in the log of a leader that lost the leadership before the commit, and another entry has
     /// replaced the proposal for good.
@@ -96,9 +96,9 @@ impl NotProposed {
 pub enum Unknown {
     /// This member lost the leadership, and applied neither the entry nor another entry in its place within the bound,
     /// or installed a snapshot that covers the place.
-    #[error("leadership was lost and the entry's fate is open")]
+    #[error("leadership was lost before the entry was known to be committed")]
     LeadershipLost,
     /// The driver stopped while the entry's fate was open.
-    #[error("the driver stopped while the entry's fate was open")]
+    #[error("the driver stopped before the entry was known to be committed")]
     Stopped,
 }

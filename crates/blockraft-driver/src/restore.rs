@@ -71,7 +71,7 @@ pub enum RestoreFailure {
         source: ReadError,
     },
     /// The parts of the log contradict each other.
-    #[error("the log of group {group} contradicts itself")]
+    #[error("the log of group {group} is inconsistent")]
     Inconsistent {
         /// The group.
         group: GroupId,

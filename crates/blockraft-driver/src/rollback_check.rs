@@ -47,7 +47,7 @@ pub struct RollbackCheck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error(
     "node {node} is behind its own past: node {by} has seen it in term {}{} and up to entry {}, and its data directory began \
-     this life in term {} at entry {}. The directory was restored from a copy, or its disk lost what was synced: replace \
+     this run in term {} at entry {}. It was rolled back (restored from a copy, or its disk lost synced writes): replace \
      the node by a new one", remembered.term, vote(*remembered), remembered.index, own.term, own.index
 )]
 pub struct RolledBack {

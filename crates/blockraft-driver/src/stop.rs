@@ -76,14 +76,14 @@ pub enum StopReason {
     },
     /// The gate can't keep the payloads of entries any more; see
     /// [`DriverHandle::fail_gate`](crate::DriverHandle::fail_gate).
-    #[error("what entries need in place can't be kept")]
+    #[error("the data that log entries depend on can't be stored")]
     GateFailed {
         /// The error.
         #[source]
         source: Arc<dyn core::error::Error + Send + Sync>,
     },
     /// The member must take no part any more; see [`DriverHandle::fail_member`](crate::DriverHandle::fail_member).
-    #[error("this member must take no part any more")]
+    #[error("this member may no longer participate in the group")]
     MemberUnfit {
         /// The reason.
         #[source]

@@ -219,13 +219,13 @@ pub enum Admission {
 #[non_exhaustive]
 pub enum PutFailure {
     /// No commit quorum with the leader stored the payload in time.
-    #[error("no quorum took the payload in time")]
+    #[error("no quorum stored the payload in time")]
     NoQuorum,
     /// Too many puts are open on this node, or the store is full.
-    #[error("no room for the payload")]
+    #[error("not enough space for the payload")]
     Full,
     /// The local store takes no writes any more.
-    #[error("the local store takes no writes any more")]
+    #[error("the local store no longer accepts writes")]
     Poisoned,
 }
 
@@ -239,15 +239,15 @@ pub enum ProposalRefusal {
     #[error("too many proposals wait for their payloads")]
     Full,
     /// The payloads did not arrive in time.
-    #[error("the payload could not be had in time")]
+    #[error("timed out fetching the payload")]
     NotHeld,
     /// The local store is full and lacks a payload.
     #[error("the local store is full")]
     StoreFull,
     /// A named length differs from the length of the block.
-    #[error("the named length is not the length of the block")]
+    #[error("the declared length doesn't match the block")]
     Length,
     /// The local store takes no writes any more.
-    #[error("the local store takes no writes any more")]
+    #[error("the local store no longer accepts writes")]
     Poisoned,
 }

@@ -28,7 +28,7 @@ pub struct Exported {
 #[non_exhaustive]
 pub enum ExportError {
     /// A block of the graph is absent.
-    #[error("the graph isn't whole")]
+    #[error("the DAG is incomplete")]
     Absent(#[source] AbsentBlock),
     /// The graph can't be read.
     #[error(transparent)]

@@ -11,7 +11,7 @@ use crate::access::{AccessError, BlockAccess};
 #[non_exhaustive]
 pub enum FetchError {
     /// A block is absent.
-    #[error("the graph isn't whole")]
+    #[error("the DAG is incomplete")]
     Absent(#[source] AbsentBlock),
     /// The blocks can't be read.
     #[error(transparent)]

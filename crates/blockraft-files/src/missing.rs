@@ -45,7 +45,7 @@ pub enum MissingError {
         source: LinksError,
     },
     /// The graph has too many blocks.
-    #[error("the graph has more than {blocks_max} blocks besides raw leaves, the limit of this search")]
+    #[error("the DAG has more than {blocks_max} blocks besides raw leaves, the limit of this search")]
     TooLarge {
         /// The limit.
         blocks_max: usize,

@@ -138,7 +138,7 @@ pub enum DecodeError {
         body_bytes: u32,
     },
     /// More bytes than the prelude announces.
-    #[error("{bytes} bytes behind the end of the {kind} frame")]
+    #[error("{bytes} trailing bytes after the {kind} frame")]
     Trailing {
         /// The kind of the frame.
         kind: Kind,
@@ -155,7 +155,7 @@ pub enum DecodeError {
         source: postcard::Error,
     },
     /// The header has bytes behind its value.
-    #[error("{bytes} bytes behind the value in the header of a {kind} frame")]
+    #[error("{bytes} trailing bytes after the value in the header of a {kind} frame")]
     HeaderTrailing {
         /// The kind of the frame.
         kind: Kind,

@@ -54,7 +54,7 @@ pub enum EncodeBlockError {
         codec: Codec,
     },
     /// A raw block holds bytes alone.
-    #[error("a raw block is made of bytes, and the value isn't")]
+    #[error("only a bytes value can be encoded as a raw block")]
     Raw,
     /// A dag-pb block has one form of value.
     #[error("a dag-pb block is made of Links, with Hash, Name and Tsize, and Data in bytes: {wrong} is something else")]
@@ -63,7 +63,7 @@ pub enum EncodeBlockError {
         wrong: &'static str,
     },
     /// A number or map without a form.
-    #[error("the value has no form in the codec")]
+    #[error("the value can't be encoded in this codec")]
     Value(#[from] EncodeValueError),
     /// Neither a JWS nor a JWE.
     #[error("a dag-jose block is a JWE, or a JWS whose payload is a CID: the field {field:?} doesn't fit")]

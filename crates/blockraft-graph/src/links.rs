@@ -54,7 +54,7 @@ pub enum LinksError {
         links_max: usize,
     },
     /// Links with longer names than allowed.
-    #[error("the names of the linked blocks take more than {bytes_max} bytes")]
+    #[error("the CIDs of the linked blocks take more than {bytes_max} bytes")]
     TooLong {
         /// The limit.
         bytes_max: usize,

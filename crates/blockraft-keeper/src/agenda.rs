@@ -32,7 +32,7 @@ impl Agenda {
         Some((pin, memory))
     }
 
-    /// Ends the turn of a taken pin.
+    /// Reschedules or drops a pin after an attempt.
     pub(crate) fn settle(&mut self, pin: PinId, memory: Memory, next: Next, now: Duration) {
         let rest = match next {
             Next::After(rest) => rest,

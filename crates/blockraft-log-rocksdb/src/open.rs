@@ -34,7 +34,7 @@ pub enum FormatError {
         path: PathBuf,
     },
     /// The file system refused.
-    #[error("{path} can't be made a log")]
+    #[error("can't create a log in {path}")]
     Io {
         /// The directory.
         path: PathBuf,
@@ -108,7 +108,7 @@ pub enum OpenError {
         acknowledged: Position,
     },
     /// The log has another vote than the acknowledged vote.
-    #[error("group {group} answered with {acknowledged:?}, but holds {found:?}")]
+    #[error("group {group} acknowledged {acknowledged:?}, but its log has {found:?}")]
     ForeignVote {
         /// The group.
         group: GroupId,
@@ -126,13 +126,13 @@ pub enum OpenError {
         acknowledged: Position,
     },
     /// The watermark of a group is missing.
-    #[error("the watermark of group {group} is missing, so nothing vouches for its log")]
+    #[error("the watermark of group {group} is missing, so its log can't be verified")]
     WatermarkMissing {
         /// The group.
         group: GroupId,
     },
     /// Neither slot of a group's watermark verifies.
-    #[error("the watermark of group {group} is damaged, so nothing vouches for its log")]
+    #[error("the watermark of group {group} is damaged, so its log can't be verified")]
     WatermarkDamaged {
         /// The group.
         group: GroupId,

@@ -37,7 +37,7 @@ pub enum SalvageError {
         path: PathBuf,
     },
     /// The record with the beginning of a group's log is damaged itself.
-    #[error("nothing vouches for the beginning of the log in {path}: {what}")]
+    #[error("can't verify the beginning of the log in {path}: {what}")]
     NoBeginning {
         /// The directory.
         path: PathBuf,

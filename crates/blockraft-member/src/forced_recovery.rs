@@ -49,7 +49,7 @@ pub struct Stopped<'a> {
 #[non_exhaustive]
 pub enum SurveyError {
     /// The log begins with another cluster or other founding members.
-    #[error("the log belongs to another cluster or other founding members")]
+    #[error("the log belongs to another cluster or other initial members")]
     ForeignLog,
     /// The catalog couldn't be opened.
     #[error("opening the catalog")]
@@ -85,7 +85,7 @@ pub enum RecoverError {
     #[error("resetting the log to the catalog")]
     Reconcile(#[source] ReconcileError),
     /// Log and catalog don't match, and the node couldn't start afterwards either. The log is unchanged.
-    #[error("log and catalog don't go together")]
+    #[error("the log and the catalog are inconsistent")]
     Restore(#[source] RestoreFailure),
     /// The log couldn't be written. Repeat the call to find out whether the entry is there.
     #[error("writing the log")]

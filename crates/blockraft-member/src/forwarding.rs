@@ -58,10 +58,10 @@ impl BatchFate {
         match proposed {
             Ok(Committed { position, output }) => Self::Committed { position, outcomes: output },
             Err(ProposeError::Unknown { reason: Unknown::LeadershipLost }) => {
-                Self::Unknown { reason: "leadership was lost while the entry's fate was open" }
+                Self::Unknown { reason: "leadership was lost before the entry was known to be committed" }
             }
             Err(ProposeError::Unknown { .. }) => {
-                Self::Unknown { reason: "the node stopped while the entry's fate was open" }
+                Self::Unknown { reason: "the node stopped before the entry was known to be committed" }
             }
             Err(refused @ (ProposeError::NotProposed { .. } | ProposeError::Stopped)) => {
                 Self::of_reply(answer_of(refused))

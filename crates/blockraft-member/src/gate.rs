@@ -350,7 +350,7 @@ fn snapshot_of(manifest: Manifest) -> Snapshot {
 fn refusal(reason: ProposalRefusal) -> GateRefusal {
     match reason {
         ProposalRefusal::Full => GateRefusal::Later("too many proposals wait for their payloads"),
-        ProposalRefusal::NotHeld => GateRefusal::Later("a payload could not be had in time"),
+        ProposalRefusal::NotHeld => GateRefusal::Later("timed out fetching a payload"),
         ProposalRefusal::StoreFull => GateRefusal::NoRoom,
         ProposalRefusal::Poisoned => GateRefusal::Later("the block store takes no more writes"),
         ProposalRefusal::Length => GateRefusal::Never("a named length is not the length of the block"),

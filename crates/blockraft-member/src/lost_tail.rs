@@ -33,7 +33,7 @@ pub enum LostTailError {
     /// The other voters can't form a quorum that knows the lost entries.
     #[error(
         "node {node} had acknowledged its log up to at least entry {lost}, only {left} is left of it, and as far as it knows \
-         the other voters are no quorum that could tell the rest; nothing was changed"
+         the other voters have no quorum to restore the rest; nothing was changed"
     )]
     NoQuorum {
         /// The node.

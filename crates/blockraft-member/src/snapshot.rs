@@ -165,7 +165,7 @@ pub enum ChunkError {
     #[error("reading a chunk's rows")]
     Rows(#[from] DecodeRowsError),
     /// The sessions, the imports or a bond can't be decoded.
-    #[error("reading a chunk's bonds, sessions or imports")]
+    #[error("reading a snapshot chunk's links, pins, sessions or imports")]
     Record(#[from] DecodeRecordError),
 }
 

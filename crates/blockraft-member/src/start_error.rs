@@ -31,7 +31,7 @@ pub enum StartError {
         index: LogIndex,
     },
     /// The members know the node under another incarnation: they count votes from another data directory.
-    #[error("the members know node {node} under another incarnation than this data directory's")]
+    #[error("the cluster knows node {node} with a different data directory (incarnation mismatch)")]
     OtherIncarnation {
         /// The node.
         node: NodeId,
@@ -46,7 +46,7 @@ pub enum StartError {
     #[error("the data plane's settings don't fit together")]
     ExchangeConfig(#[source] ConfigError),
     /// The group's log couldn't be made.
-    #[error("beginning the log of group {group}")]
+    #[error("creating the log of group {group}")]
     CreateLog {
         /// The group.
         group: GroupId,
@@ -73,7 +73,7 @@ pub enum StartError {
         source: ReadError,
     },
     /// The log begins with another cluster or other founding members than the configuration.
-    #[error("the log belongs to another cluster or other founding members: it begins with {found:?}, not {expected:?}")]
+    #[error("the log belongs to another cluster or other initial members: it begins with {found:?}, not {expected:?}")]
     ForeignLog {
         /// The chain digest at the start of the log.
         found: ChainDigest,

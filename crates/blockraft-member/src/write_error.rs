@@ -37,7 +37,7 @@ pub enum WriteError {
     /// The turn was already used for a command of another kind. This command was not carried out, and never will be in
     /// this turn. A session records the outcomes of its turns but not their blocks, so a client must never use a turn for
     /// two different commands of one kind.
-    #[error("the turn was used for another command, which came to {outcome:?}; nothing was written")]
+    #[error("the sequence number was used for another command, with the outcome {outcome:?}; nothing was written")]
     TurnTaken {
         /// The outcome of the earlier command.
         outcome: Outcome,
@@ -74,22 +74,22 @@ pub enum Obstacle {
     #[error("no leader is known: a majority of the members must be up and connected")]
     NoLeader,
     /// The leader refused for now.
-    #[error("the leader has no room for more proposals")]
+    #[error("the leader's proposal queue is full")]
     Overloaded,
     /// The leader was changing.
-    #[error("leadership was moving")]
+    #[error("leadership was changing")]
     LeaderChanging,
     /// The bytes did not become durable on a quorum, or no quorum confirmed in time that the block is already present.
-    #[error("no quorum took the block's bytes")]
+    #[error("no quorum stored the block")]
     NoQuorum,
     /// The disk of a required node is full.
     #[error(
         "a member's disk is full; remove pins and collect garbage, or enlarge the disk. With a bucket, the backlog of \
-         uploads may fill the room: see `blockraft bucket status`"
+         uploads may use up the space: see `blockraft bucket status`"
     )]
     DiskFull,
     /// A required block store has accepted no writes since a write failed.
-    #[error("a block store that is needed takes no more writes")]
+    #[error("a required block store no longer accepts writes")]
     StoreFailed,
     /// The leader permanently refuses the command, or another command in its entry. The leader may run an older
     /// release.

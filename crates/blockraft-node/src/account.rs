@@ -68,7 +68,7 @@ struct Ledger {
 #[non_exhaustive]
 pub enum ChargeError {
     /// The quota has no room for the bytes.
-    #[error("the token's quota of {quota} bytes is used up: {used} bytes are stored, and {wanted} more were to come")]
+    #[error("the token's quota of {quota} bytes is used up: {used} bytes are stored, and {wanted} more were requested")]
     UsedUp {
         /// The quota.
         quota: u64,
@@ -78,13 +78,13 @@ pub enum ChargeError {
         wanted: u64,
     },
     /// The usage couldn't be read.
-    #[error("reading what was stored with the token")]
+    #[error("reading the token's usage")]
     Read(#[from] ReadError),
     /// A newer release wrote the usage.
-    #[error("reading what was stored with the token")]
+    #[error("reading the token's usage")]
     Foreign(#[from] ForeignRecord),
     /// The charge isn't known to have happened.
-    #[error("charging the token")]
+    #[error("updating the token's usage")]
     Write(#[from] WriteError),
     /// Other charges came first too often.
     #[error("too many writes with the token at a time")]

@@ -20,7 +20,7 @@ pub enum OwnerError {
     /// The owner has pins or uploads.
     #[error(
         "the owner still has pins or unpinned uploads: see `blockraft pin ls --owner`, and run `blockraft pin rm --owner` \
-         and `blockraft gc --remove`; a pin blockraft/ref/NAME goes with newer versions, or with `blockraft ref rm NAME`"
+         and `blockraft gc --remove`; a pin blockraft/ref/NAME is released by newer versions, or by `blockraft ref rm NAME`"
     )]
     InUse,
     /// The token with this name would act for a later owner of the same name.

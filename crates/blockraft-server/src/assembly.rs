@@ -83,7 +83,8 @@ pub(crate) async fn assemble(
     peers.extend(whereabouts::read(directory.path()).or_kind(ErrorKind::Storage)?);
     peers.remove(&node);
 
-    let address = file.itself().context("the node is among its members").or_kind(ErrorKind::Storage)?.address;
+    let address =
+        file.itself().context("the node is missing from its own member list").or_kind(ErrorKind::Storage)?.address;
     let policy = Arc::new(KnownMembers::new(file.genesis()));
     let bound = QuicTransport::bind(QuicConfig {
         listen: listen_address(settings, address),

@@ -57,28 +57,28 @@ pub enum Signer {
 #[non_exhaustive]
 pub enum CertificateError {
     /// The folder was not made by `init`.
-    #[error("finding the authority")]
+    #[error("finding the certificate authority")]
     Birth(#[from] BirthError),
     /// The authority's certificate or key can't be read.
-    #[error("reading the authority")]
+    #[error("reading the certificate authority")]
     Authority(#[from] ReadSecretError),
     /// No certificate could be made.
     #[error("making a certificate")]
     Issue(#[from] IssueError),
     /// The data directory can't be read.
-    #[error("reading who the node is")]
+    #[error("reading the node's identity")]
     Node(#[from] DataDirError),
     /// The client's folder can't be read.
-    #[error("reading who the client is")]
+    #[error("reading the client's identity")]
     Client(#[from] LoadError),
     /// A certificate is damaged or names no subject.
     #[error("reading a certificate")]
     Credentials(#[from] CredentialsError),
     /// The client's folder can't be written.
-    #[error("writing the client's folder")]
+    #[error("writing the client credentials")]
     Save(#[from] SaveError),
     /// The authority belongs to another cluster.
-    #[error("{} belongs to cluster {found}, and the authority to cluster {authority}", path.display())]
+    #[error("{} belongs to cluster {found}, and the CA to cluster {authority}", path.display())]
     OtherCluster {
         /// The directory.
         path: PathBuf,
@@ -88,7 +88,7 @@ pub enum CertificateError {
         authority: ClusterId,
     },
     /// The certificate in the folder is not a client certificate.
-    #[error("{} is not the folder of a client", path.display())]
+    #[error("{} is not a client credentials directory", path.display())]
     NotAClient {
         /// The folder.
         path: PathBuf,
@@ -106,10 +106,10 @@ pub enum CertificateError {
         path: PathBuf,
     },
     /// No old authority is left to drop.
-    #[error("the authority has no predecessor that is still trusted")]
+    #[error("no previous certificate authority is still trusted")]
     NoPredecessor,
     /// Clients would be locked out.
-    #[error("these clients have a certificate of the old authority: {}", names(clients))]
+    #[error("these clients have a certificate from the old CA: {}", names(clients))]
     StillInUse {
         /// The clients.
         clients: Vec<ClientName>,

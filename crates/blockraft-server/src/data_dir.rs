@@ -156,7 +156,7 @@ pub enum DataDirError {
         what: &'static str,
     },
     /// A key file can't be read, or other users may read a key file.
-    #[error("a key of the data directory")]
+    #[error("can't load a key in the data directory")]
     Secret(#[from] ReadSecretError),
     /// A part of the directory couldn't be formatted.
     #[error("formatting {}", path.display())]

@@ -170,7 +170,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     let kept = rollback_verdict::read(&verdict).with_context(|| format!("reading {}", verdict.display()))?;
     if let Some(by) = kept.and_then(|kept| kept.remembered_by).filter(|by| !lost.contains(by)) {
         bail!(
-            "node {by} has seen this node further than its data directory is: go on with node {by}, or name it as lost too"
+            "node {by} has seen this node further ahead than its data directory is: recover node {by}, or name it as lost too"
         );
     }
     let genesis = directory.identity.genesis();
@@ -198,7 +198,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     if goes_back {
         kept::put_back(&directory).context("going back to the files from before the rebuild")?;
     }
-    durable_file::remove(&verdict).context("letting the directory be served again")?;
+    durable_file::remove(&verdict).context("clearing the data directory's rollback marker")?;
     Ok(Recovered { before, plan })
 }
 
@@ -238,7 +238,7 @@ impl LogOfRecovery {
         RocksLog::salvage_around(&damaged, &salvaged.0, &applied)
             .with_context(|| format!("{error}, and salvaging it failed"))?;
         let log = RocksLog::open_although(&salvaged.0, RocksLogConfig::default(), may_go_on);
-        Ok(Self { log: log.context("opening what is sound of the log")?, salvaged: Some(salvaged) })
+        Ok(Self { log: log.context("opening the intact part of the log")?, salvaged: Some(salvaged) })
     }
 
     /// Replaces the damaged log by the salvaged one, and keeps the damaged log beside it.

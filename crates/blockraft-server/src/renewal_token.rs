@@ -57,7 +57,7 @@ pub enum RenewalError {
     #[error("this node can't use the token")]
     Unfit(#[from] CredentialsError),
     /// The token was made before a change of the authority that the node knows already.
-    #[error("the token is older than the last change of the authority; make a new one")]
+    #[error("the token is older than the last CA rotation; make a new one")]
     Outdated,
     /// The data directory can't be read or written.
     #[error(transparent)]

@@ -19,7 +19,7 @@ use crate::durable_file;
 
 /// An earlier process found that the data directory was rolled back.
 #[derive(Debug, Error)]
-#[error("{said} (an earlier start found this, and {} keeps it)", path.display())]
+#[error("{said} (detected at an earlier start and recorded in {})", path.display())]
 pub(crate) struct KeptVerdict {
     /// The member that has seen the node further ahead, unless the file is damaged.
     pub(crate) remembered_by: Option<NodeId>,

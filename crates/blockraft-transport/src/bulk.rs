@@ -26,7 +26,7 @@ pub enum BulkError {
         peer: NodeId,
     },
     /// The peer holds as much of our unprocessed bulk as it accepts, and hasn't taken the transfer; try later.
-    #[error("node {peer} has no room for a transfer")]
+    #[error("node {peer} has no capacity for another transfer")]
     Refused {
         /// The target.
         peer: NodeId,

@@ -69,13 +69,13 @@ pub struct Connection<R> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum OpenError {
     /// Both ends dialled at once, and the connection dialled by the lower id stays instead.
-    #[error("the connection that node {dialler} dialled stays")]
+    #[error("duplicate connection: keeping the one that node {dialler} dialled")]
     Settled {
         /// The node that dialled the remaining connection.
         dialler: NodeId,
     },
     /// The peer has our own id.
-    #[error("node {node} is ourselves")]
+    #[error("node {node} is the local node")]
     Ourselves {
         /// The id.
         node: NodeId,

@@ -37,7 +37,7 @@ pub struct FrameSender {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum OfferError {
     /// The consumer has not taken the earlier frames.
-    #[error("the inbox holds as much as it may of this peer")]
+    #[error("the receive queue for this peer is full")]
     Full,
     /// Another connection of the node has taken over, or the inbox is closed.
     #[error(transparent)]

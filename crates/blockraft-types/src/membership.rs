@@ -143,7 +143,7 @@ impl Membership {
 
 /// The error for bytes other than an encoded [`Membership`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the bytes are no membership")]
+#[error("invalid membership encoding")]
 pub struct DecodeMembershipError;
 
 fn take<const N: usize>(rest: &mut &[u8]) -> Result<[u8; N], DecodeMembershipError> {

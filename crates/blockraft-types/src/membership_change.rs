@@ -66,7 +66,7 @@ pub enum ChangeRefusal {
         index: LogIndex,
     },
     /// The id is a member under another incarnation.
-    #[error("node {node} is a member with another incarnation")]
+    #[error("node {node} is a member with a different data directory (incarnation mismatch)")]
     OtherIncarnation {
         /// The id.
         node: NodeId,
@@ -117,6 +117,6 @@ pub enum ChangeRefusal {
     #[error("a majority of the voters before or after the change does not answer now")]
     QuorumSilent,
     /// No change is in progress.
-    #[error("no change is under way that could be given up")]
+    #[error("there is no membership change to abort")]
     NothingToRevert,
 }

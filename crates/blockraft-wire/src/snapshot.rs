@@ -40,7 +40,7 @@ pub enum DecodeRowsError {
         supported: u8,
     },
     /// The tables of clients are truncated.
-    #[error("the sessions and imports of a snapshot break off")]
+    #[error("the sessions and imports of a snapshot are truncated")]
     Clients,
     /// A row is truncated, or names no block.
     #[error("row {number} of a snapshot can't be read")]

@@ -108,7 +108,7 @@ pub enum PushError {
 #[non_exhaustive]
 pub enum DecodeBatchError {
     /// The bytes are empty: even the version is missing.
-    #[error("the batch is empty of bytes")]
+    #[error("the batch has zero length")]
     Empty,
     /// This release does not read the version of the batch.
     #[error("version {found} of batches is not supported, only versions up to {supported} are")]
@@ -153,7 +153,7 @@ pub enum DecodeBatchError {
         number: u32,
     },
     /// More recursive pins are set or removed than a batch may have: each walks through the graph below a root.
-    #[error("more than {WALKS_MAX} recursive pins are set or taken away in one batch")]
+    #[error("more than {WALKS_MAX} recursive pins are added or removed in one batch")]
     TooManyWalks,
     /// A block has more links than can be recorded.
     #[error("command {number} of the batch has links that can't be recorded")]

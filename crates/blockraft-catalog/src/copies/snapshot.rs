@@ -237,7 +237,7 @@ pub enum SnapshotImportError {
     #[error("rows of a snapshot are out of order")]
     OutOfOrder,
     /// The snapshot is incomplete, or the rows don't match the totals in the manifest.
-    #[error("a snapshot of {expected} blocks brought {found}, or other lengths")]
+    #[error("snapshot block count or sizes don't match: expected {expected} blocks, received {found}")]
     Totals {
         /// The number of blocks in the manifest.
         expected: u64,
@@ -259,7 +259,7 @@ pub enum SnapshotImportError {
         source: DecodeRecordError,
     },
     /// The snapshot has gradual pins, and some of their records are missing.
-    #[error("a snapshot did not bring all records of its gradual pins")]
+    #[error("the snapshot is missing gradual pin records")]
     PinTotals,
     /// A bond can't be decoded.
     #[error("reading what a snapshot says of the links and pins of block {multihash}")]
@@ -477,7 +477,7 @@ impl<T: Table> SnapshotImporter<T> {
 #[non_exhaustive]
 pub enum InstallError {
     /// No complete snapshot exists in the other slot, or the snapshot is of another entry.
-    #[error("no whole snapshot of entry {index} is here")]
+    #[error("this node has no complete snapshot at entry {index}")]
     Absent {
         /// The last entry that the snapshot should cover.
         index: LogIndex,

@@ -13,7 +13,7 @@ use crate::outcomes::outcome::Outcome;
 ///
 /// A session answers a reused turn with the outcome of the command that used the turn first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
-#[error("{outcome:?} is the outcome of another command than the one that was asked")]
+#[error("the outcome {outcome:?} doesn't match the submitted command")]
 pub struct ForeignOutcome {
     /// The outcome.
     pub outcome: Outcome,

@@ -76,7 +76,7 @@ pub enum ApplyError {
         position: Position,
     },
     /// The body is not a batch of commands that this release can read.
-    #[error("the body of committed entry {position} is no batch of commands")]
+    #[error("the body of committed entry {position} is not a valid command batch")]
     Undecodable {
         /// The position of the entry.
         position: Position,

@@ -81,7 +81,7 @@ pub enum Outcome {
 #[non_exhaustive]
 pub enum DecodeOutcomesError {
     /// The bytes are empty: even the version is missing.
-    #[error("the list of outcomes is empty of bytes")]
+    #[error("the outcome list has zero length")]
     Empty,
     /// This release does not read the version of the list.
     #[error("version {found} of lists of outcomes is not supported, only versions up to {supported} are")]
@@ -92,7 +92,7 @@ pub enum DecodeOutcomesError {
         supported: u8,
     },
     /// The list ends inside an outcome.
-    #[error("a list of outcomes breaks off behind {outcomes} of them")]
+    #[error("the outcome list is truncated after {outcomes} outcomes")]
     Short {
         /// The number of complete outcomes.
         outcomes: usize,

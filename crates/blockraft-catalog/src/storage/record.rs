@@ -11,7 +11,7 @@ use blockraft_table::table::ReadError;
 #[non_exhaustive]
 pub enum DecodeRecordError {
     /// The record is empty: even the version is missing.
-    #[error("the record is empty of bytes")]
+    #[error("the record has zero length")]
     Empty,
     /// This release does not read the version of the record.
     #[error("version {found} of the catalog's records is not supported, only version {supported} is")]
@@ -29,32 +29,32 @@ pub enum DecodeRecordError {
         source: postcard::Error,
     },
     /// The record continues after its value.
-    #[error("{bytes} bytes behind a record of the catalog")]
+    #[error("{bytes} trailing bytes after a catalog record")]
     Trailing {
         /// The number of surplus bytes.
         bytes: usize,
     },
     /// The key of a row does not end in a multihash.
-    #[error("a row's key names no multihash")]
+    #[error("a row key is not a valid multihash")]
     Key {
         /// The reason.
         #[source]
         source: ParseMultihashError,
     },
     /// The record of a block's links and pins contradicts itself.
-    #[error("a record of links or pins contradicts itself")]
+    #[error("corrupt link or pin record")]
     Bond,
     /// The table has more imports than a catalog keeps, or the key of an import is malformed.
-    #[error("a record of an import contradicts itself")]
+    #[error("corrupt import record")]
     Import,
     /// The record of a gradual pin contradicts itself, or its key is malformed.
-    #[error("a record of a gradual pin contradicts itself")]
+    #[error("corrupt gradual pin record")]
     Pin,
     /// The record of a session contradicts itself, or its key is malformed.
-    #[error("a record of a session contradicts itself")]
+    #[error("corrupt session record")]
     Session,
     /// A record of the bucket contradicts itself, or its key is malformed.
-    #[error("a record of the bucket contradicts itself")]
+    #[error("corrupt bucket record")]
     Bucket,
 }
 

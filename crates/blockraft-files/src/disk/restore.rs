@@ -90,7 +90,7 @@ pub enum RestoreError {
         path: PathBuf,
     },
     /// [`resume`] found another kind of entry than the graph has, such as a link in place of a folder.
-    #[error("{} is another kind of entry", path.display())]
+    #[error("{} has a different file type", path.display())]
     OtherKind {
         /// The entry.
         path: PathBuf,

@@ -37,7 +37,7 @@ pub enum FolderError {
     #[error("the root can't be moved or replaced; name an entry")]
     Root,
     /// Other content than a stored folder was to become the root.
-    #[error("the new root must be a directory, and its CID no identity CID")]
+    #[error("the new root must be a directory, and must not have an identity CID")]
     UnfitRoot,
     /// The root was to be removed.
     #[error("cannot delete root")]
@@ -52,7 +52,7 @@ pub enum FolderError {
     #[error("others keep changing the file during the write; try again")]
     Overtaken,
     /// A write begins too far behind the end of its file.
-    #[error("a write begins at most {bytes_max} bytes behind the end of its file")]
+    #[error("the write offset must be at most {bytes_max} bytes past the end of the file")]
     Hole {
         /// The limit.
         bytes_max: u64,

@@ -176,7 +176,7 @@ pub enum CarProblem {
         version: i128,
     },
     /// Version 2 with an impossible place of the data, as unfinished files have.
-    #[error("data of {size} bytes at byte {start} can't be; the file was never finished, so export the file again")]
+    #[error("invalid data range ({size} bytes at byte {start}); the file was never finished, so export the file again")]
     Frame {
         /// The announced start of the data.
         start: u64,
@@ -195,10 +195,10 @@ pub enum CarProblem {
     #[error("an empty section; the file is damaged, or has zeros as padding: cut padding off at this byte")]
     EmptySection,
     /// More than zeros behind padding.
-    #[error("more than zeros behind the padding; the file is damaged")]
+    #[error("non-zero bytes after the padding; the file is damaged")]
     BehindPadding,
     /// The caller ended the file before the last item came out.
-    #[error("items are left; ask for all items before the end")]
+    #[error("unread items remain; read all items before finishing")]
     Unread,
     /// A section with a refused CID.
     #[error("the section's CID is refused; leave the block out, or name the block with a common hash function")]

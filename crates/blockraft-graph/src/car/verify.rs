@@ -8,7 +8,7 @@ use super::decoder::CarSection;
 
 /// A section with other bytes than the CID names.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("byte {offset} of the CAR file: the block isn't what {cid} names; fetch or export the file again")]
+#[error("byte {offset} of the CAR file: the block doesn't match its CID {cid}; fetch or export the file again")]
 pub struct VerifySectionError {
     /// The offset of the section in the file.
     pub offset: u64,

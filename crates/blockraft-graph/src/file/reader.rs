@@ -79,13 +79,13 @@ pub enum ReadFileError {
         kind: UnixFsKind,
     },
     /// Sizes in the graph contradict the bytes, or further sizes.
-    #[error("{cid} doesn't hold as many bytes as the graph says")]
+    #[error("{cid} doesn't have the size that the DAG declares")]
     Size {
         /// The block.
         cid: Cid,
     },
     /// A part of the file has a name.
-    #[error("{cid} has names for the parts of a file")]
+    #[error("{cid} has named links, which a UnixFS file must not have")]
     Name {
         /// The block.
         cid: Cid,

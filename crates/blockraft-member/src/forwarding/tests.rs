@@ -20,7 +20,7 @@ fn each_fate_reads_the_same_at_the_leader_and_at_the_node_that_asked() {
     for fate in fates {
         assert_eq!(BatchFate::of_reply(fate.clone().into_reply()), fate);
     }
-    let unknown = BatchFate::Unknown { reason: "leadership was lost while the entry's fate was open" };
+    let unknown = BatchFate::Unknown { reason: "leadership was lost before the entry was known to be committed" };
     assert!(matches!(BatchFate::of_reply(unknown.into_reply()), BatchFate::Unknown { .. }));
 }
 

@@ -49,7 +49,7 @@ pub enum BucketError {
         node: NodeId,
     },
     /// A detachment would fill the local room of a member.
-    #[error("node {node} has no room for all {bytes} bytes of blocks: remove or raise `local_bytes` on every node")]
+    #[error("node {node} lacks the space for all {bytes} bytes of blocks: remove or raise `local_bytes` on every node")]
     NoRoom {
         /// The member.
         node: NodeId,

@@ -61,13 +61,13 @@ pub enum FoldersError {
     #[error(transparent)]
     Pin(#[from] PinError),
     /// The root can't be read.
-    #[error("reading the root of the mutable folders")]
+    #[error("reading the MFS root")]
     Read(#[from] ReadError),
     /// A write isn't known to have happened.
     #[error(transparent)]
     Write(#[from] WriteError),
     /// Other changes won every race.
-    #[error("others changed the folders first, {ATTEMPTS_MAX} times in a row; try again")]
+    #[error("the MFS change conflicted with concurrent changes {ATTEMPTS_MAX} times in a row; try again")]
     Contended,
 }
 

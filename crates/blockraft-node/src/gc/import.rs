@@ -43,7 +43,7 @@ pub enum ImportError {
     #[error("too many imports are open")]
     TooMany,
     /// The import has expired, because no node could keep it open. Blocks that it found may have been collected since.
-    #[error("the import has expired: what it found here may be gone")]
+    #[error("the import has expired: blocks that it relied on may have been garbage collected")]
     Expired,
     /// The outcome of opening or ending is unknown; an import that is still open expires in time.
     #[error(transparent)]

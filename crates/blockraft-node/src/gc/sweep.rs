@@ -32,12 +32,10 @@ pub enum CollectError {
     #[error("an import is open that may need any block: nothing is collected until it has ended")]
     Held,
     /// A large pin takes hold of its blocks, which nothing else may protect. [`Node::collection_pause`] names the pin.
-    #[error(
-        "a graph is being pinned: nothing is collected until the pin is complete, or hasn't got on for two minutes"
-    )]
+    #[error("a DAG is being pinned: nothing is collected until the pin is complete, or has stalled for two minutes")]
     Pinning,
     /// A [comparison](Node::catalog_audit) has found the members' catalogs unequal or miscounted.
-    #[error("collection is stopped, since the members' catalogs differ or miscount: `blockraft status` names the cure")]
+    #[error("garbage collection is stopped: the members' catalogs differ or have wrong counts; see `blockraft status`")]
     Suspect,
     /// The outcome for a block is unknown.
     #[error(transparent)]

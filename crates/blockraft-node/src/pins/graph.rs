@@ -49,7 +49,7 @@ pub enum PinError {
         position: Position,
     },
     /// The pin would cover more than [allowed](blockraft_catalog::PinLimits): pin parts of the graph.
-    #[error("the graph is too large for one pin; pin its parts")]
+    #[error("the DAG is too large for one pin; pin its parts")]
     TooLarge,
     /// A block has links and pins under [as many](blockraft_catalog::bond::CODECS_MAX) other codecs as allowed.
     #[error(
@@ -67,7 +67,7 @@ pub enum PinError {
     },
     /// The graph is too large for a pin that is set at once. A gradual pin needs a member to be upgraded, or connected,
     /// before.
-    #[error("the graph is too large for one pin while member {node} isn't known to run a release with gradual pins")]
+    #[error("the DAG is too large for one pin while member {node} isn't known to run a release with gradual pins")]
     MemberTooOld {
         /// The member.
         node: NodeId,
@@ -96,13 +96,13 @@ pub enum PinError {
     #[error(transparent)]
     Write(#[from] WriteError),
     /// The pins, or the missing parts of the graph, couldn't be read.
-    #[error("reading the pins or the graph")]
+    #[error("reading the pins or the DAG")]
     Read(#[from] ReadError),
     /// The request concerns direct pins, and its options forbid that beside a recursive pin.
     #[error("the root is pinned recursively")]
     PinnedRecursively,
     /// No pin was removed, since the successor has no complete recursive pin.
-    #[error("the successor would have no pin, so no pin was removed")]
+    #[error("the new root would not be pinned, so no pin was removed")]
     NoSuccessor,
     /// A reference keeps the pin as one of its versions.
     #[error(

@@ -45,7 +45,7 @@ pub enum OrderError {
     #[error("pin {0} has this root and name with other metadata: replace that pin, or choose another name")]
     OtherMeta(PinId),
     /// This pin will replace the ordered pin. Once all members run release 0.3.0, the order cancels the replacement instead.
-    #[error("the pin goes once its replacement {0} is complete; to keep the pin, remove the replacement")]
+    #[error("the pin is removed once its replacement {0} is complete; to keep the pin, remove the replacement")]
     BeingReplaced(PinId),
     /// The fetch wasn't recorded.
     #[error(transparent)]

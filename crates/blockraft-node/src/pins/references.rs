@@ -29,7 +29,7 @@ pub enum ReferenceError {
         position: Position,
     },
     /// The reference of the mutable folders moves only to a root with their pin.
-    #[error("the new root of the mutable folders isn't pinned for them")]
+    #[error("the new MFS root has no MFS pin")]
     NotPinned,
     /// The write isn't known to have happened.
     #[error(transparent)]

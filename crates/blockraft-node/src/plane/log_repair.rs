@@ -37,7 +37,7 @@ enum RepairError {
     /// The node has stopped.
     #[error("the node has stopped")]
     Stopped,
-    #[error("the block store can't tell what it has")]
+    #[error("can't look up blocks in the block store")]
     Store(#[from] ReadError),
 }
 

@@ -76,7 +76,8 @@ impl NewBucket {
             let lack = pack_queue(host, tier, source, on_lack).await?;
             unfinished.end(&self.store).await.map(|()| lack)
         };
-        let lack = filling.await.with_context(|| format!("filling {address}, whose packs a repeated restore keeps"))?;
+        let lack =
+            filling.await.with_context(|| format!("uploading to {address} (a retry reuses the uploaded packs)"))?;
         Ok((lack, address))
     }
 
@@ -110,7 +111,9 @@ impl NewBucket {
             folder.check_marker().await?;
             Ok::<_, anyhow::Error>(lack)
         };
-        let lack = filling.await.with_context(|| format!("taking over {address}, which its original has lost"))?;
+        let lack = filling
+            .await
+            .with_context(|| format!("taking over {address} (the original cluster can no longer use it)"))?;
         Ok((lack, address))
     }
 

@@ -132,7 +132,7 @@ async fn write_node(
     };
     let abandoned_folder = last_folder.filter(|last| bucket_folder.as_ref() != Some(last));
     flusher.flush().context("writing the catalog")?;
-    write_log(&dir.join("log"), rows.state()).context("beginning the log")?;
+    write_log(&dir.join("log"), rows.state()).context("creating the log")?;
     if 0 < lack.blocks {
         ScrubFile::note_damage(&dir).context("asking for a scrub")?;
     }

@@ -54,13 +54,13 @@ pub enum RootRestoreError {
     #[error("reading the catalog of a backup")]
     Catalog(#[from] DecodeRecordError),
     /// The backups lack a part of the graph.
-    #[error("reading the graph from the backups")]
+    #[error("reading the DAG from the backups")]
     Export(#[from] ExportError),
     /// The cluster didn't take all blocks.
-    #[error("putting the graph")]
+    #[error("storing the DAG")]
     Import(#[from] ImportError),
     /// The cluster didn't open an import or set a pin.
-    #[error("pinning the graph")]
+    #[error("pinning the DAG")]
     Pin(#[from] GraphError),
     /// The cluster refused pins with an owner or an expiry; this is the first. All other pins were set.
     #[error("a plain pin keeps the blocks, since the pin {} was refused", .0.as_ref().map_or("with an expiry".to_owned(), |owner| format!("of {owner}")))]

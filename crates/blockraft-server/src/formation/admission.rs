@@ -40,7 +40,7 @@ pub enum AdmitError {
     NotEmpty,
     /// The member doesn't wait at the address that its list gives for its name.
     #[error(
-        "the new member's name stands for {0}, but the member doesn't answer there: check its name and its list, or try again if the member was restarting"
+        "the new member's name resolves to {0}, but the member doesn't answer there: check its name and its list, or try again if the member was restarting"
     )]
     NotAtItsAddress(String),
     /// The cluster can't be reached.

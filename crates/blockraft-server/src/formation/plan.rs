@@ -23,7 +23,7 @@ pub struct ClusterPlan {
 #[non_exhaustive]
 pub enum PlanError {
     /// An entry has no valid address.
-    #[error("the member {0:?}")]
+    #[error("invalid member {0:?}")]
     Address(String, #[source] AddressError),
     /// Other machines can't reach the address of an entry.
     #[error("the others can't reach the member {0:?}: name its own address and port")]

@@ -44,7 +44,7 @@ pub enum SecretError {
     #[error("a newer release made the secret: use that release")]
     Newer,
     /// No key could be made.
-    #[error("making the authority")]
+    #[error("can't create the certificate authority")]
     Issue(#[from] IssueError),
     /// The secret's text stands in place of a path.
     #[error("expected the name of the secret's file, not its text")]

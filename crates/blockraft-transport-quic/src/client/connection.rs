@@ -39,7 +39,7 @@ pub struct ClientConnection {
 #[non_exhaustive]
 pub enum ConnectError {
     /// The client's own credentials can't be used.
-    #[error("the client's credentials")]
+    #[error("invalid client credentials")]
     Credentials(#[from] CredentialsError),
     /// The address can't be looked up or dialled.
     #[error("dialling {address}")]

@@ -40,7 +40,7 @@ pub struct Authority {
 #[non_exhaustive]
 pub enum IssueError {
     /// The subject belongs to another cluster than the authority.
-    #[error("the authority of cluster {authority} issues nothing for cluster {subject}")]
+    #[error("the CA of cluster {authority} can't issue certificates for cluster {subject}")]
     OtherCluster {
         /// The authority's cluster.
         authority: ClusterId,
@@ -56,7 +56,7 @@ pub enum IssueError {
         source: rcgen::Error,
     },
     /// The authority is a successor itself, and its predecessor is still trusted.
-    #[error("the authority of cluster {cluster} has succeeded another one, which wasn't dropped yet")]
+    #[error("a CA rotation of cluster {cluster} is unfinished: the previous CA wasn't dropped yet")]
     Succeeding {
         /// The authority's cluster.
         cluster: ClusterId,

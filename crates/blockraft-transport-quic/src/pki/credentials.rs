@@ -42,7 +42,7 @@ pub enum CredentialsError {
         source: pem::Error,
     },
     /// The certificate doesn't name a node or client of a cluster.
-    #[error("the certificate's name")]
+    #[error("invalid certificate name")]
     Subject(#[from] SubjectError),
     /// The certificate names another subject than its holder.
     #[error("the certificate names {found}, not {expected}")]
@@ -62,10 +62,10 @@ pub enum CredentialsError {
     #[error("the certificate isn't valid yet: check this machine's clock, and that of the machine that issued it")]
     Early,
     /// The key doesn't belong to the certificate, or one of the two is of an unknown kind.
-    #[error("certificate, key and authority don't fit together")]
+    #[error("the certificate, key and CA certificate don't match")]
     Tls(#[from] rustls::Error),
     /// The verifier of the other side's certificates couldn't be made.
-    #[error("the authority's certificate can't be trusted")]
+    #[error("the CA certificate can't be trusted")]
     Verifier(#[from] rustls::server::VerifierBuilderError),
 }
 
