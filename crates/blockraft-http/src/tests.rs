@@ -32,6 +32,7 @@ mod redirects;
 mod routing;
 pub(crate) mod secure;
 pub(crate) mod site;
+mod stale_tokens;
 mod subdomains;
 mod swarm;
 mod tls;
