@@ -1,7 +1,7 @@
 //! Access to routes: for programs on this machine, for holders of tokens, or for all clients.
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::Router;
 use axum::body::Body;
@@ -11,8 +11,10 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
+use blockraft_catalog::Reference;
 use blockraft_node::Consistency;
 use blockraft_node::token::{is_owned, parse};
+use tokio::time::Instant;
 
 use crate::admission::is_local;
 use crate::audit;
@@ -84,7 +86,7 @@ async fn caller(
     let headers = &request.headers;
     // Also on this machine: an owner that clears its list mustn't remove the pins of all.
     if audience == Audience::Holders && bearer(headers).is_some_and(is_owned) {
-        return holder(served, request).await;
+        return holder(served, audience, request).await;
     }
     // A public site often stands behind a proxy, whose requests can look like those of this machine.
     let is_partly_open = audience == Audience::Readers && served.config.public_shared;
@@ -105,7 +107,7 @@ async fn caller(
         return Ok(Caller::Reader);
     }
     if headers.contains_key(header::AUTHORIZATION) {
-        return holder(served, request).await;
+        return holder(served, audience, request).await;
     }
     let is_read = matches!(request.method, Method::GET | Method::HEAD | Method::OPTIONS);
     if served.config.insecure {
@@ -125,22 +127,35 @@ fn has_known_host(served: &Served, headers: &HeaderMap) -> bool {
         .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| served.hosts().find(host.host()).is_some()))
 }
 
-async fn holder(served: &Served, request: &Parts) -> Result<Caller, (StatusCode, &'static str)> {
-    let headers = &request.headers;
-    let unknown = (StatusCode::UNAUTHORIZED, "the token is unknown, or has ended\n");
-    let text = bearer(headers).ok_or((StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
+/// Checks the request's token. The local replica may accept a token, but only a linearizable read may reject one.
+async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<Caller, (StatusCode, &'static str)> {
+    let unknown = (StatusCode::UNAUTHORIZED, "the token is unknown, revoked or expired\n");
+    let text = bearer(&request.headers).ok_or((StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
     let Some((name, secret)) = parse(text) else { return Err(unknown) };
-    // A removed token changes nothing, also on a node that is behind. Reads, as those of metrics, need no leader.
-    let is_read = matches!(request.method, Method::GET | Method::HEAD);
-    let consistency = if is_read { Consistency::Local } else { Consistency::default() };
-    let read = served.node.reference(name.token_label(), consistency).await;
-    let failed = (StatusCode::SERVICE_UNAVAILABLE, "tokens can't be read now; ask again later\n");
-    let reference = read.map_err(|_| failed)?.value;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-    match reference.map(|reference| Token::from_target(&reference.target)) {
-        Some(Ok(token)) if token.is_proven_by(secret) && !token.has_ended(now) => Ok(Caller::Holder(name, token)),
-        Some(_) | None => Err(unknown),
+    let valid = |reference: Reference| {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        Token::from_target(&reference.target).ok().filter(|token| token.is_proven_by(secret) && !token.has_ended(now))
+    };
+    if trusts_replica(served, audience, request)
+        && let Ok(local) = served.node.reference(name.token_label(), Consistency::Local).await
+        && let Some(token) = local.value.and_then(valid)
+    {
+        return Ok(Caller::Holder(name, token));
     }
+    let started = Instant::now();
+    let read = served.node.reference(name.token_label(), Consistency::Linearizable).await;
+    let reference = read.map_err(|_| (StatusCode::SERVICE_UNAVAILABLE, UNVERIFIED))?.value;
+    // Overwriting the later time of a concurrent check only shortens the lease.
+    *served.tokens_confirmed.lock() = Some(started);
+    reference.and_then(valid).map(|token| Caller::Holder(name, token)).ok_or(unknown)
+}
+
+/// Whether a token may be accepted without a quorum round. Never for writes, so a revoked token changes nothing.
+fn trusts_replica(served: &Served, audience: Audience, request: &Parts) -> bool {
+    // Operators need these routes most when there is no quorum.
+    let is_diagnostic = audience == Audience::Holders && matches!(request.uri.path(), "/metrics" | "/overview");
+    let has_lease = served.tokens_confirmed.lock().is_some_and(|started| started.elapsed() < TOKEN_LEASE);
+    matches!(request.method, Method::GET | Method::HEAD) && (is_diagnostic || has_lease)
 }
 
 /// Browsers send `Basic` along with requests of any page, and never add `Bearer` on their own.
@@ -154,9 +169,17 @@ async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'
     let mut response = (status, text).into_response();
     if status == StatusCode::UNAUTHORIZED {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+    } else if status == StatusCode::SERVICE_UNAVAILABLE {
+        response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
     }
     response
 }
+
+/// How long reads trust the local replica after a linearizable token check, and so how long a partitioned member can
+/// accept a revoked token.
+const TOKEN_LEASE: Duration = Duration::from_secs(30);
+
+const UNVERIFIED: &str = "this node can't verify the token with a quorum now; retry later, or use another node\n";
 
 const OTHER_SCHEME: &str = "send the token as `Authorization: Bearer TOKEN`; with `ipfs`, as --api-auth bearer:TOKEN\n";
 

@@ -9,6 +9,7 @@ use blockraft_node::{Identity, Node};
 use blockraft_types::{Incarnation, NodeId};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::active_denylist::ActiveDenylist;
 use crate::add_defaults::AddDefaults;
@@ -76,6 +77,8 @@ pub(crate) struct Served {
     pub(crate) filling: Filling,
     /// The turn to walk from a block up to its pins, for a client without a token.
     pub(crate) walk: tokio::sync::Mutex<()>,
+    /// When the last successful linearizable token check began. The replica has all revocations from before then.
+    pub(crate) tokens_confirmed: Mutex<Option<Instant>>,
     /// The number of answers with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
     pub(crate) traffic: Arc<Traffic>,

@@ -122,6 +122,7 @@ impl Server {
                 config,
                 filling: Default::default(),
                 walk: Default::default(),
+                tokens_confirmed: Default::default(),
                 overloads: Arc::default(),
                 traffic: Arc::default(),
                 bandwidth: Bandwidth::since(Instant::now()).into(),
