@@ -19,11 +19,11 @@ use crate::demo::scene::Scene;
 use crate::demo::screen::Screen;
 use crate::live::members::Members;
 use crate::live::node::Lifetime;
-use crate::live::programs::{Choice, Profile, Programs};
+use crate::live::programs::{Choice, Programs};
 use crate::live::scratch::Scratch;
 use crate::workspace::Workspace;
 
-/// Form a cluster, store real files, kill the leader, and prove that no block is lost
+/// Start a cluster, store real files, kill the leader, and verify that no block is lost
 #[derive(Debug, Args)]
 pub(crate) struct Demo {
     /// Leave the cluster running and say how to use it
@@ -38,7 +38,7 @@ pub(crate) struct Demo {
     #[arg(long, default_value_t = 128)]
     mib: u64,
 
-    /// Create the cluster's folder here instead of in the system's folder for temporary files
+    /// Create the cluster's directory here instead of in the system's temporary directory
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 
@@ -52,7 +52,7 @@ impl Demo {
             Some(tree) => fs::canonicalize(tree).with_context(|| format!("can't read {}", tree.display()))?,
             None => sources_of_dependencies(workspace)?,
         };
-        let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
+        let programs = Programs::for_demo(workspace, &self.choice)?;
         let scratch = Scratch::claim(self.dir.as_deref(), "demo")?;
         let folder = scratch.path().join("cluster");
 
@@ -132,4 +132,4 @@ fn sources_of_dependencies(workspace: &Workspace) -> Result<PathBuf> {
 }
 
 const NEXT: &str =
-    "Next: `cargo xtask demo --keep` leaves a cluster up to play with; `cargo xtask cluster` is much rougher with one.";
+    "Next: `target/debug/blockraft dev` starts a cluster that you can use; docs/tutorial.md shows how.";

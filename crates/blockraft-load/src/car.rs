@@ -7,8 +7,7 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_graph::car::CarEncoder;
 use blockraft_graph::dag_cbor;
 use blockraft_graph::value::Value;
-
-use crate::material;
+use blockraft_history::material;
 
 /// The leaves of a graph.
 #[derive(Clone, Copy, Debug, clap::Args)]

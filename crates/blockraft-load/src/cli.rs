@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use blockraft_history::commands::{Cluster, HistoryCommand};
 use blockraft_load::car::Leaves;
 use blockraft_load::crowd::Manner;
 use blockraft_load::disks::Storage;
@@ -19,14 +20,9 @@ use blockraft_load::pins::PinOptions;
 use blockraft_load::pipe::Pipe;
 use blockraft_load::relay::{Relay, Route};
 use blockraft_load::report::Event;
-use blockraft_load::store::{CompareOptions, StoreOptions};
 use blockraft_load::target::Target;
-use blockraft_load::verify::VerifyOptions;
 use blockraft_load::workload::WorkloadOptions;
-use blockraft_load::{
-    car, crowd, dataset, floors, history, judge, measure, pins, recorded_client, status, store, turnover, uploads,
-    verify, workload,
-};
+use blockraft_load::{car, crowd, dataset, floors, measure, pins, recorded_client, turnover, uploads, workload};
 use clap::{Args, Parser, Subcommand};
 
 /// Drive a blockraft cluster, record its answers, and judge them.
@@ -39,6 +35,8 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    #[command(flatten)]
+    History(HistoryCommand),
     /// A recorded mix of puts, deletes and reads by concurrent clients
     Workload {
         #[command(flatten)]
@@ -52,21 +50,6 @@ enum Command {
         /// Total size of the fresh blocks, in bytes; once reached, only small blocks are put
         #[arg(long, default_value_t = 512 << 20)]
         fresh_bytes_max: u64,
-        #[arg(long)]
-        history: PathBuf,
-    },
-    /// Read every block of a history from every node
-    Verify {
-        #[command(flatten)]
-        cluster: Cluster,
-        #[arg(long)]
-        history: PathBuf,
-        /// Ask only these nodes
-        #[arg(long = "node")]
-        nodes: Vec<u64>,
-    },
-    /// Judge a history
-    Check {
         #[arg(long)]
         history: PathBuf,
     },
@@ -94,26 +77,6 @@ enum Command {
         /// The number of nodes
         #[arg(long)]
         nodes: NonZeroUsize,
-    },
-    /// Store a tree of files
-    Store {
-        #[command(flatten)]
-        cluster: Cluster,
-        #[command(flatten)]
-        tree: TreeArguments,
-        #[arg(long, default_value_t = 8)]
-        clients: u32,
-        #[arg(long)]
-        history: PathBuf,
-    },
-    /// Read a stored tree of files from one node and compare
-    Compare {
-        #[command(flatten)]
-        cluster: Cluster,
-        #[command(flatten)]
-        tree: TreeArguments,
-        #[arg(long)]
-        node: u64,
     },
     /// Put blocks as fast as possible
     Writes {
@@ -221,18 +184,6 @@ enum Command {
         #[command(flatten)]
         line: LineArguments,
     },
-    /// Show the status of every node
-    Status {
-        #[command(flatten)]
-        cluster: Cluster,
-    },
-}
-
-#[derive(Debug, Args)]
-struct Cluster {
-    /// The folder that `blockraft init` made
-    #[arg(long = "cluster", value_name = "DIR")]
-    dir: PathBuf,
 }
 
 #[derive(Debug, Args)]
@@ -283,16 +234,6 @@ struct LineArguments {
     seed: u64,
 }
 
-#[derive(Debug, Args)]
-struct TreeArguments {
-    /// The folder with the files
-    #[arg(long, value_name = "DIR")]
-    tree: PathBuf,
-    /// Files that would raise the total size above this many bytes are left out
-    #[arg(long, default_value_t = 128 << 20)]
-    bytes_max: u64,
-}
-
 impl Whom {
     fn target(self) -> Result<Target> {
         Ok(match self.cluster {
@@ -325,31 +266,17 @@ impl LineArguments {
 impl Cli {
     pub(crate) async fn run(self) -> Result<()> {
         match self.command {
+            Command::History(command) => command.run().await,
             Command::Workload { cluster, seed, clients, seconds, fresh_bytes_max, history } => {
                 let time = Duration::from_secs(seconds);
                 let options = WorkloadOptions { seed, clients, time, fresh_bytes_max, history };
                 workload::run(recorded_client::load(&cluster.dir)?, options).await
-            }
-            Command::Verify { cluster, history, nodes } => {
-                let config = recorded_client::with_present_members(recorded_client::load(&cluster.dir)?).await?;
-                verify::run(config, VerifyOptions { history, nodes }).await
-            }
-            Command::Check { history } => {
-                Event::Judged(judge::judge(&history::read(&history)?)).tell();
-                Ok(())
             }
             Command::Files { cluster, options } => files::run(recorded_client::load(&cluster.dir)?, options).await,
             Command::FilesVerify { cluster, options } => {
                 files::verify(recorded_client::load(&cluster.dir)?, options).await
             }
             Command::FilesCheck { history, outages, nodes } => files::check(&history, &outages, nodes.get()),
-            Command::Store { cluster, tree: TreeArguments { tree, bytes_max }, clients, history } => {
-                let options = StoreOptions { tree, bytes_max, clients, history };
-                store::store(recorded_client::load(&cluster.dir)?, options).await
-            }
-            Command::Compare { cluster, tree: TreeArguments { tree, bytes_max }, node } => {
-                store::compare(recorded_client::load(&cluster.dir)?, CompareOptions { tree, bytes_max, node }).await
-            }
             Command::Writes { whom, load, premade_bytes, warm_up } => {
                 let preparation = Preparation { premade_bytes, warms_up: warm_up };
                 measure::run_prepared(whom.target()?, Kind::Put, load.options(), preparation).await
@@ -394,7 +321,6 @@ impl Cli {
                 relay.run().await;
                 Ok(())
             }
-            Command::Status { cluster } => status::run(recorded_client::load(&cluster.dir)?).await,
         }
     }
 }

@@ -8,9 +8,9 @@ use blockraft_graph::car::CarEncoder;
 use blockraft_graph::directory::DirectoryBuilder;
 use blockraft_graph::entry::Entry;
 use blockraft_graph::profile::{NamedBlock, Profile};
+use blockraft_history::material;
 
 use crate::car::Leaves;
-use crate::material;
 
 /// Writes a file for each leaf, spread over 100 folders, and returns the root. The blocks must fit into memory.
 ///

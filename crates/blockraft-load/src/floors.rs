@@ -11,14 +11,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use blockraft_blocks::{HashCode, Multihash};
+use blockraft_history::report::Event;
 use blockraft_transport::{Bulk, Transport};
 use blockraft_transport_quic::{
     AdmitAll, Authority, ClientListener, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject,
 };
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
 use bytes::Bytes;
-
-use crate::report::Event;
 
 /// Measures each limit for `time` and reports the results.
 ///

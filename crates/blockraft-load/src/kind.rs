@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use blockraft_blocks::{Block, HashCode, Multihash};
+use blockraft_history::material;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::material;
 use crate::target::Connection;
 
 /// The operation that each client repeats.

@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use blockraft_blocks::{Block, HashCode};
+use blockraft_history::clock::Clock;
+use blockraft_history::gaps::Gaps;
+use blockraft_history::report::Event;
+use blockraft_history::workload::GAP_NS_MIN;
 use futures::future::try_join_all;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::clock::Clock;
-use crate::gaps::Gaps;
 use crate::kind::{Kind, Operations, premake};
-use crate::report::Event;
 use crate::target::{Connection, Target};
-use crate::workload::GAP_NS_MIN;
 
 /// The blocks, the clients and the limits of a load.
 #[derive(Clone, Copy, Debug)]

@@ -6,11 +6,11 @@ use std::time::Instant;
 use anyhow::Result;
 use blockraft_blocks::Codec;
 use blockraft_client::{Client, ClientConfig, OnUnknown};
+use blockraft_history::material;
+use blockraft_history::report::Event;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::http_client::HttpClient;
-use crate::material;
-use crate::report::Event;
 
 /// The pins to set, and the look-ups.
 #[derive(Clone, Debug, clap::Args)]

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use blockraft_client::{Client, ClientConfig};
+use blockraft_history::material;
+use blockraft_history::report::Event;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::material;
 use crate::measure::LoadOptions;
-use crate::report::Event;
 
 /// Puts blocks, which must be new to the cluster, and reports the 99th percentile and the removed blocks.
 ///

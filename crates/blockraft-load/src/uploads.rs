@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use anyhow::Result;
+use blockraft_history::material;
+use blockraft_history::report::Event;
 use futures::future::try_join_all;
 
 use crate::http_client::HttpClient;
-use crate::material;
 use crate::measure::LoadOptions;
-use crate::report::Event;
 
 /// Calls `command` with one file per request, and reports the throughput.
 ///

@@ -61,7 +61,7 @@ impl Scene {
         self.screen.fact(
             "compared",
             &format!(
-                "{} blocks, {} from node {} in {took}: every byte is the files'",
+                "{} blocks, {} from node {} in {took}: identical to the files",
                 words::count(done),
                 words::bytes(bytes),
                 other + 1
@@ -113,7 +113,7 @@ impl Scene {
         report.gap = Duration::from_millis(gap_ms);
         let now = self.members.leader(PATIENCE)?;
         let gap = if gap_ms == 0 { "less than 100 ms".to_owned() } else { words::time(report.gap) };
-        self.screen.fact("stood", &format!("writes stood still for {gap}; node {} leads now", now + 1));
+        self.screen.fact("failover", &format!("writes paused for {gap}; node {} leads now", now + 1));
         self.count(last, report)
     }
 
@@ -128,7 +128,7 @@ impl Scene {
         self.screen.fact(
             "caught up",
             &format!(
-                "node {} stands at index {} like the others ({ahead} when it was started) in {}",
+                "node {} is at index {} like the others ({ahead} when it was started) in {}",
                 report.killed + 1,
                 node.applied,
                 words::time(report.caught_up)
@@ -143,7 +143,7 @@ impl Scene {
         for event in self.members.loader().run("verify", ["--history", &history], VERIFY_TIME_MAX)? {
             if let Event::Verified(node) = event {
                 let text = format!(
-                    "{} there, {} lost, {} wrong, {} unreadable",
+                    "{} present, {} lost, {} wrong, {} unreadable",
                     words::count(node.present),
                     node.lost,
                     node.wrong,
@@ -157,7 +157,7 @@ impl Scene {
         for event in check.finish(VERIFY_TIME_MAX)? {
             if let Event::Judged(judged) = event {
                 self.screen.fact(
-                    "judged",
+                    "checked",
                     &format!(
                         "{} operations on {} blocks, in order",
                         words::count(judged.done),
@@ -186,7 +186,7 @@ impl Scene {
         let Some(Event::Done { done, unknown, bytes, ms, .. }) = done else { bail!("storing told no result") };
         let took = Duration::from_millis(ms);
         let again =
-            if unknown > 0 { format!(", {unknown} put again after their answer was lost") } else { String::new() };
+            if unknown > 0 { format!(", {unknown} put again after their response was lost") } else { String::new() };
         self.screen.fact(
             "stored",
             &format!(

@@ -48,6 +48,15 @@ impl Programs {
         }
     }
 
+    /// As [`Self::find_or_build`], but builds the small `blockraft-history` in place of the whole load generator.
+    pub(crate) fn for_demo(workspace: &Workspace, choice: &Choice) -> Result<Self> {
+        if choice.programs.is_some() {
+            return Self::find_or_build(workspace, choice, Profile::Dev);
+        }
+        let dir = build_as_tests(workspace, &["--bin=blockraft", "--bin=blockraft-history"])?;
+        Ok(Self { blockraft: dir.join("blockraft"), load: dir.join("blockraft-history") })
+    }
+
     /// The programs in a folder.
     pub fn inside(folder: &Path) -> Result<Self> {
         let programs = Self { blockraft: folder.join("blockraft"), load: folder.join("blockraft-load") };

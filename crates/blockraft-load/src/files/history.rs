@@ -5,10 +5,10 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use blockraft_history::clock::Clock;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::clock::Clock;
 use crate::files::operation::{Action, Operation, Outcome, Phase};
 
 /// Operations in the order of their ends.

@@ -4,10 +4,10 @@ use blockraft_blocks::{Block, Cid, Codec, Multihash};
 use blockraft_graph::directory::DirectoryBuilder;
 use blockraft_graph::file::FileBuilder;
 use blockraft_graph::profile::Profile;
+use blockraft_history::material;
 use bytes::Bytes;
 
 use crate::files::operation::Spelling;
-use crate::material;
 
 /// A folder, as files and as blocks.
 pub(crate) struct Tree {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Codec;
 use blockraft_client::Client;
+use blockraft_history::material;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::RwLock;
@@ -13,7 +14,6 @@ use tokio::time::sleep;
 
 use crate::files::operation::{Action, NAMES, Outcome, Phase, Pin, REFERENCES, Selection, Spelling};
 use crate::files::site::Site;
-use crate::material;
 
 /// The shared state of all workers.
 #[derive(Default)]

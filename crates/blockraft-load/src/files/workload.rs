@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use blockraft_client::{Client, ClientConfig, GraphError, UnpinOptions};
+use blockraft_history::report::Event;
 use futures::future::{join_all, try_join_all};
 use tokio::time::{sleep, timeout};
 
@@ -14,7 +15,6 @@ use crate::files::site::{Site, SiteOptions};
 use crate::files::tree::Tree;
 use crate::files::worker::{Crew, Worker};
 use crate::files::{judge, native};
-use crate::report::Event;
 
 /// The options of a load of files.
 #[derive(Clone, Debug, clap::Args)]

@@ -303,4 +303,4 @@ const QUEUE_OPERATIONS: usize = 1_024;
 const REFUSED_PAUSE: Duration = Duration::from_millis(20);
 
 /// The shortest reported gap.
-pub(crate) const GAP_NS_MIN: u64 = 100_000_000;
+pub const GAP_NS_MIN: u64 = 100_000_000;

@@ -26,14 +26,14 @@ pub fn block(seed: u64, number: u64, bytes: usize) -> Block {
 }
 
 /// The same blocks as of [`block`], hashed together.
-pub(crate) fn blocks(seed: u64, numbers: Range<u64>, bytes: usize) -> Vec<Block> {
+pub fn blocks(seed: u64, numbers: Range<u64>, bytes: usize) -> Vec<Block> {
     Block::hash_many(HashCode::Sha2_256, numbers.map(|number| content(seed, number, bytes)))
 }
 
 /// Distinct blocks that overlap in one random buffer, and so need little memory.
 ///
 /// Returns no blocks if `bytes` is too small for random blocks to differ.
-pub(crate) fn overlapping_blocks(seed: u64, count: usize, bytes: usize) -> Vec<Block> {
+pub fn overlapping_blocks(seed: u64, count: usize, bytes: usize) -> Vec<Block> {
     if count == 0 || bytes < DISTINCT_BYTES_MIN {
         return Vec::new();
     }
@@ -45,7 +45,7 @@ pub(crate) fn overlapping_blocks(seed: u64, count: usize, bytes: usize) -> Vec<B
     Block::hash_many(HashCode::Sha2_256, starts.map(|start| buffer.slice(start..start + bytes)))
 }
 
-pub(crate) fn content(seed: u64, number: u64, bytes: usize) -> Vec<u8> {
+pub fn content(seed: u64, number: u64, bytes: usize) -> Vec<u8> {
     let mut content = vec![0; bytes];
     generator(seed ^ number.rotate_left(32), number).fill_bytes(&mut content);
     let name = [seed.to_le_bytes(), number.to_le_bytes()].concat();

@@ -3,7 +3,7 @@
 //! A history file has one operation per line of JSON, in the order of completion.
 //!
 //! ```
-//! use blockraft_load::history::{Action, Observation, Operation, Outcome};
+//! use blockraft_history::history::{Action, Observation, Operation, Outcome};
 //!
 //! let line = r#"{"client":3,"node":1,"action":"put","key":"1220ab","bytes":5,"invoked":10,"returned":25,
 //!     "result":"done","position":{"term":1,"index":9},"effect":"created"}"#;
