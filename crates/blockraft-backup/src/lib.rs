@@ -1,12 +1,13 @@
 //! Incremental backups of a blockraft cluster in an object store.
 //!
-//! A [`Repository`] holds any number of backups, which share their blocks. A backup is one state of the catalog, and
-//! exists once its manifest does. `docs/design/backups.md` has the formats and the reasons.
+//! A [`Repository`] stores any number of backups and deduplicates their blocks. Each backup captures one state of the
+//! catalog, and is complete once its manifest is written. See `docs/design/backups.md` for the formats and the design.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 3, above the seam `blockraft-objects`. `blockraft-objects-s3` opens buckets and folders. The module `backup` of
-//! `blockraft-server` reads a cluster as a [`Source`], and restores into a new data directory.
+//! Layer 3, built on the interface in `blockraft-objects`, which `blockraft-objects-s3` implements for buckets and
+//! directories. The `backup` module of `blockraft-server` reads a cluster as a [`Source`] and restores into a new data
+//! directory.
 //!
 //! # Example
 //!
@@ -23,8 +24,8 @@
 //!
 //! # Limits
 //!
-//! Lists of blocks are sorted in temporary files, so memory grows by less than a byte per block. Calls block their thread
-//! while they sort: don't share a runtime with a node.
+//! Block lists are sorted in temporary files, so memory use grows by less than a byte per block. Sorting blocks the
+//! calling thread, so don't run backups on a node's runtime.
 
 mod bucket;
 mod catalog_chunks;

@@ -1,32 +1,32 @@
-//! A store of IPLD blocks in RocksDB, with large values in blob files.
+//! An IPLD block store on RocksDB that keeps large values in blob files.
 //!
-//! [`RocksStore`] is a [`BlockStore`](blockraft_blocks::BlockStore) for users who already have RocksDB and want a
-//! single kind of file on disk, and for comparisons. A single thread takes all waiting puts and deletes, and writes
-//! them as a batch with one sync.
+//! [`RocksStore`] is a [`BlockStore`](blockraft_blocks::BlockStore) for users who want all their data in RocksDB, and
+//! for benchmark comparisons. It uses group commit: one thread writes all pending puts and deletes as a batch, with one
+//! sync.
 //!
-//! # What it promises
+//! # Guarantees
 //!
-//! All promises of [`BlockStore`](blockraft_blocks::BlockStore). A failed write poisons the store for good.
+//! All guarantees of [`BlockStore`](blockraft_blocks::BlockStore) apply. A failed write permanently poisons the store.
 //!
-//! The bytes of deleted blocks are given back to the disk soon after they exceed those of the other blocks, and 64 MiB.
-//! Meanwhile the disk needs room for another copy of the other blocks.
+//! Disk space is reclaimed soon after the deleted data exceeds both 64 MiB and the size of the live data. Reclaiming it
+//! temporarily requires enough free space for a second copy of the live data.
 //!
-//! # What it doesn't
+//! # Limitations
 //!
 //! - Every byte is written at least twice: to the write-ahead log, then to a blob file. The default store,
-//!   `blockraft-blocks-segment`, writes every byte once.
-//! - RocksDB's replay takes damage in the write-ahead log for the log's end, so blocks can be lost silently. To detect
-//!   the loss, a caller has to compare with its own list of names.
-//! - The store keeps no reserve: on a full disk RocksDB fails, and with it the store.
+//!   `blockraft-blocks-segment`, writes it once.
+//! - RocksDB treats corruption in its write-ahead log as the end of the log, so blocks can be lost silently. To detect
+//!   this, the caller must compare the store with its own block list.
+//! - No disk space is reserved. When the disk is full, RocksDB fails and so does the store.
 //!
 //! # Threads
 //!
-//! `blocks-rocksdb-write` writes, `blocks-rocksdb-read` reads blocks, and `blocks-rocksdb-reclaim` gives back space. Lookups of lengths and listings run on the
-//! caller's thread. All other threads belong to RocksDB.
+//! `blocks-rocksdb-write` writes, `blocks-rocksdb-read` reads blocks, and `blocks-rocksdb-reclaim` reclaims space. Size
+//! lookups and listings run on the caller's thread. All other threads belong to RocksDB.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 2, above `blockraft-blocks`. The crate needs no runtime.
+//! Layer 2, built on `blockraft-blocks`. The crate needs no async runtime.
 //!
 //! # Example
 //!

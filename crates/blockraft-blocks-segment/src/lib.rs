@@ -1,50 +1,49 @@
-//! A store of IPLD blocks in append-only segment files, in which each byte is written once.
+//! An IPLD block store on append-only segment files that writes each byte once.
 //!
-//! [`SegmentStore`] is a [`BlockStore`](blockraft_blocks::BlockStore). A put appends a record (a header with a
-//! checksum, then the block's bytes) to the active segment; one sync makes all waiting puts durable; then the index
-//! learns their locations. The bytes are not copied again, except by compaction, after deletes have left a segment half
-//! dead.
+//! [`SegmentStore`] implements [`BlockStore`](blockraft_blocks::BlockStore). A put appends a record (a checksummed
+//! header and the block data) to the active segment. One sync makes all pending puts durable, and their locations are
+//! then added to the index. The data is copied again only by compaction, once half of a segment has been deleted.
 //!
 //! ```text
 //!   put ──▶ queue (64 MiB) ──▶ blocks-write ──append──▶ 0000000000000007.segment (active)
-//!                                   │ one sync for all that waited
+//!                                   │ one sync for all pending puts
 //!                                   ▼
 //!   put resolves ◀──────────── index: multihash → (segment, offset, length)      RocksDB, rebuildable
 //!                                   ▲
 //!   get ──▶ blocks-read-0..3 ───────┴──read, hash──▶ any segment
 //! ```
 //!
-//! # What it promises
+//! # Guarantees
 //!
-//! - All that [`BlockStore`](blockraft_blocks::BlockStore) promises. A put resolves after the sync that covers its
-//!   bytes, and a block is reported as present only then.
-//! - Recovery tells a torn tail from damage: see [`recovery`]. Damaged blocks are reported, read as damaged, and
-//!   repaired by a put. A segment with a damaged block in use is not compacted, and the block is never reported as
-//!   absent.
-//! - A failed write or sync poisons the store for good. A full disk doesn't: while less than a reserve is free, puts
-//!   are refused, but deletes and compaction go on. Puts are refused in the same way if a quota leaves no room for the
-//!   next extent; the reserve is then not kept, unless the reported free space shows the quota.
-//! - The segment files can be given a bound on their bytes: see [`SegmentStore::bound_bytes`].
-//! - The number of open files is bounded for any number of segments: see [`OpenFiles`]. While the process is at its
-//!   limit of open files, puts that need a new segment are refused; later they succeed again.
-//! - The index can be deleted at any time while the store is closed: the next opening rebuilds it from the segments.
-//!   In a store that was opened by its path, a damaged index is rebuilt as soon as a call meets the damage. Calls wait
-//!   meanwhile; a write that is repeated after the rebuild may report "already present" or "absent". If the
-//!   rebuild finds segments lost or with gaps, all calls fail until the store is opened anew.
+//! - All guarantees of [`BlockStore`](blockraft_blocks::BlockStore) apply. A put completes, and its block is reported
+//!   as present, only after the data is synced.
+//! - Recovery distinguishes a torn final write from corruption: see [`recovery`]. A corrupt block is reported as
+//!   damaged, never as absent, and putting it again repairs it. A segment with a corrupt live block is not compacted.
+//! - A failed write or sync permanently poisons the store, but a full disk does not. While free space is below the
+//!   reserve, puts are rejected and deletes and compaction continue. Puts are also rejected if a disk quota prevents
+//!   allocating the next extent; in that case the reserve is kept only if the reported free space reflects the quota.
+//! - [`SegmentStore::bound_bytes`] limits the total size of the segment files.
+//! - The number of open files is limited regardless of the number of segments: see [`OpenFiles`]. Puts that need a new
+//!   segment are rejected for as long as the process is at its file descriptor limit.
+//! - You can delete the index while the store is closed; it is rebuilt from the segments on the next open. A store
+//!   opened by path also rebuilds its index as soon as a call finds it corrupt. Calls wait for the rebuild, and a write
+//!   retried after it may report "already present" or "absent". If the rebuild finds missing segments or gaps, all
+//!   calls fail until the store is reopened.
 //!
 //! # Threads
 //!
-//! `blocks-write` owns all writing, compaction included. `blocks-read-0` to `blocks-read-3` read and verify. Look-ups
-//! in the index (`has`, `stat`, `list`) run on the caller's thread. Now and then `table-write` passes the
-//! index's recent changes to RocksDB. All further threads belong to RocksDB.
+//! `blocks-write` performs all writes, including compaction. `blocks-read-0` to `blocks-read-3` read and verify blocks.
+//! Index lookups (`has`, `stat`, `list`) run on the caller's thread. `table-write` periodically writes index changes to
+//! RocksDB. All other threads belong to RocksDB.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 3, above `blockraft-blocks`. It knows nothing of Raft, and needs no runtime.
+//! Layer 3, built on `blockraft-blocks`. It is independent of Raft and needs no async runtime.
 //!
 //! # When not to use it
 //!
-//! When most blocks are under 200 bytes: the overhead is 72 bytes per record, and about 60 in the index.
+//! The store is inefficient if most blocks are under 200 bytes: each block adds 72 bytes in its segment and about 60 in
+//! the index.
 //!
 //! # Example
 //!

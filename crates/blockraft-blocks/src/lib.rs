@@ -1,9 +1,9 @@
-//! Blocks named by their content, and the traits of stores for them.
+//! Content-addressed blocks and the block store traits.
 //!
-//! A [`Block`] exists only if its bytes hash to its [`Multihash`], so a block needs no further check. A [`BlockStore`]
-//! keeps blocks by multihash: CIDv0, CIDv1 and every codec of the same bytes lead to one block. Text and binary
-//! [`Cid`]s from outside are parsed strictly, by the same rules everywhere. For the types of the crates `cid`
-//! and `multihash`, see [`convert`].
+//! A [`Block`] can only be constructed from bytes that match its [`Multihash`], so it needs no further verification. A
+//! [`BlockStore`] is keyed by multihash: all CIDs of the same bytes and hash function refer to one block, whatever
+//! their version or codec. The same strict rules apply wherever a text or binary [`Cid`] is parsed. See [`convert`] for
+//! conversions to the types of the `cid` and `multihash` crates.
 //!
 //! ```text
 //!   bytes from a client                    a CID from a client
@@ -14,20 +14,20 @@
 //!                                    verified on each read)
 //! ```
 //!
-//! # What it promises
+//! # Guarantees
 //!
-//! - No [`Block`] with wrong bytes can be made, and no store that passes the [`suite`] returns one.
-//! - Parsing is total: any input gives a value or a named error, and never a panic or an unbounded allocation.
+//! - A [`Block`] always matches its hash, including any block returned by a store that passes the [`suite`].
+//! - Parsing returns a value or a typed error for any input. It never panics or allocates without limit.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 0: it knows nothing of Raft, networks or files. The stores on disk, `blockraft-blocks-segment` and
-//! `blockraft-blocks-rocksdb`, are built on top and pass the same [`suite`].
+//! Layer 0, independent of Raft, networking and files. The on-disk stores, `blockraft-blocks-segment` and
+//! `blockraft-blocks-rocksdb`, build on this crate and pass the same [`suite`].
 //!
 //! # When not to use it
 //!
-//! To follow links between blocks. Only a codec knows the meaning of a block's bytes, and stores neither know nor keep
-//! codecs.
+//! This crate can't follow links between blocks, because that requires a codec and stores don't record codecs. Use
+//! `blockraft-graph` for that.
 //!
 //! # Example
 //!

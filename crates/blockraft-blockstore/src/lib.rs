@@ -1,7 +1,7 @@
-//! A blockraft cluster behind the trait [`Blockstore`](blockstore::Blockstore) of the crate `blockstore`.
+//! Implements the `blockstore` crate's [`Blockstore`](blockstore::Blockstore) trait for a blockraft cluster.
 //!
-//! Programs that take any such store, like Bitswap implementations, keep their blocks in the cluster: a block is
-//! durable on a quorum once a put returns, and reads see every earlier write.
+//! Programs that use this trait, such as Bitswap implementations, can store their blocks in the cluster. A block is
+//! durable on a quorum when its put returns, and reads see every earlier write.
 //!
 //! ```no_run
 //! use std::path::Path;
@@ -24,9 +24,10 @@
 //!
 //! # Differences from other stores
 //!
-//! - The bytes have to match the CID; others are refused with [`CidError::InvalidCid`](blockstore::block::CidError::InvalidCid).
+//! - Data that doesn't match its CID is rejected with
+//!   [`CidError::InvalidCid`](blockstore::block::CidError::InvalidCid).
 //! - Bytes inside an identity CID aren't stored: such a block is always present.
-//! - The codec of a CID doesn't matter: the cluster names blocks by multihash.
+//! - The codec of a CID is ignored, because the cluster identifies blocks by multihash.
 //! - A pinned block can't be removed.
 
 pub mod cluster_blockstore;

@@ -1,14 +1,14 @@
-//! The catalog's table on RocksDB.
+//! RocksDB storage for the catalog.
 //!
-//! The table is a separate database with one column family and without a write-ahead log: the Raft log has this role. A
-//! batch costs no sync; a flush writes the write-behind buffers and the memtable out.
+//! The table is a separate database with one column family. It has no write-ahead log, because the Raft log serves that
+//! purpose. Writing a batch doesn't sync; a flush persists the write-behind buffers and the memtable.
 //!
 //! The crate is not a general key-value store, and not suited for writes that must be durable at once.
 //!
-//! # Place in the workspace
+//! # Dependencies
 //!
-//! Floor 3, an adapter for the [`Table`](blockraft_catalog::Table) of `blockraft-catalog`. The adapter knows neither
-//! rows nor commands.
+//! Layer 3. It implements the [`Table`](blockraft_catalog::Table) trait used by `blockraft-catalog`, and doesn't
+//! interpret rows or commands.
 //!
 //! # Example
 //!
@@ -29,27 +29,26 @@
 //!
 //! # The contract
 //!
-//! 1. [`create`](RocksTable::create) formats an empty place, and [`open`](RocksTable::open) refuses an unformatted
-//!    place: an emptied directory never passes for an empty catalog.
-//! 2. A place is open once, in one process.
-//! 3. After a crash the table shows the state after one of its batches, and never an older state than the last flush.
-//!    Dropping the table flushes as much as possible.
-//! 4. The database shares its place with no other data, least of all with a log that recycles its write-ahead logs: in
-//!    such a database, RocksDB refuses writes without a write-ahead log.
+//! 1. [`create`](RocksTable::create) initializes an empty directory, and [`open`](RocksTable::open) rejects an
+//!    uninitialized one, so a wiped directory is never mistaken for an empty catalog.
+//! 2. A directory can be open only once, in one process.
+//! 3. After a crash, the table recovers to a batch boundary no older than the last flush. Dropping the table flushes as
+//!    much as possible.
+//! 4. The database must not be shared with other data. In particular, RocksDB rejects writes that bypass the
+//!    write-ahead log in a database that recycles its write-ahead log files, as a Raft log may.
 //!
 //! # Errors
 //!
-//! [`OpenError`] and [`CreateError`] describe the problem with the place. A failed write or flush is final: RocksDB is
-//! configured not to resume on its own.
+//! [`OpenError`] and [`CreateError`] describe problems with the directory. A failed write or flush is fatal, and
+//! RocksDB's automatic recovery is disabled.
 //!
 //! # Limits
 //!
 //! [`RocksTableOptions`] limits the memory to two memtables, the write-behind buffers, a key filter of up to 16 memtables
 //! and the cache, plus a few MiB for RocksDB itself.
 //!
-//! Memory doesn't grow with the catalog. A cache of 32 MiB has room for the filters of about ten
-//! million blocks; with more blocks, a look-up of an absent block reads a few KiB. [`RocksTable::open_bounded`] limits
-//! the number of open files.
+//! Memory doesn't grow with the catalog. A cache of 32 MiB fits the filters of about ten million blocks; with more
+//! blocks, a look-up of an absent block reads a few KiB. [`RocksTable::open_bounded`] limits the number of open files.
 
 pub mod options;
 pub mod place;

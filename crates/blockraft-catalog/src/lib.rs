@@ -1,31 +1,28 @@
-//! The replicated state machine of visible blocks and of the pins that hold them.
+//! The catalog: the replicated state machine that records which blocks exist and which pins protect them.
 //!
-//! Committed log entries go in, one after the other. Out come the outcome of each command and the changes that concern
-//! the bytes of blocks. All replicas that applied the same entries hold the same catalog.
+//! The catalog applies committed log entries in order. It returns each command's outcome and the effects on stored
+//! block data. Replicas that have applied the same entries have identical catalogs.
 //!
-//! A block is visible from its put to its delete. Besides, the catalog keeps three things:
+//! A block is visible from the time it is put until it is deleted. The catalog also records:
 //!
-//! - the links between blocks, as reported by clients that can read the blocks;
-//! - pins: a pin holds one block or the whole graph below a root;
-//! - imports: blocks that are put or found while an import is open are not collected.
+//! - links between blocks, reported by clients that can decode the blocks;
+//! - pins, each of which protects one block or the whole DAG below a root;
+//! - imports, which protect blocks from garbage collection if they are put or found while the import is open.
 //!
-//! There are two kinds of pins. One [command](Command::Pin) sets an immediate pin, and walks through the whole graph. A
-//! [gradual pin](GradualPin) takes hold of a graph of any size in many steps, each at a bounded cost, and gives the
-//! blocks back in the same way.
+//! There are two kinds of pins. An immediate pin is created by one [command](Command::Pin), which traverses the whole
+//! DAG. A [gradual pin](GradualPin) pins and unpins a DAG of any size in many steps of limited cost.
 //!
-//! Applying the command for an immediate pin decides whether the pin is complete: the catalog walks the links and
-//! refuses the pin if a block or its links are missing ([`CatalogReader::reach`] names the missing parts). For each
-//! block the catalog counts the pins that cover the block. A collector therefore asks for [the blocks without a pin](CatalogReader::collectable)
-//! and has no mark phase.
+//! An immediate pin is rejected if the traversal finds that a block or its links are missing; [`CatalogReader::reach`]
+//! lists what is missing. The catalog keeps a pin count for each block, so garbage collection needs no mark phase and
+//! simply lists [the unpinned blocks](CatalogReader::collectable).
 //!
-//! The catalog is not a block store: it knows names, lengths and positions, and with a bucket the [packs](cold), but
-//! never where a member keeps the bytes. It reads no clock, draws no random number and keeps no map whose order could
-//! differ between replicas.
+//! The catalog stores metadata only: multihashes, sizes, log positions and, with tiered storage, [packs](cold). It
+//! doesn't know where a member stores block data. It is deterministic, and uses no clock, randomness or unordered map.
 //!
-//! # Place in the workspace
+//! # Dependencies
 //!
-//! Floor 1, on `blockraft-types` and `blockraft-blocks`. The catalog needs an ordered table ([`Table`]): this crate has
-//! one in memory, and `blockraft-catalog-rocksdb` has one on disk. `blockraft-node` applies the entries that
+//! Layer 1, built on `blockraft-types` and `blockraft-blocks`. The catalog needs an ordered table ([`Table`]): this
+//! crate has one in memory, and `blockraft-catalog-rocksdb` has one on disk. `blockraft-node` applies the entries that
 //! `blockraft-driver` reports as committed.
 //!
 //! # Example
@@ -53,23 +50,22 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # The owner's duties
+//! # Caller requirements
 //!
-//! 1. Apply every committed entry, also entries without a command, in the order of the log, from [`Catalog::state`] on.
-//! 2. Stop the member at any [`ApplyError`]: an entry is never skipped.
-//! 3. Perform the effects, in order. After a restart, entries after the catalog's position are applied again and give
-//!    their effects again. Effects of entries at or before the position do not come back, so state derived from them
-//!    must be rebuilt from the rows and the log.
-//! 4. Compact the log only up to the position that a [`CatalogFlusher`] returned.
-//! 5. If a member needs entries that were compacted, copy the state of another member: read the state there
-//!    through an [`Export`], rebuild the state here with a [`SnapshotImporter`], and [install](Catalog::install) it between
-//!    two entries. A catalog that is ahead of its log at a start was installed before a crash, and the log wasn't reset
-//!    to the snapshot yet.
+//! 1. Apply every committed entry in log order, including entries without a command, starting from [`Catalog::state`].
+//! 2. Stop the member on any [`ApplyError`]. Never skip an entry.
+//! 3. Perform the effects in order. After a restart, entries after the catalog's position are reapplied and produce
+//!    their effects again. Earlier effects are not repeated, so rebuild any state derived from them from the rows and
+//!    the log.
+//! 4. Compact the log only up to a position returned by a [`CatalogFlusher`].
+//! 5. If a member needs compacted entries, transfer a snapshot: read it from another member with an [`Export`], receive
+//!    it with a [`SnapshotImporter`], and [install](Catalog::install) it between two entries. If the catalog is ahead
+//!    of the log at startup, the member crashed after installing a snapshot and before resetting the log.
 //!
 //! # Errors
 //!
-//! One enum per operation. [`batch::PushError`] is for makers of batches. Every other error is a reason to stop, since
-//! committed bytes and the local table can't be corrected by a retry.
+//! Each operation has its own error enum. [`batch::PushError`] occurs while building a batch. All other errors are
+//! fatal, because a retry can't fix committed data or the local table.
 //!
 //! # Limits
 //!
@@ -78,12 +74,12 @@
 //! - Per page of a listing: 1,000 rows.
 //! - Sessions: 4,096, with 4,096 outcomes in each and 131,072 in all. Beyond a limit the least recently used session
 //!   expires.
-//! - Imports: 1,024. Beyond the limit no import is opened.
-//! - Links: 4,032 KiB per vertex (before version 5 of batches, 10,000 links and 512 KiB), and 4 codecs per block.
+//! - Imports: 1,024. Further imports are rejected.
+//! - Links: 4,032 KiB per vertex (before batch version 5, 10,000 links and 512 KiB), and 4 codecs per block.
 //! - Steps of gradual pins: 1,024 vertices, and 10,000 links before the last vertex. A batch has at most 16 steps. The
 //!   number of steps and pins is not limited.
-//! - Immediate recursive pins: 65,536 vertices with 1,048,576 links. Setting or removing a pin of this size reads and writes as
-//!   much when the command is applied.
+//! - Immediate recursive pins: 65,536 vertices with 1,048,576 links. The I/O needed to add or remove such a pin is
+//!   proportional to its size.
 
 pub mod audit;
 pub mod catalog;

@@ -1,29 +1,27 @@
-//! The native client: operations on a blockraft cluster over QUIC, with failover and verified blocks.
+//! The native client for a blockraft cluster, with failover and block verification, over QUIC.
 //!
-//! A [`Client`] knows the members of one cluster and sends its requests to one of them. When the member dies, stops or
-//! is cut off, the client continues with another, even with members that only the cluster named and not the
-//! configuration. A run of small writes goes [straight to the leader](Client::route_small_writes_to_leader).
+//! A [`Client`] sends its requests to one member of the cluster. If that member crashes, stops or becomes unreachable,
+//! the client fails over to another, including members that it discovered from the cluster. Consecutive small writes
+//! are sent [directly to the leader](Client::route_small_writes_to_leader).
 //!
-//! The client hashes every received block. It remembers the highest position of all answers, so that reads never go
-//! back in time. Writes belong to a session: a write without an answer can be repeated, and the cluster carries it out
-//! once. The client has no cache and doesn't interpret the content of blocks.
+//! The client has no cache and doesn't interpret block contents.
 //!
 //! ```text
 //!   put · get · has · stat · delete · list          status_of · status_all
 //!            │                                             │
-//!        batches        cut to what one request may hold   │
+//!        batches        split to fit the request limits    │
 //!            │                                             │
-//!        attempts       which member, when again, until when
+//!        attempts       member selection, retries and deadlines
 //!            │                                             │
-//!         slots         one connection per member, and whether it lives
+//!         slots         one connection per member, and its health
 //!            │                                             │
 //!            └──────────────▶ blockraft-transport-quic ◀───┘
 //! ```
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 5: the client speaks the protocol of `blockraft-wire` over `blockraft-transport-quic` and knows nothing of a
-//! node's internals. The module [`types`] re-exports what callers need of the crates below.
+//! Layer 5. The client speaks the `blockraft-wire` protocol over `blockraft-transport-quic` and is independent of node
+//! internals. The [`types`] module re-exports the lower-layer types that callers need.
 //!
 //! # Example
 //!
@@ -48,39 +46,38 @@
 //!
 //! # Guarantees
 //!
-//! 1. *No wrong bytes.* A block that doesn't match its hash is traced (`received_wrong_bytes`) and requested from
-//!    another member.
-//! 2. *No write twice.* Writes belong to a session, opened with the first write. After a lost answer the client repeats
-//!    the write, at the same or at another member, and the cluster carries it out once. The result is `Unknown` only if
-//!    no member answers in time, or if the session has expired: a cluster keeps 4,096 sessions and drops the least
-//!    recently used. [`OnUnknown::Surface`] puts without a session.
-//! 3. *Monotonic reads.* Each request carries the highest [`position`](Client::position) of all earlier answers.
-//! 4. *Fast failover.* A dead node nearby costs reads and writes of the session less than 300 ms, with a closed port as
-//!    well as with a silent connection. A put without a session ends as `Unknown`: in the same time if the port is
-//!    closed, otherwise after [`silence_max`](ClientOptions::silence_max).
-//! 5. *Bounded time.* Every call, or every batch of a `…_many`, ends within
-//!    [`request_time_max`](ClientOptions::request_time_max), unless its blocks are still moving over a slow link.
-//!    A put that met full disks or was carried out in part may take up to 40 s more.
+//! 1. *Verified reads.* Every received block is hashed. A mismatch is logged (`received_wrong_bytes`), and the block is
+//!    requested from another member.
+//! 2. *No duplicate writes.* The first write opens a session. If a response is lost, the client retries on the same or
+//!    another member, and the cluster applies the write once. The result is `Unknown` only if no member responds in
+//!    time or the session has expired; a cluster keeps the 4,096 most recently used sessions. With
+//!    [`OnUnknown::Surface`], puts don't use a session.
+//! 3. *Monotonic reads.* Each request carries the highest [`position`](Client::position) of any earlier response.
+//! 4. *Fast failover.* The failure of a nearby node delays reads and session writes by less than 300 ms, whether its
+//!    port is closed or it stops responding. A put without a session returns `Unknown`: within the same time if the
+//!    port is closed, otherwise after [`silence_max`](ClientOptions::silence_max).
+//! 5. *Timeouts.* Each call, or each batch of a `…_many` call, finishes within
+//!    [`request_time_max`](ClientOptions::request_time_max), unless blocks are still being transferred over a slow
+//!    link. A put that hits full disks or is partly applied may take up to 40 s longer.
 //!
-//! Any call may be cancelled. A cancelled read has no effect. A cancelled write may still be carried out, until a later
-//! write of the same block is done.
+//! Any call can be cancelled. A cancelled read has no effect. A cancelled write may still be applied until a later
+//! write of the same block completes.
 //!
 //! # Errors
 //!
-//! One enum per operation, with the same variants: `Unavailable` (not carried out: try again later), `Unknown` (perhaps
-//! carried out), `Refused` (a repetition will fail too).
+//! Each operation has its own error enum, with the variants `Unavailable` (not applied; retry later), `Unknown`
+//! (possibly applied) and `Refused` (a retry would also fail).
 //!
 //! # Limits
 //!
-//! At most [`requests_max`](ClientOptions::requests_max) requests are under way at once; further calls wait. A batch
+//! At most [`requests_max`](ClientOptions::requests_max) requests are in flight at once; further calls wait. A batch
 //! holds at most [`BLOCKS_MAX`](blockraft_wire::client::BLOCKS_MAX) blocks and
-//! [`batch_bytes_max`](ClientOptions::batch_bytes_max) bytes, or a single longer block. Between the oldest
-//! unanswered write of the session and the newest lie at most 4,096 blocks; further writes wait.
+//! [`batch_bytes_max`](ClientOptions::batch_bytes_max) bytes, or a single larger block. A session can run at most 4,096
+//! blocks ahead of its oldest unacknowledged write; further writes wait.
 //!
-//! The client runs three kinds of tasks: dialling a member, once per connection; sending small writes that share a
-//! request; asking for the current members, every two seconds while the client is used, and every 100 ms while a small
-//! write waits at the leader. If all known members are replaced while a client is idle, the client finds no member and
-//! needs a new address.
+//! The client spawns tasks to open connections, to send batched small writes and to refresh the member list. It
+//! refreshes the list every two seconds while in use, and every 100 ms while a small write is pending at the leader. If
+//! all known members are replaced while the client is idle, you must give it a new address.
 
 pub mod access;
 mod attempts;

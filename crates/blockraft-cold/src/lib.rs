@@ -1,11 +1,12 @@
-//! What a blockraft member does with a bucket: packing, eviction, cold reads, checkpoints and the removal of packs.
+//! Tiered storage in a bucket: packing, eviction, cold reads, checkpoints and pack removal.
 //!
-//! The catalog decides what exists and where; this crate moves the bytes. `docs/design/bucket.md` has the rules.
+//! The catalog records which blocks exist and where; this crate moves the data. See `docs/design/bucket.md` for the
+//! design.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 3. The code is asynchronous but needs no runtime: all time, chance and I/O come from a [`Host`].
-//! `blockraft-node` is the host of a real member, and the simulator runs the same code in virtual time.
+//! Layer 3. The code is async but runtime-independent: a [`Host`] provides time, randomness and I/O. `blockraft-node`
+//! is the host in production, and the simulator runs the same code in virtual time.
 //!
 //! ```text
 //!   Chores::lead    on the leader:    queue  checkpoint (point)  expiry  tidy (repack, removal)  sweep (rescue)  purge  scrub
@@ -14,11 +15,11 @@
 //!   Uploader        one pack: reserve, upload, read back, locate, seal
 //! ```
 //!
-//! # The owner's duties
+//! # Caller requirements
 //!
-//! 1. Poll [`Chores::serve`] while the member runs, and [`Chores::lead`] while it leads. Either may be dropped at any
-//!    moment. A deposed leader that goes on does no harm.
-//! 2. Count the bytes of each stored copy in the [`Gauge`].
+//! 1. Poll [`Chores::serve`] while the member is running, and [`Chores::lead`] while it is the leader. Both can be
+//!    dropped at any time, and it is safe if a former leader keeps polling.
+//! 2. Add the size of each locally stored block to the [`Gauge`].
 
 mod backlog;
 mod checkpoint;

@@ -1,56 +1,54 @@
 //! A Raft member as a pure state machine without I/O.
 //!
-//! Time and randomness come from the caller, as ticks and as a seed.
+//! The caller supplies time as ticks, and randomness as a seed.
 //!
 //! # Overview
 //!
 //! [Raft](https://raft.github.io/raft.pdf) replicates a log of entries to several members, so that the log survives the
-//! loss of any minority. For newcomers: time is divided into *terms*, with at most one *leader* per term, elected by a
-//! majority. Only the leader appends entries and sends them to the *followers*; a follower accepts an entry only if the
-//! logs agree before that entry. An entry that is durable on a majority is *committed*: every later leader holds
-//! committed entries, because members refuse votes to candidates with older logs. A follower that hears no leader for a
-//! while becomes a *candidate* in a new term. First, as a *pre-candidate*, the follower asks whether an election could
-//! be won, so that a hopeless campaign disturbs no member. Every member applies the committed entries in order to a
-//! local copy of the state.
+//! loss of any minority. Time is divided into *terms*, with at most one *leader* per term, elected by a majority. Only
+//! the leader appends entries and sends them to the *followers*; a follower accepts an entry only if the logs agree
+//! before that entry. An entry that is durable on a majority is *committed*: every later leader holds committed
+//! entries, because members refuse votes to candidates with older logs. A follower whose election timeout expires
+//! becomes a *candidate* in a new term. First, as a *pre-candidate*, the follower asks whether an election could be
+//! won, so that an election that it would lose doesn't disrupt the group. Every member applies the committed entries in
+//! order to a local copy of the state.
 //!
-//! Membership is decided in the same log. A *configuration* is in force as soon as the entry is appended. A change of
-//! voters passes through a *joint* configuration, which needs majorities of both the old and the new voters. A
-//! *learner* is a member that receives the log and counts in no majority.
+//! Membership changes go through the same log. A *configuration* takes effect as soon as its entry is appended.
+//! Changing the voters uses *joint* consensus, which requires majorities of both the old and the new voters. A
+//! *learner* receives the log but doesn't count towards a quorum.
 //!
 //! [`Raft`] is one member: [`step`](Raft::step) takes an input, [`take_ready`](Raft::take_ready) returns the effects to
 //! perform. `step` cannot fail, and no message from a peer can make `step` panic. `Raft` is a plain value (`Clone`,
 //! `Eq`, `Hash`), so the same code runs in production, in a simulator and under a model checker.
 //!
-//! The crate is *not* a server: seconds, sockets and files are unknown here, and of an entry only the head is read,
-//! never the body. Memory use depends on the number of terms in the log and on the uncommitted entries. Steady
-//! replication allocates nothing if the caller [gives buffers back](Raft::refill_ready).
+//! The crate is not a server: it has no clock, sockets or files, and reads only entry headers. Memory use depends on
+//! the number of terms in the log and of uncommitted entries. Steady-state replication doesn't allocate if the caller
+//! [returns the buffers](Raft::refill_ready).
 //!
 //! # Vocabulary
 //!
-//! The terms of the Raft paper, and a few more:
+//! The API uses the terms of the Raft paper, plus these:
 //!
-//! - A **head** is the part of an entry that consensus reads: *position* (term and index), kind, size and digests. The
-//!   **body** is the command; bulk data that a command only names is the **payload**.
-//! - The **chain digest** of an entry covers the entry and all entries before. Position and chain digest form a
+//! - A **head** is an entry's header: its *position* (term and index), kind, size and digests. The **body** is the
+//!   command. A **payload** is bulk data that a command refers to but doesn't contain.
+//! - An entry's **chain digest** is a hash of that entry and all earlier ones. With the position, it forms a
 //!   [`LogPoint`].
-//! - The **anchor** is the point after which the log begins: the last compaction or snapshot, or *genesis*.
-//! - A **batch** ([`Persist`]) has to become durable as a whole. Every batch has a *ticket*, for which the disk gives a
-//!   *receipt*; a **sealed** message leaves only with that receipt. So no promise leaves before it is durable.
-//! - The **gate** belongs to the caller and holds an append back until the payloads of the entries are durable on this
-//!   node.
-//! - A **group** is one log with its members; a node may have many groups. An *incarnation* names a node's data
-//!   directory: a node that lost the directory comes back as a stranger.
-//! - A **stream** is one attempt at replication to one follower, a **round** one heartbeat to all members, a
-//!   **campaign** one ballot. An answer names its stream, round or campaign, so that late answers can be told from
-//!   current answers.
+//! - The **anchor** is the point just before the first log entry: the last compaction or snapshot, or *genesis*.
+//! - A **batch** ([`Persist`]) must be persisted atomically. Its *ticket* is exchanged for a *receipt* once it is
+//!   durable. A **sealed** message can only be sent with that receipt, so nothing is acknowledged before it is durable.
+//! - The **gate**, implemented by the caller, delays an append until its payloads are durable on this node.
+//! - A **group** is one log and its members; a node can belong to many groups. An *incarnation* identifies a node's
+//!   data directory, so a node that lost its directory is treated as an unknown peer.
+//! - A **stream** is one replication attempt to one follower, a **round** is one heartbeat to all members, and a
+//!   **campaign** is one election attempt. Responses carry these identifiers so that stale ones can be recognized.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 1, above `blockraft-types`. `blockraft-driver` runs it in production.
+//! Layer 1, built on `blockraft-types`. `blockraft-driver` runs it in production.
 //!
 //! # Example
 //!
-//! Three members in a loop, with a network that loses no message and a disk that is durable at once:
+//! Three members in a loop, with a lossless network and instantly durable storage:
 //!
 //! ```
 //! use std::collections::VecDeque;
@@ -118,75 +116,78 @@
 //! assert_eq!(logs[1], logs[2]);
 //! ```
 //!
-//! # Three walks through the code
+//! # Code walkthroughs
 //!
-//! The stories are the scripts in `tests/scripts`: plain text, run as tests.
+//! Script numbers refer to the plain-text test scenarios in `tests/scripts`.
 //!
-//! **One append** (Raft paper, sections 5.3 and 5.4; story 01, and 03 for figure 8)
+//! **Appending an entry** (Raft paper, sections 5.3 and 5.4; script 01, and 03 for figure 8)
 //!
 //! 1. [`Input::Propose`] reaches `Leader::propose`, which appends the heads to the log and to the next batch.
 //! 2. [`take_ready`](Raft::take_ready) returns the batch as [`Persist`] and, from `Progress::next_range`, an
-//!    [`AppendRange`] for each follower with room in the window: the leader's disk and the network work in parallel
-//!    (thesis 10.2.1).
+//!    [`AppendRange`] for each follower whose in-flight window isn't full: the leader's disk and the network work in
+//!    parallel (thesis 10.2.1).
 //! 3. `Follower::append` refuses unless the preceding entry matches. Otherwise the follower drops conflicting entries,
-//!    appends new entries, and seals the answer until the entries are durable.
+//!    appends new entries, and seals the response until the entries are durable.
 //! 4. `Leader::append_answered` records the follower's progress. `Leader::advance_commit` commits what a majority holds
 //!    durably, through an entry of the leader's own term; the leader's own copy counts like any other, by its receipt.
-//! 5. [`Ready::committed`] names the entries to apply. Followers learn the commit index with the next append or
+//! 5. [`Ready::committed`] lists the entries to apply. Followers learn the commit index with the next append or
 //!    heartbeat.
 //!
-//! **One election** (Raft paper, sections 5.2 and 5.4.1; thesis 9.6; stories 01 and 02)
+//! **Electing a leader** (Raft paper, sections 5.2 and 5.4.1; thesis 9.6; scripts 01 and 02)
 //!
-//! 1. `Follower::tick` finds the election timeout over, and `Candidate::begin_pre_vote` asks all members for a
-//!    pre-vote. No term and no vote changes.
-//! 2. A member that heard a leader recently refuses (`Raft::receive_vote_request`, thesis 4.2.3). Other members agree
-//!    if their vote is free and the candidate's log is not older than their own (`Member::answer_vote`).
+//! 1. `Follower::tick` detects the election timeout, and `Candidate::begin_pre_vote` asks all members for a pre-vote.
+//!    No term and no vote changes.
+//! 2. A member that recently heard from a leader refuses (`Raft::receive_vote_request`, thesis 4.2.3). Other members
+//!    agree if they haven't voted for another candidate and the candidate's log is not older than their own
+//!    (`Member::answer_vote`).
 //! 3. With a majority, `Candidate::begin_vote` enters the next term, votes for the candidate itself and requests real
-//!    votes. Before term and vote are durable, no request or answer leaves, and the candidate's own vote isn't counted.
+//!    votes. Until the term and vote are durable, no request or response is sent, and the candidate's own vote isn't
+//!    counted.
 //! 4. With a majority again, `Leader::begin` appends a no-op. Committing the no-op commits all entries before.
-//! 5. A member that sees a higher term enters that term and follows (`Raft::receive`). A leader that a majority no
-//!    longer answers steps down (`Leader::tick`, thesis 6.2).
+//! 5. A member that sees a higher term enters that term and follows (`Raft::receive`). A leader that loses contact with
+//!    a majority steps down (`Leader::tick`, thesis 6.2).
 //!
-//! **One change of members** (Raft paper, section 6; thesis, chapter 4; stories 15 and 16)
+//! **Changing the membership** (Raft paper, section 6; thesis, chapter 4; scripts 15 and 16)
 //!
-//! 1. A new member is added as a learner and catches up, with a snapshot if the leader's log is compacted. A new
-//!    leader sends entries to learners only after its first commit (`gets_entries` in `leader.rs`).
+//! 1. A new member is added as a learner and catches up, with a snapshot if the leader's log is compacted. A new leader
+//!    sends entries to learners only after its first commit (`gets_entries` in `leader.rs`).
 //! 2. `Leader::change_members` begins a change only when an entry of the leader's term is committed, no other change is
-//!    under way, the promoted members have caught up, and the new majorities answer. `reconfiguration::plan` makes the
-//!    joint configuration.
-//! 3. The joint configuration is in force at once (`Member::append_all`), on the leader and on each follower that appends
-//!    the entry; a truncation restores the previous configuration. Every `Electorate` now needs both majorities.
+//!    in progress, the promoted members have caught up, and the new majorities are reachable. `reconfiguration::plan`
+//!    makes the joint configuration.
+//! 3. The joint configuration takes effect immediately (`Member::append_all`), on the leader and on each follower that
+//!    appends the entry; a truncation restores the previous configuration. Every `Electorate` now needs both
+//!    majorities.
 //! 4. Once the joint configuration is committed, the present or a later leader appends the configuration without the
-//!    old voters (`Leader::go_on_with_change`). A removed leader hands over when the removal is committed; other
-//!    removed members are notified for a while (`Departures`).
+//!    old voters (`Leader::go_on_with_change`). A removed leader transfers leadership when the removal is committed;
+//!    other removed members are notified for a while (`Departures`).
 //! 5. If the joint configuration can't be committed, the leader that began the change may return to the old
 //!    configuration (`Leader::revertible`).
 //!
-//! # Where each promise is kept
+//! # Where each safety property is enforced
 //!
-//! | promise | kept by |
+//! | property | enforced by |
 //! |---|---|
 //! | Election Safety (5.2): one leader per term | `Member` forgets a vote only when the term grows, and seals every message that names a term until the term is durable; `Electorate` computes majorities |
 //! | Leader Append-Only (5.3) | only `Follower::append` truncates |
 //! | Log Matching (5.3) | `match_prev` and `merge` of `follower.rs`, by terms; chain digests prove the match where they are held |
 //! | Leader Completeness (5.4) | `Member::answer_vote` compares logs; `Leader::advance_commit` never commits an entry of an older term by counting |
 //! | State Machine Safety (5.4.3) | `Member::commit_to` and `Member::truncate_from` assert it; `Member::take_committed` returns only durable entries |
-//! | the same, although a disk lost acknowledged entries | `Recovery`, the rule and the proof; story 17 |
-//! | no promise before its durability | `Durability` numbers the batches, [`Sealed`] waits |
+//! | State Machine Safety after a disk loses acknowledged entries | `Recovery`, which documents the rule and its proof; script 17 |
+//! | nothing is acknowledged before it is durable | `Durability` numbers the batches, [`Sealed`] waits |
 //! | any two majorities that could decide at the same time share a member (6) | `Leader::plan_change`, `reconfiguration`, `MembershipHistory` |
-//! | a read sees every write that was answered before the read began (thesis 6.4) | `Reads`, `Leader::may_read` |
-//! | a late answer has no effect beyond what the answer proves | `Progress` by stream, except for acknowledgements; `Candidate` by campaign, `Reads` by round |
+//! | a read sees every write that was acknowledged before the read began (thesis 6.4) | `Reads`, `Leader::may_read` |
+//! | a stale response can't be mistaken for a current one | `Progress` by stream, except for acknowledgements; `Candidate` by campaign, `Reads` by round |
 //!
 //! # Reading order
 //!
-//! From inputs and outputs, over the roles, to the state below. `cargo xtask arrows core` draws the dependencies
-//! between the files.
+//! Start with the inputs and outputs, then read the roles and finally their state. `cargo xtask arrows core` prints the
+//! dependencies between the files.
 //!
-//! | file | is about |
+//! | file | contents |
 //! |---|---|
 //! | [`input.rs`](../src/blockraft_core/input.rs.html) | the inputs of a member |
 //! | [`ready.rs`](../src/blockraft_core/ready.rs.html) | the effects to perform |
-//! | [`append_range.rs`](../src/blockraft_core/append_range.rs.html) | an append as an order: the caller adds the entries |
+//! | [`append_range.rs`](../src/blockraft_core/append_range.rs.html) | an append request, which the caller fills with entries |
 //! | [`sealed.rs`](../src/blockraft_core/sealed.rs.html) | messages that wait for the disk |
 //! | [`log_point.rs`](../src/blockraft_core/log_point.rs.html) | a position with its chain digest |
 //! | [`snapshot.rs`](../src/blockraft_core/snapshot.rs.html) | the replacement for the beginning of a log (section 7) |
@@ -196,84 +197,83 @@
 //! | [`transition.rs`](../src/blockraft_core/transition.rs.html) | changes of role, as the roles request them |
 //! | [`follower.rs`](../src/blockraft_core/follower.rs.html) | takes entries (5.3), waits for a leader (5.2) |
 //! | [`candidate.rs`](../src/blockraft_core/candidate.rs.html) | asks for votes (5.2, thesis 9.6) |
-//! | [`leader.rs`](../src/blockraft_core/leader.rs.html) | orders entries, commits (5.4.2), confirms reads, changes members, hands over |
-//! | **what a leader keeps** | |
+//! | [`leader.rs`](../src/blockraft_core/leader.rs.html) | orders entries, commits (5.4.2), confirms reads, changes members, transfers leadership |
+//! | **leader state** | |
 //! | [`progress.rs`](../src/blockraft_core/progress.rs.html) | the progress of one follower, and the next entries to send (thesis 10.2) |
 //! | [`inflight.rs`](../src/blockraft_core/inflight.rs.html) | the window of one follower |
 //! | [`promotion.rs`](../src/blockraft_core/promotion.rs.html) | when a learner may become a voter (thesis 4.2.1) |
 //! | [`reads.rs`](../src/blockraft_core/reads.rs.html) | reads that wait for a round (thesis 6.4) |
 //! | [`reconfiguration.rs`](../src/blockraft_core/reconfiguration.rs.html) | the successor of a configuration (section 6) |
 //! | [`departures.rs`](../src/blockraft_core/departures.rs.html) | removed members that don't know of the removal yet (thesis 4.2.3) |
-//! | **what every role has** | |
+//! | **state shared by all roles** | |
 //! | [`measure.rs`](../src/blockraft_core/measure.rs.html) | a measured duration |
 //! | [`pace.rs`](../src/blockraft_core/pace.rs.html) | the measured duration of an election |
 //! | [`member.rs`](../src/blockraft_core/member.rs.html) | term, vote, log, commit index: the state of figure 2 and the rules for every role |
 //! | [`log_view.rs`](../src/blockraft_core/log_view.rs.html) | the log without its entries: terms, ends, digests |
-//! | [`durability.rs`](../src/blockraft_core/durability.rs.html) | what is durable, under way, or in the next batch |
-//! | [`membership_history.rs`](../src/blockraft_core/membership_history.rs.html) | the configuration in force |
+//! | [`durability.rs`](../src/blockraft_core/durability.rs.html) | what is durable, being written, or in the next batch |
+//! | [`membership_history.rs`](../src/blockraft_core/membership_history.rs.html) | the active configuration |
 //! | [`quorum.rs`](../src/blockraft_core/quorum.rs.html) | majorities |
-//! | [`election_clock.rs`](../src/blockraft_core/election_clock.rs.html) | the time since a leader was heard |
+//! | [`election_clock.rs`](../src/blockraft_core/election_clock.rs.html) | the time since the last contact with a leader |
 //! | [`dice.rs`](../src/blockraft_core/dice.rs.html) | the random numbers for election timeouts |
 //! | [`abstention.rs`](../src/blockraft_core/abstention.rs.html) | why a leader that could not commit doesn't campaign |
 //! | [`recovery.rs`](../src/blockraft_core/recovery.rs.html) | why a member that lost the end of its log doesn't vote, and until when |
 //! | [`outbox.rs`](../src/blockraft_core/outbox.rs.html) | effects that wait to be taken |
 //! | [`spare.rs`](../src/blockraft_core/spare.rs.html) | buffers that the caller has given back |
-//! | **beginning, looking in** | |
+//! | **startup and inspection** | |
 //! | [`restored.rs`](../src/blockraft_core/restored.rs.html) | the durable state from which a member starts |
-//! | [`config.rs`](../src/blockraft_core/config.rs.html) | settings and bounds |
-//! | [`status.rs`](../src/blockraft_core/status.rs.html) | a member seen from outside |
+//! | [`config.rs`](../src/blockraft_core/config.rs.html) | settings and limits |
+//! | [`status.rs`](../src/blockraft_core/status.rs.html) | a member's observable state |
 //!
-//! Of the tests, `src/tests/paper.rs` has one for each claim of the paper, `src/tests/pitfalls.rs` one for each known
-//! bug of other implementations. `src/tests/teeth.rs` makes known mistakes, one at a time, to prove that the tests
-//! fail; `tests/mistakes/` in the repository lists the mistakes.
+//! `src/tests/paper.rs` tests each claim of the paper, and `src/tests/pitfalls.rs` tests for known bugs of other
+//! implementations. `src/tests/teeth.rs` runs mutation tests: it injects the bugs listed in the repository's
+//! `tests/mistakes/`, one at a time, and checks that the tests fail.
 //!
-//! # The caller's duties
+//! # Caller requirements
 //!
-//! 1. **Restore.** Give [`Raft::new`] the durable state, complete and without additions: term and vote, the ends and
-//!    term boundaries of the log, the heads after the applied entry, the applied index and the configuration at that
-//!    index; and [the known loss](Restored::lost_tail) at the end of the log, which the log must remember until the
-//!    loss is made good.
-//! 2. **Step, then take.** Hand in all waiting inputs, then call [`Raft::take_ready`] once and perform all effects, in
-//!    any order except for duties 3 to 5. Take again after a bounded number of steps: effects accumulate until then.
-//! 3. **Persist in order.** Write [`Persist`] batches in the order in which they were taken, each as a whole. When a
-//!    batch would survive a power cut, redeem its ticket and hand in [`Input::Persisted`]. Several batches may be under
-//!    way. If a write or sync fails, never redeem, never retry: stop the member.
-//! 4. **Keep seals closed.** Send a [`Sealed`] message only after its seal opened; drop all sealed messages at a
+//! 1. **Restore the state.** Pass [`Raft::new`] exactly what is durable: the term and vote, the log's bounds and term
+//!    boundaries, the heads after the applied entry, the applied index and the configuration at that index. Include
+//!    [any known loss](Restored::lost_tail) at the end of the log, which must stay recorded until it is repaired.
+//! 2. **Step, then take the effects.** Submit all pending inputs, call [`Raft::take_ready`] once and perform all
+//!    effects, in any order that satisfies 3 to 5. Limit the number of steps between calls, because effects accumulate.
+//! 3. **Persist in order.** Write each [`Persist`] batch atomically, in the order returned. Once a batch would survive
+//!    a power failure, redeem its ticket and submit [`Input::Persisted`]. Several batches may be in flight. If a write
+//!    or sync fails, stop the member without redeeming or retrying.
+//! 4. **Respect seals.** Send a [`Sealed`] message only after its receipt has unsealed it. Drop all sealed messages on
 //!    restart.
-//! 5. **Fill ranges.** For each [`AppendRange`], read entries from the batches taken so far (durable or not), give the
-//!    entries to [`AppendRange::fill`], send the message together with the bodies, and hand in [`Input::AppendSent`]
-//!    before any later message of that peer. If any step fails, hand in [`Input::Unreachable`].
-//! 6. **Filter messages.** Pass on messages of authenticated nodes, each with its true sender, including nodes that
-//!    aren't known as members: one may be the leader that this member needs. Of an append pass on at most the prefix
-//!    whose bodies match the heads and whose payloads are durable here, in the order of arrival, and report the first
-//!    entry held back with [`Input::PayloadWaiting`]. Hold back only appends.
-//! 7. **Apply in order.** Apply `ready.committed`, then hand in [`Input::Applied`]. Answer a read once its index is
-//!    applied. Compact at most up to [`Status::compactable_through`], then hand in [`Input::Compacted`]; compacting
-//!    less spares slightly lagging followers a snapshot.
-//! 8. **Tick evenly**, and hand in [`Input::StorageStalled`] when the oldest persist batch is older than
+//! 5. **Fill ranges.** For each [`AppendRange`], read the entries from the batches returned so far (durable or not),
+//!    pass them to [`AppendRange::fill`], and send the message with the bodies. Submit [`Input::AppendSent`] before any
+//!    later message from that peer. If any step fails, submit [`Input::Unreachable`].
+//! 6. **Filter messages.** Deliver messages from authenticated nodes with their true sender, even from nodes that
+//!    aren't known members, because one may be the leader. Deliver appends in arrival order, and only the prefix whose
+//!    bodies match their heads and whose payloads are durable locally. Report the first delayed entry with
+//!    [`Input::PayloadWaiting`]. Never delay other messages.
+//! 7. **Apply in order.** Apply `ready.committed`, then submit [`Input::Applied`]. Serve a read once its index is
+//!    applied. Compact no further than [`Status::compactable_through`], then submit [`Input::Compacted`]. Keeping more
+//!    entries lets slightly lagging followers catch up without a snapshot.
+//! 8. **Tick at a steady rate**, and submit [`Input::StorageStalled`] when the oldest pending batch is older than
 //!    [`Raft::storage_ticks_max`].
-//! 9. **Watch the fate of proposals.** An accepted proposal is committed when its position is applied with its term,
-//!    and lost when another term stands there. If neither is known, the outcome is unknown, never "failed".
-//! 10. **Install snapshots whole.** Get the snapshot that [`Ready::snapshot_wanted`] asks for, from any node that has
-//!     it. When the snapshot is complete and durable beside the present state, hand in [`Input::InstallSnapshot`], and
-//!     perform the [reset](Persist::reset) in its order, or drop the snapshot when it is
-//!     [unneeded](Ready::snapshot_unneeded). If at a start the state machine is ahead of the log or in conflict with
-//!     the log, an installation was interrupted: reset the log to the state machine.
-//! 11. **Never reuse an id.** A node that lost its disk gets a new id. Refuse messages under a removed id, or from
-//!     another data directory than the configuration names, before they reach the core. Connect to the members of
+//! 9. **Track proposals.** An accepted proposal is committed when its index is applied with its term, and lost when
+//!    that index has another term. Otherwise report its outcome as unknown, never as failed.
+//! 10. **Install snapshots atomically.** Fetch the snapshot requested by [`Ready::snapshot_wanted`] from any node that
+//!     has it. Once it is complete and durable alongside the current state, submit [`Input::InstallSnapshot`]. Then
+//!     perform the [reset](Persist::reset) in order, or discard the snapshot if it is
+//!     [unneeded](Ready::snapshot_unneeded). If the state machine is ahead of the log or conflicts with it at startup,
+//!     an installation was interrupted: reset the log to match the state machine.
+//! 11. **Never reuse an id.** A node that lost its disk needs a new id. Before they reach the core, reject messages
+//!     from removed ids and from incarnations that don't match the configuration. Connect to the members in
 //!     [`Ready::membership`].
-//! 12. **Heed alarms.** An [`Alarm`] is for the operator; the member continues by itself in the safe direction. The
-//!     [proof](Alarm::proves) in an alarm distinguishes a slow member from damage and from mistakes.
+//! 12. **Report alarms.** An [`Alarm`] is meant for the operator; the member takes the safe action by itself. The
+//!     alarm's [proof](Alarm::proves) distinguishes a slow member from corruption and from bugs.
 //!
 //! # Errors
 //!
-//! [`ConfigError`] and [`RestoreError`] before a member exists; none afterwards. Refused proposals and reads are
-//! returned as values, with the leader's id if known.
+//! Only construction can fail, with [`ConfigError`] or [`RestoreError`]. Rejected proposals and reads are returned as
+//! values, with the leader's id if it is known.
 //!
 //! # Limits
 //!
-//! Every bound is in [`Options`]. The configured timeouts are minimums: where members answer slowly, or disks are slow
-//! to persist a vote, a member [waits longer](config::Timeouts) by itself. A group has at most
+//! All limits are set in [`Options`]. The configured timeouts are minimums: if members respond slowly, or disks are
+//! slow to persist a vote, a member [waits longer](config::Timeouts) automatically. A group has at most
 //! [`MEMBERS_MAX`](blockraft_types::membership::MEMBERS_MAX) members. Snapshots are offered and installed here; the
 //! driver transfers them.
 #![no_std]

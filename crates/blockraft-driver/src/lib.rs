@@ -1,18 +1,19 @@
 //! Runs a Raft core over a log, a transport and any state machine.
 //!
-//! **To replicate your own state machine, begin with `RaftNode` of `blockraft-raft`.** It adds snapshots, stored members,
-//! identities and forwarding. A program that uses the driver directly must keep [the contract](#the-contract) itself.
+//! **To replicate your own state machine, start with `RaftNode` in `blockraft-raft`.** It adds snapshots, persistent
+//! membership, node identities and request forwarding. If you use the driver directly, you must follow [the
+//! contract](#the-contract) yourself.
 //!
-//! A [`Replica`] is one member of one group without I/O: events go in, effects come out. [`Driver`] runs a replica on
-//! threads that perform the effects: write the log, send messages, apply committed entries and answer callers. The
-//! simulator runs the same replica in virtual time.
+//! A [`Replica`] is one member of one group. It turns events into effects and does no I/O. [`Driver`] runs a replica on
+//! threads that perform those effects: writing the log, sending messages, applying committed entries and responding to
+//! callers. The simulator runs the same replica in virtual time.
 //!
-//! The crate decides nothing about consensus (`blockraft-core` does) and doesn't interpret entries. An [`AppendGate`]
-//! decides when an entry may enter the log; a [`StateMachine`] applies committed entries.
+//! The crate leaves consensus to `blockraft-core`, and doesn't interpret entries. An [`AppendGate`] decides when an
+//! entry may enter the log; a [`StateMachine`] applies committed entries.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 2, on `blockraft-core`, `-log`, `-transport` and `-frames`.
+//! Layer 2, built on `blockraft-core`, `-log`, `-transport` and `-frames`.
 //!
 //! ```text
 //!                  propose, read_index, deliver, gate                 Outbox
@@ -32,7 +33,7 @@
 //!
 //! # Example
 //!
-//! A group of one member that sums up the lengths of its commands. `examples/counter.rs` has three members.
+//! A single-member group that sums the lengths of its commands. `examples/counter.rs` has three members.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -115,37 +116,37 @@
 //!
 //! # The contract
 //!
-//! 1. Create a group's log on the store before [`LogThread::start`]; hand each group to one [`Driver::start`].
-//! 2. Hand all that the transport receives to [`DriverHandle::deliver`]. Without a transport, see
+//! 1. Create each group's log in the store before [`LogThread::start`], and call [`Driver::start`] once per group.
+//! 2. Pass everything that the transport receives to [`DriverHandle::deliver`]. Without a transport, use
 //!    [`receive_from`](DriverHandle::receive_from), [`peer_connected`](DriverHandle::peer_connected) and
 //!    [`peer_disconnected`](DriverHandle::peer_disconnected).
-//! 3. Watch [`DriverHandle::stopped`]. A reason other than [`StopReason::Shutdown`] should end the process: a failed
-//!    write is never tried again, and a state machine that skipped an entry would differ from the others.
-//! 4. Shut every driver down, drop every clone of the [`LogThread`], then [`join`](LogThread::join) the last clone
-//!    before the same log is opened again, by another process or by the same one.
-//! 5. Draw a random incarnation for each new log, and store it with the log. A node that lost its log, or has an old
-//!    copy, joins with a new id: never start it under the old one. The driver checks only the incarnations of peers.
-//! 6. Confirm in [`StateMachine::flush`] only what a restart finds, and
-//!    [store the configuration](StateMachine::stored_membership) with it.
-//! 7. A gate of your own says [whether it has snapshots](AppendGate::snapshot_support). If the stored state came from
-//!    [`StateMachine::install`], call [`reconcile`] before [`LogThread::start`].
+//! 3. Watch [`DriverHandle::stopped`], and exit the process for any reason other than [`StopReason::Shutdown`]. A
+//!    failed write is never retried, and a state machine that skipped an entry would diverge.
+//! 4. Before any process reopens the log, shut down every driver, drop all but one clone of the [`LogThread`], and
+//!    [`join`](LogThread::join) the last.
+//! 5. Generate a random incarnation for each new log and store it with the log. A node whose log was lost or restored
+//!    from an old copy must join with a new id. The driver checks only the incarnations of peers.
+//! 6. In [`StateMachine::flush`], confirm only state that survives a restart, and [store the
+//!    configuration](StateMachine::stored_membership) with it.
+//! 7. A custom gate must declare [whether it supports snapshots](AppendGate::snapshot_support). If the stored state
+//!    came from [`StateMachine::install`], call [`reconcile`] before [`LogThread::start`].
 //!
-//! The documentation of [`Replica`] has the duties of a program that runs a replica without these threads.
+//! See [`Replica`] for the requirements of running a replica without these threads.
 //!
 //! # Errors
 //!
-//! A proposal ends as [`Committed`], as [`ProposeError::NotProposed`] (safe to repeat) or as [`ProposeError::Unknown`]
-//! (repeating may execute the command twice). A proposal that may have been committed is never reported as failed: an
+//! A proposal returns [`Committed`], [`ProposeError::NotProposed`] (safe to retry) or [`ProposeError::Unknown`] (a
+//! retry may execute the command twice). A proposal that may have been committed is never reported as failed: an
 //! accepted entry is `NotProposed` only after another entry was applied at the same index, or an entry of a later term
 //! at an earlier index.
 //!
 //! # Limits
 //!
-//! | buffer | bound | beyond the bound |
+//! | buffer | limit | when exceeded |
 //! |---|---|---|
 //! | proposals not yet applied | 4,096 and 64 MiB | `propose` waits, `try_propose` is refused |
 //! | one proposal over [`TransportOutbox`] | a little more than 4 MiB | [`NotProposed::TooLarge`] |
-//! | waiting messages of peers | 8,192 and 32 MiB | dropped, as by a network |
+//! | queued peer messages | 8,192 and 32 MiB | dropped, like lost packets |
 //! | appends held back by the gate | 16 MiB | dropped, sent again by the leader |
 //! | bodies of durable entries in memory | 16 MiB and 16,384 | read from the log |
 //! | bodies given to the state machine and not applied | 32 MiB | read from the log when due |

@@ -1,21 +1,20 @@
-//! The data plane of a blockraft node: which block payloads are sent, stored, fetched and deleted.
+//! The data plane of a blockraft node, which decides when block payloads are sent, stored, fetched and deleted.
 //!
-//! The Raft log orders block names; the bytes of the blocks (payloads) travel separately. [`Exchange`] decides where to
-//! send payloads, when a payload counts as durable, and when to fetch or delete a block. Its invariant is *payload
-//! first*: an entry enters a node's log only after all payloads of the entry are durable on the node.
+//! The Raft log orders only the multihashes of blocks; their data (the payloads) is replicated separately. [`Exchange`]
+//! decides where to send a payload, when it counts as durable, and when to fetch or delete it. Its invariant is
+//! *payload first*: a node appends an entry to its log only after all the entry's payloads are durable on that node.
 //!
-//! The exchange is a plain value. It does no I/O, reads no clock (time is counted in ticks), draws no random numbers,
-//! and never reads payload bytes ([`Payload`]), so the same code runs in a node and in a simulator. Equal inputs
-//! produce equal effects in equal order.
+//! The exchange is a deterministic state machine. It does no I/O, counts time in ticks, uses no randomness and never
+//! reads the bytes of a [`Payload`], so the same code runs in a node and in the simulator.
 //!
-//! The exchange is neither a store, nor a transport, nor a part of consensus: [`Effect`]s request writes, reads and
-//! sends, and [`Input`]s report the results. The exchange counts no votes and commits no entries.
+//! [`Effect`]s ask the caller to write, read and send, and [`Input`]s report the results. The exchange takes no part in
+//! voting or in committing entries.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 1, on `blockraft-types` and `blockraft-blocks` (for names). The node runs one exchange next to its Raft
-//! replica, in the same loop, and performs the effects; this part of the node is called the *shell*. Every duty has a
-//! module of its own:
+//! Layer 1, built on `blockraft-types` and `blockraft-blocks` (for multihashes). The node runs one exchange next to its
+//! Raft replica, in the same loop, and performs the effects; this part of the node is called the *shell*. Each
+//! responsibility has its own module:
 //!
 //! ```text
 //!   put at this node ──> dissemination ── lane ──> peers          push from a peer, fetched payload
@@ -30,7 +29,7 @@
 //!
 //! # Example
 //!
-//! In a cluster of one node, a put is ready as soon as its payload is durable, and its entry may enter the log.
+//! In a single-node cluster, a put is ready as soon as its payload is durable, and its entry may enter the log.
 //!
 //! ```
 //! use blockraft_blocks::{HashCode, Multihash};
@@ -57,27 +56,27 @@
 //! # Ok::<(), blockraft_exchange::config::ConfigError>(())
 //! ```
 //!
-//! # The owner's duties
+//! # Caller requirements
 //!
-//! 1. **One loop.** One thread steps the Raft core and the exchange. Take and perform all effects after every step.
-//! 2. **Durable means durable.** `Stored`, `Removed` and `Statted` report only state that survives a power cut.
-//! 3. **Verify first.** Create a payload only from bytes that this node or a trusted member has hashed to the payload's
-//!    name. Check bytes received under a [`BulkHeader`] against the name in the header, or against the sender's
-//!    checksum. Drop bytes that fail the check (the fetch then times out).
-//! 4. **Before the core sees an append**, call [`Exchange::reserve_append`] and pass only the admitted prefix on. Hold
-//!    the rest, in order, until [`Effect::GateMoved`]. Report held or admitted entries that are given up as
+//! 1. **Use one loop.** Step the Raft core and the exchange on one thread, and perform all effects after every step.
+//! 2. **Report only durable state.** What `Stored`, `Removed` and `Statted` report must survive a power failure.
+//! 3. **Verify first.** Create a payload only from bytes whose hash this node or a trusted member has verified. Check
+//!    bytes received with a [`BulkHeader`] against its multihash or the sender's checksum. Drop them if the check
+//!    fails; the fetch then times out.
+//! 4. **Before passing an append to the core**, call [`Exchange::reserve_append`] and pass only the admitted prefix.
+//!    Queue the rest, in order, until [`Effect::GateMoved`]. If you discard queued or admitted entries, report
 //!    [`Input::AppendDropped`].
-//! 5. **Before a proposal enters the core**, call [`Exchange::reserve_proposal`]. Close the proposal after its entry
-//!    was reported as appended or refused. Close every put that was reported ready ([`Input::PutClosed`]), even if the
-//!    client is gone.
-//! 6. **Report the life of the log**: `Appended` and `Truncated` right after the core's step, `Persisted` with each
-//!    receipt, `Applied` in order, `Compacted` only after the compaction is synced and the catalog is flushed up to the
+//! 5. **Before passing a proposal to the core**, call [`Exchange::reserve_proposal`]. Close the proposal once its entry
+//!    is reported as appended or refused. Close every put that was reported ready ([`Input::PutClosed`]), even if the
+//!    client has disconnected.
+//! 6. **Report log changes**: `Appended` and `Truncated` right after the core's step, `Persisted` with each receipt,
+//!    and `Applied` in order. Report `Compacted` only after the compaction is synced and the catalog is flushed to the
 //!    same index. Never compact beyond [`Exchange::compaction_floor`].
-//! 7. **At start-up**, report the membership, every entry of the un-compacted log as `Replayed`, then applied inlined
-//!    bodies as `InlineApplied` (as fast as [`Exchange::has_room_for_inline`] allows), then `ReplayFinished`. The loop
-//!    may run meanwhile; only compaction and reclamation wait.
-//! 8. **Answer row questions in the loop**, so that an answer reflects exactly the entries reported as `Applied` so
-//!    far.
+//! 7. **At startup**, report the membership, every uncompacted entry as `Replayed`, the applied inlined bodies as
+//!    `InlineApplied` (as fast as [`Exchange::has_room_for_inline`] allows), and then `ReplayFinished`. The loop can
+//!    run during the replay; only compaction and reclamation wait for it.
+//! 8. **Serve catalog row queries in the loop**, so that each result reflects exactly the entries reported as
+//!    `Applied`.
 //!
 //! # Errors
 //!
@@ -87,8 +86,8 @@
 //!
 //! # Limits
 //!
-//! Every queue has a bound in [`Config`] and is visible in [`Status`]. Memory grows with the names in the un-compacted
-//! log, the staged blocks and the open puts, never with the number of blocks in the store.
+//! Every queue has a limit in [`Config`] and is reported in [`Status`]. Memory use grows with the multihashes in the
+//! uncompacted log, the staged blocks and the open puts, but not with the size of the store.
 
 pub mod config;
 pub mod debt;

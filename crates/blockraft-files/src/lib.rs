@@ -1,20 +1,20 @@
-//! Files, directories and CAR files over any store of IPLD blocks, as streams with bounded memory.
+//! Streams files, directories and CAR files to and from any IPLD block store, in bounded memory.
 //!
-//! `blockraft-graph` decides which blocks make a file, and which blocks a read needs. This crate performs the reads and
-//! writes: many blocks per request, and several requests at a time.
+//! `blockraft-graph` determines which blocks make up a file and which blocks a read needs. This crate performs the I/O,
+//! with batched and concurrent requests.
 //!
 //! ```text
 //!   add · import                 cat · list · resolve · missing · export
 //!        │                                      │
-//!   writing: batches under way          fetch, walk: blocks ahead
+//!   writing: batches in flight          fetch, walk: blocks ahead
 //!        │                                      │
 //!        └────────▶ BlockAccess: put · get · has ◀────────┘
 //! ```
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 2, on `blockraft-graph`. A client of a cluster implements [`BlockAccess`]; a block store on this machine takes part
-//! through [`StoreAccess`].
+//! Layer 2, built on `blockraft-graph`. The cluster client implements [`BlockAccess`], and [`StoreAccess`] adapts a
+//! local block store.
 //!
 //! # Example
 //!
@@ -38,16 +38,16 @@
 //! # }
 //! ```
 //!
-//! The module [`disk`] adds and restores whole folders. [`TreeBuilder`] makes folders from any other source.
+//! The [`disk`] module adds and restores directory trees. [`TreeBuilder`] builds directories from any other source.
 //!
 //! # Guarantees
 //!
-//! 1. *Stored when done.* [`add()`] and [`import()`] succeed only after the store confirmed every block.
-//! 2. *No wrong bytes.* Every block from outside is hashed before a put, and every read gives verified blocks in order.
-//! 3. *Bounded memory.* Neither long files nor hostile graphs fill the memory.
-//! 4. *No half results in silence.* A missing block ends a read with an error that names the block.
-//! 5. *Roots last.* [`import()`] puts the first 16 roots of a file after all its other blocks.
-//! 6. *Other tasks keep running.* Inside a Tokio runtime, long files and large folders are hashed on blocking threads.
+//! 1. [`add()`] and [`import()`] succeed only after the store has acknowledged every block.
+//! 2. Every incoming block is hashed before it is stored, and reads return verified blocks in order.
+//! 3. Memory use is bounded, even for large files and malicious DAGs.
+//! 4. Results are never silently truncated: a read fails with an error that names the missing block.
+//! 5. [`import()`] stores the first 16 roots of a CAR file after all its other blocks.
+//! 6. In a Tokio runtime, large files and directories are hashed on blocking threads, so other tasks keep running.
 
 pub mod access;
 pub mod add;

@@ -1,13 +1,13 @@
-//! The frames between the members of a Raft group.
+//! The wire format of messages between the members of a Raft group.
 //!
-//! A frame is a versioned prelude, a postcard header and raw bodies ([`frame`]). The messages of consensus ([`raft`])
-//! and the questions between nodes ([`node`]) have types here.
+//! A [`frame`] consists of a versioned prelude, a postcard header and raw bodies. The crate defines the consensus
+//! messages ([`raft`]) and the other requests between nodes ([`node`]).
 //!
-//! Floor 1, on `blockraft-types` alone. `blockraft-wire` re-exports these modules, adds the block store's client
+//! Layer 1, built on `blockraft-types` alone. `blockraft-wire` re-exports these modules, adds the block store's client
 //! protocol, and holds the golden bytes and the fuzz targets of both crates.
 //!
-//! Decoding is total: any bytes give a value or a [`DecodeError`], never a panic. Lengths are checked against the
-//! kind's [`Limits`] before any allocation.
+//! Decoding never panics: any input yields a value or a [`DecodeError`]. Lengths are checked against the [`Limits`] of
+//! the frame kind before anything is allocated.
 
 mod budget;
 

@@ -1,9 +1,9 @@
-//! Graphs of IPLD blocks, without I/O: links by codec, UnixFS files and directories, bounded walks, and CAR files.
+//! IPLD DAGs without I/O: link extraction, UnixFS files and directories, bounded traversal and CAR files.
 //!
-//! Every type here is a plain value. The caller hands in bytes and blocks, and performs the reads and writes that the value
-//! asks for, so a program can use any store, network and runtime.
+//! The caller supplies bytes and blocks, and performs the reads and writes that these types request. They therefore
+//! work with any store, network and runtime.
 //!
-//! Floor 1, on `blockraft-blocks`.
+//! Layer 1, built on `blockraft-blocks`.
 
 pub mod car;
 pub mod chunker;

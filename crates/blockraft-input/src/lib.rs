@@ -1,6 +1,7 @@
-//! Reads what people type and save: text files, values of variables, sizes, durations and dates.
+//! Parses user input: text files, environment variables, sizes, durations and dates.
 //!
-//! No error quotes its input, which may be a secret. The caller names the file, variable or option.
+//! Errors never quote the input, because it may be a secret. The caller should add the name of the file, variable or
+//! option.
 
 pub mod date;
 mod decimal;

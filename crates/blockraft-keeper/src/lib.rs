@@ -1,12 +1,12 @@
-//! The background work on pins, as futures over a [`Host`]. The crate has no runtime and no clock, so a node and the
-//! simulator run the same code.
+//! Background tasks for pins, written as futures over a [`Host`]. The crate has no runtime or clock of its own, so a
+//! node and the simulator run the same code.
 //!
-//! - [`lead`] finishes what requests have left: it fills, abandons, replaces, releases, measures and converts pins, and
-//!   refunds lost uploads.
-//! - [`report_clock`] and [`expire_pins`] end pins whose time has come.
-//! - [`Guard`] keeps a collection away from the blocks that incomplete pins have yet to hold.
+//! - [`lead`] finishes work left over from requests. It completes, abandons, replaces, releases, measures and converts
+//!   pins, and refunds the quota charged for lost uploads.
+//! - [`report_clock`] and [`expire_pins`] remove expired pins.
+//! - [`Guard`] prevents garbage collection of blocks that incomplete pins still need.
 //!
-//! A chore may act on old knowledge. The catalog decides each rule when it applies the chore's command.
+//! A task may act on stale state. This is safe because the catalog validates each command when it applies it.
 
 mod agenda;
 mod backfill;

@@ -1,12 +1,12 @@
 //! A durable Raft log in RocksDB.
 //!
-//! [`RocksLog`] keeps the logs of all groups of a node in one database, and writes all waiting batches, of all groups,
-//! with one synced write. The database is not a general store: only the log of `blockraft-log` goes in.
+//! [`RocksLog`] stores the logs of all of a node's groups in one database, and persists all their pending batches with
+//! one synced write. The database holds nothing but these logs.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 2, an adapter: the crate implements the seam of `blockraft-log` and knows no other adapter. `blockraft-node`
-//! makes it part of a member, and a `RaftNode` takes it as [`RocksLog::opener`].
+//! Layer 2. It implements the traits of `blockraft-log` and depends on no other adapter. Use it with `blockraft-node`,
+//! or pass [`RocksLog::opener`] to a `RaftNode`.
 //!
 //! # Example
 //!
@@ -23,36 +23,35 @@
 //! # Ok::<(), Box<dyn std::error::Error + Send + Sync>>(())
 //! ```
 //!
-//! # What it promises
+//! # Guarantees
 //!
-//! 1. A receipt means that the batch is on the device: hard state, truncation and entries of a call are one write to
-//!    RocksDB's write-ahead log. The file is synced before the call returns.
-//! 2. A failed write or sync is final. From then on the store and its readers answer `Poisoned`, and RocksDB is told
-//!    not to resume by itself.
-//! 3. Damage is reported, never taken for the end of the log. Each value carries a checksum over key and value, each
-//!    entry a digest of its body and of all earlier entries. All data is verified at [`open`](RocksLog::open) and again
-//!    at every read.
-//! 4. Loss is noticed. RocksDB's replay ends in silence at the first record of its write-ahead log that doesn't verify.
-//!    So a *watermark* file per group records, outside the database, the acknowledged term, vote and position. The
-//!    watermark is compared with a read-only view of the database, before RocksDB may change or remove a file. If a
-//!    sound log ends too early, the caller may allow opening it with the term and vote of the watermark; the log then
-//!    [reports the loss](blockraft_log::LogState::lost_tail) until it is made good. Every other contradiction is
-//!    refused.
+//! 1. A receipt means that the batch is on disk. A call's hard state, truncation and entries form one write to
+//!    RocksDB's write-ahead log, which is synced before the call returns.
+//! 2. A failed write or sync is fatal. The store and its readers then return `Poisoned`, and RocksDB's automatic
+//!    recovery is disabled.
+//! 3. Corruption is reported, and never mistaken for the end of the log. Each record has a checksum of its key and
+//!    value, and each entry has a digest of its body and all earlier entries. Data is verified on
+//!    [`open`](RocksLog::open) and on every read.
+//! 4. Lost entries are detected. RocksDB silently stops replaying its write-ahead log at the first corrupt record, so
+//!    each group has a *watermark* file outside the database with the acknowledged term, vote and position. It is
+//!    compared with a read-only view of the database before RocksDB can modify any file. If the log is intact but too
+//!    short, the caller may allow opening it with the watermark's term and vote; the log then [reports the
+//!    loss](blockraft_log::LogState::lost_tail) until it is repaired. Any other mismatch is an error.
 //!
-//! # How far the watermark sees
+//! # What the watermark can detect
 //!
-//! Term and vote are synced to the watermark before the caller gets the receipt. Before a truncation, the position is
-//! lowered and synced. After each batch the position is raised, and only every 32nd raise waits for the device. So
-//! after a power cut (not after the mere death of the process) the position may lag 32 batches. A loss entirely inside
-//! the lag goes unnoticed here: the leader still finds entries that a quorum holds, but the node can't know what it
-//! acknowledged.
+//! The term and vote are synced to the watermark before the receipt is returned. The position is lowered and synced
+//! before a truncation. It is raised after every batch but synced only every 32nd time, so after a power failure (but
+//! not a process crash) it may lag by 32 batches. A loss within that window goes undetected: the leader still finds the
+//! entries that a quorum has, but this node can't tell what it acknowledged.
 //!
-//! One damaged slot of the file is survived. With a missing file or two damaged slots, the log isn't opened.
-//! [`salvage`](RocksLog::salvage) saves the entries before the damage, for a member whose log no other member holds.
+//! The watermark file tolerates one corrupt slot. If the file is missing or two slots are corrupt, the log doesn't
+//! open. When no other member has a copy of the log, [`salvage`](RocksLog::salvage) recovers the entries before the
+//! corruption.
 //!
 //! # Errors
 //!
-//! [`FormatError`], [`OpenError`], [`SalvageError`], and the errors of the seam.
+//! [`FormatError`], [`OpenError`], [`SalvageError`], and the errors of `blockraft-log`.
 //!
 //! # Limits
 //!

@@ -1,14 +1,15 @@
 //! The interface of a durable Raft log.
 //!
-//! A log keeps the state that a member of a Raft group must never forget: term, vote and entries. The crate has the
-//! trait ([`LogStore`]), its values ([`Batch`], [`Anchor`], [`LogState`]), a log in memory ([`MemoryDisk`]), a wrapper
-//! that fails on demand ([`FaultyLog`]) and a conformance [suite] for any implementation.
+//! A log stores a Raft member's persistent state: its term, vote and entries. The crate provides the [`LogStore`]
+//! trait, its types ([`Batch`], [`Anchor`], [`LogState`]), an in-memory log ([`MemoryDisk`]), a fault-injecting wrapper
+//! ([`FaultyLog`]) and a conformance [suite].
 //!
-//! A log is not a database: it never interprets the bytes of an entry, and knows neither the leader nor the peers.
+//! A log treats entry bodies as opaque bytes, and doesn't track the leader or peers.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 1, on `blockraft-types` alone. `blockraft-driver` owns a log; `blockraft-log-rocksdb` is the durable one.
+//! Layer 1, built on `blockraft-types` alone. `blockraft-driver` owns a log; `blockraft-log-rocksdb` is the durable
+//! implementation.
 //!
 //! # Example
 //!
@@ -41,18 +42,18 @@
 //! # Ok::<(), Box<dyn std::error::Error + Send + Sync>>(())
 //! ```
 //!
-//! # The owner's duties
+//! # Caller requirements
 //!
-//! 1. Own the store in one thread. Pass all waiting batches, of all groups, to one [`persist`](LogStore::persist) call.
-//! 2. Send no message that depends on a batch before the batch's receipt has come back.
-//! 3. Stop the node when a call returns `Failed` or `Poisoned`. Never open the log again in the same process.
-//! 4. Compact only entries that the node needs no more: applied, and flushed by the state machine.
+//! 1. Use the store from one thread. Pass the pending batches of all groups to one [`persist`](LogStore::persist) call.
+//! 2. Wait for a batch's receipt before sending any message that depends on it.
+//! 3. Stop the node if a call returns `Failed` or `Poisoned`, and don't reopen the log in the same process.
+//! 4. Compact only entries that the state machine has applied and flushed.
 //!
 //! # Errors
 //!
-//! Every operation has its own error enum. `Misfit`, `UnknownGroup`, `Exists` and `BeyondEnd` are mistakes of the
-//! caller, and leave the log unchanged. `Damaged` asks for repair from a peer. `Failed` and `Poisoned` end the
-//! process's use of the log.
+//! Each operation has its own error enum. `Misfit`, `UnknownGroup`, `Exists` and `BeyondEnd` indicate bugs in the
+//! caller and leave the log unchanged. `Damaged` means that the log needs repair from a peer. `Failed` and `Poisoned`
+//! are fatal.
 //!
 //! # Limits
 //!

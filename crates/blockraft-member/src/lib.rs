@@ -1,32 +1,31 @@
-//! The decisions of a blockraft node as plain values, without threads, tasks, clocks or sockets.
+//! The logic of a blockraft node, as state machines without threads, tasks, clocks or sockets.
 //!
-//! The crate decides which entries may enter the log, what a committed entry does, and how a read or a write continues
-//! after each step. No code here waits: `blockraft-node` adds the runtime, and the simulator runs the same code in
-//! virtual time. The rules about lost writes, stale reads and rolled-back disks are therefore tested where they are
-//! defined.
+//! The crate decides which entries may be appended, what a committed entry does, and the next step of each read or
+//! write. The state machine of one request is called a *course*. `blockraft-node` adds the runtime, and the simulator
+//! runs the same code in virtual time to test the handling of lost writes, stale reads and rolled-back disks.
 //!
 //! # Modules
 //!
 //! ```text
-//!   assembly        a member over its disks: log, catalog and block store brought together at a start
+//!   assembly        builds a member from its log, catalog and block store at startup
 //!     gate          the payload gate in front of the core: an entry enters the log after its blocks
-//!     decoded       the body of an entry, decoded once for all of them
+//!     decoded       the body of an entry, decoded once and shared
 //!     machine       the catalog as the driver's state machine
-//!     applied_feed  what applying did, in order, for the data plane
+//!     applied_feed  the results of applied entries, in order, for the data plane
 //!     export_reader the chunks of a snapshot, with their share of the records of gradual pins
-//!     replay        what the log names, told to the data plane before it may reclaim anything
-//!   write_course    one write: when to spread bytes, submit, pause and answer
+//!     replay        reports the log's blocks to the data plane before it may reclaim anything
+//!   write_course    one write: when to replicate payloads, submit, back off and respond
 //!   write_batch     which commands go into one entry together
-//!   forwarding      where a batch goes, and what the answer to it means
-//!   read_course     one read: when to take a read index, read the copy, repair it and answer
-//!   batch_course    the same for blocks that are asked for together
-//!   freshness       how long a replica may serve without asking anybody
-//!   lost_tail       whether a node may go on whose log lost its end
+//!   forwarding      where a batch goes, and what the response means
+//!   read_course     one read: when to take a read index, read the copy, repair it and respond
+//!   batch_course    the same for a batch of blocks
+//!   freshness       how long a replica may serve reads without contacting another member
+//!   lost_tail       whether a node may start after losing its last log entries
 //! ```
 //!
 //! # Examples
 //!
-//! A proof of freshness holds for one election timeout from the moment at which the read index was requested:
+//! Once a read index is confirmed, the replica counts as fresh for one election timeout from the time of the request:
 //!
 //! ```
 //! use core::time::Duration;
@@ -42,11 +41,10 @@
 //!
 //! # The contract
 //!
-//! 1. The driver of a course carries out each step, then reports the result to the course. A course gives its answer
-//!    once.
-//! 2. Effects of the data plane are performed in the order in which they are emitted, and the results of applying
-//!    entries reach the gate in the order of the log.
-//! 3. All moments come from one monotonic clock of this process.
+//! 1. Perform each step that a course requests, then report the result to it. A course returns its response once.
+//! 2. Perform data plane effects in the order they are emitted, and pass the results of applied entries to the gate in
+//!    log order.
+//! 3. Take all timestamps from one monotonic clock in this process.
 
 pub mod config;
 pub mod consistency;

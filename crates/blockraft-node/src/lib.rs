@@ -1,10 +1,10 @@
 //! A blockraft node, assembled from any log, transport, block store and catalog table.
 //!
-//! The node is one member of a cluster that keeps content-addressed blocks strongly consistent and durable. This crate
-//! connects the seams with their implementations. It knows neither RocksDB nor QUIC, and of terms and votes only
-//! "accepted", "not the leader, try that one" and "outcome unknown".
+//! A node is one member of a cluster that stores content-addressed blocks durably and with strong consistency. This
+//! crate connects the components through their traits, and depends on neither RocksDB nor QUIC. It sees consensus only
+//! as proposal results: accepted, redirected to the leader, or unknown.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
 //! ```text
 //!             your program, blockraft-service, blockraft (the binary)
@@ -21,37 +21,37 @@
 //!   LogStore       Transport       BlockStore      catalog Table
 //! ```
 //!
-//! The crate [`blockraft_member`] makes the decisions: the gate, the catalog as a state machine, the replay at the
-//! start, and the courses of reads and writes. It has no threads, tasks, clocks or sockets, and the simulator runs the
-//! same code. This crate adds the tasks that wait, and the API.
+//! [`blockraft_member`] contains the sans-IO logic, which the simulator also runs: the payload gate, the catalog state
+//! machine, log replay at startup, and the steps of reads and writes. This crate adds the async tasks and the API.
 //!
 //! # Threads and tasks
 //!
-//! Besides the driver's own threads (`raft`, `apply`, `log`, `log-read`), a node has these tokio tasks:
+//! In addition to the driver's threads (`raft`, `apply`, `log`, `log-read`), a node runs Tokio tasks that:
 //!
-//! - one performs the data plane's effects, with a task for every write or transfer
-//! - one reads the control lane
-//! - sixteen read and verify bulk transfers
-//! - one batches commands
-//! - one confirms read indexes
-//! - one reports applied entries to the data plane
-//! - one assembles snapshots
-//! - one measures the replication lag of the members
-//! - one ends abandoned imports, and every open import has one to keep it alive
-//! - one finishes the release of gradual pins, and one finishes gradual pins that nobody fills any more
-//! - one ends the fetches that no member runs
-//! - one gives the transport the addresses of the members
-//! - one traces how long puts took
-//! - one notes the age of log entries, and removes old blocks if told to
-//! - one renews blocks after another put, or when an open import may need the blocks
-//! - one does the chores for a bucket, and every request of a cold read has one
-//! - one restores blocks after the start that the store has lost
+//! - perform the data plane's effects (plus one task per write or transfer)
+//! - read the control lane
+//! - read and verify bulk transfers (sixteen tasks)
+//! - batch commands
+//! - confirm read indexes
+//! - report applied entries to the data plane
+//! - assemble snapshots
+//! - measure replication lag
+//! - close abandoned imports (plus one keep-alive task per open import)
+//! - finish releasing gradual pins, and finish abandoned gradual pins
+//! - end fetches that no member is running
+//! - pass member addresses to the transport
+//! - log put latency
+//! - track the age of log entries, and remove old blocks if configured
+//! - renew blocks that are put again or that an open import may need
+//! - maintain tiered storage (plus one task per cold read request)
+//! - restore blocks that are missing from the store after startup
 //!
-//! All of them end with [`Node::shutdown`]. Two more group small writes into rounds, and end with the node's last handle.
+//! [`Node::shutdown`] stops all of these. Two more tasks batch small writes, and exit when the last node handle is
+//! dropped.
 //!
 //! # Examples
 //!
-//! A node of its own, in memory. `examples/three_nodes.rs` runs three of them in one process and loses the leader;
+//! A single in-memory node. `examples/three_nodes.rs` runs three nodes in one process and stops the leader;
 //! `examples/swap_a_layer.rs` runs a node on a custom block store.
 //!
 //! ```
@@ -90,16 +90,17 @@
 //!
 //! 1. Format data directories once. Never start a member from a copy, or with an empty log in place of a lost one. If
 //!    another member [remembers](blockraft_member::high_water) a later state of the node, the node refuses to start, or
-//!    stops as soon as it hears so.
+//!    stops as soon as it finds out.
 //! 2. Give every start a fresh [`BootNonce`](blockraft_types::BootNonce) and seed.
-//! 3. Before the start, give the transport the addresses of all peers that no configuration names. Only the node may
-//!    receive from the transport.
-//! 4. When [`Node::stopped`] resolves with any reason but a shutdown, end the process: its storage can't be trusted.
+//! 3. Before the start, give the transport the addresses of all peers that aren't listed in a Raft configuration. Only
+//!    the node may receive from the transport.
+//! 4. When [`Node::stopped`] resolves with any reason but a shutdown, exit the process, because its storage can't be
+//!    trusted.
 //!
 //! # Limits
 //!
-//! Blocks have at most [`NodeLimits::blocks`] bytes (2 MiB by default). Beyond [`NodeLimits::put_bytes_max`] bytes
-//! under way, puts wait. All other bounds are in the configuration of the crates below.
+//! [`NodeLimits::blocks`] limits the block size (2 MiB by default). Puts wait when more than
+//! [`NodeLimits::put_bytes_max`] bytes are in flight. All other limits are configured in the lower layers.
 
 pub mod answer;
 pub mod forced_recovery;

@@ -1,7 +1,8 @@
-//! S3 buckets and local folders behind blockraft's seam to an object store.
+//! Implements blockraft's object store trait for S3 buckets and local directories.
 //!
-//! Floor 2, and the only user of the crate `object_store`. A [`Target`] names a store and opens it. A bucket needs an
-//! endpoint, and keys or a role, in [`S3Settings`]: no default leads to AWS or to a metadata service.
+//! Layer 2, and the only user of the `object_store` crate. A [`Target`] identifies a store and opens it. For a bucket,
+//! set an endpoint and either access keys or a role in [`S3Settings`]. The crate never contacts AWS or a metadata
+//! service by default.
 //!
 //! Requests need a Tokio runtime with I/O and timers. A put into a bucket hashes its bytes on the calling task.
 //!

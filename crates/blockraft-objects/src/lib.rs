@@ -1,6 +1,6 @@
-//! The seam to an object store: put, ranged get, list and delete.
+//! The object store interface: put, ranged get, list and delete.
 //!
-//! Floor 0. Backups are written through [`ObjectStore`]. [`MemoryObjects`] and [`FaultyObjects`] serve tests, and
+//! Layer 0. Backups are written through [`ObjectStore`]. [`MemoryObjects`] and [`FaultyObjects`] are for tests, and
 //! [`suite`] checks an implementation.
 
 mod error;

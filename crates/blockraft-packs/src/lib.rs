@@ -1,6 +1,6 @@
-//! The objects that blockraft keeps in an object store, for backups and for the cold blocks of a cluster.
+//! The object formats that blockraft uses for backups and tiered storage.
 //!
-//! Floor 2. `docs/design/backups.md` describes the formats, which every later release reads.
+//! Layer 2. `docs/design/backups.md` describes the formats, which every later release reads.
 
 pub mod chunk;
 pub mod index;

@@ -1,16 +1,16 @@
-//! What the members of a Raft group do with each other besides consensus.
+//! Coordination between Raft members outside consensus, such as forwarding, addresses and rollback detection.
 //!
-//! An inner crate, used by `blockraft-raft` and by the block store's node. Begin with one of those.
+//! This is an internal crate. Use it through `blockraft-raft` or `blockraft-node`.
 //!
 //! # The contract
 //!
 //! 1. Call [`set_addresses`] and [`RollbackGuard::ask_all`] before the driver starts, and give the driver a
 //!    [`GuardedOutbox`].
-//! 2. Hand everything from the transport's control lane to [`Requests::take`], and carry out the [`Work`].
-//! 3. Run [`keep_addresses`] beside the driver.
+//! 2. Pass everything from the transport's control lane to [`Requests::take`], and perform the returned [`Work`].
+//! 3. Run [`keep_addresses`] alongside the driver.
 //! 4. Store the [marks](RollbackGuard::marks) when they change, and pass them to the next start.
 //!
-//! The crate starts no task or thread, and reads only tokio's clock, so that a run in virtual time can be repeated.
+//! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
 
 pub mod durable_file;
 pub mod founding;

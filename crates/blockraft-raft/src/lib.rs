@@ -1,12 +1,13 @@
 //! Replicates your state machine with Raft.
 //!
-//! You write an [`App`]: commands, `apply`, and a snapshot. A [`RaftNode`] does the rest: it forms the group, changes
-//! members, compacts the log, sends snapshots of any size, forwards and repeats commands so that they take effect once,
-//! and confirms reads. A member whose data was wiped or rolled back doesn't vote.
+//! You implement [`App`], which defines your commands, `apply` and snapshots. [`RaftNode`] bootstraps the group,
+//! handles membership changes, compacts the log, transfers snapshots of any size and serves linearizable reads. It
+//! forwards commands to the leader and retries them without applying them twice. A member whose data was wiped or
+//! rolled back doesn't vote.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 4, on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-rocksdb` and
+//! Layer 4, built on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-rocksdb` and
 //! `blockraft-transport-quic`, as `examples/key_value.rs` does. `blockraft-testkit` simulates faults.
 //!
 //! # Example
@@ -51,8 +52,8 @@
 //!
 //! # Limits
 //!
-//! A command has at most [`COMMAND_BYTES_MAX`] bytes, and a group at most 16 members. Snapshots pass through files, so a
-//! directory needs room for two snapshots, and for one more per member that is receiving a snapshot.
+//! A command has at most [`COMMAND_BYTES_MAX`] bytes, and a group at most 16 members. Snapshots are written to files,
+//! so the data directory needs space for two snapshots, and for one more per member that is receiving a snapshot.
 
 mod app;
 mod applied;

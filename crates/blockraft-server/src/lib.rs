@@ -1,12 +1,13 @@
 //! A durable blockraft node as a library.
 //!
-//! [`Server::builder`] opens or creates a data directory, and returns a running [`Server`]. By default, log and catalog
-//! are in RocksDB, blocks are in segment files, and members talk QUIC. Each of the four parts can be replaced. The
-//! library handles no signals and never ends the process.
+//! [`Server::builder`] opens or creates a data directory and starts a [`Server`]. By default, the log and catalog are
+//! stored in RocksDB, blocks are stored in segment files, and members communicate over QUIC. You can replace each of
+//! these four components. The library installs no signal handlers and never exits the process.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 6: the node, its default adapters and its surfaces. The program `blockraft` adds signals and a command line.
+//! Layer 6. It combines the node with its default adapters and network APIs. The `blockraft` binary adds signal
+//! handling and the command line.
 //!
 //! # Example
 //!
@@ -37,12 +38,12 @@
 //!
 //! # Guarantees
 //!
-//! These hold with any parts:
+//! These also apply with custom components:
 //!
-//! 1. A data directory serves one server at a time, and is created only on request.
-//! 2. A data directory that other members find rolled back is never served again.
-//! 3. Removed members, and members with another data directory than the known one, are refused.
-//! 4. A member never starts with an empty log in place of its own.
+//! 1. A data directory is used by one server at a time, and is created only on request.
+//! 2. Once other members detect that a data directory was rolled back, it is never served again.
+//! 3. Connections from removed members, and from members whose data directory was replaced, are rejected.
+//! 4. A member that lost its log never starts with an empty one.
 //!
 //! # Errors
 //!

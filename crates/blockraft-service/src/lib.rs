@@ -1,23 +1,22 @@
-//! The native client protocol, served from a node.
+//! The server side of the native client protocol.
 //!
-//! The service takes requests from a [`ClientListener`](blockraft_transport_quic::ClientListener), lets the node
-//! perform them, and sends the answers back. It knows the node's API and the wire format, but no consensus.
+//! The service accepts requests from a [`ClientListener`](blockraft_transport_quic::ClientListener), executes them on
+//! the node and sends the responses. It uses the node's API and the wire format, and contains no consensus logic.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 5, beside `blockraft-client`, the other end of the protocol. The binary puts both over a node.
+//! Layer 5, like `blockraft-client`, which implements the client side. The binary includes both.
 //!
 //! # The contract
 //!
-//! 1. Bytes from clients become blocks only if they hash to their names. Otherwise the whole request is refused, before
-//!    any block is stored or sent.
-//! 2. A refusal tells the client how to go on. "Nothing was done" is said only if it is certain for every block of the
-//!    request. The outcome of a partly executed batch is unknown.
-//! 3. Requests are independent of each other, and bounded in number and, by the listener, in bytes. Further requests
-//!    are refused as busy, which is safe to retry.
-//! 4. Answers hold a bounded number of bytes of blocks until clients have taken them, answers to a single client at
-//!    most half of it. An answer without room for its blocks is refused as overloaded. Blocks that don't fit into an
-//!    answer are left out.
+//! 1. Blocks from clients are verified against their hashes. A mismatch rejects the whole request before any block is
+//!    stored or replicated.
+//! 2. A rejection tells the client what to do next. It reports that nothing was applied only if that is certain for
+//!    every block in the request. The outcome of a partly executed batch is unknown.
+//! 3. Requests are independent. The service limits their number, and the listener limits their total size. Excess
+//!    requests are rejected as busy and are safe to retry.
+//! 4. The block data buffered for responses is limited, and one client can use at most half of it. When that buffer is
+//!    full, a request is rejected as overloaded. Blocks that don't fit in one response are omitted.
 
 mod actions;
 mod answer_room;

@@ -1,61 +1,62 @@
 //! Deterministic simulation of blockraft's production code.
 //!
-//! Every random choice comes from a seed. Whole nodes run in a single thread with virtual time and faults, and the core
-//! runs through every order of events within small bounds.
+//! All random choices derive from a seed. Nodes run on one thread with virtual time and injected faults, and a bounded
+//! model checker runs the Raft core through every ordering of events.
 //!
-//! # What it is
+//! # Overview
 //!
-//! Three ways to look for mistakes, all with production code instead of a model:
+//! The crate offers three ways to find bugs in production code:
 //!
-//! - [`run`](run::run) makes a *world* from a seed: a group of one to seven members, and up to three more nodes. A node
-//!   is the production logic: the driver's replica, the node's gate with the data plane behind it, the catalog, the
-//!   replay at the start, the pending inlined blocks, the steps of reads, and the high-water marks of other nodes.
-//!   Around the nodes are a virtual clock, a network that loses, delays, duplicates and reorders, disks that lose
-//!   unsynced writes or return to an earlier state, clients, and judges that check the state of all nodes.
-//! - [`catch_up`](catch_up::catch_up) lets a node join a group with a state of any size, under production's settings,
-//!   and counts the bytes sent to the node.
-//! - [`explore::explore`] visits every state that the core alone reaches within small bounds, once.
-//!   [`Space::ALL`](explore::Space::ALL) names bounds small enough to visit all states: `cargo xtask sim --explore`
-//!   goes through them.
-//! # Where it stands
+//! - [`run`](run::run) generates a simulation run (a *world* in the code) from a seed, with one to seven members and up
+//!   to three extra nodes. Each node runs the production replica, payload gate, data plane, catalog, startup replay,
+//!   pending inlined blocks, read logic and high-water marks. The simulator supplies a virtual clock, clients,
+//!   checkers, a network that drops, delays, duplicates and reorders messages, and disks that lose unsynced writes or
+//!   roll back.
+//! - [`catch_up`](catch_up::catch_up) adds a node to a group with a state of any size, using production settings, and
+//!   counts the bytes sent to it.
+//! - [`explore::explore`] visits every state that the core can reach within small limits, once.
+//!   [`Space::ALL`](explore::Space::ALL) lists limits that allow an exhaustive search; `cargo xtask sim --explore` runs
+//!   them.
 //!
-//! Floor 5, above `blockraft-member`. The crate needs no runtime and pulls in neither RocksDB nor QUIC; production
+//! # Dependencies
+//!
+//! Layer 5, built on `blockraft-member`. The crate needs no runtime and pulls in neither RocksDB nor QUIC; production
 //! never depends on it.
 //!
 //! ```text
-//!   run ─► world ─► nemesis    strikes: partitions, power cuts, pauses, disks
+//!   run ─► world ─► nemesis    injects faults: partitions, power cuts, pauses, disks
 //!            │        └─► admin  changes the members, and knows how many disks may be lost
-//!            │ ├──► clients    ask one thing after the other; some write in a session, import, or pin step by step
-//!            │ ├──► operator   attaches, purges and detaches a bucket, in one world of five
-//!            │ └──► member     a node with its disks, over all its lives
+//!            │ ├──► clients    send sequential requests; some write in a session, import, or pin step by step
+//!            │ ├──► operator   attaches, purges and detaches a bucket, in one run in five
+//!            │ └──► member     a node with its disks, across restarts
 //!            │        ├─► desk  the requests at a node: what its writer and reader do
 //!            │        └─► life  replica, gate, catalog, with virtual threads around them
-//!            │             └─► tasks  the chores of the bucket and of the keeper, and the keeper's users
-//!            └────► stage      time, network, and the judges:
+//!            │             └─► tasks  background tasks for the bucket and the keeper, and the keeper's users
+//!            └────► stage      time, network, and the checkers:
 //!                     shadow   the log of each member, in memory and durable
 //!                     testimony  what each node must remember of the others
-//!                     fork     the judges that a node has for itself once it went on alone
+//!                     fork     separate checkers for a node after a forced recovery
 //!                     oracle   the committed entries and what follows from them
-//!                     pins     the steps of gradual pins, and pin_audit their laws in a node's catalog
-//!                     pin_rules  what requests do to pins, and promises which pins were acknowledged
+//!                     pins     the steps of gradual pins; pin_audit checks their invariants in a node's catalog
+//!                     pin_rules  what requests do to pins; promises tracks which pins were acknowledged
 //!                     ledger   which commands of sessions were carried out, and which sessions expired
 //!                     bucket   its objects, and a catalog of all committed entries to compare them with
-//!                     history  what an answer to a read must say, and listing what all its pages together
+//!                     history  the valid results of a read; listing checks paginated results
 //! ```
 //!
-//! # The course of a world
+//! # Phases of a simulation run
 //!
-//! 1. Trouble: clients work while the drawn faults strike. Clients with a session repeat a command of unknown outcome,
-//!    at any node, until the outcome is known, and sometimes repeat a command of known outcome. In most worlds sessions
-//!    expire.
-//! 2. All faults end, but only a minimal quorum of every configuration that can be in force comes back. These nodes
-//!    have to acknowledge a put within bounded time.
-//! 3. The other nodes come back, except for nodes with lost disks. Clients stop. The keeper's work, a bucket's backlog
-//!    and a last purge have to end. All members have to reach the same state and digest, and their holds are recounted.
-//! 4. Every present block is read from every member.
+//! 1. Clients work while random faults are injected. Clients with a session retry a command on any node until its
+//!    outcome is known, and sometimes resend a completed one. Sessions expire in most runs.
+//! 2. The faults stop, but only a minimal quorum of each possibly active configuration comes back. These nodes must
+//!    acknowledge a put within a time limit.
+//! 3. The other nodes come back, unless their disks were lost, and the clients stop. Background pin work, bucket
+//!    uploads and a final purge must finish. All members must reach the same state and digest, and their pin counts are
+//!    recomputed.
+//! 4. Every existing block is read from every member.
 //!
-//! The [laws](law::Law) are checked after every event. The same seed gives the same [trace hash](run::Report::hash) on
-//! every build of the same sources.
+//! The [invariants](law::Law) are checked after every event. The same seed gives the same [trace
+//! hash](run::Report::hash) on every build of the same sources.
 //!
 //! # Examples
 //!
@@ -79,48 +80,47 @@
 //! println!("{} states", census.states);
 //! ```
 //!
-//! `cargo xtask sim` runs many seeds on all cores, and prints the command that repeats a failure; with `--seeded-bugs`
-//! it measures how long every known mistake goes unnoticed.
+//! `cargo xtask sim` runs many seeds on all cores and prints the command that reproduces a failure. With
+//! `--seeded-bugs`, it measures how long each injected bug takes to detect.
 //!
 //! # Limits
 //!
-//! Worlds: the log's disk writes a batch wholly or not at all, and the block store is a model with the contract of the
-//! real stores. Logs don't rot. Changes of members are requested at the leader itself, not through an operator's
-//! commands. Bounds are checked every 20 ticks of a node. After a link is cut in one direction, its two ends notice and
-//! close the connection, so lasting one-way links are left to the tests of the core.
+//! Simulation runs: log batches are written atomically and never suffer bit rot. The block store is a model with the
+//! same contract as the real stores. Membership changes are submitted directly to the leader, not through operator
+//! commands. Resource limits are checked every 20 ticks of a node. When a link fails in one direction, both ends close
+//! the connection, so only the core's tests cover lasting one-way partitions.
 //!
-//! Gradual pins: in worlds without a keeper, a client asks for the steps. A step has one to three vertices.
-//! Clients also follow production's course of a request for a pin, so the steps of one request may go through several
-//! nodes. All members know request commands.
+//! Gradual pins: in runs without a keeper (`blockraft-keeper`), a client requests the steps, each of one to three
+//! vertices. Clients also use the production pin request logic, so one request's steps may go through several nodes.
+//! All members support request commands.
 //!
-//! The keeper: its clock runs faster than the node's. The simulator has its own loops for the steps of a pin, for the
-//! collection and for the raise of the cluster version. Graphs are small and well-formed, so a collection pauses only
-//! for an unreadable block. A commit of the folders has one change. A request cancels a replacement only after the raise.
+//! The keeper: its clock runs faster than the node's. The simulator has its own loops for pin steps, garbage collection
+//! and cluster version upgrades. DAGs are small and well-formed, so garbage collection pauses only for an unreadable
+//! block. An MFS commit contains one change. A request cancels a replacement only after the version upgrade.
 //!
-//! Owners: an owner has a quota always or never, and shares no pin. No member serves a site. Charges are swept after
-//! seconds, and the backfill of the index has one step. The server's task that puts settings in force doesn't run.
+//! Owners: quotas are never added or removed, no pins are shared, and no sites are served. Quota charges are swept
+//! after seconds, and the index backfill takes one step. The server task that applies settings doesn't run.
 //!
-//! Rollbacks: a node with rolled-back or empty disks first meets only peers that remember more than its disks hold.
-//! Without a reachable peer of that kind, a real node would go on with the others, and no law could be demanded of it;
-//! worlds leave this case out. After the node has detected the rollback, it may meet any peer, whenever its supervisor
-//! starts it again. For the same reason no disk returns to a state before its node had peers.
+//! Rollbacks: a node with rolled-back or empty disks at first connects only to peers that remember a later state of it.
+//! Without such a peer, a real node would rejoin and no invariant could be guaranteed, so that case isn't simulated.
+//! For the same reason, no disk rolls back to before its node had peers. Once the node has detected the rollback, it
+//! may connect to any peer after a restart.
 //!
-//! Copies: a process started from a copy of a running node's disks only asks for the memory of other members, and all
-//! members that can prove the copy's age answer at once. The layer above `blockraft-member` decides which of a node's
-//! two processes stays connected: worlds assume that the original node reconnects.
+//! Copies: a process started from a copy of a running node's disks only queries the other members' high-water marks,
+//! and all members that can prove it stale respond immediately. The layer above `blockraft-member` decides which of the
+//! two processes stays connected; the simulator assumes that the original reconnects.
 //!
-//! Forced recovery: a node that went on alone stays connected with the other members, unlike in production. Clients
-//! don't ask it. The node is removed for good when it gives up its own history for that of the others, or when trouble
-//! ends.
+//! Forced recovery: unlike in production, the recovered node stays connected to the other members, but clients don't
+//! use it. It is removed permanently when it adopts the others' history or when the fault phase ends.
 //!
-//! Buckets: rotten and lost packs are restored when trouble ends. A checkpoint's hold on the log stops only the
-//! compactions for evictions. Cold reads share no GETs, and puts don't wait for local room. No operator adopts the
-//! objects from before a forced recovery.
+//! Buckets: corrupt and lost packs are restored when the fault phase ends. A checkpoint delays only the log compactions
+//! needed for eviction. Cold reads don't share GET requests, and puts don't wait for local disk space. Objects from
+//! before a forced recovery are never adopted.
 //!
-//! Exploration: no named space replaces a whole group of three, because a full visit would take too long; changes are
-//! reverted in groups of one, and of three that become two. A state takes 16 bytes of memory. The numbers in
-//! [`Bounds`](explore::Bounds) multiply: begin with [`Bounds::SMALL`](explore::Bounds::SMALL) and raise a single number
-//! at a time.
+//! Exploration: no predefined state space replaces all members of a group of three, because an exhaustive search would
+//! take too long; changes are reverted in groups of one, and of three that become two. A state takes 16 bytes of
+//! memory. The numbers in [`Bounds`](explore::Bounds) multiply: begin with [`Bounds::SMALL`](explore::Bounds::SMALL)
+//! and raise a single number at a time.
 
 pub mod campaign;
 pub mod catch_up;

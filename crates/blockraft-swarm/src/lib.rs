@@ -1,6 +1,6 @@
-//! A blockraft node on the IPFS network: Bitswap, the DHT and IPNS over libp2p.
+//! Connects a blockraft node to the IPFS network: Bitswap, the DHT and IPNS over libp2p.
 //!
-//! [`Libp2p`] implements the seam [`Swarm`](blockraft_node::swarm::Swarm). Give the value to `ServerBuilder::swarm_opener` of
+//! [`Libp2p`] implements the trait [`Swarm`](blockraft_node::swarm::Swarm). Pass it to `ServerBuilder::swarm_opener` of
 //! `blockraft-server`, or open a swarm for any node:
 //!
 //! ```no_run
@@ -18,10 +18,10 @@
 //! }
 //! ```
 //!
-//! The swarm hashes and encrypts on the runtime of `open`. Use another runtime than the node's, so that strangers
-//! can't delay a heartbeat.
+//! The swarm hashes and encrypts on the runtime that calls `open`. Use a separate runtime from the node's, so that
+//! traffic from unknown peers can't delay Raft heartbeats.
 //!
-//! Floor 5, on `blockraft-node`. No other library of the workspace depends on this crate, or on libp2p.
+//! Layer 5, built on `blockraft-node`. No other library of the workspace depends on this crate, or on libp2p.
 
 mod address;
 mod announcer;

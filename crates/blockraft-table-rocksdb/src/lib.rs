@@ -1,16 +1,16 @@
 //! An ordered table on RocksDB.
 //!
-//! The database has a single column family and no write-ahead log: the users of a table have a log or segments, from
-//! which the latest writes can be restored. A batch costs no sync; a flush writes out the memtable.
+//! The database has one column family and no write-ahead log, because its users can recover their latest writes from a
+//! log or from segments. Writing a batch doesn't sync; a flush persists the memtable.
 //!
-//! A [`BufferedTable`] in front of the table makes small batches with random keys cheaper, and look-ups of absent keys.
+//! Wrap the table in a [`BufferedTable`] to speed up small batches of random keys and lookups of missing keys.
 //!
 //! The table is not a general key-value store, and unsuitable if every write must be durable at once.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 2, an adapter of [`blockraft_table::Table`]. The catalog and the segment store's index use this table, in
-//! separate directories with their own rules about other files.
+//! Layer 2, an implementation of [`blockraft_table::Table`]. The catalog and the segment store's index use this table,
+//! in separate directories with their own rules about other files.
 //!
 //! # Example
 //!
@@ -28,17 +28,17 @@
 //! # The contract
 //!
 //! 1. A directory can be open only once, in a single process.
-//! 2. After a crash the table has the state after one of its batches, at least as recent as the last flush. Dropping
-//!    the table flushes as much as possible.
+//! 2. After a crash the table recovers to a batch boundary no older than the last flush. Dropping the table flushes as
+//!    much as possible.
 //! 3. The database needs a directory of its own. In particular, it can't share a database with a log that recycles its
 //!    write-ahead log files: RocksDB then refuses writes without a write-ahead log.
 //!
 //! # Limits
 //!
 //! [`Options`] limits the memory: two memtables and the cache, plus a few MiB used by RocksDB itself, independent of
-//! the size of the table. A cache of 32 MiB has room for the filters of about ten million keys; with more keys, a
-//! look-up of an absent key reads a few KiB. The number of open files is limited too. A [`BufferedTable`] adds
-//! its buffers and its filter.
+//! the size of the table. A cache of 32 MiB fits the filters of about ten million keys; with more keys, a look-up of an
+//! absent key reads a few KiB. The number of open files is limited too. A [`BufferedTable`] adds its buffers and its
+//! filter.
 
 mod bloom;
 mod buffer;

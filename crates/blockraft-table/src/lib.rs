@@ -1,10 +1,10 @@
-//! An ordered table of bytes: the trait [`Table`], a table in memory, and a conformance suite for implementations.
+//! An ordered key-value table: the [`Table`] trait, an in-memory implementation and a conformance suite.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 0. The catalog keeps its rows in a table, and the segment store its index of blocks. These users first write
-//! to a log or to segments, from which the latest changes can be restored. Therefore a batch needs no sync of its own,
-//! and a crash may lose the latest batches.
+//! Layer 0. Tables store the catalog's rows and the segment store's block index. Both can recover their latest changes,
+//! from the log and from the segments respectively. Batches therefore aren't synced, and a crash may lose the latest
+//! ones.
 //!
 //! # Example
 //!
@@ -21,7 +21,7 @@
 //!
 //! # Errors
 //!
-//! Reading, writing and flushing have separate error types. A failed write or flush is final: no write is allowed until
+//! Reading, writing and flushing have separate error types. A failed write or flush is fatal: no write is allowed until
 //! the table is reopened.
 
 pub mod key_list;

@@ -1,11 +1,11 @@
-//! Tests your state machine or transport in whole Raft groups under faults.
+//! Tests your state machine or transport in complete Raft groups with fault injection.
 //!
-//! A [`Simulation`] runs your application in virtual time, and finds replicas that differ. [`cluster_suite!`] runs
-//! members over your transport.
+//! A [`Simulation`] runs your application in virtual time and detects diverging replicas. [`cluster_suite!`] runs a
+//! group over your transport.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 5, on `blockraft-raft`. Make it a dev-dependency, since it enables tokio's feature `test-util`.
+//! Layer 5, built on `blockraft-raft`. Make it a dev-dependency, since it enables tokio's feature `test-util`.
 //!
 //! # Example
 //!

@@ -1,8 +1,8 @@
-//! blockraft's network: QUIC between authenticated nodes and clients, under the cluster's own certificate authority.
+//! A QUIC transport for nodes and clients, with mutual TLS and a per-cluster certificate authority (CA).
 //!
 //! [`QuicTransport`] is a [`Transport`](blockraft_transport::Transport) over one UDP port, on which a node also serves
 //! its clients ([`ClientListener`], [`ClientConnection`]). The crate is not a general QUIC library, trusts no public
-//! authority, and knows nothing of the messages that it carries.
+//! CA, and doesn't interpret the messages that it carries.
 //!
 //! ```text
 //!  node 1                                     node 2
@@ -12,11 +12,11 @@
 //!  ClientListener ◀─ client connections ◀─ ClientConnection             one stream for each request
 //! ```
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 2, an adapter for the seam of `blockraft-transport`. The transport's tasks, all ended by `close` or by
-//! dropping the transport: one that accepts, one per handshake, one per peer to dial, one per connected peer, one per
-//! incoming transfer or request, and quinn's own.
+//! Layer 2. It implements the traits of `blockraft-transport`. Besides quinn's tasks, it runs one accept task and one
+//! task for each handshake, peer to dial, connected peer, and incoming transfer or request. Closing or dropping the
+//! transport stops them all.
 //!
 //! # Example
 //!
@@ -62,32 +62,33 @@
 //!
 //! # The contract
 //!
-//! 1. *Identity.* Only TLS 1.3, with certificates on both ends, and separate protocol names for peers and clients. A
-//!    certificate has exactly one name ([`Subject`]), compared exactly. The [`Hello`](hello::Hello) on each connection
-//!    has to agree with the name, and an [`IdentityPolicy`] has the last word. An unknown id with a good certificate is
-//!    admitted.
-//! 2. *No replay.* Without early data, tickets and resumption, every connection authenticates anew.
-//! 3. *Typed refusals.* A connection is closed with a [`Refusal`]; [`QuicTransport::refusals`] counts refusals, and
-//!    traces are limited in rate. All refusals inside TLS are counted as `Handshake`.
-//! 4. *Two connections per pair*, so that unread bulk data can't use up the credit of frames. A node dials when it has
-//!    the other's address. Of two simultaneous dials the lower id's stays, on both ends, and an overtaken dial is given
-//!    up before its Hello. A restarted node's new connection replaces the old one at once.
-//! 5. *Automatic reconnection*, after pauses that double from 50 ms to 2 s with jitter. A node that restarts on the
-//!    same address with its [`ResetKey`] ends its peers' dead connections at the next datagram.
-//! 6. *A transfer has arrived* when the receiver has confirmed it, after reading it whole. A transfer waits for room
-//!    for at most a second and is then refused.
+//! 1. *Authentication.* Connections use mutual TLS 1.3, with separate protocol names for peers and clients. A
+//!    certificate has exactly one name ([`Subject`]), which must exactly match the connection's
+//!    [`Hello`](hello::Hello). An [`IdentityPolicy`] makes the final decision. An unknown id with a valid certificate
+//!    is admitted.
+//! 2. *No replay.* Early data, session tickets and resumption are disabled, so every connection is fully authenticated.
+//! 3. *Typed rejections.* A rejected connection is closed with a [`Refusal`]. [`QuicTransport::refusals`] counts them,
+//!    and their logging is rate-limited. All TLS failures count as `Handshake`.
+//! 4. *Two connections per pair of nodes*, so that unread bulk data can't exhaust the flow control window for frames. A
+//!    node dials any peer whose address it knows. If both dial at once, both keep the connection from the lower id, and
+//!    a superseded dial is abandoned before its Hello. A restarted node's connection immediately replaces the old one.
+//! 5. *Automatic reconnection*, with exponential backoff from 50 ms to 2 s and jitter. A node that restarts on the same
+//!    address with its [`ResetKey`] resets its peers' stale connections on their next datagram.
+//! 6. *Acknowledged transfers.* A transfer completes when the receiver has read all of it and acknowledged it. It is
+//!    rejected if the receiver has no capacity for it within a second.
 //!
 //! # Errors
 //!
-//! [`ShortSecret`], [`BindError`], [`SocketFailed`], [`ConnectError`], [`RequestError`] (which says whether the request may have been
-//! carried out), [`RespondError`], and the errors of the seam.
+//! [`ShortSecret`], [`BindError`], [`SocketFailed`], [`ConnectError`], [`RequestError`] (which says whether the request
+//! may have been executed), [`RespondError`], and the errors of `blockraft-transport`.
 //!
 //! # Limits
 //!
-//! All in [`limits`]. Live connections outlast the validity of their certificates, which [`QuicTransport::renew`]
-//! replaces while the node runs. The membership decides which nodes count, a policy decides which nodes are refused, and
-//! [`QuicTransport::refuse_keys`] refuses lost keys of nodes and clients, live connections included. Clients don't know
-//! that list: the holder of a node's lost key can still answer a client that dials the holder's address.
+//! See [`limits`]. Established connections stay open after their certificates expire, and [`QuicTransport::renew`]
+//! replaces certificates without a restart. Raft membership determines which nodes take part in consensus, and the
+//! policy determines which are rejected. [`QuicTransport::refuse_keys`] revokes node and client keys, including on open
+//! connections. Clients don't have the revocation list, so the holder of a revoked node key can still impersonate that
+//! node to a client that dials the holder's address.
 
 mod buffers;
 pub mod client;

@@ -1,13 +1,13 @@
-//! The seam between blockraft and its network: opaque frames and bulk transfers between authenticated peers.
+//! blockraft's network interface: opaque frames and bulk transfers between authenticated peers.
 //!
-//! [`Transport`] has a control lane, which is on time or silent, and a bulk lane, which waits for credit. A transport
-//! is not a message bus: there are no topics, no acknowledgements, no retries. Consensus tolerates lost messages, but
-//! not a heartbeat behind a gigabyte of bulk.
+//! A [`Transport`] has two lanes. The control lane delivers frames promptly or drops them, and the bulk lane applies
+//! backpressure. They are separate because Raft tolerates lost messages, but not heartbeats queued behind bulk data.
+//! There are no topics, acknowledgements or retries.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 1, above `blockraft-types` alone. The crate uses tokio's channels and locks, never the runtime. Adapters such
-//! as `blockraft-transport-quic` stand on floor 2; `examples/tcp_transport.rs` is a small adapter in 150 lines.
+//! Layer 1, built on `blockraft-types` alone. The crate uses tokio's channels and locks, never the runtime. Adapters
+//! such as `blockraft-transport-quic` are in layer 2; `examples/tcp_transport.rs` is a small adapter in 150 lines.
 //!
 //! # Example
 //!
@@ -29,14 +29,14 @@
 //!
 //! # The contract
 //!
-//! The seven duties of an implementation stand on [`Transport`]. The user has three duties:
+//! [`Transport`] documents the seven requirements for an implementation. Callers have three:
 //!
 //! 1. Keep calling [`receive`](Transport::receive) and [`receive_bulk`](Transport::receive_bulk), from separate tasks.
-//! 2. Treat a frame as lost unless the peer answers, and a bulk transfer as stored only when the peer says so.
-//! 3. Put a deadline around [`bulk`](Transport::bulk).
+//! 2. Treat a frame as lost unless the peer responds, and a bulk transfer as stored only when the peer confirms it.
+//! 3. Set a timeout on [`bulk`](Transport::bulk).
 //!
-//! An implementation proves itself with the [`suite`]; [`connections`], [`inbox`] and [`bulk_inbox`] fulfil most of the
-//! duties. A [`TransportOpener`] starts it for a `RaftNode`.
+//! Test an implementation with the conformance [`suite`]. The [`connections`], [`inbox`] and [`bulk_inbox`] modules
+//! cover most of the requirements. A [`TransportOpener`] starts the transport for a `RaftNode`.
 //!
 //! # Errors
 //!

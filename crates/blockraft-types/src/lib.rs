@@ -1,20 +1,20 @@
-//! The vocabulary of blockraft's consensus as plain data.
+//! The data types of blockraft's consensus layer.
 //!
 //! All other crates share these types:
 //!
 //! - identities: [`NodeId`], [`ClusterId`], [`Incarnation`]
-//! - places in the log: [`Term`], [`LogIndex`], [`Position`]
+//! - log positions: [`Term`], [`LogIndex`], [`Position`]
 //! - the log itself: [`Entry`], [`EntryHead`]
 //! - the state that must survive a restart: [`HardState`]
 //! - the members of a group: [`Membership`]
 //! - messages between members, one struct per RPC of the Raft paper: [`Message`]
-//! - the order of a client's commands: [`Turn`]
+//! - sequence numbers for a client's commands: [`Turn`]
 //!
-//! The crate contains no protocol: no code here decides, waits, reads a clock or interprets the bytes of an entry.
+//! The crate contains no protocol logic, reads no clock and doesn't interpret entry bodies.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 0. Every crate may depend on this crate, which depends only on `serde`, `bytes` and a hash function.
+//! Layer 0. Every crate may depend on this crate, which depends only on `serde`, `bytes` and a hash function.
 //!
 //! # Example
 //!

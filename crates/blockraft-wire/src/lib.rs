@@ -1,13 +1,13 @@
 //! Encoding and decoding of all data that leaves a blockraft node.
 //!
-//! A frame is a versioned prelude, a postcard header and raw bodies ([`frame`]). The messages of consensus ([`raft`]),
-//! the questions between nodes ([`node`]) and the client protocol ([`client`]) have types in this crate; crates with
-//! wire types of their own use [`frame::encode`] and [`frame::decode`].
+//! A [`frame`] consists of a versioned prelude, a postcard header and raw bodies. The crate provides the consensus
+//! messages ([`raft`]), the other requests between nodes ([`node`]) and the client protocol ([`client`]). Crates that
+//! define their own wire types use [`frame::encode`] and [`frame::decode`].
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 2, on `blockraft-blocks` and on `blockraft-frames`, whose modules it re-exports. A program without blocks
-//! needs only `blockraft-frames`. Neither codec knows its callers or the use of decoded values.
+//! Layer 2, built on `blockraft-blocks` and on `blockraft-frames`, whose modules it re-exports. A program without
+//! blocks needs only `blockraft-frames`. Neither codec knows its callers or the use of decoded values.
 //!
 //! # Example
 //!
@@ -25,22 +25,22 @@
 //!
 //! # The contract
 //!
-//! 1. Decoding is total: any bytes give a value or a [`DecodeError`], never a panic.
+//! 1. Decoding never panics: any input yields a value or a [`DecodeError`].
 //! 2. Lengths are checked against the kind's [`Limits`] before any allocation. Decoding allocates at most four times
-//!    the frame's bytes and 64 KiB; bodies are slices of the frame.
-//! 3. The input is exactly one frame: bytes behind the header's value or behind the bodies are refused.
+//!    the frame's size plus 64 KiB; bodies are slices of the frame.
+//! 3. The input must be exactly one frame. Trailing bytes after the header's value or the bodies are rejected.
 //! 4. An unsupported version is refused, and the error names the version. Within a version, numbers and the order of an
 //!    enum's variants never change their meaning.
 //!
 //! # Errors
 //!
-//! [`EncodeError`] is the caller's mistake: too much for one frame. [`DecodeError`] is the fault of the sender or of
-//! its release: close the connection, or answer that the version is not supported.
+//! [`EncodeError`] means that the caller passed too much data for one frame. [`DecodeError`] means that the sender is
+//! faulty or runs an incompatible release: close the connection, or respond that the version is unsupported.
 //!
 //! # Limits
 //!
-//! [`Kind::limits`] for each kind; at most [`raft::MESSAGES_MAX`] messages and [`raft::HEADS_MAX`] heads in a frame of
-//! consensus, and [`client::BLOCKS_MAX`] blocks in a frame of a client. A stored body keeps its whole frame in memory.
+//! [`Kind::limits`] for each kind; at most [`raft::MESSAGES_MAX`] messages and [`raft::HEADS_MAX`] heads in a consensus
+//! frame, and [`client::BLOCKS_MAX`] blocks in a client frame. A stored body keeps its whole frame in memory.
 
 pub mod client;
 pub mod snapshot;

@@ -1,4 +1,4 @@
-//! Checks that the table of crates and the crates' documentation name the floor of the manifest.
+//! Checks that the crate table and the front pages name the layer given by `floor` in the manifest.
 
 use crate::tidy::finding::Finding;
 use crate::tidy::tree::{TextFile, Tree};
@@ -11,9 +11,9 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 
 fn of_page(tree: &Tree, member: &Member) -> Option<Finding> {
     let page = tree.file(&format!("{}/src/lib.rs", member.folder.display()))?;
-    let said = |line: &str| line.strip_prefix("//! Floor ")?.split([',', '.', ':', ' ']).next()?.parse::<u8>().ok();
+    let said = |line: &str| line.strip_prefix("//! Layer ")?.split([',', '.', ':', ' ']).next()?.parse::<u8>().ok();
     let (line, said) = page.lines().find_map(|(number, line)| Some((number, said(line)?)))?;
-    (Some(said) != member.floor).then(|| Finding::at_line(&page.path, line, format!("it isn't on floor {said}"), FIX))
+    (Some(said) != member.floor).then(|| Finding::at_line(&page.path, line, format!("it isn't in layer {said}"), FIX))
 }
 
 fn of_table(tree: &Tree, member: &Member) -> Option<Finding> {
@@ -25,7 +25,7 @@ fn of_table(tree: &Tree, member: &Member) -> Option<Finding> {
     match row(table) {
         Some((_, true)) => None,
         Some((line, false)) => {
-            Some(Finding::at_line(&table.path, line, format!("{} is on floor {floor}", member.name), FIX))
+            Some(Finding::at_line(&table.path, line, format!("{} is in layer {floor}", member.name), FIX))
         }
         None => Some(Finding::in_file(&table.path, format!("{} isn't among the crates", member.name), FIX)),
     }
@@ -33,7 +33,7 @@ fn of_table(tree: &Tree, member: &Member) -> Option<Finding> {
 
 const TABLE: &str = "docs/rust/crates.md";
 
-const FIX: &str = "say the floor that the crate's Cargo.toml names";
+const FIX: &str = "use the layer given by `floor` in the Cargo.toml of the crate";
 
 #[cfg(test)]
 mod tests {
@@ -45,10 +45,10 @@ mod tests {
     }
 
     #[test]
-    fn a_floor_that_was_left_behind_is_found() {
-        let (page, table) = ("//! Floor 2, above b.", "| 2 | `a` | what it is |");
+    fn an_outdated_layer_is_found() {
+        let (page, table) = ("//! Layer 2, above b.", "| 2 | `a` | what it is |");
         assert_eq!(findings(page, table), 0);
-        assert_eq!(findings("//! Floor 3: above b.", table), 1);
+        assert_eq!(findings("//! Layer 3: above b.", table), 1);
         assert_eq!(findings(page, "| 1 | `a` | what it is |"), 1);
         assert_eq!(findings(page, "| 2 | `b` | what it is |"), 1);
         assert_eq!(findings("//! It says nothing.", table), 0);
