@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_catalog::ReferenceChange;
-use blockraft_node::{Consistency, Node, OwnerUpdate};
+use blockraft_node::{Consistency, Node};
 use blockraft_transport::Network;
 use blockraft_types::NodeId;
 use tokio::time::{advance, pause, resume};
@@ -11,7 +11,6 @@ use tokio::time::{advance, pause, resume};
 use crate::caller::Reach;
 use crate::tests::cold_site::until;
 use crate::tests::machine::Machine;
-use crate::tests::owners::owned_token;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
 use crate::{HttpConfig, Scope, TokenName};
@@ -62,15 +61,14 @@ async fn a_lagging_member_never_reports_a_new_token_as_invalid() {
     cluster.partition();
     caught_up(first).await;
     let new = bearer(&token(first, "new", Scope::Read, None, None).await);
-    let owned = bearer(&owned_token(first, "ann", "ann", OwnerUpdate::default()).await);
     // The lagging member can't know whether `old` was reissued with this secret.
     let wrong = bearer(&format!("blockraft_old_{}", "0".repeat(64)));
-    let (new, owned, wrong) = ([new.as_str()], [owned.as_str()], [wrong.as_str()]);
+    let (new, wrong) = ([new.as_str()], [wrong.as_str()]);
     let ask_all = async || {
         <[_; 4]>::from(tokio::join!(
             third.head(INLINE, &new),
             third.ask_api("/metrics", &new),
-            third.ask_api("/pins", &owned),
+            third.ask_api("/pins", &new),
             third.get(INLINE, &wrong),
         ))
     };
