@@ -15,6 +15,7 @@ pub(crate) mod fake_swarm;
 mod fetching;
 mod hosts;
 mod machine;
+mod manual;
 mod monitoring;
 mod operations;
 mod outage;

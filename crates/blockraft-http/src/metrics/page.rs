@@ -39,33 +39,33 @@ pub(crate) struct Measured {
 pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> String {
     let mut page = Page(String::with_capacity(32 << 10));
     let driver = &status.driver;
-    page.family("blockraft_info", Kind::Gauge, "The release and the id of the node.");
+    page.family("blockraft_info", Kind::Gauge, "Always 1. The labels give the blockraft version and the node ID.");
     page.sample("blockraft_info", &[("release", &release), ("node", &status.node())], 1);
-    page.family("blockraft_role", Kind::Gauge, "1 for the present role of the node, 0 for the others.");
+    page.family("blockraft_role", Kind::Gauge, "1 for the node's current Raft role, 0 for the others.");
     for role in ROLES {
         page.sample("blockraft_role", &[("role", &role)], u8::from(role == status.role()));
     }
-    page.gauge("blockraft_term", "The term of the node.", status.term().0);
+    page.gauge("blockraft_term", "The node's current Raft term.", status.term().0);
     let leader_known = u8::from(status.leader().is_some());
-    page.gauge("blockraft_leader_known", "1 if the node knows the leader of the term, else 0.", leader_known);
+    page.gauge("blockraft_leader_known", "1 if the node knows the current leader, otherwise 0.", leader_known);
     let applied = status.last_applied().index;
     // The state of consensus can be a few ticks older than the catalog, and what is applied is committed.
     let committed = status.commit_index().max(applied);
-    page.gauge("blockraft_commit_index", "The last log entry known to be committed.", committed.0);
-    page.gauge("blockraft_applied_index", "The last log entry applied.", applied.0);
-    page.gauge("blockraft_log_entries", "Entries in the log.", status.log_entries());
-    page.gauge("blockraft_log_bytes", "Bytes of entries in the log.", driver.log_bytes);
-    page.gauge("blockraft_blocks", "Blocks in the cluster, as applied by the node.", status.catalog.blocks);
-    page.gauge("blockraft_block_bytes", "Bytes of the blocks in the cluster.", status.catalog.bytes);
-    let help = "Messages of peers dropped because the node was behind.";
+    page.gauge("blockraft_commit_index", "Index of the last log entry known to be committed.", committed.0);
+    page.gauge("blockraft_applied_index", "Index of the last applied log entry.", applied.0);
+    page.gauge("blockraft_log_entries", "Number of entries in the Raft log.", status.log_entries());
+    page.gauge("blockraft_log_bytes", "Total size of the entries in the Raft log.", driver.log_bytes);
+    page.gauge("blockraft_blocks", "Number of blocks in the cluster, according to this node.", status.catalog.blocks);
+    page.gauge("blockraft_block_bytes", "Total size of the blocks in the cluster.", status.catalog.bytes);
+    let help = "Messages from other members dropped because the node could not keep up.";
     page.counter("blockraft_messages_dropped_total", help, driver.messages_dropped);
-    let help = "How often a write to the log took longer than an election time-out.";
+    let help = "Raft log writes that took longer than an election timeout.";
     page.counter("blockraft_log_write_stalls_total", help, driver.persist_stalls);
-    let help = "Blocks that clients and the HTTP server asked this node for, found or not.";
+    let help = "Block reads by clients and the HTTP server, including reads of missing blocks.";
     page.counter("blockraft_gets_total", help, measured.gets);
-    let help = "1 if clients of HTTP on other machines need no token, else 0.";
+    let help = "1 if remote HTTP clients need no token, otherwise 0.";
     page.gauge("blockraft_http_insecure", help, u8::from(measured.is_insecure));
-    page.counter("blockraft_http_overloads_total", "HTTP requests refused with status 429.", measured.overloads);
+    page.counter("blockraft_http_overloads_total", "HTTP requests rejected with status 429.", measured.overloads);
     page.http_requests(&measured.traffic);
     page.pins(measured.pins);
     page.troubles(status, measured.reserve.as_ref());
@@ -76,7 +76,7 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.certificates(measured.certificate_ends, measured.https_end);
     page.members(status);
     page.put_times(&measured.put_times);
-    let help = "The time of the state in the cluster's last backup; absent before the first.";
+    let help = "Time of the state saved by the cluster's last backup; absent before the first.";
     page.optional_gauge("blockraft_backup_timestamp_seconds", help, measured.last_backup);
     page.bucket(&measured.bucket, status.node());
     if let Some((swarm, fetches)) = &measured.swarm {
@@ -92,15 +92,18 @@ impl Page {
         let exchange = &status.exchange;
         self.gauge(
             "blockraft_repairs",
-            "Blocks with a damaged or missing copy here that are being restored.",
+            "Blocks whose damaged or missing local copy is being repaired.",
             exchange.repairs,
         );
-        let help = "Blocks that the node needs from other members, for its log, for repairs or for a snapshot.";
+        let help = "Blocks that the node needs from other members for replication, repairs or a snapshot.";
         self.gauge("blockraft_blocks_wanted", help, exchange.wanted);
         let lost = u8::from(status.driver.core.lost_tail.is_some());
-        self.gauge("blockraft_log_end_lost", "1 while the log lacks entries that the disk lost, else 0.", lost);
-        let help =
-            "0 if the failure of one more voter would stop writes for a while, else 1; as told by the leader alone.";
+        self.gauge(
+            "blockraft_log_end_lost",
+            "1 while the Raft log is missing entries that the disk lost, otherwise 0.",
+            lost,
+        );
+        let help = "0 if one more voter failure would pause writes, otherwise 1. Leader only.";
         self.family(SPARE, Kind::Gauge, help);
         if let Some(reserve) = reserve {
             self.sample(SPARE, &[], u8::from(!matches!(reserve, Reserve::Short { .. })));
@@ -109,7 +112,7 @@ impl Page {
 
     fn snapshot(&mut self, blocks: Option<u64>) {
         const NAME: &str = "blockraft_snapshot_imported_blocks";
-        self.family(NAME, Kind::Gauge, "Blocks taken so far from the snapshot by which the node catches up.");
+        self.family(NAME, Kind::Gauge, "Blocks imported so far while the node catches up from a snapshot.");
         if let Some(blocks) = blocks {
             self.sample(NAME, &[], blocks);
         }
@@ -117,37 +120,41 @@ impl Page {
 
     fn scrub(&mut self, scrub: &ScrubStatus) {
         const LAST: &str = "blockraft_scrub_last_pass_timestamp_seconds";
-        let help = "Damaged or missing copies that the scrub found here, and damaged copies that reads found.";
+        let help = "Damaged or missing local copies found by the scrub, plus damaged copies found by reads.";
         self.counter("blockraft_blocks_damaged_total", help, scrub.damaged);
-        self.counter("blockraft_blocks_repaired_total", "Damaged or missing copies made whole.", scrub.repaired);
-        let help = "Blocks without a good copy here that no member has sent so far, counted up to 1024.";
+        self.counter(
+            "blockraft_blocks_repaired_total",
+            "Damaged or missing copies that were repaired.",
+            scrub.repaired,
+        );
+        let help = "Blocks for which no member has supplied an intact copy yet, counted up to 1024.";
         self.gauge("blockraft_blocks_unrepairable", help, scrub.unrepairable);
-        self.counter("blockraft_scrub_checked_blocks_total", "Copies that the scrub checked.", scrub.checked);
+        self.counter("blockraft_scrub_checked_blocks_total", "Block copies checked by the scrub.", scrub.checked);
         let period = scrub.policy.period.unwrap_or_default().as_secs();
-        self.gauge("blockraft_scrub_period_seconds", "The period of the scrub; 0 if there is none.", period);
-        self.family(LAST, Kind::Gauge, "When the last full pass of the scrub ended.");
+        self.gauge("blockraft_scrub_period_seconds", "The configured scrub period; 0 if disabled.", period);
+        self.family(LAST, Kind::Gauge, "Time when the last full scrub finished; absent before the first.");
         if let Some(end) = scrub.last_pass.and_then(|end| end.duration_since(UNIX_EPOCH).ok()) {
             self.sample(LAST, &[], end.as_secs());
         }
     }
 
     fn audit(&mut self, audit: &CatalogAudit) {
-        let help = "Whether the members' catalogs were found unequal or miscounted, which stops the collection.";
+        let help = "1 if the members' catalogs differ or have wrong counts, which stops garbage collection.";
         self.gauge("blockraft_catalog_suspect", help, u8::from(audit.alarm.is_some()));
-        let help = "Members without a digest in the latest comparison of the catalogs.";
+        let help = "Members that supplied no digest for the latest catalog comparison.";
         self.gauge("blockraft_catalog_uncompared_members", help, audit.uncompared());
-        let help = "Counts in the catalog that were too low for a subtraction.";
+        let help = "Times that a counter in the catalog would have dropped below zero.";
         self.counter("blockraft_catalog_underflows_total", help, audit.underflows);
     }
 
     fn space(&mut self, status: &Status, free_bytes: Option<u64>) {
         const FREE: &str = "blockraft_disk_free_bytes";
         const STATE: &str = "blockraft_store_state";
-        self.family(FREE, Kind::Gauge, "Free bytes of the disk under the blocks of the node.");
+        self.family(FREE, Kind::Gauge, "Free space on the disk that holds the node's blocks.");
         if let Some(bytes) = free_bytes {
             self.sample(FREE, &[], bytes);
         }
-        self.family(STATE, Kind::Gauge, "1 for the present state of the node's block store, 0 for the others.");
+        self.family(STATE, Kind::Gauge, "1 for the current state of the node's block store, 0 for the others.");
         for store in STORES {
             self.sample(STATE, &[("state", &store_word(store))], u8::from(store == status.exchange.store));
         }
@@ -155,7 +162,7 @@ impl Page {
 
     fn certificates(&mut self, ends: Option<CertificateEnds>, https_end: Option<i64>) {
         const END: &str = "blockraft_certificate_end_timestamp_seconds";
-        self.family(END, Kind::Gauge, "When the certificates of the node, the cluster's authority and HTTPS end.");
+        self.family(END, Kind::Gauge, "Expiry time of the node, CA and HTTPS certificates.");
         for (owner, end) in ends.iter().flat_map(|ends| [("node", ends.node), ("authority", ends.authority)]) {
             self.sample(END, &[("owner", &owner)], end.as_secs());
         }
@@ -169,19 +176,19 @@ impl Page {
         const BYTES: &str = "blockraft_member_lag_bytes";
         const CONNECTED: &str = "blockraft_peer_connected";
         const ROUND_TRIP: &str = "blockraft_peer_round_trip_seconds";
-        self.family(ENTRIES, Kind::Gauge, "Log entries that a member lacks, as told by the leader alone.");
+        self.family(ENTRIES, Kind::Gauge, "Replication lag of a member in log entries. Leader only.");
         for debt in status.debts() {
             self.sample(ENTRIES, &[("member", &debt.node)], debt.entries);
         }
-        self.family(BYTES, Kind::Gauge, "Bytes of blocks that a member lacks at most, as told by the leader alone.");
+        self.family(BYTES, Kind::Gauge, "Upper estimate of a member's replication lag in block bytes. Leader only.");
         for debt in status.debts() {
             self.sample(BYTES, &[("member", &debt.node)], debt.bytes);
         }
-        self.family(CONNECTED, Kind::Gauge, "1 if the node is connected to the member, else 0.");
+        self.family(CONNECTED, Kind::Gauge, "1 if the node is connected to the member, otherwise 0.");
         for peer in &status.peers {
             self.sample(CONNECTED, &[("member", &peer.node)], u8::from(peer.connected.is_some()));
         }
-        self.family(ROUND_TRIP, Kind::Gauge, "The round-trip time to a connected member.");
+        self.family(ROUND_TRIP, Kind::Gauge, "Round-trip time to a connected member.");
         for peer in &status.peers {
             if let Some(path) = peer.path {
                 self.sample(ROUND_TRIP, &[("member", &peer.node)], path.round_trip.as_secs_f64());
@@ -191,7 +198,7 @@ impl Page {
 
     fn put_times(&mut self, PutTimes { stages }: &PutTimes) {
         const NAME: &str = "blockraft_put_stage_seconds";
-        let help = "How long the stages of puts took at the node. The sum is an estimate within 20 percent.";
+        let help = "Duration of each stage of a block write. The sum is an estimate within 20 percent.";
         self.family(NAME, Kind::Histogram, help);
         let (bucket, sum, count) = (format!("{NAME}_bucket"), format!("{NAME}_sum"), format!("{NAME}_count"));
         for times in stages {

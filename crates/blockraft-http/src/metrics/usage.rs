@@ -28,17 +28,13 @@ impl Page {
     pub(super) fn http_requests(&mut self, traffic: &Traffic) {
         const REQUESTS: &str = "blockraft_http_requests_total";
         const TIME: &str = "blockraft_http_request_seconds";
-        self.family(
-            REQUESTS,
-            Kind::Counter,
-            "HTTP requests by the class of their status; none if the client left first.",
-        );
+        self.family(REQUESTS, Kind::Counter, "HTTP requests by status class; none if the client disconnected first.");
         for (route, name) in ROUTES {
             for (status, count) in STATUSES.iter().zip(&traffic.of(route).statuses) {
                 self.sample(REQUESTS, &[("route", &name), ("status", status)], count.load(Ordering::Relaxed));
             }
         }
-        self.family(TIME, Kind::Histogram, "The time until an HTTP answer began, or the client left.");
+        self.family(TIME, Kind::Histogram, "Time until the HTTP response started or the client disconnected.");
         for (route, name) in ROUTES {
             let (counters, mut seen) = (traffic.of(route), 0);
             for (end, count) in SECONDS.iter().map(f64::to_string).chain(["+Inf".to_owned()]).zip(&counters.times) {

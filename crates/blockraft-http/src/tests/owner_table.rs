@@ -140,7 +140,7 @@ fn commands_without_row(table: &str) -> Vec<&str> {
 }
 
 /// All Rust code below `path`, without the tests.
-fn sources(path: &Path) -> String {
+pub(super) fn sources(path: &Path) -> String {
     match path.extension() {
         _ if path.file_stem().is_some_and(|stem| stem == "tests") => String::new(),
         None => fs::read_dir(path).unwrap().map(|entry| sources(&entry.unwrap().path())).collect(),
