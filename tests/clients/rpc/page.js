@@ -81,7 +81,7 @@ const add = (name, text, headers) => {
 const steps = {
   async 'the page shows all members' () {
     await page.goto(url)
-    await page.getByText('All 3 members answer').waitFor()
+    await page.getByText('All 3 members reachable').waitFor()
     if (process.env.PICTURE) {
       await rows.first().waitFor()
       await page.locator('#references').getByRole('link', { name: 'www', exact: true }).waitFor()
@@ -113,6 +113,26 @@ const steps = {
     await page.getByRole('link', { name: 'ä + 100% #1?.txt', exact: true }).click()
     await button('Download').waitFor()
     await page.goBack()
+  },
+
+  async 'pasted paths and gateway URLs are opened' () {
+    const cid = await page.locator('#uploaded-cid').textContent()
+    const name = 'ä + 100% #1?.txt'
+    const escaped = encodeURIComponent(name)
+    for (const [text, path] of [
+      [`http://127.0.0.1:8080/ipfs/${cid}/${escaped}?download=true#top`, `/${escaped}`],
+      [`localhost:8080/ipfs/${cid}/deep/`, '/deep'],
+      [`http://${cid}.ipfs.localhost:8080/many`, '/many'],
+      [`ipfs://${cid}/notes.txt`, '/notes.txt'],
+      [`/ipfs/${cid}/${name}`, `/${escaped}`],
+      [`${cid}/ipfs/absent`, '/ipfs/absent'],
+      [cid, '']
+    ]) {
+      await page.locator('#path').fill(text)
+      await page.locator('#path').press('Enter')
+      assert.equal(await page.evaluate(() => location.hash), `#/${cid}${path}`, text)
+    }
+    await button(`Download ${name}`).waitFor()
   },
 
   async 'a file is downloaded' () {
@@ -151,8 +171,8 @@ const steps = {
   },
 
   async 'the page says that a member is away' () {
-    await page.getByText(/Node \d doesn’t answer\./).waitFor()
-    await page.getByText('2 of 3 members answer').waitFor()
+    await page.getByText(/Node \d is unreachable\./).waitFor()
+    await page.getByText('2 of 3 members reachable').waitFor()
   },
 
   async 'many pins are paged and searched' () {
@@ -184,7 +204,7 @@ const steps = {
 
   async 'a pin that keeps a reference has no Unpin' () {
     await search('kept-site', 1)
-    await rows.getByText('Keeps a reference').waitFor()
+    await rows.getByText('Used by a reference').waitFor()
     assert.equal(await rows.getByRole('button').count(), 0)
   },
 

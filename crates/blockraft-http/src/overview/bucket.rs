@@ -37,7 +37,7 @@ fn member_problem(member: &BucketMember, caller: &Caller) -> Option<Problem> {
     let (node, trouble) = (member.node.0, member.trouble.as_ref()?);
     let cause = if caller.may(Scope::Admin) { format!(": {}", trouble.trim_end_matches('.')) } else { String::new() };
     let cure =
-        "Check the bucket’s server, and the keys and the disk of that node. For details, run: blockraft bucket status";
+        "Check the object store, and that node’s credentials and disk. For details, run: blockraft bucket status";
     Some((format!("Node {node} has trouble with the bucket{cause}."), cure))
 }
 
@@ -48,21 +48,21 @@ fn problems(status: &BucketStatus) -> Vec<Problem> {
             1 => "1 pack is missing or damaged in the bucket.".to_owned(),
             packs => format!("{packs} packs are missing or damaged in the bucket."),
         };
-        problems.push((what, "Restore the objects, or put their blocks again. To name them, run: blockraft scrub"));
+        problems.push((what, "Restore the objects, or add their blocks again. To list them, run: blockraft scrub"));
     }
     // From here on, puts slow down.
     if status.local_bytes.zip(status.local_bytes_max).is_some_and(|(bytes, bound)| bound / 4 * 3 < bytes) {
         let cure = match status.phase {
             BucketPhase::Detaching => {
-                "Raise or remove local_bytes in blockraft.toml: a detachment needs room for all blocks."
+                "Raise or remove local_bytes in blockraft.toml: detaching needs local space for all blocks."
             }
             _ => "Let the uploads to the bucket catch up, or raise local_bytes in blockraft.toml.",
         };
-        problems.push(("The room for blocks on this node is nearly used up.".to_owned(), cure));
+        problems.push(("This node is close to its local storage limit.".to_owned(), cure));
     }
     if status.awaits_adoption {
-        let what = "The bucket keeps all objects from before a forced recovery or a takeover.".to_owned();
-        problems.push((what, "Once the lost members are gone for certain, run: blockraft bucket adopt"));
+        let what = "Bucket objects from before a forced recovery or takeover aren’t being cleaned up.".to_owned();
+        problems.push((what, "Once you are sure that the lost members won’t return, run: blockraft bucket adopt"));
     }
     problems
 }

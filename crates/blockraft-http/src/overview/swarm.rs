@@ -12,7 +12,7 @@ pub(crate) fn describe(node: &Node, caller: &Caller) -> Option<Value> {
     let what = "This node has trouble on the IPFS network.";
     let mut problems: Vec<(&str, &str)> = status.troubles.iter().map(|trouble| (what, trouble.as_str())).collect();
     if !caller.may(Scope::Admin) && !problems.is_empty() {
-        problems = vec![(what, "A token with the scope admin shows the cause.")];
+        problems = vec![(what, "Use a token with the admin scope to see the cause.")];
     }
     Some(json!({
         "id": status.id,

@@ -35,8 +35,8 @@ function show (state) {
   const problems = problemsOf(state, away)
   const answering = state.members.length - away.length
   health(problems.length ? 'trouble' : 'good', away.length
-    ? `${answering} of ${count(state.members.length, 'member')} answer`
-    : problems.length ? 'Needs attention' : state.members.length === 1 ? 'The only member answers' : `All ${state.members.length} members answer`)
+    ? `${answering} of ${count(state.members.length, 'member')} reachable`
+    : problems.length ? 'Needs attention' : state.members.length === 1 ? 'Single node running' : `All ${state.members.length} members reachable`)
   tell(problems)
   replace(byId('space'), [
     figure('Blocks', state.blocks.toLocaleString('en')),
@@ -51,17 +51,17 @@ function show (state) {
   replace(byId('members').tBodies[0], state.members.map((member) => row(member, state)))
   const others = state.members.length > 1 && state.leader !== state.node
   byId('lag-note').textContent = others && state.leader
-    ? `Only the leader, node ${state.leader}, knows how far the others are behind.`
+    ? `Only the leader, node ${state.leader}, reports the replication lag of other members.`
     : ''
   showSection('swarm', state.swarm, swarmParts)
   showSection('bucket', state.bucket, bucketParts)
 }
 
 function lost (error) {
-  health('bad', 'No answer')
+  health('bad', 'Node unreachable')
   tell([error.name === 'TimeoutError'
-    ? ['This node answers too slowly.', 'Check its disk and its load, or open the page of another member.']
-    : [error.message, 'The page keeps trying.']])
+    ? ['This node is responding too slowly.', 'Check its disk and its load, or open the page of another member.']
+    : [error.message, 'Retrying automatically.']])
 }
 
 /** A section exists only while the node tells facts for it. */
@@ -81,52 +81,52 @@ function row (member, state) {
   return element('tr', { className: member.connected ? '' : 'away' },
     element('th', { scope: 'row' }, `Node ${member.node}`, element('span', { className: 'quiet small block' }, member.address ?? '')),
     element('td', {},
-      element('span', { className: member.connected ? 'state good' : 'state bad' }, member.connected ? 'answers' : 'no answer'),
-      element('span', { className: 'quiet small block' }, `${role}${member.full ? ', full' : ''}${isHere ? ', here' : trip}`)),
+      element('span', { className: member.connected ? 'state good' : 'state bad' }, member.connected ? 'reachable' : 'unreachable'),
+      element('span', { className: 'quiet small block' }, `${role}${member.full ? ', disk full' : ''}${isHere ? ', this node' : trip}`)),
     element('td', { className: 'number' }, behind, bytes))
 }
 
 /** Pairs of what is wrong and what to do. */
 function problemsOf (state, away) {
-  const problems = away.map(({ node }) => [`Node ${node} doesn’t answer.`,
-    'Start it again: it catches up by itself. If its disk is lost, replace the member.'])
+  const problems = away.map(({ node }) => [`Node ${node} is unreachable.`,
+    'Restart it, and it will catch up automatically. If its disk is lost, replace the member.'])
   if (!state.leader) {
-    problems.unshift(['The cluster has no leader, so nothing can be stored.',
-      'An election takes less than a second as a rule. If this stays, start members that are away: a majority has to answer.'])
+    problems.unshift(['The cluster has no leader, so it can’t accept writes.',
+      'An election usually takes less than a second. If this persists, start the members that are down: a quorum needs a majority of the voters.'])
   }
   const stores = {
-    full: ['The disk of this node is full.', 'Delete blocks, or enlarge the disk.'],
-    stalled: ['The disk of this node doesn’t finish its writes.', 'Check the disk.'],
-    failed: ['A write to the disk of this node failed.', 'Check the disk, then restart the node. Replace the member if the disk is failing.']
+    full: ['This node’s disk is full.', 'Delete blocks, or enlarge the disk.'],
+    stalled: ['Disk writes on this node have stalled.', 'Check the disk.'],
+    failed: ['A disk write on this node failed.', 'Check the disk, then restart the node. Replace the member if the disk is failing.']
   }
   if (stores[state.store]) problems.push(stores[state.store])
   for (const { node } of state.members.filter((member) => member.full && member.node !== state.node)) {
     problems.push([`The disk of node ${node} is full.`, stores.full[1]])
   }
   if (state.unrepairable) {
-    problems.push([`This node gets no good copy of ${count(state.unrepairable, 'block')}.`, 'Start members that are away, then run: blockraft scrub'])
+    problems.push([`This node can’t find an intact copy of ${count(state.unrepairable, 'block')}.`, 'Start the members that are down, then run: blockraft scrub'])
   } else if (state.lacks_copies) {
-    problems.push(['This node is repairing damaged or missing copies.', 'Keep the other members running. If this stays, run: blockraft scrub'])
+    problems.push(['This node is repairing damaged or missing copies.', 'Keep the other members running. If this persists, run: blockraft scrub'])
   }
   problems.push(...state.bucket?.problems ?? [], ...state.swarm?.problems ?? [])
   if (state.snapshot_blocks != null) {
     problems.push([`This node is catching up: ${count(state.snapshot_blocks, 'block')} so far.`, 'Keep the other members running. For the total, run: blockraft status'])
   }
   if (state.spare_voter === false) {
-    problems.push(['One more failure would stop writes until a member has caught up.', 'Start members that are away, and stop none.'])
+    problems.push(['One more failure would stop writes until a member has caught up.', 'Start the members that are down, and don’t stop any others.'])
   }
   if (state.insecure) {
-    problems.push(['Everybody who reaches this node may read, write and delete.', 'Use a certificate and tokens, and remove http_insecure from blockraft.toml.'])
+    problems.push(['Authentication is off: anyone who can reach this node can read, write and delete data.', 'Use a certificate and tokens, and remove http_insecure from blockraft.toml.'])
   }
   if (state.lost_tail) {
-    problems.push(['The log of this node lost its end.', 'Keep the other members running until the node has it again, and check the disk.'])
+    problems.push(['This node lost the latest entries of its Raft log.', 'Keep the other members running until the node has recovered them, and check the disk.'])
   }
   for (const [end, whose, how] of [
-    [state.certificate_ends, 'The certificate of this node', 'blockraft members renew'],
-    [state.authority_ends, 'The certificate of the cluster’s authority', 'blockraft authority renew']
+    [state.certificate_ends, 'This node’s certificate', 'blockraft members renew'],
+    [state.authority_ends, 'The cluster’s CA certificate', 'blockraft authority renew']
   ]) {
     const days = end == null ? Infinity : Math.floor((end - Date.now() / 1000) / 86_400)
-    if (days < DAYS_MIN) problems.push([days < 0 ? `${whose} has ended.` : `${whose} ends in ${count(days, 'day')}.`, `Run: ${how}`])
+    if (days < DAYS_MIN) problems.push([days < 0 ? `${whose} has expired.` : `${whose} expires in ${count(days, 'day')}.`, `Run: ${how}`])
   }
   return problems
 }

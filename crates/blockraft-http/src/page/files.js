@@ -25,11 +25,19 @@ export async function showAddress () {
 
 /** Opens what a user typed: a CID, a path, or the address of a gateway. */
 export function openText (text) {
-  const [, found] = text.trim().match(/(?:^|\/ipfs\/|^ipfs:\/\/)([^/].*)$/) ?? [null, text.trim()]
-  const path = found.replace(/^ipfs:\/\//, '').split('/').filter(Boolean)
-  const next = addressOf(/^\w+:\/\//.test(text.trim()) ? path.map(decoded) : path)
+  const next = addressOf(pathOf(text.trim()))
   if (location.hash === next) showAddress()
   else location.hash = next
+}
+
+/** The CID and the names below it. Only a URL has escapes, a query and a fragment. */
+function pathOf (text) {
+  const segments = (path) => path.split('/').filter(Boolean)
+  const url = text.match(/^ipfs:\/\/([^?#]*)/) ??
+    text.match(/^(?:https?:\/\/)?(\w{40,})\.ipfs\.[^/?#]+([^?#]*)/) ??
+    // Without a scheme, a dot or a colon tells a host from a CID.
+    text.match(/^(?:https?:\/\/|[^/.:]*[.:])[^/]*\/ipfs\/([^?#]*)/)
+  return url ? segments(url.slice(1).join('')).map(decoded) : segments(text.replace(/^\/ipfs\//, ''))
 }
 
 function decoded (name) {
@@ -121,7 +129,7 @@ function openLink (cid, name) {
 }
 
 function listing (path, entries, offset, more) {
-  if (!entries.length) return element('p', { className: 'quiet' }, offset ? 'No more entries.' : 'This folder is empty.')
+  if (!entries.length) return element('p', { className: 'quiet' }, offset ? 'No more entries.' : 'This directory is empty.')
   const rows = entries.map((entry) => {
     const below = [...path, entry.Name]
     const isFolder = entry.Type === FOLDER
@@ -141,7 +149,7 @@ function listing (path, entries, offset, more) {
       element('th', { scope: 'col' , className: className.includes('number') ? 'number' : '' }, element('span', { className: className.includes('unseen') ? 'unseen' : '' }, text))))),
     element('tbody', {}, ...rows))
   if (!offset && !more) return table
-  const pages = element('nav', { className: 'row pages', 'aria-label': 'Pages of the folder' },
+  const pages = element('nav', { className: 'row pages', 'aria-label': 'Directory pages' },
     button('Previous', () => show(path, offset - PAGE), { disabled: !offset }),
     element('span', {}, `${(offset + 1).toLocaleString('en')} to ${(offset + entries.length).toLocaleString('en')}`),
     button('Next', () => show(path, offset + PAGE), { disabled: !more }))

@@ -11,7 +11,7 @@ export async function showFolders () {
   try {
     const root = await (await call('files/stat', { arg: '/' })).json()
     if (!root.Blocks) {
-      renew(place, element('p', { className: 'quiet' }, 'Nothing is here yet. Try ipfs add --to-files / FILE.'))
+      renew(place, element('p', { className: 'quiet' }, 'MFS is empty. Try ipfs add --to-files / FILE.'))
       return
     }
     const { found, more } = await lines('ls', { arg: root.Hash, stream: true }, SHOWN)
@@ -21,7 +21,7 @@ export async function showFolders () {
       element('ul', { className: 'pins' }, ...found.flatMap((line) => line.Objects[0].Links).map(entry)),
       element('div', { className: 'row' },
         element('a', { className: 'button', href: addressOf([root.Hash]) }, more ? 'Open all entries' : 'Open the root'),
-        button('Refresh', showFolders, { ariaLabel: 'Refresh the mutable folders' })))
+        button('Refresh', showFolders, { ariaLabel: 'Refresh MFS' })))
   } catch (error) {
     renew(place, failure(error, showFolders))
   }
@@ -40,7 +40,7 @@ export async function showReferences (known = [], after = null) {
     renew(place,
       all.length
         ? element('ul', { className: 'pins' }, ...all.map(reference))
-        : element('p', { className: 'quiet' }, 'There is none yet.', element('span', { className: 'common' }, ' Try blockraft add FOLDER --ref NAME.')),
+        : element('p', { className: 'quiet' }, 'No references yet.', element('span', { className: 'common' }, ' Try blockraft add DIRECTORY --ref NAME.')),
       next === null ? null : button('Show more references', () => showReferences(all, next)))
   } catch (error) {
     renew(place, failure(error, () => showReferences()))

@@ -41,7 +41,7 @@ export async function showPins (starts = []) {
       after = page.next
     } while (after && found.length < ROWS)
     trail = starts
-    const nothing = starts.length ? 'There are no further pins.' : filter.search || filter.stuck ? 'No pin matches.' : 'Nothing is pinned yet. What you upload here gets a pin.'
+    const nothing = starts.length ? 'No more pins.' : filter.search || filter.stuck ? 'No pin matches.' : 'Nothing is pinned yet. Files that you upload here are pinned automatically.'
     renew(list,
       found.length ? table(found) : element('p', { className: 'quiet' }, nothing),
       (after || starts.length) && element('div', { className: 'row pages' },
@@ -58,7 +58,7 @@ function summarize ({ total, unfinished, owner }) {
   document.body.classList.toggle('owned', Boolean(owner))
   const text = [
     total != null && count(total, 'pin'),
-    unfinished && `${unfinished.toLocaleString('en')} unfinished`,
+    unfinished && `${unfinished.toLocaleString('en')} incomplete`,
     owner && `${owner.name} uses ${size(owner.used)}${owner.quota == null ? '' : ` of ${size(owner.quota)}`}`
   ].filter(Boolean).join(' · ')
   if (byId('pin-summary').textContent !== text) byId('pin-summary').textContent = text
@@ -73,18 +73,18 @@ function row ({ id, cid, type, name, owner, bytes, created, expires, state, reas
   const title = visible(reference ?? (name || cid))
   const note = (text, kind = 'quiet') => text ? element('span', { className: `${kind} small block` }, text) : null
   const cell = (value, shown = String) => element('td', {}, value == null ? '–' : shown(value))
-  const remove = () => unpin([name && title, owner && `of ${owner}`, cid].filter(Boolean).join(' '), 'Only this pin goes.',
+  const remove = () => unpin([name && title, owner && `owned by ${owner}`, cid].filter(Boolean).join(' '), 'Only this pin will be removed.',
     () => send(`/page/pins/${id}`, { method: 'DELETE' }))
   return element('tr', {},
     element('th', { scope: 'row' },
       element('a', { href: addressOf([cid]), className: name ? '' : 'cid' }, title),
-      note(name && cid, 'cid quiet'), note(type === 'direct' && 'This block alone'), note(reason && visible(reason), 'bad')),
+      note(name && cid, 'cid quiet'), note(type === 'direct' && 'Direct pin (this block only)'), note(reason && visible(reason), 'bad')),
     cell(owner),
     cell(bytes, size),
     cell(created, () => span(now - created)),
-    cell(expires, () => expires <= now ? 'due' : `in ${span(expires - now)}`),
+    cell(expires, () => expires <= now ? 'expired' : `in ${span(expires - now)}`),
     element('td', {}, element('span', { className: `state ${{ pinned: 'good', stuck: 'bad' }[state] ?? 'quiet'}` }, state)),
-    element('td', {}, reference == null ? button('Unpin', remove, { ariaLabel: `Unpin ${title}` }) : note('Keeps a reference')))
+    element('td', {}, reference == null ? button('Unpin', remove, { ariaLabel: `Unpin ${title}` }) : note('Used by a reference')))
 }
 
 function span (seconds) {
@@ -112,7 +112,7 @@ async function unpin (what, extent, remove) {
 }
 
 const unpinAll = (cid) => unpin(cid,
-  document.body.classList.contains('owned') ? 'All your pins of this file or folder go.' : 'All pins of this file or folder go, under every name and of every owner.',
+  document.body.classList.contains('owned') ? 'All your pins of this CID will be removed.' : 'All pins of this CID will be removed, whatever their name or owner.',
   () => call('pin/rm', { arg: cid }))
 
 /** A button that pins, or says that a pin is there. */

@@ -14,7 +14,7 @@ let asking = null
 export function askForToken () {
   asking ??= new Promise((resolve) => {
     const dialog = byId('token-dialog')
-    if (token()) byId('token-note').textContent = 'The node refused the last token. Check it, or ask for a new one.'
+    if (token()) byId('token-note').textContent = 'The node rejected the token. Check it, or ask for a new one.'
     byId('token').value = ''
     dialog.addEventListener('close', () => {
       const given = byId('token').value.trim()
@@ -36,7 +36,7 @@ export async function send (path, options = {}) {
       answer = await fetch(path, { ...options, headers: authorization() })
     } catch (error) {
       if (error.name === 'AbortError') throw error
-      throw new Error('This node doesn’t answer. Start it again, or open the page of another member.')
+      throw new Error('This node is unreachable. Restart it, or open the page of another member.')
     }
     if (answer.ok) return answer
     if (answer.status === 401 && (token() !== used || await askForToken())) continue
@@ -49,13 +49,13 @@ export function reason (status, text) {
   try {
     const told = JSON.parse(text)
     const message = told.Message ?? told.error?.details ?? text
-    if (/is no CID/.test(message)) return 'This is no CID. A CID begins with bafy, bafk or Qm, and the names in a folder can follow behind a slash.'
+    if (/is (no|not a valid) CID/.test(message)) return 'This is not a valid CID. Enter a CID (usually starting with bafy, bafk or Qm), CID/path, or a gateway URL.'
     const absent = message.match(/could not find (\S+)/)
-    return absent ? `The cluster doesn’t have ${absent[1]}, and asks no other network. Somebody has to upload it first.` : message
+    return absent ? `The cluster doesn’t have ${absent[1]}. Reads don’t fetch from the IPFS network, so upload the content first.` : message
   } catch {
-    if (status === 401) return 'The node asks for a token. Reload the page to give one.'
+    if (status === 401) return 'This node requires a token. Reload the page to enter one.'
     if (status === 429) return 'The node has too many requests at the moment. Try again shortly.'
-    return text.trim() || `The node answered with status ${status}.`
+    return text.trim() || `The node responded with status ${status}.`
   }
 }
 

@@ -8,15 +8,15 @@ export const swarmParts = (swarm) => [
   element('p', { className: 'cid quiet' }, swarm.id),
   element('dl', { className: 'figures' },
     figure('Peers', number(swarm.peers)),
-    figure('Peers of the DHT', number(swarm.dht_peers)),
+    figure('DHT peers', number(swarm.dht_peers)),
     figure('Running fetches', number(swarm.fetches_running)),
     figure('Stuck fetches', number(swarm.fetches_stuck)),
     figure('Failed fetches', number(swarm.fetches_failed)),
     figure('Fetched', size(swarm.fetched_bytes)),
     figure('Served', size(swarm.served_bytes)),
     figure('Announced', number(swarm.announced)),
-    figure('To announce', number(swarm.announce_backlog))),
-  element('p', { className: 'quiet small' }, 'The figures are those of this node, and sums count from its start.')
+    figure('Announce backlog', number(swarm.announce_backlog))),
+  element('p', { className: 'quiet small' }, 'Statistics for this node since it started.')
 ]
 
 const number = (value) => value.toLocaleString('en')

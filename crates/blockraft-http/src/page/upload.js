@@ -22,7 +22,7 @@ export function acceptUploads () {
   document.addEventListener('drop', async ({ dataTransfer }) => {
     const entries = [...dataTransfer.items].map((item) => item.webkitGetAsEntry()).filter(Boolean)
     if (!entries.length) return
-    begin('Reading the folder…')
+    begin('Reading the directory…')
     try {
       await upload((await Promise.all(entries.map((entry) => filesOf(entry, '')))).flat())
     } catch (error) {
@@ -47,8 +47,8 @@ async function filesOf (entry, above) {
 let running = null
 
 async function upload (files) {
-  if (running) return end(failure(new Error('Wait for the end of the upload that is under way, or cancel it.')), 'goes on')
-  if (!files.length) return end(failure(new Error('The folder is empty, so there is nothing to upload.')))
+  if (running) return end(failure(new Error('Another upload is in progress. Wait for it to finish, or cancel it.')), 'goes on')
+  if (!files.length) return end(failure(new Error('The directory is empty, so there is nothing to upload.')))
   const form = new FormData()
   for (const { path, file } of files) {
     const type = file ? 'application/octet-stream' : 'application/x-directory'
@@ -100,7 +100,7 @@ function post (address, form, some) {
       running = null
       reject(Object.assign(new Error(text), { name }))
     }
-    request.onerror = stop('Error', 'The connection broke before everything was stored. Uploading again does no harm: what is there already isn’t stored twice.')
+    request.onerror = stop('Error', 'The connection was lost during the upload. It is safe to retry: existing blocks aren’t stored twice.')
     request.onabort = stop('AbortError', 'The upload was cancelled, and nothing was pinned.')
     request.send(form)
   })
