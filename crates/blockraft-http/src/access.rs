@@ -52,8 +52,15 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
                         audience == Audience::Holders && caller.owner().is_some() && !allows_route(parts.uri.path());
                     parts.extensions.insert(caller);
                     let mut response = if is_barred {
-                        refuse(&parts.headers, body, (StatusCode::FORBIDDEN, "this needs a token without an owner\n"))
-                            .await
+                        refuse(
+                            &parts.headers,
+                            body,
+                            (
+                                StatusCode::FORBIDDEN,
+                                "this route requires an operator's token (a token without an owner)\n",
+                            ),
+                        )
+                        .await
                     } else {
                         next.run(Request::from_parts(parts, body)).await
                     };

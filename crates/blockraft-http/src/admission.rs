@@ -56,7 +56,7 @@ pub(crate) fn bounded(router: Router, requests_max: usize, overloads: Arc<Atomic
                 if let Ok(_drain) = drains.try_acquire_owned() {
                     drain_refused(&parts.headers, body).await;
                 }
-                let refusal = "too many requests at a time; ask again later\n";
+                let refusal = "too many concurrent requests; retry later\n";
                 return (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "1")], refusal).into_response();
             };
             next.run(request).await.map(|body| Body::new(Held { body, _until_end: place }))

@@ -26,13 +26,13 @@ pub(crate) enum ArchiveError {
     /// The caller's check refused an entry.
     #[error(transparent)]
     Refused(#[from] AccessError),
-    #[error("no archive may lead out of its folder; a CAR file holds any names")]
+    #[error("an entry would be extracted outside the archive's directory; download a CAR file instead")]
     Name(#[from] UnsafeName),
-    #[error("an archive can't have both a symbolic link and a name with `../`; a CAR file holds any names")]
+    #[error("an archive can't have both a symbolic link and a name with `../`; download a CAR file instead")]
     LinkAndClimb,
     #[error("a path has more than {PATH_BYTES_MAX} bytes")]
     LongPath,
-    #[error("a file is shorter than its root says")]
+    #[error("a file is shorter than the size in its root block")]
     ShortFile,
 }
 

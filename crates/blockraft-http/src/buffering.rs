@@ -128,11 +128,11 @@ impl Buffers {
             Cut::Failed(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
             Cut::TooLong => (
                 StatusCode::HTTP_VERSION_NOT_SUPPORTED,
-                format!("the answer has more than {} bytes, too many for HTTP/1.0: {ADVICE}", self.answer_bytes_max),
+                format!("the response has more than {} bytes, too many for HTTP/1.0: {ADVICE}", self.answer_bytes_max),
             ),
             Cut::NoRoom => (
                 StatusCode::SERVICE_UNAVAILABLE,
-                format!("too many long answers over HTTP/1.0 at a time: ask again later, or {ADVICE}"),
+                format!("too many large HTTP/1.0 responses in progress: retry later, or {ADVICE}"),
             ),
         };
         (status, Failure::new(message)).into_response()

@@ -149,7 +149,7 @@ impl Impatient {
             self.stalled.as_mut().reset(Instant::now() + WRITE_PATIENCE);
         }
         ready!(self.stalled.as_mut().poll(context));
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client takes no bytes")))
+        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading")))
     }
 }
 

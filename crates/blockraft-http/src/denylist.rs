@@ -61,7 +61,7 @@ pub enum Reason {
 /// A line that is no rule.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "line {line} of the denylist is no rule: {text:?}; write one /ipfs/CID/path a line, with %20 for a space, * only at the end, and \" # \" before a comment"
+    "line {line} of the denylist is not a valid rule: {text:?}; write one /ipfs/CID/path a line, with %20 for a space, * only at the end, and \" # \" before a comment"
 )]
 pub struct ParseDenylistError {
     /// The number of the line, from 1.

@@ -35,7 +35,7 @@ async fn deploy(
     request: Parts,
 ) -> Result<Response, Failure> {
     if distrust(&request, &caller).is_some() {
-        return Err(Failure::forbidden("web pages from elsewhere can't use this address"));
+        return Err(Failure::forbidden("cross-origin browser requests are not allowed on this route"));
     }
     let (node, name) = (&served.node, Label::new(name).map_err(|error| Failure::bad_request(error.to_string()))?);
     check_right(node, &caller, &name).await?;
@@ -74,7 +74,7 @@ async fn deploy(
 /// The catalog checks the grant too, but only after the pin. Nor may a refusal tell the CID of a foreign reference.
 async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), Failure> {
     if name.as_str().starts_with("blockraft/") {
-        return Err(Failure::forbidden("names that begin with blockraft/ belong to the program"));
+        return Err(Failure::forbidden("names that begin with blockraft/ are reserved"));
     }
     let may_move = match caller.owner() {
         Some(owner) => {
@@ -99,10 +99,11 @@ enum Expected {
 }
 
 fn parse(query: &str) -> Result<(Cid, Expected), Failure> {
-    let usage = || Failure::bad_request("send cid=CID, and perhaps expect=CID or expect=none, each once");
+    let usage = || Failure::bad_request("send cid=CID, and optionally expect=CID or expect=none, each once");
     let (mut cid, mut expected) = (None, Expected::Anything);
     for (key, value) in form_urlencoded::parse(query.as_bytes()) {
-        let parsed = value.parse::<Cid>().map_err(|_| Failure::bad_request(format!("{key}: {value:?} is no CID")));
+        let parsed =
+            value.parse::<Cid>().map_err(|_| Failure::bad_request(format!("{key}: {value:?} is not a valid CID")));
         match (&*key, &expected) {
             ("cid", _) if cid.is_none() => cid = Some(parsed?),
             ("expect", Expected::Anything) => {

@@ -19,7 +19,7 @@ pub struct GatewayUrl {
 /// Text that isn't the URL of a gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "{text:?} is no URL of a gateway: write https://HOST or http://HOST:PORT, without a path, with a host of at most {HOST_BYTES_MAX} bytes"
+    "{text:?} is not a valid gateway URL: write https://HOST or http://HOST:PORT, without a path, with a host of at most {HOST_BYTES_MAX} bytes"
 )]
 pub struct ParseGatewayUrlError {
     text: String,

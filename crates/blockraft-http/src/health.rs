@@ -30,7 +30,7 @@ async fn ready(State(served): State<Arc<Served>>) -> (StatusCode, String) {
     match timeout(PATIENCE, served.node.count(Consistency::Linearizable)).await {
         Ok(Ok(_)) => (StatusCode::OK, "ready\n".to_owned()),
         Ok(Err(error)) => unready(error.to_string()),
-        Err(_) => unready(format!("the node isn't up to date, or no leader answered within {PATIENCE:?}")),
+        Err(_) => unready(format!("the node isn't up to date, or no leader responded within {PATIENCE:?}")),
     }
 }
 

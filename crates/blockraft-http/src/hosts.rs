@@ -27,7 +27,7 @@ pub struct Hosts {
 pub enum AddHostError {
     /// The text is no host name.
     #[error(
-        "{host:?} is no host name: write a name such as \"example.org\", in ASCII, without scheme, port, path or *, and no IP address"
+        "{host:?} is not a valid host name: write a name such as \"example.org\", in ASCII, without scheme, port, path or *, and no IP address"
     )]
     Name {
         /// The text.

@@ -201,7 +201,7 @@ impl HttpBody for Forwarded {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         self.hint = SizeHint::default();
-        let cut_off = || axum::Error::new(io::Error::new(io::ErrorKind::TimedOut, "the client takes no bytes"));
+        let cut_off = || axum::Error::new(io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading"));
         Poll::Ready(ready!(self.pieces.poll_recv(context)).unwrap_or_else(|| Some(Err(cut_off()))))
     }
 

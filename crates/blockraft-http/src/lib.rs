@@ -1,9 +1,10 @@
-//! A blockraft node over HTTP: the IPFS gateways, routing to them, the RPC of Kubo, health and metrics.
+//! The HTTP server of a blockraft node: IPFS gateway, Kubo RPC, Pinning Service API, web page, health and metrics.
 //!
-//! Existing IPFS clients point at any node of a cluster. Every answer comes from the node's own API, so a client sees the
-//! same blocks through every node.
+//! Existing IPFS clients can connect to any node of a cluster and see the same content. To serve a running node, set
+//! the addresses in an [`HttpConfig`], call [`Server::bind`], and await [`Server::run`]. The manual lists all routes in
+//! `docs/reference/http-api.md`.
 //!
-//! Floor 5, on `blockraft-node` and `blockraft-files`.
+//! Layer 5, built on `blockraft-node` and `blockraft-files`.
 
 pub mod denylist;
 pub mod gateway_url;

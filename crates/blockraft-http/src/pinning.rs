@@ -63,7 +63,7 @@ async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Nex
     if let Some(distrust) = distrust(&parts, &caller) {
         let refusal = match distrust {
             Distrust::Name => BY_ADDRESS,
-            Distrust::Page => "web pages from elsewhere can't use this address",
+            Distrust::Page => "cross-origin browser requests are not allowed on this route",
         };
         return Err(Refusal::new(StatusCode::FORBIDDEN, refusal));
     }
@@ -138,9 +138,12 @@ async fn remove(
 }
 
 async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusal> {
-    let late = |_| Refusal::new(StatusCode::REQUEST_TIMEOUT, format!("the pin didn't come within {BODY_PATIENCE:?}"));
+    let late = |_| {
+        Refusal::new(StatusCode::REQUEST_TIMEOUT, format!("the request body didn't arrive within {BODY_PATIENCE:?}"))
+    };
     let bytes = timeout(BODY_PATIENCE, to_bytes(body, BODY_BYTES_MAX)).await.map_err(late)?;
-    let bytes = bytes.map_err(|_| Refusal::bad_request(format!("a pin has at most {BODY_BYTES_MAX} bytes")))?;
+    let bytes =
+        bytes.map_err(|_| Refusal::bad_request(format!("a pin request is limited to {BODY_BYTES_MAX} bytes")))?;
     let order = Posted::parse(&bytes, node, caller)?;
     if let Some(account) = caller.account(node) {
         account.pay_for_roots(std::slice::from_ref(&order.cid)).await.map_err(|error| match error {
@@ -178,7 +181,7 @@ async fn answer(
     pins.settle(&entry.pin).await;
     let mut told = entry.to_json(&Offer::of(&served.node));
     if let Some(obstacle) = served.filling.obstacle(id).filter(|_| entry.status.goes_on()) {
-        told["info"]["status_details"] = format!("the pin goes on once the bucket works: {obstacle}").into();
+        told["info"]["status_details"] = format!("pinning resumes when the bucket is available: {obstacle}").into();
     }
     if let Some(ignored) = ignored {
         told["info"]["ignored"] = ignored.into();

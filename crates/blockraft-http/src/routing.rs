@@ -42,7 +42,9 @@ async fn providers(
 ) -> Response {
     let cid: Cid = match cid.parse() {
         Ok(cid) => cid,
-        Err(error) => return (StatusCode::BAD_REQUEST, format!("{cid:?} is no CID: {error}\n")).into_response(),
+        Err(error) => {
+            return (StatusCode::BAD_REQUEST, format!("{cid:?} is not a valid CID: {error}\n")).into_response();
+        }
     };
     let is_visible = match Visibility::of(&served, &request).includes_root(&served, &cid).await {
         Ok(is_visible) => is_visible,

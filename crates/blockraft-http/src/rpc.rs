@@ -131,7 +131,7 @@ async fn admit(command: &str, mut call: Call, lacks_swarm: bool) -> Result<Respo
 
 async fn run(command: &str, signature: &Signature, call: Call) -> Result<Response, Failure> {
     let call = if takes_list(command) {
-        let late = |_| Failure::too_slow(format!("the arguments didn't come within {ARGUMENT_PATIENCE:?}"));
+        let late = |_| Failure::too_slow(format!("the arguments didn't arrive within {ARGUMENT_PATIENCE:?}"));
         timeout(ARGUMENT_PATIENCE, call.with_sent_arguments()).await.map_err(late)??
     } else {
         call

@@ -60,7 +60,7 @@ impl Server {
     /// As for [`bind`](Self::bind). Or the configuration has a denylist of its own.
     pub async fn bind_sharing(node: Node, config: HttpConfig, denylist: ActiveDenylist) -> io::Result<Self> {
         if !config.denylist.is_empty() {
-            let refusal = "a server has one denylist: leave that of the configuration empty";
+            let refusal = "a server has one denylist: leave HttpConfig::denylist empty";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
         Self::bind_with(node, config, denylist, |address| Reach::of(address.ip())).await

@@ -16,7 +16,7 @@ pub(crate) fn gated(router: Router, node: Node) -> Router {
             let Err(error) = node.until_settings_hold().await else { return next.run(request).await };
             debug!(%error, "http_settings_not_confirmed");
             let headers = [(header::RETRY_AFTER, "1"), (header::CACHE_CONTROL, "no-store")];
-            let text = "this node isn't up to date; ask again later, or ask another node\n";
+            let text = "this node isn't up to date; retry later, or use another node\n";
             (StatusCode::SERVICE_UNAVAILABLE, headers, text).into_response()
         }
     }))

@@ -36,7 +36,7 @@ enum CarFault {
     Entity(#[from] EntityError),
     #[error(transparent)]
     Visit(#[from] VisitError),
-    #[error("more than {BLOCKS_MAX} blocks in one answer; ask for smaller parts")]
+    #[error("more than {BLOCKS_MAX} blocks in one response; request smaller parts")]
     TooMany,
 }
 

@@ -36,7 +36,7 @@ pub(crate) async fn fallback(access: &PublicBlocks, asked: &mut Asked) -> Result
         return Ok(Some(Fallback::Redirect(redirect(status, &destination.location(asked.spelled_query.as_deref())))));
     }
     let path = format!("ipfs://{}{to}", asked.path.root).parse();
-    asked.path = path.map_err(|error| unusable(&format!("{to} is no path in the site: {error}")))?;
+    asked.path = path.map_err(|error| unusable(&format!("{to} is not a valid path in the site: {error}")))?;
     if status != StatusCode::OK {
         file(access, &asked.path).await?;
         // Ranges, conditions and names for downloads were meant for the absent content.
@@ -81,7 +81,7 @@ async fn file(access: &PublicBlocks, path: &ContentPath) -> Result<(Cid, u64), R
     {
         return Ok((trail.end, bytes));
     }
-    Err(unusable(&format!("{path} is no file")))
+    Err(unusable(&format!("{path} is not a file")))
 }
 
 /// Conformance tests look for the first words.

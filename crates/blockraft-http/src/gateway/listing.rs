@@ -29,7 +29,7 @@ pub(crate) async fn listing(access: &PublicBlocks, asked: &Asked, trail: &Trail)
     let first = entries.try_next().await?;
     let (folder, gateway) = (escape(&folder(asked)), gateway(asked));
     let mut head =
-        opening(asked, "Index of") + "<table>\n<tr><th>Name</th><th>CID</th><th>Bytes of all blocks</th></tr>\n";
+        opening(asked, "Index of") + "<table>\n<tr><th>Name</th><th>CID</th><th>DAG size in bytes</th></tr>\n";
     if !asked.spelled_names().is_empty() {
         head += &format!("<tr><td><a href=\"{folder}..\">..</a></td></tr>\n");
     }

@@ -65,7 +65,7 @@ impl Origin {
 pub(crate) fn root_of(label: &str) -> Result<Cid, Refusal> {
     let root = label.parse().or_else(|_| label.to_ascii_lowercase().parse());
     root.map_err(|error| {
-        let text = format!("the subdomain {label:?} is no CID: {error}; use a CIDv1 in base32");
+        let text = format!("the subdomain {label:?} is not a valid CID: {error}; use a CIDv1 in base32");
         Refusal::new(StatusCode::BAD_REQUEST, text)
     })
 }

@@ -97,7 +97,7 @@ impl<'a> Rule<'a> {
             _ => return Err("write FROM TO STATUS or FROM TO, with %20 for a space in a path"),
         };
         if status.ends_with('!') {
-            return Err("rules can't be forced: remove the ! behind the status");
+            return Err("rules can't be forced: remove the ! after the status");
         }
         let status = status.parse().ok().filter(|status: &StatusCode| STATUSES.contains(&status.as_u16()));
         let status = status.ok_or("the status has to be 200, 301, 302, 303, 307, 308, 404, 410 or 451")?;
@@ -151,7 +151,7 @@ impl<'a> Rule<'a> {
 
     fn fill(&self, values: &[(&str, Vec<u8>)]) -> Result<Destination, &'static str> {
         if !self.status.is_redirection() && !self.to.starts_with('/') {
-            return Err("the gateway is no proxy: a URL needs a status from 301 to 308");
+            return Err("the gateway can't proxy requests: a URL needs a status from 301 to 308");
         }
         let (mut to, mut rest, mut is_query) = (String::new(), self.to, false);
         while let Some((text, behind)) = rest.split_once(':') {

@@ -44,7 +44,7 @@ impl Refusal {
     pub(crate) fn of_bucket(error: &AccessError) -> Option<Self> {
         let Some(error @ ReadError::Bucket { multihash, .. }) = error.source.downcast_ref() else { return None };
         tracing::debug!(error = error as &dyn Error, "http_cold_read_failed");
-        let text = format!("block {multihash} exists, but can't be read now; ask again later");
+        let text = format!("block {multihash} exists, but can't be read now; retry later");
         Some(Self { cause: Cause::Bucket, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, text) })
     }
 

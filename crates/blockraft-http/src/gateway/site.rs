@@ -23,7 +23,7 @@ pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, Refusal> {
         return Ok(root);
     }
     read(Consistency::Linearizable).await?.ok_or_else(|| {
-        let text = format!("this site has no content yet: blockraft add FOLDER --ref {:?}", name.as_str());
+        let text = format!("this site has no content yet: blockraft add DIRECTORY --ref {:?}", name.as_str());
         Refusal::new(StatusCode::NOT_FOUND, text)
     })
 }

@@ -30,7 +30,7 @@ pub(crate) async fn tar(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> 
     let end = &trail.end;
     if !is_unixfs(end.codec()) {
         length(access, end).await?;
-        let text = format!("{end} has the codec {}, and is no file or directory; ask for raw or car", end.codec());
+        let text = format!("{end} has the codec {}, and is not a file or directory; ask for raw or car", end.codec());
         return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
     }
     let root = Opened::read(EntryAccess::new(access.clone()), end.clone()).await?;

@@ -111,14 +111,14 @@ impl Trail {
         };
         let value = codec::decode(cid.codec(), bytes).map_err(|error| Refusal::of(StatusCode::NOT_FOUND, &error))?;
         let steps: Result<Vec<&str>, _> = names.iter().map(|name| str::from_utf8(name)).collect();
-        let steps = steps.map_err(|_| not_found(format!("{cid} has text as names only")))?;
+        let steps = steps.map_err(|_| not_found(format!("{cid} only has UTF-8 link names")))?;
         let resolved = value.resolve(&steps).map_err(|missing| {
             let NoSuchStep { step, taken } = &missing;
             let before = steps.get(..*taken).and_then(|before| value.resolve(before).ok());
             match before.map(|before| before.value) {
                 Some(Value::Map(_) | Value::List(_)) | None => Refusal::of(StatusCode::NOT_FOUND, &missing),
                 Some(_) => {
-                    let text = format!("no way to {step:?} in {cid}: the value in front is no link, map or list");
+                    let text = format!("can't resolve {step:?} in {cid}: its parent is not a link, map or list");
                     Refusal::new(StatusCode::NOT_IMPLEMENTED, text)
                 }
             }
@@ -132,7 +132,7 @@ impl Trail {
                 }
                 Ok(Some((link, left)))
             }
-            Value::ForeignLink(link) => Err(not_found(format!("no block {link} can be kept here"))),
+            Value::ForeignLink(link) => Err(not_found(format!("the cluster can't store a block with the CID {link}"))),
             inside => {
                 self.value = Some(inside.clone());
                 Ok(None)
@@ -143,7 +143,7 @@ impl Trail {
     /// Notes names that lead to values inside of the last block.
     fn stay(&mut self, names: usize) -> Result<(), Refusal> {
         if ROOTS_MAX < self.roots.len() + names {
-            return Err(Refusal::new(StatusCode::BAD_REQUEST, "the path has too many names"));
+            return Err(Refusal::new(StatusCode::BAD_REQUEST, "the path has too many segments"));
         }
         self.roots.extend(std::iter::repeat_n(self.end.clone(), names));
         Ok(())

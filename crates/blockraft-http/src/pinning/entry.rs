@@ -81,7 +81,7 @@ impl Entry {
             Status::Unfit { reason } => return json!({ "status_details": reason }),
             Status::Fetching { missing, awaited, .. } => (awaited.clone(), missing),
             Status::FetchFailed { reason, missing } => {
-                (Some(format!("the fetch failed: {reason}; to fetch again, order the pin again")), missing)
+                (Some(format!("the fetch failed: {reason}; to retry, send the pin request again")), missing)
             }
             Status::Failed { missing } => {
                 let least = if missing.len() == MISSING_MAX { "at least " } else { "" };

@@ -57,7 +57,7 @@ impl Filter {
                     for status in value.split(',') {
                         if !NAMES.contains(&status) {
                             let names = NAMES.join(", ");
-                            return Err(Refusal::bad_request(format!("{status:?} is no status: use {names}")));
+                            return Err(Refusal::bad_request(format!("{status:?} is not a valid status: use {names}")));
                         }
                         filter.statuses.push(status.to_owned());
                     }
@@ -71,7 +71,7 @@ impl Filter {
                 }
                 "meta" => {
                     filter.meta = serde_json::from_str(&value).map_err(|_| {
-                        Refusal::bad_request("`meta` is a JSON object of texts, such as {\"app_id\":\"…\"}")
+                        Refusal::bad_request("`meta` is a JSON object of strings, such as {\"app_id\":\"…\"}")
                     })?;
                 }
                 other => return Err(Refusal::bad_request(format!("there is no filter {other:?}"))),
@@ -104,14 +104,15 @@ fn matching(text: &str) -> Result<(bool, bool), Refusal> {
         "partial" => Ok((true, false)),
         "ipartial" => Ok((true, true)),
         other => {
-            let refusal = format!("{other:?} is no way to match names: use exact, iexact, partial or ipartial");
+            let refusal = format!("{other:?} is not a valid `match` value: use exact, iexact, partial or ipartial");
             Err(Refusal::bad_request(refusal))
         }
     }
 }
 
 fn moment(text: &str) -> Result<When, Refusal> {
-    When::parse(text).ok_or_else(|| Refusal::bad_request(format!("{text:?} is no time such as 2026-01-31T12:00:00Z")))
+    When::parse(text)
+        .ok_or_else(|| Refusal::bad_request(format!("{text:?} is not a timestamp such as 2026-01-31T12:00:00Z")))
 }
 
 const CIDS_MAX: usize = 10;

@@ -23,9 +23,9 @@ impl Offer {
     /// What a client can do about missing blocks that nobody fetches.
     pub(crate) const fn advice(&self) -> &'static str {
         if self.fetches {
-            "nobody fetches them: order the pin again"
+            "no node is fetching them: send the pin request again"
         } else {
-            "this cluster fetches none from the network: upload them, for example with `ipfs dag export CID | blockraft import`, and ask again; or set swarm_fetch, see docs/use/swarm.md"
+            "this cluster doesn't fetch blocks from the network: upload them, for example with `ipfs dag export CID | blockraft import`, and ask again; or set swarm_fetch, see docs/use/swarm.md"
         }
     }
 }

@@ -40,8 +40,9 @@ struct Body {
 
 impl Posted {
     pub(crate) fn parse(bytes: &[u8], node: &Node, caller: &Caller) -> Result<Self, Refusal> {
-        let mut body: Body = serde_json::from_slice(bytes)
-            .map_err(|error| Refusal::bad_request(format!("this is no pin such as {{\"cid\":\"…\"}}: {error}")))?;
+        let mut body: Body = serde_json::from_slice(bytes).map_err(|error| {
+            Refusal::bad_request(format!("the body must be a pin such as {{\"cid\":\"…\"}}: {error}"))
+        })?;
         let cid = parse_cid(&body.cid)?;
         let label = |what: &str, text: String| {
             let refusal = format!("{what} has at most {LABEL_BYTES_MAX} bytes");
@@ -72,8 +73,9 @@ pub(crate) fn refusal_of(error: OrderError, cid: &Cid) -> Refusal {
             "{cid} is pinned under this name with other `meta`: post to /pins/{pin} to replace that pin, or choose another name"
         )),
         OrderError::BeingReplaced(successor) => {
-            let advice = format!("delete /pins/{successor}, or post this order there");
-            let details = format!("this pin goes once its replacement is complete; to keep the pin, {advice}");
+            let advice = format!("delete /pins/{successor}, or post this request there");
+            let details =
+                format!("this pin will be removed once its replacement is complete; to keep the pin, {advice}");
             Refusal::new(StatusCode::CONFLICT, details)
         }
         OrderError::Pin(PinError::OverQuota) => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
@@ -113,11 +115,11 @@ fn notice_of_surplus(request: &FetchRequest) -> Option<String> {
         0 => String::new(),
         count => format!(" and {count} more"),
     };
-    (!named.is_empty()).then(|| format!("{}{more}: a fetch has room for no more origins", named.join(", ")))
+    (!named.is_empty()).then(|| format!("{}{more}: too many origins for one fetch", named.join(", ")))
 }
 
 pub(crate) fn parse_cid(text: &str) -> Result<Cid, Refusal> {
-    text.parse().map_err(|_| Refusal::bad_request(format!("{text:?} is no CID")))
+    text.parse().map_err(|_| Refusal::bad_request(format!("{text:?} is not a valid CID")))
 }
 
 /// The most origins that a notice names.

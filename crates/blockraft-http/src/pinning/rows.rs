@@ -35,7 +35,7 @@ pub(super) async fn list(
     }
     let pins = caller.pins(&served.node);
     let page = pins.rows(&search, PAGE).await?;
-    let page = page.ok_or_else(|| Refusal::bad_request("`after` is the `next` of an earlier answer"))?.value;
+    let page = page.ok_or_else(|| Refusal::bad_request("`after` must be the `next` of an earlier response"))?.value;
     let mut unfinished = PinQuery::default();
     unfinished.is_complete = Some(false);
     let total = pins.count(&PinQuery::default(), Consistency::Local).await?;

@@ -77,7 +77,9 @@ impl BlockForm {
             && length.parse() != Ok(hash.digest_bytes())
         {
             let digest = hash.digest_bytes();
-            return Err(Failure::bad_request(format!("mhlen: {hash} has {digest} bytes, and cut digests are refused")));
+            return Err(Failure::bad_request(format!(
+                "mhlen: {hash} has {digest} bytes, and truncated digests are not supported"
+            )));
         }
         let named = codec(query, "cid-codec", Codec::RAW)?;
         // `format` is the older name, with names of its own.
@@ -191,6 +193,6 @@ async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failu
     Ok(match pins::root_above(node, &node.pin_set(), cid, |_, _| true).await? {
         Some(root) => format!("pinned via {}", text.text(&root)),
         None if node.folders_root().await?.is_none() => "pinned: an unfinished pin holds the block".to_owned(),
-        None => "pinned: the mutable folders or an unfinished pin hold the block".to_owned(),
+        None => "pinned: MFS or an unfinished pin holds the block".to_owned(),
     })
 }

@@ -76,7 +76,7 @@ impl Call {
         if let Some(part) = upload.next().await?.filter(|part| part.path == "stdin") {
             let too_long = || Failure::bad_request(format!("more than {ARGUMENT_BYTES_MAX} bytes of arguments"));
             let bytes = part.into_bytes(ARGUMENT_BYTES_MAX).await?.ok_or_else(too_long)?;
-            let text = str::from_utf8(&bytes).map_err(|_| Failure::bad_request("the arguments are no text"))?;
+            let text = str::from_utf8(&bytes).map_err(|_| Failure::bad_request("the arguments are not valid UTF-8"))?;
             self.query.add_arguments(text)?;
             self.record.about(|| self.query.arguments());
         }

@@ -42,7 +42,7 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
         }
     }
     if i64::try_from(total).is_err() {
-        return Err(Failure::new("the files are too long for one answer; ask for a part with the option length"));
+        return Err(Failure::new("the files are too long for one response; ask for a part with the option length"));
     }
     call.stream(Form::Files(total), |output| async move {
         for (cid, target, range) in parts {

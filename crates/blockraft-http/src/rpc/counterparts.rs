@@ -40,8 +40,8 @@ const COUNTERPARTS: [(&[&str], &str); 15] = [
     (&["diag", "stats", "version/deps"], "use `blockraft status`, or the metrics at /metrics"),
     (&["repo/migrate", "update", "version/check"], "install the new release node by node; stored data opens by itself"),
     (&["repo/ls"], "use `ipfs refs local`, or `blockraft ls`"),
-    (&["mount"], "use `ipfs files`, or copy a folder with `blockraft get CID/`"),
-    (&["object"], "change folders with `ipfs files`, and read blocks with `ipfs dag get`"),
+    (&["mount"], "use `ipfs files`, or copy a directory with `blockraft get CID/`"),
+    (&["object"], "change directories with `ipfs files`, and read blocks with `ipfs dag get`"),
     (&["filestore"], "the cluster keeps its own copy of every file: use `ipfs add`"),
     (&["pin/remote"], "the cluster is a pinning service itself, at /pins: add that address to another Kubo"),
     (&["name", "key"], "use `blockraft name` and `blockraft key`; see docs/use/names.md"),
@@ -54,5 +54,5 @@ const COUNTERPARTS: [(&[&str], &str); 15] = [
         "the settings in docs/use/swarm.md share and announce content, and the gateway answers at /routing/v1",
     ),
     (&["cid", "multibase", "commands"], "the command needs no node: run the command without --api"),
-    (&["p2p", "pubsub"], "the node has no counterpart"),
+    (&["p2p", "pubsub"], "there is no equivalent command"),
 ];

@@ -95,13 +95,13 @@ impl Descent {
             links(found.cid.codec(), &bytes, LinksLimits::WIDE)?.into_iter().map(|cid| (cid, String::new())).collect()
         };
         if REMEMBERED_MAX < self.pending.len() + below.len() + self.seen.as_ref().map_or(0, BTreeMap::len) {
-            return Err(Failure::new(format!("the graph has more than {REMEMBERED_MAX} links; ask for its parts")));
+            return Err(Failure::new(format!("the DAG has more than {REMEMBERED_MAX} links; ask for its parts")));
         }
         if let Some(name_bytes) = &mut self.name_bytes {
             *name_bytes += below.iter().map(|(_, name)| name.len()).sum::<usize>();
             if NAME_BYTES_MAX < *name_bytes {
                 return Err(Failure::new(format!(
-                    "more than {NAME_BYTES_MAX} bytes of names; ask for parts of the graph"
+                    "more than {NAME_BYTES_MAX} bytes of names; ask for parts of the DAG"
                 )));
             }
         }

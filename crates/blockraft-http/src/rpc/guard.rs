@@ -30,7 +30,7 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Sc
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
     if caller.owner().is_some() && !allows_command(command) {
-        let refusal = format!("403 - Forbidden: {command} isn't open to the token of an owner\n");
+        let refusal = format!("403 - Forbidden: {command} isn't allowed with an owner's token\n");
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
     if !caller.may(scope) {

@@ -45,7 +45,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
         Ok(_) => {}
         Err(error) if error.kind == SwarmErrorKind::Unreachable && allows_offline => {}
         Err(error) if error.kind == SwarmErrorKind::Unreachable => {
-            let advice = "the record follows once a peer answers, and --allow-offline takes that as a success";
+            let advice = "the record will be published once a peer responds; --allow-offline treats that as success";
             return Err(Failure::new(format!("{error}; the reference {reference} is set, {advice}")));
         }
         Err(error) => {

@@ -73,7 +73,7 @@ impl PinAdder {
 
     /// Keeps the text up to date that a client gets at its timeout.
     async fn explain_timeout(&self, root: &Cid, pin: PinId) -> Infallible {
-        let goes_on = format!("the fetch of {root} goes on until `ipfs pin rm` ends it");
+        let goes_on = format!("the fetch of {root} continues in the background; cancel it with `ipfs pin rm`");
         self.deadline.remark(Some(goes_on.clone()));
         loop {
             sleep(LOOK_PAUSE).await;

@@ -72,13 +72,15 @@ impl Query {
 
     pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, Failure> {
         let Some(text) = self.text(name) else { return Ok(None) };
-        let number = text.parse().map_err(|_| Failure::bad_request(format!("option {name} is no number: {text:?}")))?;
+        let number =
+            text.parse().map_err(|_| Failure::bad_request(format!("option {name} is not a number: {text:?}")))?;
         Ok(Some(number))
     }
 
     /// An option such as `1m30s` or `2000ms`.
     pub(crate) fn duration(&self, name: &str) -> Result<Option<Duration>, Failure> {
-        let read = |text| duration::parse(text).map_err(|_| Failure::bad_request(format!("{text:?} is no duration")));
+        let read =
+            |text| duration::parse(text).map_err(|_| Failure::bad_request(format!("{text:?} is not a valid duration")));
         self.text(name).filter(|text| !text.is_empty()).map(read).transpose()
     }
 

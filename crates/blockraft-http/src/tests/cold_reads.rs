@@ -122,7 +122,7 @@ async fn with_a_failing_bucket_the_gateway_answers_503_and_hides_the_cause() {
         let seen = (answer.status, answer.header("retry-after"), answer.header("cache-control"));
         assert_eq!(seen, (503, Some("10"), Some("no-store")), "{request:?}");
         let words: Vec<&str> = answer.text().splitn(3, ' ').collect();
-        assert_eq!([words[0], words[2]], ["block", "exists, but can't be read now; ask again later\n"], "{request:?}");
+        assert_eq!([words[0], words[2]], ["block", "exists, but can't be read now; retry later\n"], "{request:?}");
     }
     let absent = Block::hash(HashCode::Sha2_256, "absent").cid(Codec::RAW);
     assert_eq!(site.get(&format!("/ipfs/{absent}"), &[]).await.status, 404, "absence needs no bucket");

@@ -90,7 +90,7 @@ async fn an_order_names_the_first_origins_that_its_fetch_has_no_room_for() {
         order(&site, pin).await["info"]["ignored"].as_str().map(str::to_owned)
     };
     assert_eq!(ignored(20, Value::Null).await, None);
-    let reason = "a fetch has room for no more origins";
+    let reason = "too many origins for one fetch";
     assert_eq!(ignored(21, Value::Null).await, Some(format!("{}: {reason}", origin(20))));
     let (told, named) = (ignored(100, json!(1)).await.unwrap(), [20, 21, 22, 23, 24].map(origin).join(", "));
     assert!(told.starts_with("other: ") && told.ends_with(&format!("; {named} and 75 more: {reason}")), "{told}");

@@ -282,11 +282,11 @@ async fn bad_requests_say_what_is_wrong() {
     let site = Site::new().await;
     let cids = ["bafkqaaa"; 11].join(",");
     for (target, reason) in [
-        ("/pins?cid=x", "\"x\" is no CID"),
+        ("/pins?cid=x", "\"x\" is not a valid CID"),
         (&format!("/pins?cid={cids}"), "at most 10 CIDs"),
         ("/pins?match=regex", "exact, iexact, partial or ipartial"),
         ("/pins?status=lost", "queued, pinning, pinned, failed"),
-        ("/pins?before=today", "no time"),
+        ("/pins?before=today", "not a timestamp"),
         ("/pins?limit=0", "1 to 1000"),
         ("/pins?limit=1001", "1 to 1000"),
         ("/pins?meta=x", "JSON object"),
@@ -300,7 +300,7 @@ async fn bad_requests_say_what_is_wrong() {
     let many: serde_json::Map<String, Value> = (0..8).map(|key| (key.to_string(), json!("x"))).collect();
     for (body, reason) in [
         (json!({}), "missing field `cid`"),
-        (json!({ "cid": "x" }), "no CID"),
+        (json!({ "cid": "x" }), "not a valid CID"),
         (json!({ "cid": cid, "name": "x".repeat(256) }), "at most 255 bytes"),
         (json!({ "cid": cid, "meta": { "x": "y".repeat(256) } }), "at most 255 bytes"),
         (json!({ "cid": cid, "meta": many }), "at most 7 keys"),

@@ -27,7 +27,7 @@ fn mistakes_are_told_with_their_lines() {
         (b"/a /b 302 # moved", "line 1: put the comment"),
         (b"# a\r/a /b\r", "line 1: end the lines"),
         (b"/a /b\r/c /d\r", "line 1: end the lines"),
-        (b"/a /b\n/c https://a.example 200", "line 2: the gateway is no proxy"),
+        (b"/a /b\n/c https://a.example 200", "line 2: the gateway can't proxy"),
         (&b"#".repeat(65_537), "shorten"),
     ] {
         let mistakes = redirects_mistakes(file);
@@ -103,8 +103,8 @@ async fn a_file_that_cannot_be_used_is_an_error_for_absent_paths() {
         ("/a javascript:alert(1)", "slash"),
         ("/*/a /b", "asterisk"),
         ("/:x/:x /b", "name of its own"),
-        ("/a https://a.example 200", "no proxy"),
-        ("/a /docs 404", "no file"),
+        ("/a https://a.example 200", "can't proxy"),
+        ("/a /docs 404", "not a file"),
         ("/a /../bafkqaaa 200", "above its root"),
         (&padded(65_537), "65536"),
     ] {

@@ -58,7 +58,7 @@ pub(crate) async fn mv(call: Call) -> Result<Response, Failure> {
     let is_content = call.query.bytes("arg").next().is_some_and(|from| from.starts_with(b"/ipfs/"));
     moved.map_err(|failure| match failure.message() {
         absent if is_content && absent == FolderError::Absent.to_string() => {
-            Failure::new(format!("{absent} in the mutable folders; to bring in content from /ipfs/, use `files cp`"))
+            Failure::new(format!("{absent} in MFS; to bring in content from /ipfs/, use `files cp`"))
         }
         _ => failure,
     })
@@ -72,7 +72,7 @@ pub(crate) async fn chcid(call: Call) -> Result<Response, Failure> {
 pub(crate) async fn chmod(call: Call) -> Result<Response, Failure> {
     let text = call.query.argument()?;
     let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o7777);
-    let mode = mode.ok_or_else(|| Failure::bad_request(format!("{text:?} is no octal mode such as 0644")))?;
+    let mode = mode.ok_or_else(|| Failure::bad_request(format!("{text:?} is not an octal mode such as 0644")))?;
     apply(&call, Change::SetMode(path_at(&call.query, 1)?, mode)).await
 }
 
@@ -121,7 +121,7 @@ fn unremoved(error: FoldersError) -> Failure {
             ) =>
         {
             Failure::new(
-                "the disk is full, and a removal stores new folders; free other blocks, or lower disk_reserve_bytes",
+                "the disk is full, and a removal writes new directory blocks; free other blocks, or lower disk_reserve_bytes",
             )
         }
         _ => failure(error),
@@ -164,9 +164,9 @@ pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
 
 pub(crate) async fn chroot(call: Call) -> Result<Response, Failure> {
     let root = call.query.arguments().next().map(str::parse::<Cid>).transpose();
-    let root = root.map_err(|error| Failure::bad_request(format!("the new root is no CID: {error}")))?;
+    let root = root.map_err(|error| Failure::bad_request(format!("the new root is not a valid CID: {error}")))?;
     if !call.query.flag("confirm", false)? {
-        return Err(Failure::bad_request("the present content would become garbage; add the option confirm"));
+        return Err(Failure::bad_request("the current MFS content could be garbage collected; add the option confirm"));
     }
     let (editor, text) = (Editor::of(&call), call.cid_text()?);
     let replaced = editor.folders().replace_root(&editor.access, root).await;

@@ -22,7 +22,7 @@ impl Destination {
     pub(crate) async fn open(call: &Call) -> Result<Option<Self>, Failure> {
         let Some(text) = call.query.bytes("to-files").find(|text| !text.is_empty()) else { return Ok(None) };
         if call.caller.owner().is_some() {
-            return Err(Failure::forbidden("owners have no mutable folders; leave out the option to-files"));
+            return Err(Failure::forbidden("an owner's token can't use MFS; leave out the option to-files"));
         }
         for other in ["only-hash", "wrap-with-directory"] {
             if call.query.flag(other, false)? {
@@ -45,7 +45,7 @@ impl Destination {
     pub(crate) async fn take(self, entries: &[AddedEntry]) -> Result<(), Failure> {
         let roots: Vec<&AddedEntry> = entries.iter().filter(|entry| !entry.path.contains(&b'/')).collect();
         if 1 < roots.len() && !self.path.has_slash() {
-            return Err(Failure::bad_request("to-files: several entries need a folder; end the path with a slash"));
+            return Err(Failure::bad_request("to-files: several entries need a directory; end the path with a slash"));
         }
         for AddedEntry { path: name, cid, .. } in roots {
             let to = if self.path.has_slash() { self.path.join(name.clone()) } else { self.path.clone() };

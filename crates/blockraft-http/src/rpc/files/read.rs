@@ -82,7 +82,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
     let access = call.access();
     let entries = latest(&call, &access, |draft| listed(draft, &access, &path, long).boxed()).await?;
     let entries = entries.ok_or_else(|| {
-        Failure::new(format!("{path} has too many entries for one answer; list its CID with `ipfs ls --stream`"))
+        Failure::new(format!("{path} has too many entries for one response; list its CID with `ipfs ls --stream`"))
     })?;
     // Go writes an empty list as null.
     let answer = if entries.is_empty() { "null".to_owned() } else { format!("[{entries}]") };
@@ -150,7 +150,7 @@ pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
     let past_end = || Failure::new(format!("offset was past end of file ({offset} > {size})"));
     let bytes = size.checked_sub(offset).ok_or_else(past_end)?.min(count);
     if i64::try_from(bytes).is_err() {
-        return Err(Failure::new("the file is too long for one answer; ask for a part with the option count"));
+        return Err(Failure::new("the file is too long for one response; ask for a part with the option count"));
     }
     call.stream(Form::Files(bytes), |output| async move {
         while let Some(piece) = pieces.next().await {

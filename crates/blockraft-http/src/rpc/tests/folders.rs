@@ -220,7 +220,8 @@ async fn chroot_replaces_a_lost_root() {
     for answer in join_all(["files/ls", "files/mkdir?arg=/new"].map(|command| served.post(command))).await {
         assert!(answer.failure().contains("`blockraft files chroot`"), "{}", answer.text());
     }
-    for (query, words) in [("", "confirm"), ("confirm&arg=x", "no CID"), (&format!("confirm&arg={file}"), "directory")]
+    for (query, words) in
+        [("", "confirm"), ("confirm&arg=x", "not a valid CID"), (&format!("confirm&arg={file}"), "directory")]
     {
         assert!(served.post(&format!("files/chroot?{query}")).await.failure().contains(words), "{query}");
     }

@@ -75,7 +75,7 @@ async fn a_timeout_says_that_the_fetch_goes_on() {
     let (served, cid) = (serve().await, remote("far"));
     let swarm = FakeSwarm::attach(&served.node);
     let failure = served.post(&format!("pin/add?arg={cid}&timeout=3s")).await.failure();
-    assert!(failure.starts_with(&format!("context deadline exceeded: the fetch of {cid} goes on")), "{failure}");
+    assert!(failure.starts_with(&format!("context deadline exceeded: the fetch of {cid} continues")), "{failure}");
     swarm.supply("far");
     let pins = served.node.pin_set();
     pins.until_fetched(pins.of(&cid).await.unwrap()[0].id.unwrap()).await.unwrap();
@@ -152,7 +152,7 @@ async fn publishing_sets_the_keys_reference_and_a_refusal_moves_none() {
         (unchecked.clone(), "not published"),
         (format!("name/publish?arg={absent}"), "--resolve=false"),
         (format!("{unchecked}&key=other"), "no key"),
-        (format!("{unchecked}&ttl=soon"), "no duration"),
+        (format!("{unchecked}&ttl=soon"), "not a valid duration"),
     ] {
         assert!(served.post(&command).await.failure().contains(words), "{command}");
         assert_eq!(target(&served, "ipns/self").await.unwrap(), "bafkqaaa");

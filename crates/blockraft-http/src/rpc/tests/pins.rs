@@ -124,7 +124,7 @@ async fn the_command_line_of_kubo_sends_a_list_of_arguments() {
     let removed = served.upload("pin/rm", &[("stdin", all.as_bytes())]).await.json();
     assert_eq!(removed, json!({ "Pins": [first, second, third] }));
     assert!(served.upload("pin/rm", &[("stdin", b"\n")]).await.failure().contains("required"));
-    assert!(served.upload("pin/rm", &[("stdin", b"\xff")]).await.failure().contains("no text"));
+    assert!(served.upload("pin/rm", &[("stdin", b"\xff")]).await.failure().contains("not valid UTF-8"));
     assert!(served.upload("pin/rm", &[("stdin", &vec![b'x'; 2 << 20])]).await.failure().contains("1048576 bytes"));
     assert!(served.upload("pin/rm", &[("stdin", &b"x\n".repeat(40_000))]).await.failure().contains("32768 arguments"));
 }

@@ -47,8 +47,8 @@ async fn bad_arguments_are_told_from_failures() {
         ("pin/ls?type=odd", "invalid type"),
         ("pin/ls?stream=maybe", "true or false"),
         ("refs/local?cid-base=base7", "cid-base"),
-        ("cat?arg=x&offset=-1", "no number"),
-        ("version?timeout=soon", "no duration"),
+        ("cat?arg=x&offset=-1", "not a number"),
+        ("version?timeout=soon", "not a valid duration"),
         ("block/put", "multipart"),
     ] {
         let answer = served.post(command).await;
