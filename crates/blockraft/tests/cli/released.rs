@@ -3,6 +3,8 @@
 //! `tests/released/da2c7b6.tar.xz` holds three nodes that were killed at once, and `state.txt` with the output of
 //! commands before the kill. The keys in the archive belong to this test cluster alone.
 
+mod key_value;
+
 use std::fs::{self, File};
 use std::io::BufReader;
 
@@ -112,8 +114,13 @@ pub(crate) fn state_by(run: &dyn Fn(&str) -> Run) -> String {
 /// The part of `state.txt` with the hash of a reference's CAR file.
 pub(crate) fn exported(run: &dyn Fn(&str) -> Run, reference: &str) -> String {
     let root = run(&format!("ref get {reference}"));
-    let car = Block::hash(HashCode::Sha2_256, run(&format!("export {}", root.text().trim())).stdout);
-    format!("# export of {reference}, SHA-256\n{}  -\n", Base::Base16Lower.encode(car.multihash().digest()))
+    hashed(&format!("export of {reference}"), run(&format!("export {}", root.text().trim())))
+}
+
+/// A part of `state.txt` with the hash of a command's output.
+pub(crate) fn hashed(title: &str, run: Run) -> String {
+    let output = Block::hash(HashCode::Sha2_256, run.stdout);
+    format!("# {title}, SHA-256\n{}  -\n", Base::Base16Lower.encode(output.multihash().digest()))
 }
 
 /// Whether the RPC finds a recursive pin under the CIDv0, and under the CIDv1.

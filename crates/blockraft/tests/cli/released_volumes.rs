@@ -7,6 +7,8 @@
 //! The logs name fixed ports and an S3 bucket. So the members run in this process, over a network in memory, and get a
 //! folder as their bucket.
 
+mod release_0_3;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -32,7 +34,7 @@ use crate::trio::free_addresses;
 
 #[test]
 fn the_volumes_of_4f7a993_keep_their_state_token_keys_and_bucket() {
-    let archive = Archive::unpack();
+    let archive = Archive::unpack("4f7a993");
     let servers = archive.start_members();
     for server in &servers {
         assert_eq!(archive.state(server, "client"), archive.text("state.txt"), "node {}", server.id());
@@ -41,29 +43,19 @@ fn the_volumes_of_4f7a993_keep_their_state_token_keys_and_bucket() {
     }
     assert_eq!(archive.run("key ls --client client").text(), archive.text("keys.txt"));
 
-    archive.run("put state.txt --client client");
-    assert_ne!(archive.state(&servers[0], "client"), archive.text("state.txt"), "the comparison notices a change");
-    archive.run("bucket checkpoint --client client");
-    archive.run("backup create backups --client client");
+    archive.put_and_back_up(&servers[0]);
     archive.assert_token_keeps_scope_and_quota(&servers[0], "client");
     archive.run("scrub --holds --client client");
     archive.stop(servers);
-    for source in SOURCES {
-        let listed = archive.run(&format!("backup ls {source} --json")).objects();
-        assert!(listed.iter().any(|backup| backup["blocks"] == BLOCKS + 1), "{source}: {listed:?}");
-        archive.run(&format!("backup verify {source}"));
-    }
+    archive.assert_backed_up(BLOCKS + 1);
 }
 
 #[test]
 fn the_backups_and_checkpoints_of_4f7a993_restore_its_state_and_token() {
     for source in SOURCES {
-        let archive = Archive::unpack();
-        let verified = archive.run(&format!("backup verify {source} --json")).objects();
-        assert!(verified.len() == 2 && verified.iter().all(|backup| backup["restorable"] == true), "{verified:?}");
-        let address = free_addresses(1).remove(0);
-        archive.run(&format!("backup restore {source} --data restored --address {address} --with-tokens"));
-        let server = archive.runtime.block_on(archive.builder("restored").start()).unwrap();
+        let archive = Archive::unpack("4f7a993");
+        archive.assert_two_are_restorable(source);
+        let server = archive.restore(source);
         assert_eq!(archive.state(&server, "restored/client"), archive.text("state.txt"), "{source}");
         archive.assert_token_lists_its_order(&server);
         archive.assert_index_has_the_pins(&server, "restored/client");
@@ -80,8 +72,8 @@ struct Archive {
 }
 
 impl Archive {
-    fn unpack() -> Self {
-        Self { runtime: Runtime::new().unwrap(), network: Network::new(), folder: unpacked("4f7a993") }
+    fn unpack(commit: &str) -> Self {
+        Self { runtime: Runtime::new().unwrap(), network: Network::new(), folder: unpacked(commit) }
     }
 
     /// Starts the members on free ports, with `client` as the folder of their client.
@@ -104,12 +96,20 @@ impl Archive {
         servers.into()
     }
 
+    /// Runs `backup restore` into the directory `restored`, and starts the new node.
+    fn restore(&self, arguments: &str) -> Server {
+        let address = free_addresses(1).remove(0);
+        self.run(&format!("backup restore {arguments} --data restored --address {address} --with-tokens"));
+        self.runtime.block_on(self.builder("restored").start()).unwrap()
+    }
+
     fn builder(&self, volume: &str) -> ServerBuilder {
         let network = self.network.clone();
         Server::builder(self.path(volume))
             .transport(move |context| async move { Ok(Arc::new(network.endpoint(context.peer()))) })
             .bucket_opener(Arc::new(BucketFolder(self.path("bucket"))))
             .set("http_api", "127.0.0.1:0")
+            .set("http_gateway", "127.0.0.1:0")
             .set("http_tokens_on_loopback", true)
             .set("election_min_ms", 600)
             .set("election_max_ms", 1200)
@@ -125,6 +125,27 @@ impl Archive {
         self.runtime.block_on(server.node().count(Consistency::Linearizable)).unwrap();
         let run = |line: &str| self.run(&format!("{line} --client {client} --node {}", server.id().0));
         state_by(&run) + &exported(&run, "blockraft/files")
+    }
+
+    /// Adds one block, and then a checkpoint and a backup on top of the released ones.
+    fn put_and_back_up(&self, server: &Server) {
+        self.run("put state.txt --client client");
+        assert!(!self.text("state.txt").starts_with(&self.state(server, "client")), "the comparison notices a change");
+        self.run("bucket checkpoint --client client");
+        self.run("backup create backups --client client");
+    }
+
+    fn assert_backed_up(&self, blocks: u64) {
+        for source in SOURCES {
+            let listed = self.run(&format!("backup ls {source} --json")).objects();
+            assert!(listed.iter().any(|backup| backup["blocks"] == blocks), "{source}: {listed:?}");
+            self.run(&format!("backup verify {source}"));
+        }
+    }
+
+    fn assert_two_are_restorable(&self, source: &str) {
+        let verified = self.run(&format!("backup verify {source} --json")).objects();
+        assert!(verified.len() == 2 && verified.iter().all(|backup| backup["restorable"] == true), "{verified:?}");
     }
 
     fn assert_token_lists_its_order(&self, server: &Server) {
