@@ -66,7 +66,7 @@ fn a_formation_and_a_clean_stop_trace_no_unexpected_node_and_no_error() {
 
 #[test]
 fn the_same_commands_restart_the_cluster() {
-    for deployment in [Deployment::compose(), Deployment::kubernetes()] {
+    for deployment in [Deployment::compose(), Deployment::kubernetes(), Deployment::hosts()] {
         let (mut deployment, cid) = formed(deployment, [0, 1, 2]);
         (0..3).for_each(|number| deployment.kill(number));
         (0..3).rev().for_each(|number| deployment.start(number));

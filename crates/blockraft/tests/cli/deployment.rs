@@ -83,6 +83,37 @@ impl Deployment {
         Self::of((0..set["spec"]["replicas"].as_i64().unwrap()).map(container).collect())
     }
 
+    /// Three hosts with the manual's systemd override.
+    pub(crate) fn hosts() -> Self {
+        let page = include_str!("../../../../docs/setup/hosts.md");
+        let command = page.lines().find_map(|line| line.strip_prefix("ExecStart=blockraft ")).unwrap();
+        let assignments = page
+            .lines()
+            .filter_map(|line| line.strip_prefix("Environment=").or_else(|| line.strip_prefix("$ export ")));
+        let variables: Vec<_> = assignments.map(|line| line.split_once('=').unwrap()).collect();
+        let host = |name: &'static str| {
+            let own = [
+                ("BLOCKRAFT_NAME", name),
+                ("BLOCKRAFT_HTTP_API", "127.0.0.1:0"),
+                ("BLOCKRAFT_HTTP_GATEWAY", "127.0.0.1:0"),
+            ];
+            Container {
+                host: format!("{name}.example"),
+                arguments: command.split(' ').map(str::to_owned).collect(),
+                variables: variables
+                    .iter()
+                    .copied()
+                    .chain(own)
+                    .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                    .collect(),
+                volume: "/var/lib/blockraft".to_owned(),
+                secret: "/etc/blockraft/cluster.secret".to_owned(),
+                probes: vec!["/ready".to_owned()],
+            }
+        };
+        Self::of(["db-1", "db-2", "db-3"].map(host).into())
+    }
+
     pub(crate) fn compose_with_tls() -> Self {
         let (mut deployment, file) = (Self::compose(), load("compose.tls.yaml"));
         for container in &mut deployment.containers {
