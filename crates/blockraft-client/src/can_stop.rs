@@ -8,7 +8,7 @@ use blockraft_wire::client::{Connection, GroupStatus, MemberKind};
 use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
-use crate::condition::{Asked, Condition, Healths, healths, of_leader, of_node};
+use crate::condition::{Asked, Condition, Healths, healths, is_quorum, of_leader, of_node};
 use crate::inspection::InspectError;
 
 /// The answer of [`Client::can_stop`].
@@ -111,14 +111,6 @@ fn log_trouble(own: Option<&GroupStatus>, leader: &GroupStatus, committed: LogIn
     }
     let applied = own.last_applied.index;
     (applied < committed).then(|| format!("it has applied {applied} of {committed} entries"))
-}
-
-/// Whether the members that count are a majority of the new voters and of the old voters.
-fn is_quorum(leader: &GroupStatus, counts: impl Fn(NodeId) -> bool) -> bool {
-    [MemberKind::Joining, MemberKind::Leaving].into_iter().all(|side| {
-        let voters = leader.members.iter().filter(|member| [MemberKind::Voter, side].contains(&member.kind));
-        voters.clone().count() < 2 * voters.filter(|member| counts(member.node)).count()
-    })
 }
 
 /// A member has caught up if it has applied what was committed this long ago, and all from before the command.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use blockraft_input::size;
 use blockraft_types::{NodeId, Role};
-use blockraft_wire::client::{GroupStatus, NodeHealth, NodeStatus, StoreHealth};
+use blockraft_wire::client::{GroupStatus, MemberKind, NodeHealth, NodeStatus, StoreHealth};
 use futures::future::join_all;
 
 use crate::client::Client;
@@ -83,6 +83,15 @@ pub fn of_leader(nodes: &[Asked]) -> Option<&GroupStatus> {
 #[must_use]
 pub fn group(status: &NodeStatus) -> Option<&GroupStatus> {
     status.groups.first()
+}
+
+/// Whether the members that count are a majority of the new voters and of the old voters.
+#[must_use]
+pub fn is_quorum(view: &GroupStatus, counts: impl Fn(NodeId) -> bool) -> bool {
+    [MemberKind::Joining, MemberKind::Leaving].into_iter().all(|side| {
+        let voters = view.members.iter().filter(|member| [MemberKind::Voter, side].contains(&member.kind));
+        voters.clone().count() < 2 * voters.filter(|member| counts(member.node)).count()
+    })
 }
 
 /// Why the block store takes no writes.

@@ -21,6 +21,10 @@ pub(crate) enum Exit {
     Absent,
     /// A part of the command failed.
     Failed,
+    /// `status --check`: the cluster has a quorum, but needs attention.
+    Degraded,
+    /// `status --check`: no leader has a majority of the voters.
+    NoQuorum,
     /// No member of the cluster can be reached.
     Unreachable,
     /// An outcome is unknown.
@@ -64,7 +68,7 @@ impl Failure {
         let failure = Self::failed("finding the cluster", error);
         match error {
             LoadError::NotAClientFolder { .. } => failure.hint(
-                "name the folder with --client or BLOCKRAFT_CLIENT; `blockraft init` makes one, and so does `blockraft serve`: for a lone node, or with --members once all members have started",
+                "pass the client credentials directory with --client or BLOCKRAFT_CLIENT; `blockraft init` creates one, and so does `blockraft serve` for a single node, or with --members once all members have started",
             ),
             _ => failure,
         }
@@ -75,13 +79,13 @@ impl Failure {
         let failure = Self::failed("working with certificates", error);
         match error {
             CertificateError::Birth(_) => {
-                failure.hint("use --ca to name the folder that `blockraft init` made; it holds ca.key and cluster.toml")
+                failure.hint("use --ca to name the directory that `blockraft init` created; it holds ca.key and cluster.toml")
             }
             CertificateError::NameTaken { name } => failure.hint(format!(
-                "`blockraft client renew` gives it a new certificate; if its folder is lost, refuse its keys with `blockraft lost-key add {name}`, then remove issued/{name}.pem beside ca.key"
+                "`blockraft client renew` gives it a new certificate; if its credentials are lost, revoke its keys with `blockraft lost-key add {name}`, then remove issued/{name}.pem beside ca.key"
             )),
             CertificateError::StillInUse { .. } => failure.hint(
-                "`blockraft client renew` gives each a new one; of clients that nobody uses, remove issued/NAME.pem beside ca.key",
+                "`blockraft client renew` gives each a new one; for unused clients, remove issued/NAME.pem beside ca.key",
             ),
             CertificateError::Issue(IssueError::Succeeding { .. }) => {
                 failure.hint("nothing was changed; see `blockraft authority retire --help`")
@@ -101,7 +105,7 @@ impl Failure {
         match validity::trouble_with_time(error).or_else(|| validity::trouble_with_authority(error)) {
             Some(hint) => unreachable.hint(hint),
             None if is_silent => unreachable
-                .hint("is a node running? Start one with `blockraft serve`; the addresses stand in client.toml"),
+                .hint("is a node running? Start one with `blockraft serve`; the addresses are in client.toml"),
             None => unreachable,
         }
     }
@@ -148,6 +152,8 @@ impl Exit {
             Self::Unreachable => 5,
             Self::Removed => 6,
             Self::RolledBack => 7,
+            Self::Degraded => 8,
+            Self::NoQuorum => 9,
             Self::ClosedPipe => 141,
         }
     }

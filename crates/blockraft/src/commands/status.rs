@@ -4,6 +4,7 @@ pub(crate) mod asked;
 pub(crate) mod catalogs;
 pub(crate) mod health;
 mod table;
+mod verdict;
 mod wait;
 
 use core::time::Duration;
@@ -27,28 +28,34 @@ use crate::stage_times;
 use crate::typed;
 use crate::validity;
 
-use self::asked::{Asked, Healths, Heard, ask, group, leads, newest_bucket};
+use self::asked::{Asked, Healths, Heard, ask, cut_off, group, leads, newest_bucket};
 use self::health::Condition;
 use self::table::Table;
+use self::verdict::Verdict;
 use self::wait::until_ready;
 
-/// Show the state of every node of the cluster, as reported by the node itself.
+/// Show whether the cluster is healthy, and the state of each node.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct StatusArguments {
     #[command(flatten)]
     connection: ConnectionArguments,
-    /// Wait until every node answers and all name the same leader, at most this long
+    /// Wait until all nodes respond and agree on a leader (with --check: until healthy), at most this long
     #[arg(long, value_name = "SECONDS", value_parser = typed::seconds(1..=86_400))]
     wait: Option<u64>,
+    /// Exit with 0 only if the cluster is healthy, with 8 if it is degraded, and with 9 if it has no quorum
+    #[arg(long)]
+    check: bool,
 }
 
 pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let (Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits }, lack) =
-        match arguments.wait {
-            Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds)).await?,
-            None => (ask(&arguments.connection).await?, None),
-        };
+    let (heard, lack) = match arguments.wait {
+        Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds), arguments.check).await?,
+        None => (ask(&arguments.connection).await?, None),
+    };
+    let verdict = Verdict::of(&heard);
+    output.remark(format_args!("{}: {}", verdict.word, verdict.detail));
+    let Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits } = heard;
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
     let names = arguments.connection.names_from(&nodes).await?;
@@ -64,6 +71,8 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         Format::Json => {
             for (member, status) in &nodes {
                 let mut object = object(member, status, commit_max);
+                object["verdict"] = json!(verdict.word);
+                object["verdict_detail"] = json!(verdict.detail);
                 if let Some(name) = names.of(member.node) {
                     object["name"] = json!(name);
                 }
@@ -108,7 +117,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         ));
     }
     if 1 < nodes.iter().filter(|(_, status)| leads(status)).count() {
-        output.remark("two nodes call themselves leader: the one of the lower term hasn't heard yet that it isn't");
+        output.remark("two nodes report being the leader: the one with the lower term is stale, and will step down");
     }
     if let Some(lack) = &lack {
         output.remark(format_args!("not ready: {lack}"));
@@ -118,6 +127,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
     Ok(match lack {
         _ if !reached => Exit::Unreachable,
+        _ if arguments.check => verdict.exit,
         Some(_) => Exit::Failed,
         None if catalog_fault.is_some() => Exit::Failed,
         None => Exit::Done,
@@ -177,24 +187,6 @@ fn print_table(
     }
     Ok(())
 }
-
-/// Pairs of nodes that both answer, although the first has no connection to the second.
-///
-/// Nodes that started recently are left out.
-fn cut_off(nodes: &[Asked]) -> Vec<(NodeId, NodeId)> {
-    let settled = nodes.iter().filter_map(|(_, status)| status.as_ref().ok());
-    let settled: Vec<&NodeStatus> = settled.filter(|status| CONNECTED_WITHIN_MS <= status.uptime_ms).collect();
-    let answers = |node: NodeId| settled.iter().any(|other| other.node == node);
-    let down = |status: &&NodeStatus| {
-        let members = group(status).map(|group| group.members.as_slice()).unwrap_or_default();
-        let down = members.iter().filter(|member| member.connection == Connection::Down && answers(member.node));
-        down.map(|member| (status.node, member.node)).collect::<Vec<_>>()
-    };
-    settled.iter().flat_map(down).collect()
-}
-
-/// How long after its start a node has connected to all reachable members.
-const CONNECTED_WITHIN_MS: u64 = 30_000;
 
 fn cells(status: &NodeStatus, group: &GroupStatus, commit_max: u64) -> Vec<String> {
     let leader = group.leader.map_or("none".to_owned(), |leader| leader.to_string());
@@ -320,32 +312,55 @@ fn uptime(ms: u64) -> String {
 }
 
 const AFTER_HELP: &str = "\
-The columns: `log` is the first and last entry that the node holds, `commit` the last that it knows to be committed,
-`applied` the last that its blocks show, `lag` how many committed entries it has yet to apply, `reaches` the other
-members that it is connected with. A member that starts with `serve --members` has a `name`, in JSON too.
+Examples:
+  blockraft status
+  blockraft status --check --wait 60
 
-`free` is the room on the node's disk, reserve included. `store` is working, full, stalled or failed. `damage` counts the
-copies found damaged and repaired since the node's start, and those that are unrepairable now. `scrubbed` is the end of the
-last full scrub. A node of an older release shows `unknown`. A remark tells the progress of a node that is far behind.
+The verdict comes first, on standard error, with the next step:
+  healthy    every member responds, follows the same leader and is up to date
+  degraded   there is a quorum, but a voter or learner is unreachable, is far behind or has a disk
+             problem; or the catalogs are inconsistent, or the bucket needs attention
+  no quorum  no member that this client reaches knows a leader with a majority of the voters
+Warnings about settings and expiring certificates do not change the verdict.
 
-A node whose log lost its end, which was durable, starts all the same if the others are a majority: it gives no vote until
-its log holds again what it lost, and a remark says so. Let it run, and keep the others running. `lost_tail` is then where
-its log had come at least, and the last term that it can have spoken of it in, else null.
+Columns, as reported by each node (`unknown` if its release is too old):
+  log        the first and last log entry that the node holds
+  commit     the last entry that it knows to be committed
+  applied    the last entry that it has applied
+  lag        the number of committed entries that it has yet to apply
+  reaches    the other members that it is connected to
+  free       free disk space, including the reserve
+  store      working, full, stalled or failed
+  damage     blocks found damaged / repaired since the node started / unrepairable now
+  scrubbed   when the last full scrub finished
+  name       the name of a member that was started with `serve --members`
 
-When a voter fails that is level, nothing is written until another one has copied what it lacks. So the leader's row gets
-a remark while fewer voters than a majority and one more are close: within 256 MiB and 10000 entries of the end of its log.
-`far` then names the others; it is empty else, and null where nobody can tell, which is everywhere but at the leader.
-`members list` shows what each member lacks. With one or two voters none can be spared, and nothing is said.
+If an up-to-date voter fails, writes may pause until a lagging voter catches up. With three or more
+voters, a warning appears unless a majority plus one are within 256 MiB and 10000 entries of the
+leader. `members list` shows each member's lag.
 
-JSON, an object per node: {\"node\", \"address\", \"reachable\": true, \"cluster\", \"incarnation\", \"release\", \"uptime_ms\",
-\"role\", \"term\", \"leader\", \"log_first\", \"log_last\", \"lost_tail\", \"commit\", \"applied\", \"lag\", \"blocks\", \"bytes\", \"reaches\",
-\"far\", \"certificate_days\": how many days its certificate is valid,
-\"health\": null or {\"store\", \"free_bytes\", \"damaged\", \"repaired\", \"unrepairable\", \"lacks_copies\",
-\"last_scrub\": seconds since 1970, \"scrub_blocks\": the progress of a background pass},
-\"catch_up\": null or {\"blocks\", \"of\"}, \"bucket\": only with a bucket, as `blockraft bucket status --help` explains,
-\"put_times\": how long the stages of puts took since the node started, as `blockraft bench --help` explains},
-or {\"node\", \"address\", \"reachable\": false, \"error\"}. Exit code 5: no node was reached;
-1: the members' catalogs differ or miscount, as \"catalog_fault\" then explains; or, with --wait, the cluster wasn't ready in time.";
+A node that has lost the end of its log still starts if the others form a majority, but does not
+vote until it has those entries again. Keep all members running until the warning disappears.
+
+Exit codes:
+  0  at least one node responded; with --check, the cluster is healthy
+  1  without --check: the catalogs are inconsistent, or --wait timed out
+  5  no node responded
+  8  with --check: degraded
+  9  with --check: no quorum
+
+JSON, one object per node: {\"node\", \"address\", \"name\", \"reachable\", \"verdict\", \"verdict_detail\"},
+with \"catalog_fault\" and \"settings_differences\" if there are any. An unreachable node adds \"error\".
+The others add \"cluster\", \"incarnation\", \"release\", \"uptime_ms\", \"role\", \"term\", \"leader\",
+\"log_first\", \"log_last\", \"commit\", \"applied\", \"lag\", \"blocks\", \"bytes\", \"reaches\", and:
+  \"lost_tail\"         null, or the lowest \"index\" and highest \"term\" that the lost log end can have
+  \"far\"               the lagging voters of the warning above; null except on the leader
+  \"certificate_days\"  days until the node's certificate expires
+  \"health\"            null or {\"store\", \"free_bytes\", \"damaged\", \"repaired\", \"unrepairable\",
+                      \"lacks_copies\", \"last_scrub\": Unix time, \"scrub_blocks\": scrub progress}
+  \"catch_up\"          null or {\"blocks\", \"of\"}
+  \"bucket\"            only with a bucket; see `blockraft bucket status --help`
+  \"put_times\"         latency of each stage of a put; see `blockraft bench --help`";
 
 #[cfg(test)]
 mod tests;

@@ -37,6 +37,24 @@ fn health(trio: &Trio, node: usize) -> Value {
 }
 
 #[test]
+fn status_begins_with_a_verdict_that_sets_the_exit_code_only_with_check() {
+    let mut trio = Trio::start();
+    let healthy = trio.run(&["status", "--check", "--wait", "60"]);
+    assert!(healthy.code == 0 && healthy.stderr.starts_with("healthy: all 3 members"), "{}", healthy.stderr);
+    assert!(healthy.text().starts_with("cluster "));
+    for (node, code, verdict) in [(3, 8, "degraded: node 3 does not respond"), (2, 9, "no quorum: too few voters")] {
+        trio.stop(node);
+        trio.wait_until(verdict, |trio| {
+            let checked = trio.run(&["status", "--check"]);
+            checked.code == code && checked.stderr.starts_with(verdict)
+        });
+        assert_eq!(trio.run(&["status"]).code, 0);
+    }
+    assert_eq!(trio.done(&["status"])[0]["verdict"], "no quorum");
+    assert_eq!(trio.run(&["status", "--check", "--wait", "1"]).code, 9);
+}
+
+#[test]
 fn a_scrub_repairs_a_copy_and_fails_for_a_member_that_is_away() {
     let mut trio = Trio::start();
     trio.wait_until("the first pass", |trio| health(trio, 3)["last_scrub"].is_u64());
@@ -78,6 +96,7 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
     assert_eq!(lost["pins"], json!([{ "cid": root, "name": "" }, { "cid": root, "name": "photos" }]));
     assert_eq!((&lost["references"], &lost["lost"]), (&json!(["site"]), &json!(true)));
     assert_says(&node.run(&["status"]), 0, "no good copy of 1 ");
+    assert_says(&node.run(&["status", "--check"]), 8, "degraded: node 1 may have damaged");
 
     add("hit");
     node.done(&["scrub"]);

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use blockraft_client::status::furthest;
-use blockraft_client::{BucketPhase, BucketStatus, CatalogAudit, Client, GraphError, PutTimes};
+use blockraft_client::{BucketPhase, BucketStatus, CatalogAudit, Client, GraphError, NodeStatus, PutTimes};
 use blockraft_server::cluster_settings::differences;
 use blockraft_types::NodeId;
+use blockraft_wire::client::Connection;
 use futures::future::join_all;
 use tokio::time::timeout;
 
@@ -19,7 +20,7 @@ pub(crate) use blockraft_client::condition::{Asked, Healths, group, healths, lea
 pub(crate) type Buckets = BTreeMap<NodeId, BucketStatus>;
 
 /// The answers of all nodes to one round of requests.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Heard {
     pub(crate) nodes: Vec<Asked>,
     /// The number of days until the certificate of each answering node ends.
@@ -72,5 +73,23 @@ pub(crate) async fn audits(client: &Client, nodes: &[Asked]) -> BTreeMap<NodeId,
 pub(crate) fn newest_bucket<'a>(nodes: &[Asked], buckets: &'a Buckets) -> Option<&'a BucketStatus> {
     buckets.get(&furthest(nodes)?.node)
 }
+
+/// Pairs of nodes that both answer, although the first has no connection to the second.
+///
+/// Nodes that started recently are left out.
+pub(super) fn cut_off(nodes: &[Asked]) -> Vec<(NodeId, NodeId)> {
+    let settled = nodes.iter().filter_map(|(_, status)| status.as_ref().ok());
+    let settled: Vec<&NodeStatus> = settled.filter(|status| CONNECTED_WITHIN_MS <= status.uptime_ms).collect();
+    let answers = |node: NodeId| settled.iter().any(|other| other.node == node);
+    let down = |status: &&NodeStatus| {
+        let members = group(status).map(|group| group.members.as_slice()).unwrap_or_default();
+        let down = members.iter().filter(|member| member.connection == Connection::Down && answers(member.node));
+        down.map(|member| (status.node, member.node)).collect::<Vec<_>>()
+    };
+    settled.iter().flat_map(down).collect()
+}
+
+/// How long after its start a node has connected to all reachable members.
+const CONNECTED_WITHIN_MS: u64 = 30_000;
 
 const COMPARISON_TIME_MAX: Duration = Duration::from_secs(5);

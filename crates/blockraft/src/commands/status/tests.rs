@@ -3,7 +3,7 @@ use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeI
 use blockraft_wire::client::{Connection, GroupStatus, MemberKind, MemberStatus, Reserve};
 use serde_json::json;
 
-use super::{cut_off, object, remarks};
+use super::{Heard, Verdict, cut_off, object, remarks};
 
 fn follower() -> GroupStatus {
     GroupStatus {
@@ -87,4 +87,67 @@ fn a_leader_with_too_few_voters_close_says_who_lacks_how_much() {
     assert_eq!(far(Some(Reserve::Short { far: vec![NodeId(3)] })), json!([3]));
     assert_eq!(far(Some(Reserve::Enough)), json!([]));
     assert_eq!(far(None), json!(null));
+}
+
+/// The verdict on members 1, 2, … Each response is a node with its term and leader; all are disconnected from `down`.
+fn verdict(kinds: &[MemberKind], responses: &[(u64, u64, Option<u64>)], down: &[u64]) -> &'static str {
+    Verdict::of(&heard(kinds, responses, down)).word
+}
+
+fn heard(kinds: &[MemberKind], responses: &[(u64, u64, Option<u64>)], down: &[u64]) -> Heard {
+    let members = Vec::from_iter((1..).zip(kinds).map(|(id, kind)| MemberStatus {
+        node: NodeId(id),
+        kind: *kind,
+        connection: if down.contains(&id) { Connection::Down } else { Connection::Up },
+        address: None,
+        match_index: None,
+        payload_lag_bytes: None,
+    }));
+    let nodes = responses.iter().map(|&(id, term, leader)| {
+        let role = if leader == Some(id) { Role::Leader } else { Role::Follower };
+        let (term, leader, members) = (Term(term), leader.map(NodeId), members.clone());
+        let status = NodeStatus { node: NodeId(id), ..node(GroupStatus { role, term, leader, members, ..follower() }) };
+        (Member { node: NodeId(id), address: "127.0.0.1:4001".parse().unwrap() }, Ok(status))
+    });
+    Heard { nodes: nodes.collect(), ..Heard::default() }
+}
+
+#[test]
+fn a_quorum_needs_both_sides_of_a_membership_change_and_no_learner() {
+    use MemberKind::{Joining, Learner, Leaving, Voter};
+    let [one, two, three] = [1, 2, 3].map(|id| (id, 5, Some(1)));
+    assert_eq!(verdict(&[Voter, Voter, Learner], &[one, two, three], &[]), "healthy");
+    assert_eq!(verdict(&[Voter, Learner, Learner], &[one], &[2, 3]), "degraded");
+    assert_eq!(verdict(&[Voter, Voter, Learner], &[one, three], &[2]), "no quorum");
+    assert_eq!(verdict(&[Voter, Leaving, Joining], &[one, two], &[3]), "no quorum");
+    assert_eq!(verdict(&[Voter, Leaving, Joining], &[one, three], &[2]), "no quorum");
+    assert_eq!(verdict(&[Voter, Voter, Leaving, Joining], &[one, two], &[3, 4]), "degraded");
+    assert_eq!(verdict(&[Voter, Voter], &[one, two, (3, 4, Some(3))], &[]), "healthy", "node 3 was removed");
+}
+
+#[test]
+fn a_stale_leader_is_no_quorum_and_a_partial_view_is_no_outage() {
+    let voters = [MemberKind::Voter; 3];
+    let [one, two, three] = [1, 2, 3].map(|id| (id, 5, Some(1)));
+    assert_eq!(verdict(&voters, &[one, (2, 6, None), (3, 6, None)], &[]), "no quorum");
+    assert_eq!(verdict(&voters, &[one, (2, 6, Some(2)), (3, 6, Some(2))], &[]), "degraded");
+    assert_eq!(verdict(&voters, &[(1, 5, None), two, three], &[]), "no quorum");
+    assert_eq!(verdict(&voters, &[one], &[2, 3]), "no quorum");
+    assert_eq!(verdict(&voters, &[one], &[]), "degraded");
+    assert_eq!(verdict(&voters, &[two], &[3]), "degraded");
+    assert_eq!(verdict(&voters, &[two], &[1]), "no quorum");
+    assert_eq!(verdict(&voters, &[], &[]), "no quorum");
+}
+
+#[test]
+fn a_large_lag_and_inconsistent_catalogs_degrade_a_cluster() {
+    let with_leader_at = |index, blocks| {
+        let mut heard = heard(&[MemberKind::Voter; 2], &[(1, 5, Some(1)), (2, 5, Some(1))], &[]);
+        let leader = &mut heard.nodes[0].1.as_mut().unwrap().groups[0];
+        (leader.commit_index, leader.last_applied.index, leader.blocks) = (LogIndex(index), LogIndex(index), blocks);
+        Verdict::of(&heard)
+    };
+    assert_eq!(with_leader_at(40, 2).word, "healthy");
+    assert!(with_leader_at(4_000, 2).detail.starts_with("node 2 is catching up"));
+    assert!(with_leader_at(30, 2).detail.contains("catalogs are inconsistent"));
 }

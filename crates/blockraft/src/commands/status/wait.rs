@@ -5,21 +5,29 @@ use std::time::{Duration, Instant};
 use blockraft_types::{NodeId, Term};
 
 use crate::commands::status::asked::{Asked, Heard, ask, group};
+use crate::commands::status::verdict::Verdict;
 use crate::connection::ConnectionArguments;
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 
-/// Asks until every node answers and all name the same leader, or the time is over.
+/// Asks until every node answers and all name the same leader, or with `needs_health` until the cluster is healthy.
 ///
-/// Returns the last answers, and the reason if the cluster isn't ready.
+/// Returns the last answers, and the reason if the cluster isn't ready within `time_max`.
 pub(crate) async fn until_ready(
     connection: &ConnectionArguments,
     time_max: Duration,
+    needs_health: bool,
 ) -> Result<(Heard, Option<String>), Failure> {
     let begun = Instant::now();
+    let lack_of = |heard: &Heard| match needs_health {
+        true => {
+            (Verdict::of(heard).exit != Exit::Done).then(|| "the cluster did not become healthy in time".to_owned())
+        }
+        false => lack(heard.nodes.iter().map(known)),
+    };
     loop {
         let asked = ask(connection).await;
         let is_late = time_max <= begun.elapsed();
-        match asked.map(|heard| (lack(heard.nodes.iter().map(known)), heard)) {
+        match asked.map(|heard| (lack_of(&heard), heard)) {
             Ok((None, heard)) => return Ok((heard, None)),
             Ok((lack, heard)) if is_late => return Ok((heard, lack)),
             Err(failure) if is_late => return Err(failure),
