@@ -11,22 +11,33 @@ use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 
 use crate::cluster_settings::operations::listed;
-use crate::cluster_settings::records::{STANCES, Stance};
+use crate::cluster_settings::records::{NO_GATEWAY, STANCES, Stance};
 use crate::settings::shared::{DENYLIST, KEYS};
 
-/// A sentence for each setting in which members differ. `nodes` is from [`Client::status_all`]. Needs no quorum.
+/// A sentence for each setting in which members differ, and one if no member can serve the sites.
+///
+/// `nodes` is from [`Client::status_all`]. Needs no quorum.
 ///
 /// # Errors
 /// A request failed.
 pub async fn differences(client: &Client, nodes: &[Asked]) -> Result<Vec<String>, GraphError> {
     let records = listed(client, STANCES, Consistency::Local).await?;
     let heads = listed(client, SETTINGS, Consistency::Local).await?;
+    let marks = listed(client, NO_GATEWAY, Consistency::Local).await?;
     let stances = |node: NodeId| Some((node, record(&records, &format!("{STANCES}{}", node.0))?));
     let members = nodes.iter().filter_map(|(member, _)| stances(member.node));
     let is_set =
         |key: &str| record::<Head>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some());
-    Ok(compare(&members.collect(), is_set))
+    let mut sentences = compare(&members.collect(), is_set);
+    let lacks_gateway = |(member, _): &Asked| record::<()>(&marks, &format!("{NO_GATEWAY}{}", member.node.0)).is_some();
+    if !nodes.is_empty() && nodes.iter().all(lacks_gateway) {
+        sentences.push(UNSERVED.to_owned());
+    }
+    Ok(sentences)
 }
+
+const UNSERVED: &str = "no member can serve http_sites, because none has a gateway: set http_gateway in the \
+    blockraft.toml of a member's data directory, and restart that member";
 
 fn record<R: DeserializeOwned>(all: &[ListedReference], name: &str) -> Option<R> {
     Target(all.iter().find(|listed| listed.name == name)?.current.target.clone()).record().ok()

@@ -55,6 +55,7 @@ pub(crate) struct Follower {
     denylist: ActiveDenylist,
     hosts: watch::Sender<Arc<Hosts>>,
     unusable: watch::Sender<BTreeSet<String>>,
+    lacks_gateway: watch::Sender<bool>,
 }
 
 impl Known {
@@ -91,6 +92,7 @@ impl Follower {
             denylist,
             hosts: watch::Sender::default(),
             unusable: watch::Sender::default(),
+            lacks_gateway: watch::Sender::default(),
         };
         follower.look().await;
         if follower.read.is_none() {
@@ -103,10 +105,23 @@ impl Follower {
         self.hosts.subscribe()
     }
 
+    /// To be set once the member has started without a gateway.
+    pub(crate) fn lacks_gateway(&self) -> watch::Sender<bool> {
+        self.lacks_gateway.clone()
+    }
+
     /// Runs until the future is dropped.
     pub(crate) async fn run(mut self) {
         let (node, denylist) = (self.node.clone(), self.denylist.clone());
-        let reporter = Reporter { node, own: self.known.own.unusual(), denylist, unusable: self.unusable.subscribe() };
+        let (own, unusable) = (self.known.own.unusual(), self.unusable.subscribe());
+        let reporter = Reporter {
+            node,
+            own,
+            denylist,
+            unusable,
+            hosts: self.hosts(),
+            lacks_gateway: self.lacks_gateway.subscribe(),
+        };
         tokio::join!(reporter.run(), keep_sites(self.node.clone(), self.hosts()), self.follow());
     }
 

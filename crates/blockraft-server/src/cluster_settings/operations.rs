@@ -9,7 +9,7 @@ use blockraft_member::settings_store::{self, Change, Failure, Found, Store};
 use blockraft_types::LogIndex;
 use thiserror::Error;
 
-use crate::settings::shared::{DENYLIST, KEYS, check_key, checked};
+use crate::settings::shared::{DENYLIST, KEYS, Shared, check_key, checked};
 
 /// Why a setting of the cluster wasn't read or changed.
 #[derive(Debug, Error)]
@@ -51,6 +51,52 @@ pub async fn deny(client: &Client, rules: &str) -> Result<(), ClusterSettingErro
     }
     list.push_str(rules);
     write(client, DENYLIST, found, valid(DENYLIST, &list)?).await
+}
+
+/// Like [`set`] for `http_sites`. Returns the hosts of the cluster's previous value that the new value drops.
+///
+/// # Errors
+/// See [`ClusterSettingError`]. The call may be repeated after any error.
+pub async fn replace_sites(client: &Client, sites: &str) -> Result<Vec<String>, ClusterSettingError> {
+    let sites = valid(SITES, sites)?;
+    let found = read(client, SITES).await?;
+    // A damaged value must remain replaceable.
+    let (before, after) = (sites_of(&text(&found, SITES).unwrap_or_default()), sites_of(sites));
+    write(client, SITES, found, sites).await?;
+    Ok(before.into_keys().filter(|host| !after.contains_key(host)).collect())
+}
+
+/// Adds `HOST=REFERENCE` pairs to the cluster's `http_sites`, and never undoes a concurrent change.
+///
+/// # Errors
+/// See [`ClusterSettingError`]; a host that already serves another reference is invalid. The call may be repeated after
+/// any error.
+pub async fn add_sites(client: &Client, sites: &str) -> Result<(), ClusterSettingError> {
+    let added = sites_of(valid(SITES, sites)?);
+    if added.is_empty() {
+        return Err(ClusterSettingError::Invalid("there are no sites to append".to_owned()));
+    }
+    let found = read(client, SITES).await?;
+    let before = text(&found, SITES)?;
+    if !before.is_empty() && valid(SITES, &before).is_err() {
+        return Err(ClusterSettingError::Foreign(SITES.to_owned()));
+    }
+    let mut all = sites_of(&before);
+    for (host, name) in added {
+        if let Some(other) = all.get(&host).filter(|other| **other != name) {
+            let problem = format!("{host} already serves the reference {other}: to change that, set the complete list");
+            return Err(ClusterSettingError::Invalid(problem));
+        }
+        all.insert(host, name);
+    }
+    let all: Vec<String> = all.iter().map(|(host, name)| format!("{host}={name}")).collect();
+    write(client, SITES, found, valid(SITES, &all.join(","))?).await
+}
+
+/// The references by normalised host name.
+fn sites_of(value: &str) -> BTreeMap<String, String> {
+    let (shared, _) = Shared::default().under(&[(SITES.to_owned(), value.to_owned())].into());
+    shared.hosts.sites().map(|(host, name)| (host.to_owned(), name.to_owned())).collect()
 }
 
 /// Lets each member go by its own setting again. Returns whether the cluster had a value.
@@ -168,3 +214,5 @@ pub(super) async fn listed(
 
 /// The parts of several longest values.
 const LISTED_MAX: usize = 4 * VALUE_BYTES_MAX / PART_BYTES;
+
+const SITES: &str = "http_sites";

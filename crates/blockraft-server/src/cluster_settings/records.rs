@@ -13,3 +13,6 @@ pub(super) struct Stance {
 
 /// The node's id follows.
 pub(super) const STANCES: &str = "blockraft/config-member/";
+
+/// The node's id follows. The reference exists while the member has sites to serve, but no gateway.
+pub(super) const NO_GATEWAY: &str = "blockraft/no-gateway/";

@@ -2,17 +2,18 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::{Label, ReferenceChange, Target};
-use blockraft_http::ActiveDenylist;
+use blockraft_http::{ActiveDenylist, Hosts};
 use blockraft_member::settings_records::cid_of;
 use blockraft_node::{ClusterVersion, Consistency, Node};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::debug;
 
-use crate::cluster_settings::records::{STANCES, Stance};
+use crate::cluster_settings::records::{NO_GATEWAY, STANCES, Stance};
 use crate::settings::shared::{DENYLIST, KEYS, Values};
 
 pub(super) struct Reporter {
@@ -22,6 +23,9 @@ pub(super) struct Reporter {
     pub(super) denylist: ActiveDenylist,
     /// The keys whose value in the cluster the member can't use.
     pub(super) unusable: watch::Receiver<BTreeSet<String>>,
+    pub(super) hosts: watch::Receiver<Arc<Hosts>>,
+    /// Becomes true once the member has started without a gateway.
+    pub(super) lacks_gateway: watch::Receiver<bool>,
 }
 
 impl Reporter {
@@ -29,7 +33,7 @@ impl Reporter {
     pub(super) async fn run(self) {
         loop {
             if self.node.current_leader().is_some()
-                && let Err(error) = self.report().await
+                && let Err(error) = self.report().await.and(self.report_gateway().await)
             {
                 debug!(%error, "own_settings_not_recorded");
             }
@@ -60,6 +64,19 @@ impl Reporter {
             if node.is_leader() && !members.iter().any(|member| member == name.as_str()) {
                 node.change_reference(ReferenceChange { name, expected: Some(record.target), target: None }).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// A member without a gateway is normal beside one that has a gateway, so this is no failing [`Stance`].
+    async fn report_gateway(&self) -> Result<(), anyhow::Error> {
+        let node = &self.node;
+        let name = Label::new(format!("{NO_GATEWAY}{}", node.status().node().0))?;
+        let expected = node.reference(name.clone(), Consistency::Local).await?.value.map(|mark| mark.target);
+        let is_needed = *self.lacks_gateway.borrow() && self.hosts.borrow().sites().next().is_some();
+        let target = is_needed.then(|| Target(cid_of(&())));
+        if expected != target {
+            node.change_reference(ReferenceChange { name, expected, target }).await?;
         }
         Ok(())
     }

@@ -22,20 +22,20 @@ pub(crate) enum ClusterCommand {
     Set {
         #[command(flatten)]
         of: KeyArguments,
-        /// The value, written as in the setting's variable; for the denylist a file, or - for standard input
+        /// The value, written as in the setting's environment variable; for the denylist a file, or - for standard input
         #[arg(value_name = "VALUE")]
         value: String,
-        /// Add the rules to the end of the cluster's denylist, instead of replacing it
+        /// Add to the cluster's http_denylist or http_sites instead of replacing it
         #[arg(long)]
         append: bool,
     },
-    /// Remove the cluster's value, so that each member goes by its own setting
+    /// Remove the cluster's value, so that each member uses its own setting
     #[command(after_help = UNSET_HELP)]
     Unset(KeyArguments),
     /// Print the cluster's value of a setting
     #[command(after_help = GET_HELP)]
     Get(KeyArguments),
-    /// List the settings that the cluster holds for all members
+    /// List the cluster-wide settings
     #[command(after_help = LS_HELP)]
     Ls {
         #[command(flatten)]
@@ -76,20 +76,37 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
         let hint = format!("`blockraft config unset {key}` removes the cluster's value");
         return Err(Failure::usage("the value is empty").hint(hint));
     }
-    cluster_settings::set(client, key, &value).await.map_err(failure)?;
+    if key == SITES {
+        let dropped = cluster_settings::replace_sites(client, &value).await.map_err(failure)?;
+        if !dropped.is_empty() {
+            let hosts = dropped.join(", ");
+            output.warn(format_args!("no longer served: {hosts}. Use --append to add a site and keep the others"));
+        }
+    } else {
+        cluster_settings::set(client, key, &value).await.map_err(failure)?;
+    }
     output.line(format_args!("{key}  set"), || json!({ "key": key, "outcome": "set" }))?;
     Ok(Exit::Done)
 }
 
-async fn append(client: &Client, key: &str, file: &str, output: &mut Output) -> Result<Exit, Failure> {
-    if key != DENYLIST {
-        return Err(Failure::usage("--append is only for http_denylist: give other values whole"));
+async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
+    match key {
+        SITES => {
+            let is_first = cluster_settings::get(client, key).await.map_err(failure)?.is_none();
+            cluster_settings::add_sites(client, value).await.map_err(failure)?;
+            if is_first {
+                output.remark("The cluster's list now overrides any http_sites in the members' own settings.");
+            }
+        }
+        DENYLIST => {
+            let rules = read_list(value)?;
+            if rules.trim().is_empty() {
+                return Err(Failure::usage("there are no rules to append"));
+            }
+            cluster_settings::deny(client, &rules).await.map_err(failure)?;
+        }
+        _ => return Err(Failure::usage("--append works only with http_denylist and http_sites")),
     }
-    let rules = read_list(file)?;
-    if rules.trim().is_empty() {
-        return Err(Failure::usage("there are no rules to append"));
-    }
-    cluster_settings::deny(client, &rules).await.map_err(failure)?;
     output.line(format_args!("{key}  appended"), || json!({ "key": key, "outcome": "appended" }))?;
     Ok(Exit::Done)
 }
@@ -116,7 +133,9 @@ async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Fa
     let value = cluster_settings::get(client, key).await.map_err(failure)?;
     match (output.format(), &value) {
         (Format::Json, _) => output.line("", || json!({ "key": key, "value": value }))?,
-        (Format::Text, None) => output.remark(format_args!("the cluster has no {key}: each member goes by its own")),
+        (Format::Text, None) => {
+            output.remark(format_args!("the cluster has no {key}: each member uses its own setting"));
+        }
         // As stored, and with a line end, so that rules can be appended.
         (Format::Text, Some(list)) if key == DENYLIST => {
             output.bytes(format!("{}\n", list.strip_suffix('\n').unwrap_or(list)).as_bytes())?;
@@ -156,15 +175,21 @@ fn failure(error: ClusterSettingError) -> Failure {
     }
 }
 
+const SITES: &str = "http_sites";
+
 const SET_HELP: &str = "\
 Examples:
   blockraft config set http_denylist denied.txt
   blockraft config set http_denylist more.txt --append
   blockraft config set http_sites www.example.org=www,docs.example.org=docs
+  blockraft config set http_sites blog.example.org=blog --append
   blockraft config set collect continuous
 
-Keys: http_denylist, http_sites, swarm_share, collect, collect_… and bucket_…. Needs the client `admin`.
-The value replaces the cluster's last one, and overrides each member's own. A member's own denylist holds in addition.
+Keys: http_denylist, http_sites, swarm_share, collect, collect_… and bucket_….
+Requires the `admin` credentials. The value replaces the cluster's previous value, and overrides
+each member's own setting. A member's own denylist still applies in addition.
+
+Only members with http_gateway serve sites. `blockraft status` warns if there is no such member.
 
 JSON: {\"key\", \"outcome\"}";
 
@@ -172,7 +197,7 @@ const UNSET_HELP: &str = "\
 Examples:
   blockraft config unset collect
 
-Needs the client `admin`. The exit code is 3 if the cluster had no value.
+Requires the `admin` credentials. The exit code is 3 if the cluster had no value.
 
 JSON: {\"key\", \"outcome\"}";
 

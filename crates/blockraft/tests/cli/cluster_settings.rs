@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::deployment::Deployment;
 use crate::harness::{LoneNode, PATIENCE, wait_until};
 use crate::http_client::HttpClient;
-use crate::trio::free_addresses;
+use crate::trio::{Trio, free_addresses};
 
 /// The status of an answer of a container's gateway, as soon as that listens.
 fn status(deployment: &Deployment, number: usize, host: &str, path: &str) -> u16 {
@@ -84,4 +84,29 @@ fn values_are_set_listed_restored_and_unset() {
     assert_eq!(node.done(&["config", "ls"]), listed);
     node.done(&["config", "set", "collect_after_seconds", "2h"]);
     assert_eq!(node.run(&["config", "get", "collect_after_seconds"]).text(), "2h\n");
+}
+
+#[test]
+fn sites_are_appended_and_dropped_hosts_are_named() {
+    let node = LoneNode::start();
+    let append = |sites| node.run(&["config", "set", "http_sites", sites, "--append"]).code;
+    assert_eq!(["a.localhost=a", "b.localhost=b", "A.localhost=a"].map(append), [0; 3]);
+    assert_eq!(["A.localhost=other", "c.localhost", ""].map(append), [2; 3]);
+    assert_eq!(node.run(&["config", "get", "http_sites"]).text(), "a.localhost=a,b.localhost=b\n");
+    let replaced = node.run(&["config", "set", "http_sites", "B.localhost=b"]);
+    assert_eq!(replaced.text(), "http_sites  set\n");
+    assert!(replaced.stderr.contains("no longer served: a.localhost. "), "{}", replaced.stderr);
+}
+
+#[test]
+fn status_warns_of_sites_until_one_member_has_a_gateway() {
+    let mut trio = Trio::start();
+    let warns = |trio: &Trio| trio.run(&["status"]).stderr.contains("http_gateway");
+    assert!(!warns(&trio));
+    trio.done(&["config", "set", "http_sites", "www.localhost=www"]);
+    trio.wait_until("the warning", warns);
+    trio.stop(3);
+    fs::write(trio.folder().join("gateway.toml"), "http_gateway = \"127.0.0.1:0\"\n").unwrap();
+    trio.serve_with(3, 3, &["--config", "gateway.toml"]);
+    trio.wait_until("the end of the warning", |trio| !warns(trio));
 }
