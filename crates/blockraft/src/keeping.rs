@@ -1,11 +1,13 @@
 //! Reports on the import, the pins and the reference of added graphs.
 
-use blockraft_blocks::Cid;
-use blockraft_client::{Client, GraphError, Import, PinSet};
-use blockraft_input::shown::escaped;
-use futures::{StreamExt, TryFutureExt, stream};
+use std::time::UNIX_EPOCH;
 
-use crate::commands::pin::{failure, open_import};
+use blockraft_blocks::Cid;
+use blockraft_client::{Client, GraphError, Import, PinOptions, PinOutcome, PinSet};
+use blockraft_input::shown::escaped;
+use futures::{StreamExt, stream};
+
+use crate::commands::pin::{expiry, failure, open_import};
 use crate::commands::reference;
 use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::Output;
@@ -21,6 +23,8 @@ pub(crate) struct Keeping {
     /// The reference that gets the root, once the root is pinned.
     reference: Option<String>,
     staging: Staging,
+    /// The name and the expiry of the pins, if the user gave either.
+    terms: Option<(String, Option<u64>)>,
 }
 
 impl Keeping {
@@ -43,7 +47,14 @@ impl Keeping {
             }
             Err(error) => return Err(failure(&error)),
         };
-        Ok(Self { client: client.clone(), import, reference, staging })
+        Ok(Self { client: client.clone(), import, reference, staging, terms: None })
+    }
+
+    /// Like [`begin`](Self::begin) without a reference, for pins with a name or an expiry.
+    pub(crate) async fn begin_with(client: &Client, name: String, expires: Option<u64>) -> Result<Self, Failure> {
+        let import = Some(open_import(client).await.map_err(|error| failure(&error))?);
+        let terms = Some((name, expires));
+        Ok(Self { client: client.clone(), import, reference: None, staging: Staging::default(), terms })
     }
 
     /// Leaves the reference as it is, because not all was stored.
@@ -70,17 +81,24 @@ impl Keeping {
         let mut exit = Exit::Done;
         // Roots that the reference won't take get plain pins.
         let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { Staging::default() };
-        let (set, options) = staging.pins(&self.client);
-        let mut pins = match roots {
-            [root] if staging.is_version() => stream::once(set.add(root, &options).map_ok(drop)).boxed(),
-            _ => import.pin(roots.to_vec(), &options).boxed(),
+        let expires = self.terms.as_ref().and_then(|(_, expires)| *expires);
+        let (set, options) = match self.terms {
+            Some((name, _)) => (self.client.pin_set().expiring(expires), PinOptions::default().named(name)),
+            None => staging.pins(&self.client),
         };
+        let (set, options) = (&set, &options);
+        let pin = move |root: Cid| async move { set.add(&root, options).await };
+        let mut pins = stream::iter(roots.to_vec()).map(pin).buffered(PINS_AT_ONCE).boxed();
         for (place, root) in roots.iter().enumerate() {
-            if let Some(Err(error)) = Tally::new(output.format()).of_pin(&self.client, root, pins.next()).await {
+            let pinned = Tally::new(output.format()).of_pin(&self.client, root, pins.next()).await;
+            if expires.is_some() && matches!(pinned, Some(Ok(PinOutcome::AlreadyPinned))) {
+                output.warn(expiry::only_extended(root));
+            }
+            if let Some(Err(error)) = pinned {
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
                 if let GraphError::Incomplete { .. } = error {
                     output.remark(
-                        "If the import was ended or expired meanwhile, `gc` took these blocks: repeat the command.",
+                        "If the import was ended or expired meanwhile, `gc` deleted these blocks: repeat the command.",
                     );
                 }
                 exit = exit.max(of_graph(&error));
@@ -92,6 +110,9 @@ impl Keeping {
             }
         }
         drop(pins);
+        if expires.is_some_and(|end| u128::from(end) <= UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()) {
+            output.warn("the time of --expires passed during the upload, so the new pins expire immediately");
+        }
         if let Some(name) = &self.reference {
             exit = exit.max(publish(&self.client, import.import(), name, &staging, roots, exit, output).await);
         }
@@ -127,3 +148,5 @@ async fn publish(
     output.complain(&failure.message);
     failure.exit
 }
+
+const PINS_AT_ONCE: usize = 16;

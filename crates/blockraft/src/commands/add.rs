@@ -20,6 +20,8 @@ use serde_json::json;
 
 use crate::commands::add::shape::ShapeArguments;
 use crate::commands::full_disks;
+use crate::commands::pin::NAME_BYTES_MAX;
+use crate::commands::pin::expiry::{self, Expiry};
 use crate::commands::reference::parse_name;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
@@ -29,23 +31,24 @@ use crate::output::{Format, Output};
 use crate::progress::Progress;
 use crate::{size, typed, versions};
 
-/// Add files and folders, or standard input, with the CIDs of `ipfs add --cid-version=1`.
+/// Add files, directories or standard input, with the same CIDs as `ipfs add --cid-version=1`.
 ///
-/// What is added is pinned, so it stays until the pin is removed. The names are printed once all blocks are stored. After a failure, repeat the command: the cluster already has most
-/// blocks, and only the others are sent. Symbolic links stay links.
+/// The content is pinned, which protects it from garbage collection until the pin is removed. CIDs are printed once all
+/// blocks are stored. After a failure, repeat the command: only the missing blocks are sent. Symbolic links are stored as
+/// links.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct AddArguments {
-    /// The files, folders and pipes; `-` or no path is standard input
+    /// The files, directories and pipes; `-` or no path is standard input
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// As for `ipfs add`, and without effect: folders are always added with their content
+    /// Accepted for compatibility with `ipfs add`; directories are always added recursively
     #[arg(short = 'r', long = "recursive")]
     _recursive: bool,
-    /// Put a folder around all paths, which keeps the names
+    /// Wrap all paths in a directory, which preserves their names
     #[arg(short, long)]
     wrap_with_directory: bool,
-    /// In folders, add names with a leading dot too
+    /// Include files and directories whose names begin with a dot
     #[arg(short = 'H', long)]
     hidden: bool,
     /// Compute the CIDs, and store nothing
@@ -54,7 +57,13 @@ pub(crate) struct AddArguments {
     /// Don't pin what is added, so that `gc` may remove it
     #[arg(long)]
     no_pin: bool,
-    /// Give the reference NAME the new CID, once all of it is stored and pinned
+    /// Name the pin. With several paths and no --wrap-with-directory, each gets a pin with this name
+    #[arg(long, value_name = "NAME", value_parser = parse_pin_name, conflicts_with_all = WITHOUT_OWN_PIN)]
+    pin_name: Option<String>,
+    /// Let the pin expire at a date, or after a duration such as 30d, counted from the start of the command
+    #[arg(long, value_name = "WHEN", value_parser = expiry::parse, conflicts_with_all = WITHOUT_OWN_PIN)]
+    expires: Option<Expiry>,
+    /// Point the reference NAME at the new CID, once everything is stored and pinned
     #[arg(long = "ref", value_name = "NAME", value_parser = parse_name, conflicts_with_all = ["only_hash", "no_pin"])]
     reference: Option<String>,
     /// From now on, the reference keeps its last N versions pinned, and releases older ones
@@ -63,7 +72,7 @@ pub(crate) struct AddArguments {
     /// Remember the CIDs of the files in FILE, and read only the files that changed since the last run with FILE
     #[arg(long, value_name = "FILE", value_parser = typed::path())]
     cache: Option<PathBuf>,
-    /// Print the last CID alone
+    /// Print only the last CID
     #[arg(short, long, visible_short_alias = 'Q', visible_alias = "quieter")]
     quiet: bool,
     #[command(flatten)]
@@ -94,6 +103,10 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     let client = if arguments.only_hash { None } else { Some(arguments.connection.connect().await?) };
     let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
     let keeping = match &client {
+        Some(client) if arguments.pin_name.is_some() || arguments.expires.is_some() => {
+            let expires = arguments.expires.and_then(|Expiry(time)| time);
+            Some(Keeping::begin_with(client, arguments.pin_name.clone().unwrap_or_default(), expires).await?)
+        }
         Some(client) if !arguments.no_pin => {
             Some(Keeping::begin(client, arguments.reference.clone(), arguments.keep, output).await?)
         }
@@ -153,13 +166,15 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
 
 async fn open_cache(cache: &Path, paths: &[PathBuf], hidden: bool) -> Result<FileCache, Failure> {
     if cache == Path::new("-") || paths.iter().all(|path| path == Path::new("-")) {
-        return Err(Failure::usage("--cache doesn't work with standard input").hint("write --cache FILE FOLDER"));
+        return Err(Failure::usage("--cache doesn't work with standard input").hint("write --cache FILE DIRECTORY"));
     }
     let place = || Some(absolute(cache).ok()?.parent()?.canonicalize().ok()?.join(cache.file_name()?));
     let place = cache.canonicalize().ok().or_else(place).unwrap_or_default();
     let is_added = |below: &Path| hidden || below.iter().all(|name| !name.as_encoded_bytes().starts_with(b"."));
     if paths.iter().flat_map(|path| path.canonicalize()).any(|path| place.strip_prefix(path).is_ok_and(is_added)) {
-        return Err(Failure::usage("the cache would be added too, and change the CID").hint("put it in another folder"));
+        return Err(
+            Failure::usage("the cache would be added too, and change the CID").hint("put it in another directory")
+        );
     }
     FileCache::open(cache).await.map_err(|error| {
         Failure::failed(format_args!("opening {}", escaped(cache.display())), &error).hint("give --cache a new file")
@@ -226,7 +241,7 @@ fn unreadable(error: ReadPathError) -> Failure {
 
 fn named_twice(path: &[u8]) -> Failure {
     let name = String::from_utf8_lossy(path.split(|byte| *byte == b'/').next().unwrap_or_default());
-    Failure::usage(format!("two paths are named {}, and one folder can't hold both", escaped(name)))
+    Failure::usage(format!("two paths are named {}, and one directory can't hold both", escaped(name)))
 }
 
 fn print(added: &[AddedEntry], arguments: &AddArguments, output: &mut Output) -> Result<(), Failure> {
@@ -245,16 +260,29 @@ fn print(added: &[AddedEntry], arguments: &AddArguments, output: &mut Output) ->
     Ok(())
 }
 
+fn parse_pin_name(text: &str) -> Result<String, String> {
+    typed::check_label(text)?;
+    let fits = (1..=NAME_BYTES_MAX).contains(&text.len());
+    fits.then(|| text.to_owned()).ok_or_else(|| format!("a pin name has 1 to {NAME_BYTES_MAX} bytes"))
+}
+
+/// The arguments that make no pin, or leave the pin to a reference.
+const WITHOUT_OWN_PIN: [&str; 4] = ["only_hash", "no_pin", "reference", "keep"];
+
 const AFTER_HELP: &str = "\
 Examples:
   blockraft add photos
   cid=$(blockraft add --quiet photos) && blockraft get \"$cid/\" --output copy
+  blockraft add --pin-name logs --expires 30d logs
   tar c . | blockraft add
   blockraft add --only-hash movie.mkv
   blockraft add --chunker buzhash disk.img   versions of the file share most blocks
   blockraft add --preserve-mode --preserve-mtime tools
   blockraft add --cache data.cache data      the next run reads only changed files
-  blockraft add --ref site public            `blockraft ref get site` tells the newest CID
+  blockraft add --ref site public            `blockraft ref get site` prints the newest CID
 
-Prints `added CID name`, a folder after its files. Nothing is printed if anything can't be read or stored.
-JSON: {\"name\", \"cid\", \"kind\": \"file\" | \"folder\" | \"link\", \"bytes\"}, with the bytes of all blocks below.";
+--pin-name and --expires cannot be combined with --ref. Use --keep to limit a reference's pins.
+
+Prints `added CID name`, with each directory after its files. Prints nothing if any file cannot be
+read or stored.
+JSON: {\"name\", \"cid\", \"kind\": \"file\" | \"folder\" | \"link\", \"bytes\": the size of the whole DAG}";

@@ -1,6 +1,6 @@
 //! `blockraft pin`.
 
-mod expiry;
+pub(crate) mod expiry;
 mod fetch;
 mod long;
 pub(crate) mod outcome;
@@ -34,13 +34,13 @@ use crate::tally::Tally;
 use crate::typed;
 use crate::versions::remark_on_keeper;
 
-/// Pinned blocks can be neither deleted nor collected. A recursive pin covers a block and all blocks below it.
+/// Pins protect blocks from deletion and garbage collection. A recursive pin covers a whole DAG.
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum PinCommand {
-    /// Pin blocks with everything below them; without --fetch, all of it has to be in the cluster
+    /// Pin DAGs; without --fetch, all their blocks must already be in the cluster
     Add(PinAddArguments),
-    /// Remove pins, under both versions of each CID; the blocks stay until they are deleted or collected
+    /// Remove pins, matching both CIDv0 and CIDv1; the blocks remain until deleted or garbage collected
     Rm {
         /// Remove only the pins without a name
         #[arg(long, conflicts_with = "name")]
@@ -65,7 +65,7 @@ pub(crate) struct PinAddArguments {
     /// Metadata for the pins, up to 8 times; `pin ls CID` shows it
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_meta)]
     meta: Vec<(String, String)>,
-    /// Let the pins expire: after a duration such as 30d, or at a date. An existing pin keeps its longer life
+    /// Let the pins expire: after a duration such as 30d, or at a date. Never shortens an existing pin's lifetime
     #[arg(long, value_name = "WHEN", value_parser = expiry::parse)]
     expires: Option<Expiry>,
     /// Fetch missing blocks from the IPFS network; needs a member with swarm_fetch
@@ -80,16 +80,16 @@ pub(crate) struct PinAddArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct PinArguments {
-    /// The roots: CIDs, or paths such as CID/name; without any, one a line from standard input
+    /// The roots: CIDs, or paths such as CID/name; if omitted, read one per line from standard input
     #[arg(value_name = "CID", value_parser = parse_path)]
     cids: Vec<ContentPath>,
-    /// Direct pins, which keep the blocks themselves without the blocks below them
+    /// Use direct pins, which protect only the root block
     #[arg(long)]
     direct: bool,
     /// The owner of the pins. Without this option, rm leaves the pins of owners alone
     #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>)]
     owner: Option<Owner>,
-    /// A name for the pins; each name makes a pin of its own. For rm: remove the pins with this name alone
+    /// A name for the pins; each name makes a separate pin. For rm: remove only the pins with this name
     #[arg(long, value_name = "TEXT", value_parser = parse_name)]
     name: Option<String>,
     #[command(flatten)]
@@ -101,19 +101,19 @@ pub(crate) struct PinLsArguments {
     /// List only the pins that cover these blocks, with their metadata
     #[arg(value_name = "CID", value_parser = parse_path)]
     cids: Vec<ContentPath>,
-    /// Print CIDs alone
+    /// Print only CIDs
     #[arg(short, long)]
     quiet: bool,
     /// Show owner, size, age, expiry and state, the newest pin first
     #[arg(short, long, conflicts_with_all = ["cids", "quiet"])]
     long: bool,
-    /// Like --name, in upper or lower case
+    /// Like --name, but case-insensitive
     #[arg(long, value_name = "TEXT", value_parser = parse_name, conflicts_with = "cids")]
     search: Option<String>,
     /// List only the pins of this owner
     #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>, conflicts_with = "cids")]
     owner: Option<Owner>,
-    /// List only pins that can't go on by themselves, as with --long and with the reason
+    /// List only pins that cannot make progress, in the --long format and with the reason
     #[arg(long, conflicts_with = "cids")]
     stuck: bool,
     /// List only pins whose name contains this text
@@ -232,7 +232,7 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
                     ));
                 }
                 if expires.is_some() && matches!(pinned, Ok(PinOutcome::AlreadyPinned)) {
-                    output.warn(format_args!("{cid} keeps the longer of both lives; `pin expire` shortens one"));
+                    output.warn(expiry::only_extended(cid));
                 }
                 pinned.map(word_of)
             }
@@ -489,26 +489,28 @@ Examples:
   blockraft pin add bafybei…
   blockraft pin add --name backup bafybei…
   blockraft pin add --expires 30d bafybei…
-  blockraft pin expire never bafybei…        prints `CID  expiry set`; exit code 3 without such a pin
-  blockraft pin add < roots.txt              one CID or path a line
+  blockraft pin expire never bafybei…        prints `CID  expiry set`; exit code 3 if not pinned
+  blockraft pin add < roots.txt              one CID or path per line
   blockraft pin add --fetch bafybei…         missing blocks come from the IPFS network
   blockraft pin ls
   blockraft pin ls --name backup
   blockraft pin ls --long --owner alice
   blockraft pin ls --stuck
-  blockraft pin ls bafkrei…                  the pins that cover this block; exit code 3 without any
-  blockraft pin rm bafybei…                  also the pins of this CID that have names
+  blockraft pin ls bafkrei…                  the pins that cover this block; exit code 3 if none
+  blockraft pin rm bafybei…                  removes the named pins of this CID too
 
-Prints `CID  pinned` or `CID  already pinned`, `CID  unpinned` or `CID  not pinned`, and for each listed
-pin `CID  recursive` or `CID  direct`, and the name, if any. `incomplete` marks a pin that lacks blocks, or
-doesn't cover them yet: they may still be collected. JSON: {\"cid\", \"type\", \"outcome\", \"error\"};
+`add` prints `CID  pinned` or `CID  already pinned`. `rm` prints `CID  unpinned` or
+`CID  not pinned`, and removes direct pins if the CID has no recursive pin.
+`ls` prints `CID  recursive` or `CID  direct`, and the pin's name. A pin marked `incomplete` does
+not yet protect all of its blocks from garbage collection.
+`ls CID` prints `CID  indirect through ROOT` for a block inside a pinned DAG.
+
+With --fetch, results are printed as they complete. If you interrupt the command, the cluster
+continues to fetch until `pin rm`. A failed fetch leaves an incomplete pin, and exits with 3.
+`ls CID` prints the state of a fetch on standard error.
+
+JSON: {\"cid\", \"type\", \"outcome\", \"error\"}
 ls: {\"cid\", \"type\", \"name\": null without a name, \"complete\"}
-`ls --long` adds \"id\", \"owner\", \"bytes\", \"created\" and \"expires\" in seconds since 1970, \"state\",
-\"reason\" and \"reference\".
-`ls CID` prints `CID  indirect through ROOT` for a block below a pin, and has \"via\" and \"meta\" in JSON.
-`rm` removes the direct pins of a CID that has no recursive pin.
-
-With --fetch, results come in the order of their completion. A fetch goes on after an interrupt,
-until `pin rm`. After a failed fetch the incomplete pin stays, and the exit code is 3. `ls CID`
-tells the state of a fetch on standard error. Once the root has come, JSON has the state as
+`ls --long` adds \"id\", \"owner\", \"bytes\", \"created\" and \"expires\" as Unix times, \"state\",
+\"reason\" and \"reference\". `ls CID` adds \"via\", \"meta\" and, once a fetch has received the root,
 \"fetch\": {\"node\", \"failure\", \"missing\", \"asked\"}";

@@ -113,3 +113,26 @@ fn an_owner_deploys_complete_content_to_a_granted_reference() {
         "{log}"
     );
 }
+
+#[test]
+fn add_makes_one_pin_per_path_with_the_name_and_the_expiry() {
+    let node = LoneNode::start();
+    for name in ["a", "b"] {
+        fs::write(node.folder().join(name), name).unwrap();
+    }
+    for option in ["--pin-name=logs", "--expires=1d"] {
+        for other in ["--no-pin", "--only-hash", "--ref=www", "--keep=2"] {
+            assert_eq!(node.run(&["add", "a", option, other]).code, 2, "{option} {other}");
+        }
+    }
+    assert_eq!(node.run(&["add", "a", "--pin-name="]).code, 2);
+    node.done(&["add", "a", "b", "--pin-name=logs", "--expires=1d"]);
+    let pins = node.done(&["pin", "ls", "--long"]);
+    assert!(pins.len() == 2 && pins.iter().all(|pin| pin["name"] == "logs" && pin["expires"].is_u64()), "{pins:?}");
+    let again = node.run(&["add", "a", "--pin-name=logs", "--expires=1h"]);
+    assert!(again.code == 0 && again.stderr.contains("blockraft pin expire"), "{}", again.stderr);
+    for cid in pinned(&node) {
+        node.done(&["pin", "rm", "--name", "logs", &cid]);
+    }
+    wait_until("two unpinned blocks", PATIENCE, || node.done(&["gc"])[0]["blocks"] == 2);
+}

@@ -46,7 +46,7 @@ fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
     let mut said = BufReader::new(adding.stderr.take().unwrap()).lines().map(Result::unwrap);
     assert!(said.any(|line| line.contains(&format!("block {absent} is missing; asked "))));
     assert!(Command::new("kill").args(["-INT", &adding.id().to_string()]).status().unwrap().success());
-    assert!(said.any(|line| line.contains("goes on") && line.contains("blockraft pin rm --name \"far\" CID")));
+    assert!(said.any(|line| line.contains("continues") && line.contains("blockraft pin rm --name \"far\" CID")));
     assert!(!adding.wait().unwrap().success());
     let listed = node.run(&["pin", "ls", &absent]);
     assert!(listed.code == 3 && listed.stderr.contains("node 1 fetches"), "{}", listed.stderr);
@@ -59,7 +59,7 @@ fn a_failed_fetch_tells_its_reason() {
     let (node, absent) = (node_with(&format!("{FETCHING}swarm_fetch_timeout_seconds = 1\n")), absent());
     let failed = node.run_with(&["pin", "add", "--fetch", "--direct"], absent.as_bytes());
     assert!(failed.code == 3 && failed.stderr.contains("no progress for 1 s"), "{}", failed.stderr);
-    assert!(!failed.stderr.contains("goes on"), "{}", failed.stderr);
+    assert!(!failed.stderr.contains("continues"), "{}", failed.stderr);
     assert_eq!(node.run(&["pin", "ls"]).text().trim(), format!("{absent}  direct  incomplete"));
     assert!(node.run(&["pin", "ls", &absent]).stderr.contains("the fetch has failed"));
 

@@ -32,34 +32,34 @@ pub(super) struct ShapeArguments {
     /// Build trickle trees, which have the first bytes close to the root
     #[arg(short, long, help_heading = HEADING)]
     trickle: bool,
-    /// Whether leaves hold a file's bytes alone; by default as in the profile
+    /// Store file data in raw blocks; the default depends on the profile
     #[arg(long, value_name = "BOOL", value_parser = value::flag, num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = HEADING)]
     raw_leaves: Option<bool>,
-    /// Put small blocks into their CIDs
+    /// Inline small blocks into their CIDs
     #[arg(long, help_heading = HEADING)]
     inline: bool,
     /// The longest block for --inline: 32 by default, and at most 128
     #[arg(long, value_name = "BYTES", value_parser = size::parse, requires = "inline", help_heading = HEADING)]
     inline_limit: Option<u64>,
-    /// The most links in a node of a file
+    /// The maximum number of links per node of a file's DAG
     #[arg(long, value_name = "LINKS", help_heading = HEADING)]
     max_file_links: Option<u64>,
-    /// Shard folders with more entries than this
+    /// Shard directories with more entries than this
     #[arg(long, value_name = "LINKS", help_heading = HEADING)]
     max_directory_links: Option<u64>,
-    /// The buckets per block of a sharded folder: a power of two from 8 to 1024, by default 256
+    /// The buckets per block of a sharded directory: a power of two from 8 to 1024, by default 256
     #[arg(long, value_name = "BUCKETS", help_heading = HEADING)]
     max_hamt_fanout: Option<u64>,
-    /// Store the mode of each file and folder
+    /// Store the mode of each file and directory
     #[arg(long, help_heading = HEADING)]
     preserve_mode: bool,
-    /// Store the modification time of each file, folder and link
+    /// Store the modification time of each file, directory and link
     #[arg(long, help_heading = HEADING)]
     preserve_mtime: bool,
-    /// Store this mode for all files and folders, such as 0755
+    /// Store this mode for all files and directories, such as 0755
     #[arg(long, value_parser = parse_mode, conflicts_with = "preserve_mode", help_heading = HEADING)]
     mode: Option<u32>,
-    /// Store this modification time for all files, folders and links: seconds since 1970, or a date in UTC such as 2030-01-31
+    /// Store this modification time for all files, directories and links: seconds since 1970, or a date in UTC such as 2030-01-31
     #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = parse_time, conflicts_with = "preserve_mtime", help_heading = HEADING)]
     mtime: Option<(i64, u32)>,
     /// The nanoseconds after --mtime

@@ -13,7 +13,7 @@ pub(super) async fn warn(client: &Client, entries: &[AddedEntry], output: &Outpu
     let shown = |entry: &AddedEntry| escaped(String::from_utf8_lossy(&entry.path)).to_string();
     if root.kind == EntryKind::Link {
         output.warn(format_args!(
-            "{} is a symbolic link, and only the link's text was added: name its target, or put a slash behind a link to a folder",
+            "{} is a symbolic link, and only the link's text was added: name its target, or add a trailing slash if it links to a directory",
             shown(root)
         ));
     }

@@ -2,14 +2,15 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use blockraft_blocks::Cid;
 use blockraft_input::{date, duration};
 
 /// Milliseconds since 1970; `None` for never.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Expiry(pub(super) Option<u64>);
+pub(crate) struct Expiry(pub(crate) Option<u64>);
 
 /// Parses `never`, a date, or a duration from now.
-pub(super) fn parse(text: &str) -> Result<Expiry, String> {
+pub(crate) fn parse(text: &str) -> Result<Expiry, String> {
     parse_at(text, SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
@@ -28,6 +29,13 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
     }
     let time = u64::try_from(time.as_millis()).ok().filter(|time| *time < YEAR_10000);
     time.map(|time| Expiry(Some(time))).ok_or_else(|| "the time is beyond the year 9999; write never".to_owned())
+}
+
+/// The warning for `--expires` on a pin that already exists.
+pub(crate) fn only_extended(cid: &Cid) -> String {
+    format!(
+        "{cid} was already pinned, and --expires never shortens a pin's lifetime. Use `blockraft pin expire` for that"
+    )
 }
 
 const YEAR_10000: u64 = 253_402_300_800_000;

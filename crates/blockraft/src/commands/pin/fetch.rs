@@ -59,7 +59,7 @@ pub(super) async fn add(
         let is_lost = ended.as_ref().is_err_and(|error| exit_of(error) == Exit::Unreachable);
         let result = ended.map(|()| word_of(PinOutcome::Pinned)).map_err(|error| match error {
             SwarmError::Unfetched { .. } => (exit_of(&error), causes(&error)),
-            error => (Exit::Unknown, format!("the fetch goes on, but can't be followed: {}", causes(&error))),
+            error => (Exit::Unknown, format!("the fetch continues, but can't be followed: {}", causes(&error))),
         });
         watch.notice.unfinished.set(watch.notice.unfinished.get().saturating_sub(1));
         let mut printed = Ok(Exit::Done);
@@ -127,8 +127,8 @@ fn advice(options: &PinOptions, owner: Option<&Owner>) -> String {
     let list = if owner.is_some() { "--long" } else { "CID" };
     let owner = owner.map(|owner| format!(" --owner {owner}")).unwrap_or_default();
     format!(
-        "fetching goes on in the cluster: `blockraft pin ls {list}{owner}` shows a fetch, and \
-         `blockraft pin rm{direct}{name}{owner} CID` ends it"
+        "fetching continues in the cluster: `blockraft pin ls {list}{owner}` shows a fetch, and \
+         `blockraft pin rm{direct}{name}{owner} CID` cancels it"
     )
 }
 
