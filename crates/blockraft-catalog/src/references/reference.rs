@@ -1,7 +1,7 @@
 //! Named references to CIDs.
 
-use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
+use blockraft_blocks::{Cid, HashCode, Multihash};
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +45,21 @@ impl Reference {
             history.truncate(HISTORY_MAX);
         }
         Self { target, set: position, history }
+    }
+}
+
+impl Label {
+    /// The reference that tells when this reference was changed; `None` for the program's own references.
+    ///
+    /// Each of its targets, current or previous, is a [record](Target::record) of two `u64`: the log index of a change,
+    /// and its time in seconds since 1970. A change may have no record.
+    #[must_use]
+    pub fn times_reference(&self) -> Option<Self> {
+        if self.as_str().starts_with("blockraft/") {
+            return None;
+        }
+        // Hashed, because the longest name leaves no space for a prefix.
+        Self::new(format!("blockraft/ref-time/{}", Multihash::of(HashCode::Sha2_256, self.as_str().as_bytes()))).ok()
     }
 }
 

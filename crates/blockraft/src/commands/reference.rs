@@ -1,6 +1,9 @@
 //! `blockraft ref`.
 
+use std::collections::BTreeMap;
+
 use blockraft_blocks::Cid;
+use blockraft_catalog::{Label, Target};
 use blockraft_client::{Client, Consistency, GraphError, Import, Reference, ReferenceChange, Setting};
 use blockraft_graph::path::ContentPath;
 use blockraft_http::redirects_warnings;
@@ -12,12 +15,12 @@ use crate::commands::key::shell_word;
 use crate::commands::pin::{NAME_BYTES_MAX, failure, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::exit::{Exit, Failure, causes, of_graph};
-use crate::output::Output;
+use crate::output::{Format, Output};
 use crate::tally::Tally;
 use crate::typed;
 use crate::versions::{self, Staging};
 
-/// References are names for CIDs, kept by the cluster. A name stays while its CID changes.
+/// A reference is a stable name for a changing CID, like a branch in Git.
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum RefCommand {
@@ -27,10 +30,16 @@ pub(crate) enum RefCommand {
     Get(RefGetArguments),
     /// Set or move a reference, and pin its CID
     Set(Box<RefSetArguments>),
-    /// Delete references with the versions that they keep; other pins and blocks stay
+    /// Delete references and unpin the versions that they keep; other pins and all blocks remain
     Rm(RefRmArguments),
-    /// Print the CID of a reference and the CIDs before, newest first
-    Log(RefGetArguments),
+    /// Print the current and previous CIDs of a reference, newest first
+    Log {
+        /// Also print when each CID was set, in UTC
+        #[arg(short, long)]
+        long: bool,
+        #[command(flatten)]
+        reference: RefGetArguments,
+    },
     /// Show or set how many versions a reference keeps pinned
     Keep(RefKeepArguments),
 }
@@ -40,7 +49,7 @@ pub(crate) struct RefKeepArguments {
     /// The name
     #[arg(value_name = "NAME", value_parser = parse_stored_name)]
     name: String,
-    /// The number of versions, with the current one; 0 releases all
+    /// The number of versions, including the current one; 0 unpins all
     #[arg(value_name = "N", value_parser = versions::number(0))]
     versions: Option<u8>,
     #[command(flatten)]
@@ -49,7 +58,7 @@ pub(crate) struct RefKeepArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct RefLsArguments {
-    /// The beginning of the names; all names, if left out
+    /// List only the names with this prefix
     #[arg(value_name = "PREFIX", default_value = "")]
     prefix: String,
     #[command(flatten)]
@@ -103,7 +112,7 @@ pub(crate) async fn run(command: RefCommand, output: &mut Output) -> Result<Exit
     match command {
         RefCommand::Ls(arguments) => list(arguments, output).await,
         RefCommand::Get(arguments) => get(arguments, Shown::Current, output).await,
-        RefCommand::Log(arguments) => get(arguments, Shown::History, output).await,
+        RefCommand::Log { long, reference } => get(reference, Shown::History { long }, output).await,
         RefCommand::Set(arguments) => set(*arguments, output).await,
         RefCommand::Keep(arguments) => keep(arguments, output).await,
         RefCommand::Rm(arguments) => remove(arguments, output).await,
@@ -139,7 +148,7 @@ async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, Fa
 #[derive(Clone, Copy, Debug)]
 enum Shown {
     Current,
-    History,
+    History { long: bool },
 }
 
 async fn get(arguments: RefGetArguments, shown: Shown, output: &mut Output) -> Result<Exit, Failure> {
@@ -147,16 +156,50 @@ async fn get(arguments: RefGetArguments, shown: Shown, output: &mut Output) -> R
     typed::warn_of_label(&name, output);
     let client = connection.connect().await?;
     let found = client.reference(&name, consistency.get()).await.map_err(|error| failure(&error))?;
+    let times = match shown {
+        Shown::History { long } if long || output.format() == Format::Json => {
+            times(&client, &name, consistency.get()).await.map_err(|error| failure(&error))?
+        }
+        _ => BTreeMap::new(),
+    };
     client.close().await;
     let Reference { current, history } = found.ok_or_else(|| absent(&name))?;
-    let former = match shown {
-        Shown::Current => Vec::new(),
-        Shown::History => history,
+    let Shown::History { long } = shown else {
+        return output.line(&current.target, || object(&name, &current)).map(|()| Exit::Done);
     };
-    for setting in [current].iter().chain(&former) {
-        output.line(&setting.target, || object(&name, setting))?;
+    for setting in [current].iter().chain(&history) {
+        let (cid, time) = (&setting.target, times.get(&setting.set.index.0).copied());
+        let text = if long { format!("{cid}  {}", time.map_or("-".to_owned(), utc)) } else { cid.to_string() };
+        let mut object = object(&name, setting);
+        object["time"] = json!(time);
+        output.line(text, || object)?;
     }
     Ok(Exit::Done)
+}
+
+/// When a reference was changed, in seconds since 1970, by log index.
+async fn times(client: &Client, name: &str, consistency: Consistency) -> Result<BTreeMap<u64, u64>, GraphError> {
+    let Some(times) = Label::new(name).ok().and_then(|name| name.times_reference()) else { return Ok(BTreeMap::new()) };
+    let found = client.reference(times.as_str(), consistency).await?;
+    let records = found.into_iter().flat_map(|Reference { current, history }| history.into_iter().chain([current]));
+    Ok(records.filter_map(|record| Target(record.target).record::<(u64, u64)>().ok()).collect())
+}
+
+/// Formats seconds since 1970 as RFC 3339.
+fn utc(time: u64) -> String {
+    let (mut year, mut month, mut days) = (1970_u32, 1, time / 86_400);
+    loop {
+        let length = match month {
+            2 => 28 + u64::from(year.is_multiple_of(if year.is_multiple_of(100) { 400 } else { 4 })),
+            4 | 6 | 9 | 11 => 30,
+            _ => 31,
+        };
+        if days < length || 9999 < year {
+            let (day, hour, minute, second) = (days + 1, time / 3_600 % 24, time / 60 % 60, time % 60);
+            return format!("{year}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z");
+        }
+        (year, month, days) = (year + month / 12, month % 12 + 1, days - length);
+    }
 }
 
 async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -211,7 +254,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
     )?;
     if let Some(before) = before.filter(|before| *before != cid && !staging.is_version()) {
         output.remark(format_args!(
-            "The CID before was {before}; if it was pinned, it stays so until `blockraft pin rm`."
+            "The previous CID was {before}. If it was pinned, it stays pinned until `blockraft pin rm`."
         ));
     }
     Ok(Exit::Done)
@@ -289,7 +332,7 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
         for key in &keys {
             if let Some(reference) = key.reference.as_ref().filter(|reference| deleted.contains(reference)) {
                 output.warn(escaped(format_args!(
-                    "{reference} is published as {}, whose last record stays valid until its end; set the reference \
+                    "{reference} is published as {}, whose last record stays valid until it expires; set the reference \
                      again, or run `blockraft name unpublish --key {}`",
                     key.id,
                     shell_word(key.name.as_ref().unwrap_or(&key.id))
@@ -357,7 +400,7 @@ async fn change(
             (Err(error), _) => return Err(failed(name, &error)),
         }
     }
-    let message = format!("{}: others change the reference all the time", escaped(name));
+    let message = format!("{}: too many concurrent changes of the reference; try again", escaped(name));
     Err(Failure { exit: Exit::Failed, message, hint: None })
 }
 
@@ -375,7 +418,8 @@ async fn differs(client: &Client, name: &str) -> Result<Failure, Failure> {
 }
 
 fn failed(name: &str, error: &GraphError) -> Failure {
-    let hint = (of_graph(error) == Exit::Unknown).then(|| format!("`blockraft ref get {}` tells", escaped(name)));
+    let hint = (of_graph(error) == Exit::Unknown)
+        .then(|| format!("`blockraft ref get {}` shows whether it changed", escaped(name)));
     Failure { message: format!("{}: {}", escaped(name), causes(error)), hint, ..failure(error) }
 }
 
@@ -422,16 +466,29 @@ Examples:
   blockraft ref set site bafybei… --expect bafybeh…   only if nobody has moved it meanwhile
   blockraft get \"$(blockraft ref get site)/\" --output copy
   blockraft ref ls releases/
-  blockraft ref log site
-  blockraft ref keep site 3                           pin the last 3 versions, and release older ones
+  blockraft ref log site --long
+  blockraft ref keep site 3                           keep only the last 3 versions pinned
 
-`set` pins the CID with everything below it, unless --no-pin says otherwise. The pin stays when the
-reference moves or is deleted. After `keep`, the reference has pins of its own instead, named
-blockraft/ref/NAME; earlier pins stay until `pin rm`. `log` has up to 8 CIDs before the current one.
+`set` pins the CID recursively unless you pass --no-pin. That pin remains when the reference is
+moved or deleted. After `keep`, the reference manages its own pins instead, named
+blockraft/ref/NAME; earlier pins remain until `pin rm`.
 
-Prints `CID  name` for ls, the CID for get, a CID per line for log, `CID  name  set|moved|unchanged`
-for set, `name  keeps N` for keep, and `name  deleted|absent` for rm.
-Exit code 3: the reference doesn't exist, or a block to be pinned is absent.
-JSON: {\"name\", \"cid\", \"index\": the entry of the log that set the CID}
+`log` shows the current CID and up to 8 previous ones. Times come from the clock of the node that
+handled each change. A time is `-` if that node ran a release before 0.4.0, or failed to record it.
+
+Prints `CID  name` for ls, the CID for get, one CID per line for log (`CID  time` with --long),
+`CID  name  set|moved|unchanged` for set, `name  keeps N` for keep, `name  deleted|absent` for rm.
+Exit code 3: the reference doesn't exist, or a block to be pinned is missing.
+JSON: {\"name\", \"cid\", \"index\": the log entry that set the CID}; log adds \"time\": Unix time or null
 set: {\"name\", \"cid\", \"before\", \"outcome\", \"pinned\"}; rm: {\"name\", \"before\", \"outcome\"}
 keep: {\"name\", \"keep\", \"site\"}";
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_time_is_printed_as_it_is_typed() {
+        for text in ["1970-01-01T00:00:00Z", "2028-02-29T01:02:03Z", "2100-12-31T23:59:59Z"] {
+            assert_eq!(super::utc(blockraft_input::date::parse(text).unwrap().0.unsigned_abs()), text);
+        }
+    }
+}

@@ -1,3 +1,5 @@
+use std::time::UNIX_EPOCH;
+
 use serde_json::json;
 
 use crate::harness::LoneNode;
@@ -104,4 +106,27 @@ fn a_reference_gets_what_is_added_and_imported() {
     assert_eq!(imported.code, 0, "{}", imported.stderr);
     assert_eq!(node.run(&["ref", "get", "copy"]).text(), both.text());
     assert_eq!(node.run(&["ref", "log", "site"]).text(), format!("{}{}", both.text(), one.text()));
+}
+
+#[test]
+fn each_change_has_a_time_that_is_deleted_with_the_reference() {
+    let (node, http) = LoneNode::start_with_http();
+    let now = || UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let (began, one, two) = (now(), node.put(b"one"), node.put(b"two"));
+    node.done(&["ref", "set", "--no-pin", "site", &one]);
+    node.done(&["ref", "set", "site", &two]);
+    assert_eq!(http.request(&format!("PUT /references/site?cid={one}"), None).status, 200);
+    let (log, long) = (node.done(&["ref", "log", "site"]), node.run(&["ref", "log", "site", "--long"]));
+    assert_eq!((log.len(), long.text().lines().count()), (3, 3));
+    for (entry, line) in log.iter().zip(long.text().lines()) {
+        assert!((began..=now()).contains(&entry["time"].as_u64().unwrap()), "{entry}");
+        let (cid, date) = line.split_once("  ").unwrap();
+        assert!(entry["cid"] == cid && entry["time"] == blockraft_input::date::parse(date).unwrap().0, "{line}");
+    }
+
+    let [times] = node.done(&["ref", "ls", "blockraft/ref-time/"]).try_into().unwrap();
+    let untimed = node.run(&["ref", "log", "--long", times["name"].as_str().unwrap()]);
+    assert_eq!(untimed.text().matches("  -\n").count(), 3);
+    node.done(&["ref", "rm", "site"]);
+    assert!(node.done(&["ref", "ls", "blockraft/ref-time/"]).is_empty());
 }
