@@ -18,6 +18,7 @@ pub(crate) mod orders;
 pub(crate) mod pin_info;
 pub(crate) mod pin_set;
 pub(crate) mod placing;
+pub(crate) mod reference_times;
 pub mod references;
 pub(crate) mod replacing;
 pub(crate) mod scope;

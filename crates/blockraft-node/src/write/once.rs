@@ -9,6 +9,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_member::write_course::Done;
 use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::{Position, Turn};
+use futures::future::BoxFuture;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -75,7 +76,10 @@ impl Node {
         command: RequestCommand,
     ) -> Result<(GraphOutcome, Position), WriteError> {
         Box::pin(self.require_version(BatchVersion::of_request(&command).cluster_version())).await?;
-        let done = self.once(turn, command.into()).await?;
+        let done = self.once(turn, command.clone().into()).await?;
+        if matches!(done.graph, Some(GraphOutcome::ReferenceMoved | GraphOutcome::Published)) {
+            Box::pin(self.record_reference_time(command, done.settled.position)).await;
+        }
         done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
     }
 
@@ -122,14 +126,16 @@ impl Node {
         Err(WriteError::MemberTooOld { node })
     }
 
-    async fn once(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
-        let node = self.clone();
-        let done = match turn {
-            Some(_) => self.shared.writer.run_in(turn, command).await?,
-            None => driven(async move { node.run_in_own_session(command).await }).await??,
-        };
-        self.shared.reader.freshness.returned(done.settled.position);
-        Ok(done)
+    pub(crate) fn once(&self, turn: Option<Turn>, command: AnyCommand) -> BoxFuture<'_, Result<Done, WriteError>> {
+        Box::pin(async move {
+            let node = self.clone();
+            let done = match turn {
+                Some(_) => self.shared.writer.run_in(turn, command).await?,
+                None => driven(async move { node.run_in_own_session(command).await }).await??,
+            };
+            self.shared.reader.freshness.returned(done.settled.position);
+            Ok(done)
+        })
     }
 
     async fn run_in_own_session(&self, command: AnyCommand) -> Result<Done, WriteError> {

@@ -1,0 +1,65 @@
+//! Records when a user's reference was changed.
+//!
+//! The time is a second write, to the `Label::times_reference`. Every release replicates, compares and backs up such a
+//! reference, so times need no new format or cluster version. If that write fails, the change simply has no time.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use blockraft_catalog::{GraphOutcome, Reference, ReferenceChange, RequestCommand, Target};
+use blockraft_member::consistency::Consistency;
+use blockraft_types::Position;
+use tokio::time::timeout;
+
+use crate::node::Node;
+
+impl Node {
+    /// Follows a command that has changed a reference at `position`, or earlier if the command was a repetition.
+    pub(crate) async fn record_reference_time(&self, command: RequestCommand, position: Position) {
+        if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
+            command.split_author()
+        {
+            let _no_time_otherwise = timeout(TIMEOUT, self.write_time(&change, position)).await;
+        }
+    }
+
+    async fn write_time(&self, made: &ReferenceChange, position: Position) -> Option<()> {
+        let (times_name, now) = (made.name.times_reference()?, UNIX_EPOCH.elapsed().ok()?.as_secs());
+        loop {
+            // In this order, a deletion can't remove the time of a later change.
+            let times = self.reference(times_name.clone(), Consistency::Linearizable).await.ok()?.value;
+            let reference = self.reference(made.name.clone(), Consistency::Local).await.ok()?.value;
+            let is_made =
+                |(target, set): &(&Target, u64)| Some(*target) == made.target.as_ref() && *set <= position.index.0;
+            let target = match (&reference, &times) {
+                (Some(_), _) => {
+                    let index = entries(reference.as_ref()).filter(is_made).map(|(_, set)| set).max()?;
+                    // A repeated command must not push another change's time out of the history.
+                    if entries(times.as_ref())
+                        .any(|(time, _)| time.record().is_ok_and(|(at, _): (u64, u64)| at == index))
+                    {
+                        return Some(());
+                    }
+                    Some(Target::of_record(&(index, now)).ok()?)
+                }
+                (None, Some(_)) => None,
+                (None, None) => return Some(()),
+            };
+            let change =
+                ReferenceChange { name: times_name.clone(), expected: times.map(|times| times.target), target };
+            let done = self.once(None, RequestCommand::ChangeReference(change).into()).await.ok()?;
+            if done.graph != Some(GraphOutcome::ReferenceDiffers) {
+                return Some(());
+            }
+        }
+    }
+}
+
+/// All targets, each with the log index that set it.
+fn entries(reference: Option<&Reference>) -> impl Iterator<Item = (&Target, u64)> {
+    reference.into_iter().flat_map(|Reference { target, set, history, .. }| {
+        history.iter().map(|(target, set)| (target, set.index.0)).chain([(target, set.index.0)])
+    })
+}
+
+/// The longest delay for the response to a change that has already succeeded.
+const TIMEOUT: Duration = Duration::from_secs(3);
