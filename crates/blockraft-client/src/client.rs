@@ -6,7 +6,7 @@ use blockraft_blocks::Multihash;
 use blockraft_transport_quic::Subject;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 use blockraft_types::{ClusterId, NodeId, Position};
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use thiserror::Error;
 use tokio::time::Instant;
 
@@ -153,28 +153,30 @@ impl Client {
         Ok(Self { pool: Arc::new(Pool::new(roster, first, LeaderRoute::new(prefer.is_none()), options)) })
     }
 
-    async fn reach(&self) -> Result<(), Unavailable> {
-        let mut attempts = Attempts::new(self.pool.options.connect_time_max);
-        while !attempts.is_over() {
-            let Some(slot) = self.pool.next(&attempts) else {
-                let unavailable = attempts.unavailable(&self.pool.roster.slots());
-                if unavailable.members.iter().all(|member| is_final(&member.trouble)) {
-                    return Err(unavailable);
-                }
-                attempts.begin_anew().await;
-                continue;
-            };
-            match self.pool.reach(&slot, &attempts).await {
-                Ok(()) => {
-                    if self.pool.options.others == Others::Learn {
-                        self.pool.ask_for_others(slot);
+    fn reach(&self) -> BoxFuture<'_, Result<(), Unavailable>> {
+        Box::pin(async move {
+            let mut attempts = Attempts::new(self.pool.options.connect_time_max);
+            while !attempts.is_over() {
+                let Some(slot) = self.pool.next(&attempts) else {
+                    let unavailable = attempts.unavailable(&self.pool.roster.slots());
+                    if unavailable.members.iter().all(|member| is_final(&member.trouble)) {
+                        return Err(unavailable);
                     }
-                    return Ok(());
+                    attempts.begin_anew().await;
+                    continue;
+                };
+                match self.pool.reach(&slot, &attempts).await {
+                    Ok(()) => {
+                        if self.pool.options.others == Others::Learn {
+                            self.pool.ask_for_others(slot);
+                        }
+                        return Ok(());
+                    }
+                    Err(trouble) => attempts.failed(slot.member.node, trouble),
                 }
-                Err(trouble) => attempts.failed(slot.member.node, trouble),
             }
-        }
-        Err(attempts.unavailable(&self.pool.roster.slots()))
+            Err(attempts.unavailable(&self.pool.roster.slots()))
+        })
     }
 }
 

@@ -11,6 +11,7 @@ use blockraft_wire::client::reference::NAME_BYTES_MAX;
 use blockraft_wire::client::{
     Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, PinOptions, UnpinExtents, UnpinOptions,
 };
+use futures::future::BoxFuture;
 use thiserror::Error;
 
 use crate::client::Client;
@@ -209,30 +210,35 @@ impl Client {
         Ok(block.and_then(|block| StandIn::identity_cid(&block, root.codec)).unwrap_or_else(|| cid(&root)))
     }
 
-    pub(crate) async fn ask_graph(&self, operation: GraphOperation) -> Result<Answered<GraphAnswer>, GraphError> {
-        let effect = match &operation {
-            // A repetition that is carried out late would undo what came in between.
-            GraphOperation::Unpin { .. }
-            | GraphOperation::EndImport { .. }
-            | GraphOperation::ChangeReference(_)
-            | GraphOperation::Publish { .. }
-            | GraphOperation::Sweep { .. }
-            | GraphOperation::UnpinNamed { .. }
-            | GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } => RequestKind::Write,
-            GraphOperation::Pins { .. }
-            | GraphOperation::NamedPins { .. }
-            | GraphOperation::SearchPins(..)
-            | GraphOperation::Reference { .. }
-            | GraphOperation::References { .. }
-            | GraphOperation::KeptVersions(_)
-            | GraphOperation::Owners { .. }
-            | GraphOperation::Imports
-            | GraphOperation::Cover { .. }
-            | GraphOperation::Survey { .. }
-            | GraphOperation::Collect { .. } => RequestKind::Read,
-            _ => RequestKind::Repeatable,
-        };
-        answer(self.pool.ask(&operation, effect, &mut self.pool.attempts()).await)
+    pub(crate) fn ask_graph(
+        &self,
+        operation: GraphOperation,
+    ) -> BoxFuture<'_, Result<Answered<GraphAnswer>, GraphError>> {
+        Box::pin(async move {
+            let effect = match &operation {
+                // A repetition that is carried out late would undo what came in between.
+                GraphOperation::Unpin { .. }
+                | GraphOperation::EndImport { .. }
+                | GraphOperation::ChangeReference(_)
+                | GraphOperation::Publish { .. }
+                | GraphOperation::Sweep { .. }
+                | GraphOperation::UnpinNamed { .. }
+                | GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } => RequestKind::Write,
+                GraphOperation::Pins { .. }
+                | GraphOperation::NamedPins { .. }
+                | GraphOperation::SearchPins(..)
+                | GraphOperation::Reference { .. }
+                | GraphOperation::References { .. }
+                | GraphOperation::KeptVersions(_)
+                | GraphOperation::Owners { .. }
+                | GraphOperation::Imports
+                | GraphOperation::Cover { .. }
+                | GraphOperation::Survey { .. }
+                | GraphOperation::Collect { .. } => RequestKind::Read,
+                _ => RequestKind::Repeatable,
+            };
+            answer(self.pool.ask(&operation, effect, &mut self.pool.attempts()).await)
+        })
     }
 
     /// Has a change carried out once, through whichever node answers.
@@ -253,15 +259,19 @@ impl Client {
     }
 
     /// Like [`change`](Self::change). A cluster with a member of an earlier release gets the request `earlier`.
-    pub(crate) async fn change_or(
+    pub(crate) fn change_or(
         &self,
         change: GraphChange,
         earlier: GraphOperation,
-    ) -> Result<Answered<GraphAnswer>, GraphError> {
-        match self.change(change).await {
-            Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => Box::pin(self.ask_graph(earlier)).await,
-            answered => answered,
-        }
+    ) -> BoxFuture<'_, Result<Answered<GraphAnswer>, GraphError>> {
+        Box::pin(async move {
+            match self.change(change).await {
+                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => {
+                    Box::pin(self.ask_graph(earlier)).await
+                }
+                answered => answered,
+            }
+        })
     }
 }
 

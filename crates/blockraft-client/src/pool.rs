@@ -11,6 +11,7 @@ use blockraft_wire::EncodeError;
 use blockraft_wire::client::{
     Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
 };
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -157,12 +158,14 @@ impl Pool {
     }
 
     /// Connects to a member and makes it the current one.
-    pub(crate) async fn reach(&self, slot: &Slot, attempts: &Attempts) -> Result<(), Trouble> {
-        let left = attempts.deadline().saturating_duration_since(Instant::now());
-        slot.link(DIAL_PATIENCE.min(left)).await?;
-        slot.answered();
-        self.current.store(slot.member.node.0, Ordering::Relaxed);
-        Ok(())
+    pub(crate) fn reach<'a>(&'a self, slot: &'a Slot, attempts: &'a Attempts) -> BoxFuture<'a, Result<(), Trouble>> {
+        Box::pin(async move {
+            let left = attempts.deadline().saturating_duration_since(Instant::now());
+            slot.link(DIAL_PATIENCE.min(left)).await?;
+            slot.answered();
+            self.current.store(slot.member.node.0, Ordering::Relaxed);
+            Ok(())
+        })
     }
 
     /// Asks a member for all members, in the background.
@@ -207,77 +210,80 @@ impl Pool {
     }
 
     /// Repeats a request until a member answers, an error is final, or the time is over.
-    pub(crate) async fn ask<Q: Question>(
-        self: &Arc<Self>,
-        operation: &Q,
+    pub(crate) fn ask<'a, Q: Question>(
+        self: &'a Arc<Self>,
+        operation: &'a Q,
         kind: RequestKind,
-        attempts: &mut Attempts,
-    ) -> Result<Answered<Q::Answer>, AskError> {
-        let under_way = self.options.requests_max.saturating_sub(self.turns.available_permits());
-        let small_writes = operation.small_writes(LeaderRoute::block_bytes_max(under_way));
-        let mut leader = self.leader_route.choose(small_writes, self.current(), &self.roster);
-        while !attempts.is_over() {
-            let is_routed = leader.is_some();
-            let Some(slot) = leader.take().or_else(|| self.next(attempts)) else {
-                let unavailable = attempts.unavailable(&self.roster.slots());
-                let members = &unavailable.members;
-                if let Some(too_old) = members.first()
-                    && members.iter().all(|member| matches!(member.trouble, Trouble::Refused(TOO_OLD)))
-                {
-                    return Err(AskError::Refused { node: too_old.node, reason: GiveUpReason::Malformed });
-                }
-                if unavailable.is_unreachable()
-                    && members.iter().any(|member| matches!(member.trouble, Trouble::LostKey))
-                {
-                    break;
-                }
-                attempts.begin_anew().await;
-                continue;
-            };
-            let node = slot.member.node;
-            let attempted = tokio::select! {
-                biased;
-                attempted = self.attempt_among(&slot, operation, kind, attempts) => attempted,
-                () = self.until_replaced(node), if is_routed => Err(AttemptError::Unknown(Trouble::NoAnswer)),
-            };
-            if is_routed && !matches!(attempted, Ok(_) | Err(AttemptError::Refused(_))) {
-                self.leader_route.failed();
-            }
-            match attempted {
-                Ok(answer) => {
-                    if !is_routed {
-                        self.current.store(node.0, Ordering::Relaxed);
+        attempts: &'a mut Attempts,
+    ) -> BoxFuture<'a, Result<Answered<Q::Answer>, AskError>> {
+        Box::pin(async move {
+            let under_way = self.options.requests_max.saturating_sub(self.turns.available_permits());
+            let small_writes = operation.small_writes(LeaderRoute::block_bytes_max(under_way));
+            let mut leader = self.leader_route.choose(small_writes, self.current(), &self.roster);
+            while !attempts.is_over() {
+                let is_routed = leader.is_some();
+                let Some(slot) = leader.take().or_else(|| self.next(attempts)) else {
+                    let unavailable = attempts.unavailable(&self.roster.slots());
+                    let members = &unavailable.members;
+                    if let Some(too_old) = members.first()
+                        && members.iter().all(|member| matches!(member.trouble, Trouble::Refused(TOO_OLD)))
+                    {
+                        return Err(AskError::Refused { node: too_old.node, reason: GiveUpReason::Malformed });
                     }
-                    if self.roster.is_due(ASKED_EVERY) {
-                        self.ask_for_others(slot);
+                    if unavailable.is_unreachable()
+                        && members.iter().any(|member| matches!(member.trouble, Trouble::LostKey))
+                    {
+                        break;
                     }
-                    return Ok(Answered { node, answer });
+                    attempts.begin_anew().await;
+                    continue;
+                };
+                let node = slot.member.node;
+                let attempted = tokio::select! {
+                    biased;
+                    attempted = self.attempt_among(&slot, operation, kind, attempts) => attempted,
+                    () = self.until_replaced(node), if is_routed => Err(AttemptError::Unknown(Trouble::NoAnswer)),
+                };
+                if is_routed && !matches!(attempted, Ok(_) | Err(AttemptError::Refused(_))) {
+                    self.leader_route.failed();
                 }
-                Err(AttemptError::Elsewhere(trouble)) => attempts.failed(node, trouble),
-                Err(AttemptError::Later(trouble)) => {
-                    attempts.failed(node, trouble);
-                    attempts.pause().await;
-                }
-                Err(AttemptError::Unknown(trouble)) => match kind {
-                    RequestKind::Read | RequestKind::Background => attempts.failed(node, trouble),
-                    RequestKind::Repeatable => {
-                        attempts.left_open(node);
+                match attempted {
+                    Ok(answer) => {
+                        if !is_routed {
+                            self.current.store(node.0, Ordering::Relaxed);
+                        }
+                        if self.roster.is_due(ASKED_EVERY) {
+                            self.ask_for_others(slot);
+                        }
+                        return Ok(Answered { node, answer });
+                    }
+                    Err(AttemptError::Elsewhere(trouble)) => attempts.failed(node, trouble),
+                    Err(AttemptError::Later(trouble)) => {
                         attempts.failed(node, trouble);
+                        attempts.pause().await;
                     }
-                    RequestKind::Write => return Err(AskError::Unknown { node }),
-                },
-                Err(AttemptError::Refused(reason)) => {
-                    if reason == GiveUpReason::Malformed {
-                        attempts.failed(node, Trouble::Refused(TOO_OLD));
+                    Err(AttemptError::Unknown(trouble)) => match kind {
+                        RequestKind::Read | RequestKind::Background => attempts.failed(node, trouble),
+                        RequestKind::Repeatable => {
+                            attempts.left_open(node);
+                            attempts.failed(node, trouble);
+                        }
+                        RequestKind::Write => return Err(AskError::Unknown { node }),
+                    },
+                    Err(AttemptError::Refused(reason)) => {
+                        if reason == GiveUpReason::Malformed {
+                            attempts.failed(node, Trouble::Refused(TOO_OLD));
+                        }
+                        let refused = AskError::Refused { node, reason };
+                        return Err(attempts.unknown().map_or(refused, |node| AskError::Unknown { node }));
                     }
-                    let refused = AskError::Refused { node, reason };
-                    return Err(attempts.unknown().map_or(refused, |node| AskError::Unknown { node }));
+                    Err(AttemptError::TooLarge(error)) => return Err(AskError::TooLarge(Arc::new(error))),
                 }
-                Err(AttemptError::TooLarge(error)) => return Err(AskError::TooLarge(Arc::new(error))),
             }
-        }
-        let unknown = attempts.unknown();
-        Err(unknown.map_or_else(|| AskError::Unavailable(self.too_late(attempts)), |node| AskError::Unknown { node }))
+            let unknown = attempts.unknown();
+            Err(unknown
+                .map_or_else(|| AskError::Unavailable(self.too_late(attempts)), |node| AskError::Unknown { node }))
+        })
     }
 
     /// A member that has refused any request for a full disk since `then`.
@@ -296,14 +302,14 @@ impl Pool {
     }
 
     /// Sends a request to a member, once.
-    pub(crate) async fn attempt<Q: Question>(
-        &self,
-        slot: &Slot,
-        operation: &Q,
+    pub(crate) fn attempt<'a, Q: Question>(
+        &'a self,
+        slot: &'a Slot,
+        operation: &'a Q,
         kind: RequestKind,
         deadline: Instant,
-    ) -> Result<Q::Answer, AttemptError> {
-        self.attempt_among(slot, operation, kind, &mut Attempts::until(deadline)).await
+    ) -> BoxFuture<'a, Result<Q::Answer, AttemptError>> {
+        Box::pin(async move { self.attempt_among(slot, operation, kind, &mut Attempts::until(deadline)).await })
     }
 
     /// Sends a request to a member, as one of `attempts`. Progress at the node moves the deadline for all of them.

@@ -6,6 +6,7 @@ mod settlement;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Multihash};
 use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome};
+use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::time::Instant;
 
@@ -93,83 +94,86 @@ impl Client {
             && self.bucket_status_of(self.pool.current()).await.is_ok_and(|status| status.paces_puts)
     }
 
-    async fn put_batch(
+    fn put_batch(
         &self,
         mut blocks: Vec<Block>,
         on_unknown: OnUnknown,
         deadline: Instant,
-    ) -> Vec<Result<PutOutcome, PutError>> {
-        let mut outcomes: Vec<Option<Result<PutOutcome, PutError>>> = vec![None; blocks.len()];
-        let mut pending: Vec<usize> = (0..blocks.len()).collect();
-        refuse_oversized(&mut blocks, &mut pending, &mut outcomes);
-        let (mut attempts, started) = (Attempts::until(deadline), Instant::now());
-        for number in self.pool.already_present(&blocks, on_unknown == OnUnknown::Resolve).await.into_iter().rev() {
-            blocks.remove(number);
-            settle(&mut outcomes, pending.remove(number), Ok(PutOutcome::AlreadyPresent));
-        }
-        while !pending.is_empty() {
-            let unverified = || blocks.iter().cloned().map(Into::into).collect();
-            let answered = match on_unknown {
-                OnUnknown::Resolve => {
-                    let put_in = |turn| Operation::PutInSession { turn, blocks: unverified() };
-                    let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
-                    match self.pool.write_keeping_turns(&names, put_in, &mut attempts).await {
-                        Err((AskError::Unknown { node }, Some(begun)))
-                            if (1 < blocks.len() && attempts.was_told_unknown())
-                                || self.pool.full_since(started).is_some() =>
-                        {
-                            let each =
-                                Box::pin(Settlement::new(&self.pool, started).run(begun.turn(), &blocks, node)).await;
-                            pending
-                                .drain(..)
-                                .zip(each)
-                                .for_each(|(index, outcome)| settle(&mut outcomes, index, outcome));
-                            break;
+    ) -> BoxFuture<'_, Vec<Result<PutOutcome, PutError>>> {
+        Box::pin(async move {
+            let mut outcomes: Vec<Option<Result<PutOutcome, PutError>>> = vec![None; blocks.len()];
+            let mut pending: Vec<usize> = (0..blocks.len()).collect();
+            refuse_oversized(&mut blocks, &mut pending, &mut outcomes);
+            let (mut attempts, started) = (Attempts::until(deadline), Instant::now());
+            for number in self.pool.already_present(&blocks, on_unknown == OnUnknown::Resolve).await.into_iter().rev() {
+                blocks.remove(number);
+                settle(&mut outcomes, pending.remove(number), Ok(PutOutcome::AlreadyPresent));
+            }
+            while !pending.is_empty() {
+                let unverified = || blocks.iter().cloned().map(Into::into).collect();
+                let answered = match on_unknown {
+                    OnUnknown::Resolve => {
+                        let put_in = |turn| Operation::PutInSession { turn, blocks: unverified() };
+                        let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
+                        match self.pool.write_keeping_turns(&names, put_in, &mut attempts).await {
+                            Err((AskError::Unknown { node }, Some(begun)))
+                                if (1 < blocks.len() && attempts.was_told_unknown())
+                                    || self.pool.full_since(started).is_some() =>
+                            {
+                                let each =
+                                    Box::pin(Settlement::new(&self.pool, started).run(begun.turn(), &blocks, node))
+                                        .await;
+                                pending
+                                    .drain(..)
+                                    .zip(each)
+                                    .for_each(|(index, outcome)| settle(&mut outcomes, index, outcome));
+                                break;
+                            }
+                            written => written.map_err(|(error, _)| error),
                         }
-                        written => written.map_err(|(error, _)| error),
                     }
-                }
-                OnUnknown::Surface => {
-                    self.pool.ask(&Operation::Put { blocks: unverified() }, RequestKind::Write, &mut attempts).await
-                }
-            };
-            match answered.map(|answered| answered.answer) {
-                Ok(Answer::Put { outcomes: done }) => {
-                    for (index, outcome) in pending.drain(..).zip(done) {
-                        settle(&mut outcomes, index, Ok(outcome));
+                    OnUnknown::Surface => {
+                        self.pool.ask(&Operation::Put { blocks: unverified() }, RequestKind::Write, &mut attempts).await
                     }
-                }
-                Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
-                Err(AskError::Unavailable(why)) if Box::pin(self.is_behind_paced_puts(&why, started)).await => {
-                    attempts = self.pool.attempts();
-                }
-                Err(error) => {
-                    // After a refusal of one block, the others are put without it.
-                    let named = match &error {
-                        AskError::Refused { reason: GiveUpReason::BlockTooLong { number, .. }, .. }
-                        | AskError::Refused { reason: GiveUpReason::HashMismatch { number }, .. } => {
-                            Some(*number as usize).filter(|&number| number < pending.len())
+                };
+                match answered.map(|answered| answered.answer) {
+                    Ok(Answer::Put { outcomes: done }) => {
+                        for (index, outcome) in pending.drain(..).zip(done) {
+                            settle(&mut outcomes, index, Ok(outcome));
                         }
-                        _ => None,
-                    };
-                    match named {
-                        Some(number) => {
-                            let (index, block) = (pending.remove(number), blocks.remove(number));
-                            settle(&mut outcomes, index, Err(put_error(error, &block)));
-                        }
-                        None => {
-                            for (index, block) in pending.drain(..).zip(&blocks) {
-                                settle(&mut outcomes, index, Err(put_error(error.clone(), block)));
+                    }
+                    Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+                    Err(AskError::Unavailable(why)) if Box::pin(self.is_behind_paced_puts(&why, started)).await => {
+                        attempts = self.pool.attempts();
+                    }
+                    Err(error) => {
+                        // After a refusal of one block, the others are put without it.
+                        let named = match &error {
+                            AskError::Refused { reason: GiveUpReason::BlockTooLong { number, .. }, .. }
+                            | AskError::Refused { reason: GiveUpReason::HashMismatch { number }, .. } => {
+                                Some(*number as usize).filter(|&number| number < pending.len())
+                            }
+                            _ => None,
+                        };
+                        match named {
+                            Some(number) => {
+                                let (index, block) = (pending.remove(number), blocks.remove(number));
+                                settle(&mut outcomes, index, Err(put_error(error, &block)));
+                            }
+                            None => {
+                                for (index, block) in pending.drain(..).zip(&blocks) {
+                                    settle(&mut outcomes, index, Err(put_error(error.clone(), block)));
+                                }
                             }
                         }
                     }
                 }
             }
-        }
-        let outcomes: Vec<_> = outcomes.into_iter().flatten().collect();
-        let was_there = |outcome: &&Result<PutOutcome, PutError>| matches!(outcome, Ok(PutOutcome::AlreadyPresent));
-        self.pool.duplicates.saw(outcomes.iter().filter(was_there).count(), outcomes.len());
-        outcomes
+            let outcomes: Vec<_> = outcomes.into_iter().flatten().collect();
+            let was_there = |outcome: &&Result<PutOutcome, PutError>| matches!(outcome, Ok(PutOutcome::AlreadyPresent));
+            self.pool.duplicates.saw(outcomes.iter().filter(was_there).count(), outcomes.len());
+            outcomes
+        })
     }
 }
 

@@ -9,7 +9,7 @@ use blockraft_types::NodeId;
 use blockraft_wire::client::{
     Answer, GiveUpReason, NodeStatus, Operation, PutTimes, PutTimesRequest, Refusal, Response,
 };
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
@@ -116,22 +116,26 @@ impl Client {
         self.pool.roster.slot(node)?.key_fingerprint()
     }
 
-    async fn status(&self, slot: &Slot) -> Result<NodeStatus, StatusError> {
-        let deadline = Instant::now() + self.pool.options.connect_time_max;
-        loop {
-            let trouble = match self.pool.attempt(slot, &Operation::Status, RequestKind::Read, deadline).await {
-                Ok(Answer::Status(status)) => return Ok(status),
-                Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
-                // The dial goes on.
-                Err(AttemptError::Elsewhere(Trouble::Connecting)) if Instant::now() < deadline => continue,
-                Err(
-                    AttemptError::Elsewhere(trouble) | AttemptError::Later(trouble) | AttemptError::Unknown(trouble),
-                ) => trouble,
-                Err(AttemptError::Refused(_) | AttemptError::TooLarge(_)) => Trouble::Malformed,
-            };
-            let Member { node, address } = slot.place();
-            return Err(StatusError::Unreachable(MemberTrouble { node, address, trouble }));
-        }
+    fn status<'a>(&'a self, slot: &'a Slot) -> BoxFuture<'a, Result<NodeStatus, StatusError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + self.pool.options.connect_time_max;
+            loop {
+                let trouble = match self.pool.attempt(slot, &Operation::Status, RequestKind::Read, deadline).await {
+                    Ok(Answer::Status(status)) => return Ok(status),
+                    Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
+                    // The dial goes on.
+                    Err(AttemptError::Elsewhere(Trouble::Connecting)) if Instant::now() < deadline => continue,
+                    Err(
+                        AttemptError::Elsewhere(trouble)
+                        | AttemptError::Later(trouble)
+                        | AttemptError::Unknown(trouble),
+                    ) => trouble,
+                    Err(AttemptError::Refused(_) | AttemptError::TooLarge(_)) => Trouble::Malformed,
+                };
+                let Member { node, address } = slot.place();
+                return Err(StatusError::Unreachable(MemberTrouble { node, address, trouble }));
+            }
+        })
     }
 }
 

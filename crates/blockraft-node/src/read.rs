@@ -2,6 +2,7 @@
 
 pub(crate) mod batch;
 mod cold;
+mod local_copy;
 pub mod read_error;
 pub(crate) mod reader;
 pub(crate) mod uptime;

@@ -10,6 +10,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::NodeId;
 use blockraft_wire::client::{BucketOperation, BucketStatus};
+use futures::future::BoxFuture;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 use tracing::info;
@@ -131,62 +132,66 @@ impl Node {
         Ok(self.bucket_status())
     }
 
-    async fn attach(&self, address: String, in_use: Option<Tier>) -> Result<(), BucketError> {
-        let label = Label::new(address.as_str()).map_err(|_| BucketError::LongAddress)?;
-        if let Some(tier) = in_use.as_ref().filter(|tier| tier.address != label) {
-            return Err(BucketError::OtherBucket { address: tier.address.to_string() });
-        }
-        if in_use.is_none() {
-            self.shared.releases.without_buckets().map_or(Ok(()), |node| Err(BucketError::Silent { node }))?;
-            self.finish_upgrade().await.map_err(|error| match error {
+    fn attach(&self, address: String, in_use: Option<Tier>) -> BoxFuture<'_, Result<(), BucketError>> {
+        Box::pin(async move {
+            let label = Label::new(address.as_str()).map_err(|_| BucketError::LongAddress)?;
+            if let Some(tier) = in_use.as_ref().filter(|tier| tier.address != label) {
+                return Err(BucketError::OtherBucket { address: tier.address.to_string() });
+            }
+            if in_use.is_none() {
+                self.shared.releases.without_buckets().map_or(Ok(()), |node| Err(BucketError::Silent { node }))?;
+                self.finish_upgrade().await.map_err(|error| match error {
+                    WriteError::MemberTooOld { node } => BucketError::Silent { node },
+                    error => unavailable(error),
+                })?;
+            }
+            let (id, node) = (in_use.as_ref().map_or_else(random, |tier| tier.id), self.shared.identity.node);
+            let live = self.shared.reader.read_aside(some_live_packs).await.map_err(unavailable)?;
+            let mut marked = in_use.clone().unwrap_or_default();
+            (marked.id, marked.address) = (id, label.clone());
+            let created = self.shared.reader.bucket.mark_folder(&marked, &live).await;
+            let folder = created.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
+            if let Some(tier) = in_use {
+                return self.change_bucket(id, ColdChange::Attach(tier.since)).await.map(drop);
+            }
+            let since = self.change_bucket(id, ColdChange::Propose(label)).await?;
+            if let Err(error) = self.await_reports(since).await {
+                if self.change_bucket(id, ColdChange::Detach(since)).await.is_ok() {
+                    folder.abandon().await;
+                }
+                return Err(error);
+            }
+            self.change_bucket(id, ColdChange::Attach(since)).await?;
+            info!(address, "attached_bucket");
+            Ok(())
+        })
+    }
+
+    fn move_to<'a>(&'a self, address: String, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            let label = |text: String| Label::new(text).map_err(|_| BucketError::LongAddress);
+            let (address, moving) = (label(address)?, BucketError::Moving { address: tier.address.to_string() });
+            if address == tier.address {
+                return if tier.is_moving() { Err(moving) } else { Ok(()) };
+            }
+            self.require_version(ClusterVersion::Upkeep).await.map_err(|error| match error {
                 WriteError::MemberTooOld { node } => BucketError::Silent { node },
                 error => unavailable(error),
             })?;
-        }
-        let (id, node) = (in_use.as_ref().map_or_else(random, |tier| tier.id), self.shared.identity.node);
-        let live = self.shared.reader.read_aside(some_live_packs).await.map_err(unavailable)?;
-        let mut marked = in_use.clone().unwrap_or_default();
-        (marked.id, marked.address) = (id, label.clone());
-        let created = self.shared.reader.bucket.mark_folder(&marked, &live).await;
-        let folder = created.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
-        if let Some(tier) = in_use {
-            return self.change_bucket(id, ColdChange::Attach(tier.since)).await.map(drop);
-        }
-        let since = self.change_bucket(id, ColdChange::Propose(label)).await?;
-        if let Err(error) = self.await_reports(since).await {
-            if self.change_bucket(id, ColdChange::Detach(since)).await.is_ok() {
-                folder.abandon().await;
-            }
-            return Err(error);
-        }
-        self.change_bucket(id, ColdChange::Attach(since)).await?;
-        info!(address, "attached_bucket");
-        Ok(())
-    }
-
-    async fn move_to(&self, address: String, tier: &Tier) -> Result<(), BucketError> {
-        let label = |text: String| Label::new(text).map_err(|_| BucketError::LongAddress);
-        let (address, moving) = (label(address)?, BucketError::Moving { address: tier.address.to_string() });
-        if address == tier.address {
-            return if tier.is_moving() { Err(moving) } else { Ok(()) };
-        }
-        self.require_version(ClusterVersion::Upkeep).await.map_err(|error| match error {
-            WriteError::MemberTooOld { node } => BucketError::Silent { node },
-            error => unavailable(error),
-        })?;
-        // The check of a large copy outlasts a request, so a repetition waits for the same answers.
-        let is_asked = tier.moved().is_some_and(|moved| moved.address == address);
-        let since = if is_asked && tier.reports.iter().all(|report| report.is_ready) {
-            tier.since
-        } else {
-            let (folder, address) = (label(self.shared.reader.bucket.folder_name(tier))?, address.clone());
-            self.change_bucket(tier.id, ColdChange::BeginMove { folder, id: random(), address }).await?
-        };
-        let reported = self.await_reports(since).await;
-        reported.map_err(|error| if matches!(error, BucketError::Silent { .. }) { moving } else { error })?;
-        self.change_bucket(tier.id, ColdChange::EndMove(since)).await?;
-        info!(%address, "moved_bucket");
-        Ok(())
+            // The check of a large copy outlasts a request, so a repetition waits for the same answers.
+            let is_asked = tier.moved().is_some_and(|moved| moved.address == address);
+            let since = if is_asked && tier.reports.iter().all(|report| report.is_ready) {
+                tier.since
+            } else {
+                let (folder, address) = (label(self.shared.reader.bucket.folder_name(tier))?, address.clone());
+                self.change_bucket(tier.id, ColdChange::BeginMove { folder, id: random(), address }).await?
+            };
+            let reported = self.await_reports(since).await;
+            reported.map_err(|error| if matches!(error, BucketError::Silent { .. }) { moving } else { error })?;
+            self.change_bucket(tier.id, ColdChange::EndMove(since)).await?;
+            info!(%address, "moved_bucket");
+            Ok(())
+        })
     }
 
     /// Waits until every member has used the bucket that the command `since` proposed.

@@ -7,6 +7,7 @@ use blockraft_files::{AccessError, BlockAccess};
 use blockraft_member::folders_course::{CommitAnswer, FoldersCourse, Step, Way};
 use blockraft_member::pacing::rounds::{LINGER_MAX, WRITES_MIN};
 use blockraft_member::write_error::WriteError;
+use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout};
@@ -18,27 +19,34 @@ use crate::node::Node;
 use crate::write::once::{driven, foreign_outcome};
 
 /// Tries a change without an import. With a `payer`, which puts the new blocks, the change shares no commit.
-pub(crate) async fn submit(node: &Node, edit: Edit, only_adds: bool, payer: Option<&dyn BlockAccess>) -> Fate {
-    if !node.shared.releases.knows_upkeep() {
-        return Fate::Halted(Halt::Deferred);
-    }
-    let links = if let Edit::Change(change) = &edit
-        && let Some(content) = change.content()
-    {
-        Stage::new(node).unheld_links(&content.cid).await
-    } else {
-        Some(Vec::new())
-    };
-    let Some(links) = links else { return Fate::Halted(Halt::Deferred) };
-    let (caller, fate) = oneshot::channel();
-    let job = Job { edit, only_adds, links, caller };
-    if payer.is_some() {
-        Box::pin(Group { node: node.clone(), payer, jobs: vec![(job, None)] }.run()).await;
-    } else if node.shared.folders_inbox.push(job) {
-        tokio::spawn(Committer { node: node.clone(), is_done: false }.serve());
-    }
-    fate.await
-        .unwrap_or(Fate::Halted(Halt::Write(WriteError::Unknown { reason: "the commit of the change broke off" })))
+pub(crate) fn submit<'a>(
+    node: &'a Node,
+    edit: Edit,
+    only_adds: bool,
+    payer: Option<&'a dyn BlockAccess>,
+) -> BoxFuture<'a, Fate> {
+    Box::pin(async move {
+        if !node.shared.releases.knows_upkeep() {
+            return Fate::Halted(Halt::Deferred);
+        }
+        let links = if let Edit::Change(change) = &edit
+            && let Some(content) = change.content()
+        {
+            Stage::new(node).unheld_links(&content.cid).await
+        } else {
+            Some(Vec::new())
+        };
+        let Some(links) = links else { return Fate::Halted(Halt::Deferred) };
+        let (caller, fate) = oneshot::channel();
+        let job = Job { edit, only_adds, links, caller };
+        if payer.is_some() {
+            Box::pin(Group { node: node.clone(), payer, jobs: vec![(job, None)] }.run()).await;
+        } else if node.shared.folders_inbox.push(job) {
+            tokio::spawn(Committer { node: node.clone(), is_done: false }.serve());
+        }
+        fate.await
+            .unwrap_or(Fate::Halted(Halt::Write(WriteError::Unknown { reason: "the commit of the change broke off" })))
+    })
 }
 
 /// The duty to serve the inbox.

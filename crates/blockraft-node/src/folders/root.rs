@@ -232,18 +232,24 @@ impl Folders {
         done
     }
 
-    async fn change_large(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
-        let mut changed = self.publish(blocks, change).await;
-        let Change::Write(written) = change else { return changed };
-        for _ in 0..REWRITES_MAX {
-            if !matches!(changed, Err(FoldersError::Change(FolderError::Overtaken))) {
-                break;
+    fn change_large<'a>(
+        &'a self,
+        blocks: &'a dyn BlockAccess,
+        change: &'a Change,
+    ) -> BoxFuture<'a, Result<(), FoldersError>> {
+        Box::pin(async move {
+            let mut changed = self.publish(blocks, change).await;
+            let Change::Write(written) = change else { return changed };
+            for _ in 0..REWRITES_MAX {
+                if !matches!(changed, Err(FoldersError::Change(FolderError::Overtaken))) {
+                    break;
+                }
+                // Other changes go on meanwhile.
+                let again = self.draft(blocks).await?.rewrite(written).await?;
+                changed = self.publish(blocks, &Change::Write(again)).await;
             }
-            // Other changes go on meanwhile.
-            let again = self.draft(blocks).await?.rewrite(written).await?;
-            changed = self.publish(blocks, &Change::Write(again)).await;
-        }
-        changed
+            changed
+        })
     }
 
     async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {

@@ -5,6 +5,7 @@ use blockraft_catalog::{AsOf, CatalogReader, CollectOutcome, Command, GraphComma
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_wire::client::graph::Sweep;
+use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use thiserror::Error;
 
@@ -100,36 +101,39 @@ impl Node {
         Ok(Answer { value: (sweep, removed), position })
     }
 
-    async fn collect_page(
+    fn collect_page(
         &self,
         after: Option<Multihash>,
         AsOf { position, value: mut page }: AsOf<RowPage>,
-    ) -> Result<Collected, CollectError> {
-        let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
-        if names.is_empty() && after.is_some() {
-            return Ok(Collected { next: page.next, ..Collected::default() });
-        }
-        let unneeded = self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(CollectError::Pinning)?;
-        page.rows.retain(|(name, _)| unneeded.contains(name));
-        // A page has no more rows than a command has names. The first page makes a command in any case: imports that
-        // are opened later then protect only what they find.
-        let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
-        // A block that is put again after this look stays.
-        let command = GraphCommand::CollectOlder { names, before: position.index.next() };
-        match self.graph_command(command).await {
-            Ok((GraphOutcome::Collected { blocks, bytes }, _)) => {
-                Ok(Collected { blocks: blocks.into(), bytes, next: page.next })
+    ) -> BoxFuture<'_, Result<Collected, CollectError>> {
+        Box::pin(async move {
+            let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
+            if names.is_empty() && after.is_some() {
+                return Ok(Collected { next: page.next, ..Collected::default() });
             }
-            Ok((GraphOutcome::CollectionHeld, _)) => {
-                let is_suspect = self.shared.reader.read_aside(CatalogReader::is_suspect).await?;
-                Err(if is_suspect { CollectError::Suspect } else { CollectError::Held })
+            let unneeded =
+                self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(CollectError::Pinning)?;
+            page.rows.retain(|(name, _)| unneeded.contains(name));
+            // A page has no more rows than a command has names. The first page makes a command in any case: imports that
+            // are opened later then protect only what they find.
+            let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
+            // A block that is put again after this look stays.
+            let command = GraphCommand::CollectOlder { names, before: position.index.next() };
+            match self.graph_command(command).await {
+                Ok((GraphOutcome::Collected { blocks, bytes }, _)) => {
+                    Ok(Collected { blocks: blocks.into(), bytes, next: page.next })
+                }
+                Ok((GraphOutcome::CollectionHeld, _)) => {
+                    let is_suspect = self.shared.reader.read_aside(CatalogReader::is_suspect).await?;
+                    Err(if is_suspect { CollectError::Suspect } else { CollectError::Held })
+                }
+                Ok(_) => Err(foreign_outcome().into()),
+                Err(WriteError::MemberTooOld { .. } | WriteError::NotProposed { reason: Obstacle::Invalid, .. }) => {
+                    self.collect_singly(page).await
+                }
+                Err(error) => Err(error.into()),
             }
-            Ok(_) => Err(foreign_outcome().into()),
-            Err(WriteError::MemberTooOld { .. } | WriteError::NotProposed { reason: Obstacle::Invalid, .. }) => {
-                self.collect_singly(page).await
-            }
-            Err(error) => Err(error.into()),
-        }
+        })
     }
 
     /// Collects a page by commands that all releases know.

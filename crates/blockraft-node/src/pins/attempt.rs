@@ -4,6 +4,7 @@ use blockraft_catalog::{GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinM
 use blockraft_member::consistency::Consistency;
 use blockraft_member::pin_course::{Filled, PinAnswer, PinCourse, Step};
 use blockraft_types::{Position, Turn};
+use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
 use crate::answer::{Answer, Written};
@@ -16,51 +17,55 @@ use crate::write::once::foreign_outcome;
 
 impl PinSet {
     /// Follows a [`PinCourse`] until its answer.
-    pub(crate) async fn attempt_pin(
+    pub(crate) fn attempt_pin(
         &self,
         turn: Option<Turn>,
         request: NewPin,
         deadline: Instant,
-    ) -> Result<Pinning, PinError> {
-        let (mut course, mut step) = PinCourse::begin(request);
-        let (mut position, mut failure) = (Position::ZERO, foreign_outcome().into());
-        loop {
-            (step, position) = match step {
-                Step::Add(command) => {
-                    let (outcome, position) = self.request(turn, command).await?;
-                    (course.added(outcome), position)
-                }
-                Step::Fill(pin) => {
-                    match self.node.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
-                        Ok(PinProgress::Complete { position }) => (course.filled(pin, Filled::Complete), position),
-                        Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, Filled::InPart), position),
-                        Err(PinError::Gone { .. }) => (course.filled(pin, Filled::Gone), position),
-                        Err(error @ (PinError::Write(_) | PinError::Read(_))) => return Err(error.after_first_step()),
-                        Err(error) => {
-                            failure = error;
-                            (course.filled(pin, Filled::Failed), position)
+    ) -> BoxFuture<'_, Result<Pinning, PinError>> {
+        Box::pin(async move {
+            let (mut course, mut step) = PinCourse::begin(request);
+            let (mut position, mut failure) = (Position::ZERO, foreign_outcome().into());
+            loop {
+                (step, position) = match step {
+                    Step::Add(command) => {
+                        let (outcome, position) = self.request(turn, command).await?;
+                        (course.added(outcome), position)
+                    }
+                    Step::Fill(pin) => {
+                        match self.node.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
+                            Ok(PinProgress::Complete { position }) => (course.filled(pin, Filled::Complete), position),
+                            Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, Filled::InPart), position),
+                            Err(PinError::Gone { .. }) => (course.filled(pin, Filled::Gone), position),
+                            Err(error @ (PinError::Write(_) | PinError::Read(_))) => {
+                                return Err(error.after_first_step());
+                            }
+                            Err(error) => {
+                                failure = error;
+                                (course.filled(pin, Filled::Failed), position)
+                            }
                         }
                     }
-                }
-                Step::Abandon(pin, command) => {
-                    let command = match command {
-                        GraphCommand::Request(request) => GraphCommand::Request(self.authored(request)),
-                        command => command,
-                    };
-                    let abandoned = self.node.graph_command(command).await.map_err(PinError::from);
-                    let (outcome, position) = abandoned.map_err(PinError::after_first_step)?;
-                    self.node.give_back(vec![pin], position).await;
-                    (course.abandoned(outcome), position)
-                }
-                Step::Answer(PinAnswer::Pinned { already }) => {
-                    let outcome = if already { Outcome::AlreadyPinned } else { Outcome::Pinned };
-                    return Ok(Pinning::Done(Written { outcome, position }));
-                }
-                Step::Answer(PinAnswer::Again) => return Ok(Pinning::GoesOn { position }),
-                Step::Answer(PinAnswer::Failed) => return Err(failure),
-                Step::Answer(PinAnswer::Refused(outcome)) => return Err(refusal(outcome)),
-            };
-        }
+                    Step::Abandon(pin, command) => {
+                        let command = match command {
+                            GraphCommand::Request(request) => GraphCommand::Request(self.authored(request)),
+                            command => command,
+                        };
+                        let abandoned = self.node.graph_command(command).await.map_err(PinError::from);
+                        let (outcome, position) = abandoned.map_err(PinError::after_first_step)?;
+                        self.node.give_back(vec![pin], position).await;
+                        (course.abandoned(outcome), position)
+                    }
+                    Step::Answer(PinAnswer::Pinned { already }) => {
+                        let outcome = if already { Outcome::AlreadyPinned } else { Outcome::Pinned };
+                        return Ok(Pinning::Done(Written { outcome, position }));
+                    }
+                    Step::Answer(PinAnswer::Again) => return Ok(Pinning::GoesOn { position }),
+                    Step::Answer(PinAnswer::Failed) => return Err(failure),
+                    Step::Answer(PinAnswer::Refused(outcome)) => return Err(refusal(outcome)),
+                };
+            }
+        })
     }
 
     /// Removes pins by one command. `known` are the selected pins before, whose blocks are given back at once.

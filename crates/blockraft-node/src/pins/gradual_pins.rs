@@ -14,6 +14,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Position;
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use futures::stream;
 use tokio::time::Instant;
 
@@ -125,38 +126,40 @@ impl Node {
 
     /// Like [`advance_pin`](Self::advance_pin). A stuck pin takes the next step after `read_time_max`, as soon as the
     /// links of one more block are recorded.
-    pub(crate) async fn advance_reading(
+    pub(crate) fn advance_reading(
         &self,
         pin: PinId,
         time_max: Duration,
         read_time_max: Duration,
-    ) -> Result<PinProgress, PinError> {
-        let deadline = Instant::now() + time_max;
-        loop {
-            let (outcome, position) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
-            let wanted = match outcome {
-                GraphOutcome::PinComplete => {
-                    let position = Box::pin(self.measure_pin(pin, position, MEASURE_TIME_MAX)).await;
-                    return Ok(PinProgress::Complete { position });
+    ) -> BoxFuture<'_, Result<PinProgress, PinError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + time_max;
+            loop {
+                let (outcome, position) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
+                let wanted = match outcome {
+                    GraphOutcome::PinComplete => {
+                        let position = Box::pin(self.measure_pin(pin, position, MEASURE_TIME_MAX)).await;
+                        return Ok(PinProgress::Complete { position });
+                    }
+                    GraphOutcome::PinGoesOn { wanted } => {
+                        // Otherwise a step per thousand vertices would be in vain until the pin is stuck again.
+                        let next = self.shared.reader.lacking_next(pin, position.index).await?;
+                        self.record_all(next, Instant::now() + READ_TIME_MAX).await?;
+                        wanted
+                    }
+                    GraphOutcome::PinStuck { lacking } => {
+                        self.record_lacking(pin, position, read_time_max).await?;
+                        lacking
+                    }
+                    GraphOutcome::PinAbsent | GraphOutcome::PinReleased => return Err(PinError::Gone { pin }),
+                    GraphOutcome::OverQuota => return Err(PinError::OverQuota),
+                    _ => return Err(foreign_outcome().into()),
+                };
+                if deadline <= Instant::now() {
+                    return Ok(PinProgress::GoesOn { wanted, position });
                 }
-                GraphOutcome::PinGoesOn { wanted } => {
-                    // Otherwise a step per thousand vertices would be in vain until the pin is stuck again.
-                    let next = self.shared.reader.lacking_next(pin, position.index).await?;
-                    self.record_all(next, Instant::now() + READ_TIME_MAX).await?;
-                    wanted
-                }
-                GraphOutcome::PinStuck { lacking } => {
-                    self.record_lacking(pin, position, read_time_max).await?;
-                    lacking
-                }
-                GraphOutcome::PinAbsent | GraphOutcome::PinReleased => return Err(PinError::Gone { pin }),
-                GraphOutcome::OverQuota => return Err(PinError::OverQuota),
-                _ => return Err(foreign_outcome().into()),
-            };
-            if deadline <= Instant::now() {
-                return Ok(PinProgress::GoesOn { wanted, position });
             }
-        }
+        })
     }
 
     /// Records the links that a stuck pin lacks, for about `time_max`.

@@ -16,6 +16,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Position};
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use tokio::task::coop::consume_budget;
 use tokio::task::spawn_blocking;
@@ -85,61 +86,64 @@ impl Node {
     }
 
     /// Pins `root`, and opens `import` if links have to be read.
-    async fn pin_within(
-        &self,
+    fn pin_within<'a>(
+        &'a self,
         root: Vertex,
         mode: PinMode,
         deadline: Instant,
-        import: &mut Option<Import>,
-    ) -> Result<Pinning, PinError> {
-        let mut at_least = Position::ZERO;
-        if mode == PinMode::Recursive && !self.shared.reader.nameless_pins(root, mode, at_least.index).await?.is_empty()
-        {
-            return self.pin_large(root, deadline).await;
-        }
-        loop {
-            let begun = Instant::now();
-            // A command whose graph is incomplete would walk through the graph on every replica, in vain.
-            let missing = match mode {
-                PinMode::Direct => Vec::new(),
-                PinMode::Recursive => {
-                    let Answer { value, position } = self.reach(root, Consistency::Confirmed { at_least }).await?;
-                    at_least = position;
-                    match value {
-                        Completeness::Complete { .. } => Vec::new(),
-                        Completeness::Incomplete { missing } => missing,
-                        Completeness::TooLarge => return self.pin_large(root, deadline).await,
-                    }
-                }
-            };
-            // Each call walks through all recorded links again. A long walk must not use up the time for further links.
-            let walk = begun.elapsed();
-            let deadline = if walk < SHORT_WALK { deadline } else { deadline.max(begun + WALKS_PER_CALL * walk) };
-            let unread = |missing: &Missing| (missing.lack == Lack::Links).then_some(missing.vertex);
-            let unread: Vec<Vertex> = missing.iter().filter_map(unread).collect();
-            if unread.is_empty() {
-                if !missing.is_empty() {
-                    return Err(PinError::Incomplete { missing, position: at_least });
-                }
-                return self.pin(root, mode).await.map(Pinning::Done);
-            }
-            if self.shared.rows.collects_since().is_some() {
-                // A collection waits for gradual pins alone, and reading the links may take long.
+        import: &'a mut Option<Import>,
+    ) -> BoxFuture<'a, Result<Pinning, PinError>> {
+        Box::pin(async move {
+            let mut at_least = Position::ZERO;
+            if mode == PinMode::Recursive
+                && !self.shared.reader.nameless_pins(root, mode, at_least.index).await?.is_empty()
+            {
                 return self.pin_large(root, deadline).await;
             }
-            if import.is_none() {
-                // Until the first collection by age, any open import keeps all blocks.
-                *import = match self.open_import().await {
-                    Ok(import) => Some(import),
-                    Err(ImportError::Write(error)) => return Err(error.into()),
-                    // Others are open, and keep the blocks as well.
-                    Err(ImportError::TooMany | ImportError::Expired) => None,
+            loop {
+                let begun = Instant::now();
+                // A command whose graph is incomplete would walk through the graph on every replica, in vain.
+                let missing = match mode {
+                    PinMode::Direct => Vec::new(),
+                    PinMode::Recursive => {
+                        let Answer { value, position } = self.reach(root, Consistency::Confirmed { at_least }).await?;
+                        at_least = position;
+                        match value {
+                            Completeness::Complete { .. } => Vec::new(),
+                            Completeness::Incomplete { missing } => missing,
+                            Completeness::TooLarge => return self.pin_large(root, deadline).await,
+                        }
+                    }
                 };
+                // Each call walks through all recorded links again. A long walk must not use up the time for further links.
+                let walk = begun.elapsed();
+                let deadline = if walk < SHORT_WALK { deadline } else { deadline.max(begun + WALKS_PER_CALL * walk) };
+                let unread = |missing: &Missing| (missing.lack == Lack::Links).then_some(missing.vertex);
+                let unread: Vec<Vertex> = missing.iter().filter_map(unread).collect();
+                if unread.is_empty() {
+                    if !missing.is_empty() {
+                        return Err(PinError::Incomplete { missing, position: at_least });
+                    }
+                    return self.pin(root, mode).await.map(Pinning::Done);
+                }
+                if self.shared.rows.collects_since().is_some() {
+                    // A collection waits for gradual pins alone, and reading the links may take long.
+                    return self.pin_large(root, deadline).await;
+                }
+                if import.is_none() {
+                    // Until the first collection by age, any open import keeps all blocks.
+                    *import = match self.open_import().await {
+                        Ok(import) => Some(import),
+                        Err(ImportError::Write(error)) => return Err(error.into()),
+                        // Others are open, and keep the blocks as well.
+                        Err(ImportError::TooMany | ImportError::Expired) => None,
+                    };
+                }
+                if let Progress::TimeIsOver = self.record_below(unread, &mut at_least, deadline).await? {
+                    return Ok(Pinning::GoesOn { position: at_least });
+                }
             }
-            if let Progress::TimeIsOver = self.record_below(unread, &mut at_least, deadline).await? {
-                return Ok(Pinning::GoesOn { position: at_least });
-            }
-        }
+        })
     }
 
     /// Records the links of `unread` and of the blocks below, as far as nobody has recorded them.

@@ -8,6 +8,7 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{Label, Lack, PinId, PinRoot, RequestCommand};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
+use futures::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 
 use crate::pins::gradual_pins::PinProgress;
@@ -79,35 +80,42 @@ impl PinSet {
         timeout(STRETCH, look).await.ok()?
     }
 
-    pub(crate) async fn open_order(&self, order: &Order, replaces: Option<PinId>) -> Result<PinId, OrderError> {
-        let cancels_claims = self.node.shared.releases.knows_upkeep();
-        let mut known = self.of(&order.cid).await?;
-        known.retain(|pin| self.owns(pin));
-        let name = stored_name(order, &known)?;
-        // An order that reaches the catalog cancels the claims on its pin, so a refusal comes before.
-        let mut alike = known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&order.cid)));
-        if !alike.clone().any(|pin| order.has_meta_of(pin))
-            && let Some(pin) = alike.find_map(PinInfo::order_id)
-        {
-            return Err(OrderError::OtherMeta(pin));
-        }
-        let root = self.prepare_root(&order.cid).await?;
-        let timed = Self { time: Some(order.milliseconds), ..self.clone() };
-        let opened = timed.open_exact(root, name, order.notes(replaces)?).await.map_err(|error| match error {
-            PinError::Write(error) => OrderError::Write(error),
-            error => error.into(),
-        })?;
-        // A collection may have taken the stand-in of an identity CID before the pin was open.
-        self.prepare_root(&order.cid).await?;
-        if opened.existed {
-            if self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.has_meta_of(&pin)) {
-                return Err(OrderError::OtherMeta(opened.pin));
+    pub(crate) fn open_order<'a>(
+        &'a self,
+        order: &'a Order,
+        replaces: Option<PinId>,
+    ) -> BoxFuture<'a, Result<PinId, OrderError>> {
+        Box::pin(async move {
+            let cancels_claims = self.node.shared.releases.knows_upkeep();
+            let mut known = self.of(&order.cid).await?;
+            known.retain(|pin| self.owns(pin));
+            let name = stored_name(order, &known)?;
+            // An order that reaches the catalog cancels the claims on its pin, so a refusal comes before.
+            let mut alike =
+                known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&order.cid)));
+            if !alike.clone().any(|pin| order.has_meta_of(pin))
+                && let Some(pin) = alike.find_map(PinInfo::order_id)
+            {
+                return Err(OrderError::OtherMeta(pin));
             }
-            if !cancels_claims && let Some(successor) = self.successor_of(opened.pin, replaces).await? {
-                return Err(OrderError::BeingReplaced(successor));
+            let root = self.prepare_root(&order.cid).await?;
+            let timed = Self { time: Some(order.milliseconds), ..self.clone() };
+            let opened = timed.open_exact(root, name, order.notes(replaces)?).await.map_err(|error| match error {
+                PinError::Write(error) => OrderError::Write(error),
+                error => error.into(),
+            })?;
+            // A collection may have taken the stand-in of an identity CID before the pin was open.
+            self.prepare_root(&order.cid).await?;
+            if opened.existed {
+                if self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.has_meta_of(&pin)) {
+                    return Err(OrderError::OtherMeta(opened.pin));
+                }
+                if !cancels_claims && let Some(successor) = self.successor_of(opened.pin, replaces).await? {
+                    return Err(OrderError::BeingReplaced(successor));
+                }
             }
-        }
-        Ok(opened.pin)
+            Ok(opened.pin)
+        })
     }
 
     /// Records the fetch of an order, unless the pin is complete in a moment. Returns whether there is a fetch.

@@ -6,6 +6,7 @@ use blockraft_catalog::{PinId, PinRoot};
 use blockraft_keeper::finish_replacement;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
+use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing::warn;
@@ -51,40 +52,42 @@ impl PinSet {
         }
     }
 
-    async fn begin_replacement(&self, id: PinId, order: &Order) -> Result<Begun, OrderError> {
-        let old = self.get(id, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
-        let old = old.ok_or(PinError::Gone { pin: id })?;
-        let import = ScopedImport::open(self.node.clone()).await.map_err(PinError::from)?;
-        let heir = order.inheriting(id);
-        let (mut order, mut replaces, mut interim) = (order, Some(id), None);
-        // The catalog knows a pin by root and name, so another pin holds the blocks while the old one goes.
-        let is_same = old.root.matches(&PinRoot::for_cid(&order.cid)) && old.ordered_name() == order.name.as_str();
-        if is_same && !order.has_meta_of(&old) {
-            self.settle(&old).await;
-            // The new pins inherit the claim of the old pin, unless that claim was cancelled.
-            let claimed = match old.notes.replaced_pin() {
-                Some(earlier) => self.replaced(earlier, id).await?.first().copied(),
-                None => None,
-            };
-            let pin = self.set_aside(id, &old, &heir, claimed).await?;
-            (order, replaces) = if old.is_complete { (order, Some(pin)) } else { (&heir, claimed) };
-            interim = Some(pin);
-        }
-        let new = self.open_order(order, replaces).await?;
-        let is_fetched = self.fetch_missing(order, new).await?;
-        if is_fetched && !old.is_complete {
-            let later = self.replaced(id, new).await?;
-            let oldest = self.get(later.last().copied().unwrap_or(id), Consistency::Local).await?;
-            // The client goes back to an earlier pin, or the old pin protects nothing. Their fetches would be in vain.
-            if oldest.is_some_and(|pin| pin.notes.replaced_pin() == Some(new))
-                || (old.notes.replaced_pin().is_none() && !self.has_root(&old.cid).await?)
-            {
-                for pin in later.into_iter().rev() {
-                    self.node.release_pin(pin, Duration::ZERO).await?;
+    fn begin_replacement<'a>(&'a self, id: PinId, order: &'a Order) -> BoxFuture<'a, Result<Begun, OrderError>> {
+        Box::pin(async move {
+            let old = self.get(id, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
+            let old = old.ok_or(PinError::Gone { pin: id })?;
+            let import = ScopedImport::open(self.node.clone()).await.map_err(PinError::from)?;
+            let heir = order.inheriting(id);
+            let (mut order, mut replaces, mut interim) = (order, Some(id), None);
+            // The catalog knows a pin by root and name, so another pin holds the blocks while the old one goes.
+            let is_same = old.root.matches(&PinRoot::for_cid(&order.cid)) && old.ordered_name() == order.name.as_str();
+            if is_same && !order.has_meta_of(&old) {
+                self.settle(&old).await;
+                // The new pins inherit the claim of the old pin, unless that claim was cancelled.
+                let claimed = match old.notes.replaced_pin() {
+                    Some(earlier) => self.replaced(earlier, id).await?.first().copied(),
+                    None => None,
+                };
+                let pin = self.set_aside(id, &old, &heir, claimed).await?;
+                (order, replaces) = if old.is_complete { (order, Some(pin)) } else { (&heir, claimed) };
+                interim = Some(pin);
+            }
+            let new = self.open_order(order, replaces).await?;
+            let is_fetched = self.fetch_missing(order, new).await?;
+            if is_fetched && !old.is_complete {
+                let later = self.replaced(id, new).await?;
+                let oldest = self.get(later.last().copied().unwrap_or(id), Consistency::Local).await?;
+                // The client goes back to an earlier pin, or the old pin protects nothing. Their fetches would be in vain.
+                if oldest.is_some_and(|pin| pin.notes.replaced_pin() == Some(new))
+                    || (old.notes.replaced_pin().is_none() && !self.has_root(&old.cid).await?)
+                {
+                    for pin in later.into_iter().rev() {
+                        self.node.release_pin(pin, Duration::ZERO).await?;
+                    }
                 }
             }
-        }
-        Ok(Begun { new, interim, is_fetched, import })
+            Ok(Begun { new, interim, is_fetched, import })
+        })
     }
 
     async fn end_replacement(

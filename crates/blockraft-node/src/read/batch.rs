@@ -9,6 +9,7 @@ use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::AsOf;
 use blockraft_member::batch_course::{BatchCourse, Step};
 use blockraft_member::consistency::Consistency;
+use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 
 use crate::answer::Answer;
@@ -145,21 +146,23 @@ enum Purpose {
 }
 
 /// Follows the steps of the course until its rows are final.
-async fn follow(
-    reader: &Reader,
-    names: &[Multihash],
-    (course, mut step): (&mut BatchCourse, Step),
-) -> Result<(), ReadError> {
-    let deadline = reader.deadline();
-    loop {
-        step = match step {
-            Step::ComeUp { at_least } => {
-                reader.apply_read_index(deadline).await?;
-                reader.apply_through(at_least, deadline).await?;
-                Step::Look
-            }
-            Step::Look => course.looked(reader.rows_of(names, deadline).await?),
-            Step::Stand => return Ok(()),
-        };
-    }
+fn follow<'a>(
+    reader: &'a Reader,
+    names: &'a [Multihash],
+    (course, mut step): (&'a mut BatchCourse, Step),
+) -> BoxFuture<'a, Result<(), ReadError>> {
+    Box::pin(async move {
+        let deadline = reader.deadline();
+        loop {
+            step = match step {
+                Step::ComeUp { at_least } => {
+                    reader.apply_read_index(deadline).await?;
+                    reader.apply_through(at_least, deadline).await?;
+                    Step::Look
+                }
+                Step::Look => course.looked(reader.rows_of(names, deadline).await?),
+                Step::Stand => return Ok(()),
+            };
+        }
+    })
 }

@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
-use blockraft_blocks::{Block, BlockStore, Multihash, VouchedBlock};
+use blockraft_blocks::{Block, BlockStore, Multihash};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{
     AsOf, CatalogReader, Completeness, Label, Missing, PinId, PinMode, PinPage, Row, RowError, RowPage, Vertex,
@@ -21,6 +21,7 @@ use blockraft_member::read_course::{Found, ReadCourse, Sight, Step, Want};
 use blockraft_member::write_course::Copy;
 use blockraft_peers::{ReadIndexAsker, ReadIndexFailure};
 use blockraft_types::{LogIndex, Position};
+use futures::future::BoxFuture;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -30,11 +31,10 @@ use crate::cold::bucket::Bucket;
 use crate::cold::cache::Cache;
 use crate::driver::NodeDriver;
 use crate::gc::collection_policy::Collection;
-use crate::plane::group_gate::Inputs;
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
 use crate::scrub::state::State as ScrubState;
-use crate::waiting::{Repair, Waiting};
+use crate::waiting::Waiting;
 use crate::write::verifier::Verifier;
 
 /// Blocks to be renewed, and the caller that waits. The answer is the entry of the renewal, or `None` after a failure.
@@ -68,6 +68,8 @@ pub(crate) struct Reader {
     /// Places for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.
     pub(crate) checks: Arc<Semaphore>,
 }
+
+type Scan = Box<dyn FnOnce(&CatalogReader<Arc<dyn Table>>) + Send>;
 
 impl Reader {
     /// Reads a block. See [`Node::get`](crate::Node::get).
@@ -211,27 +213,29 @@ impl Reader {
     }
 
     /// Whether all blocks and links below a root are present. See [`Node::reach`](crate::Node::reach).
-    pub(crate) async fn reach(
+    pub(crate) fn reach(
         &self,
         root: Vertex,
         missing_max: usize,
         consistency: Consistency,
-    ) -> Result<Answer<Completeness>, ReadError> {
-        let deadline = self.deadline();
-        self.come_up_to(consistency, deadline).await?;
-        loop {
-            let reached = self.scan(deadline, move |rows| rows.reach_blocks(root, missing_max)).await?;
-            let AsOf { position, value: (completeness, found) } = reached;
-            // An open import relies on all that isn't missing.
-            if found.is_empty() || !self.rows.protects_imports() || consistency == Consistency::Local {
-                return Ok(self.answer(position, completeness));
+    ) -> BoxFuture<'_, Result<Answer<Completeness>, ReadError>> {
+        Box::pin(async move {
+            let deadline = self.deadline();
+            self.come_up_to(consistency, deadline).await?;
+            loop {
+                let reached = self.scan(deadline, move |rows| rows.reach_blocks(root, missing_max)).await?;
+                let AsOf { position, value: (completeness, found) } = reached;
+                // An open import relies on all that isn't missing.
+                if found.is_empty() || !self.rows.protects_imports() || consistency == Consistency::Local {
+                    return Ok(self.answer(position, completeness));
+                }
+                let seen = self.rows_of(&found, deadline).await?;
+                let seen = self.protected(&found, consistency, seen, deadline).await?;
+                if seen.value.iter().all(Option::is_some) {
+                    return Ok(self.answer(position, completeness));
+                }
             }
-            let seen = self.rows_of(&found, deadline).await?;
-            let seen = self.protected(&found, consistency, seen, deadline).await?;
-            if seen.value.iter().all(Option::is_some) {
-                return Ok(self.answer(position, completeness));
-            }
-        }
+        })
     }
 
     /// A page of blocks without a pin, as of now; the log decides whether they may be collected.
@@ -366,35 +370,37 @@ impl Reader {
     }
 
     /// Follows the steps of the course until the answer.
-    async fn follow(&self, mut course: ReadCourse) -> Result<AsOf<Option<Found>>, ReadError> {
-        let mut deadline = self.deadline();
-        let multihash = course.multihash();
-        let mut step = course.begin(self.sight()).map_err(storage)?;
-        loop {
-            step = match step {
-                Step::ComeUp { at_least } => {
-                    self.apply_read_index(deadline).await?;
-                    self.apply_through(at_least, deadline).await?;
-                    course.came_up(self.sight()).map_err(storage)?
-                }
-                Step::Copy => {
-                    self.note_read(&multihash);
-                    let copy = self.copy_or_cold(multihash, deadline).await?;
-                    if copy.is_some() {
-                        // A slow bucket may have taken all the time.
-                        deadline = self.deadline();
-                    } else if deadline <= Instant::now() {
-                        return Err(ReadError::NoCopy { multihash });
+    fn follow(&self, mut course: ReadCourse) -> BoxFuture<'_, Result<AsOf<Option<Found>>, ReadError>> {
+        Box::pin(async move {
+            let mut deadline = self.deadline();
+            let multihash = course.multihash();
+            let mut step = course.begin(self.sight()).map_err(storage)?;
+            loop {
+                step = match step {
+                    Step::ComeUp { at_least } => {
+                        self.apply_read_index(deadline).await?;
+                        self.apply_through(at_least, deadline).await?;
+                        course.came_up(self.sight()).map_err(storage)?
                     }
-                    course.copied(copy, self.sight()).map_err(storage)?
-                }
-                Step::Repair { length } => {
-                    self.repair(multihash, length, deadline).await?;
-                    Step::Copy
-                }
-                Step::Answer(answer) => return Ok(answer),
-            };
-        }
+                    Step::Copy => {
+                        self.note_read(&multihash);
+                        let copy = self.copy_or_cold(multihash, deadline).await?;
+                        if copy.is_some() {
+                            // A slow bucket may have taken all the time.
+                            deadline = self.deadline();
+                        } else if deadline <= Instant::now() {
+                            return Err(ReadError::NoCopy { multihash });
+                        }
+                        course.copied(copy, self.sight()).map_err(storage)?
+                    }
+                    Step::Repair { length } => {
+                        self.repair(multihash, length, deadline).await?;
+                        Step::Copy
+                    }
+                    Step::Answer(answer) => return Ok(answer),
+                };
+            }
+        })
     }
 
     /// The deadline of a call that begins now.
@@ -414,41 +420,45 @@ impl Reader {
     }
 
     /// Takes a read index after the start of this call, and waits until the index is applied here.
-    pub(crate) async fn apply_read_index(&self, deadline: Instant) -> Result<(), ReadError> {
-        loop {
-            let (asked, begun) = (self.now(), Instant::now());
-            let (asker, answer) = oneshot::channel();
-            self.rounds.send(asker).await.map_err(|_| ReadError::Stopping)?;
-            let failure = match timeout_at(deadline, answer).await {
-                Ok(Ok(Ok(index))) => {
-                    self.apply_through(index, deadline).await?;
-                    self.freshness.prove(asked);
-                    self.collection.note_read_index(begun, index);
-                    return Ok(());
+    pub(crate) fn apply_read_index(&self, deadline: Instant) -> BoxFuture<'_, Result<(), ReadError>> {
+        Box::pin(async move {
+            loop {
+                let (asked, begun) = (self.now(), Instant::now());
+                let (asker, answer) = oneshot::channel();
+                self.rounds.send(asker).await.map_err(|_| ReadError::Stopping)?;
+                let failure = match timeout_at(deadline, answer).await {
+                    Ok(Ok(Ok(index))) => {
+                        self.apply_through(index, deadline).await?;
+                        self.freshness.prove(asked);
+                        self.collection.note_read_index(begun, index);
+                        return Ok(());
+                    }
+                    Ok(Ok(Err(ReadIndexFailure::Stopped)) | Err(_)) => return Err(ReadError::Stopping),
+                    Ok(Ok(Err(failure))) => failure,
+                    Err(_) => return Err(self.not_confirmed("no quorum confirmed it")),
+                };
+                let next_try = Instant::now() + READ_INDEX_PAUSE;
+                if deadline <= next_try {
+                    return Err(self.not_confirmed(match failure {
+                        ReadIndexFailure::NoLeader => "no leader is known",
+                        ReadIndexFailure::NotConfirmed | ReadIndexFailure::Stopped => "no quorum confirmed it",
+                    }));
                 }
-                Ok(Ok(Err(ReadIndexFailure::Stopped)) | Err(_)) => return Err(ReadError::Stopping),
-                Ok(Ok(Err(failure))) => failure,
-                Err(_) => return Err(self.not_confirmed("no quorum confirmed it")),
-            };
-            let next_try = Instant::now() + READ_INDEX_PAUSE;
-            if deadline <= next_try {
-                return Err(self.not_confirmed(match failure {
-                    ReadIndexFailure::NoLeader => "no leader is known",
-                    ReadIndexFailure::NotConfirmed | ReadIndexFailure::Stopped => "no quorum confirmed it",
-                }));
+                let mut roles = self.driver.roles();
+                // Another role, term or leader, or the pause is over: either way it is time to ask again.
+                drop(timeout_at(next_try, roles.changed()).await);
             }
-            let mut roles = self.driver.roles();
-            // Another role, term or leader, or the pause is over: either way it is time to ask again.
-            drop(timeout_at(next_try, roles.changed()).await);
-        }
+        })
     }
 
-    pub(crate) async fn apply_through(&self, index: LogIndex, deadline: Instant) -> Result<(), ReadError> {
-        match timeout_at(deadline, self.driver.wait_applied(index)).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(ReadError::Stopping),
-            Err(_) => Err(self.not_confirmed("this node is too far behind")),
-        }
+    pub(crate) fn apply_through(&self, index: LogIndex, deadline: Instant) -> BoxFuture<'_, Result<(), ReadError>> {
+        Box::pin(async move {
+            match timeout_at(deadline, self.driver.wait_applied(index)).await {
+                Ok(Ok(_)) => Ok(()),
+                Ok(Err(_)) => Err(ReadError::Stopping),
+                Err(_) => Err(self.not_confirmed("this node is too far behind")),
+            }
+        })
     }
 
     /// Reads many rows on the blocking pool, since heartbeats and other urgent tasks run on the workers of the runtime.
@@ -458,17 +468,26 @@ impl Reader {
         deadline: Instant,
         read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<T, RowError> + Send + 'static,
     ) -> Result<T, ReadError> {
-        let place = timeout_at(deadline, Arc::clone(&self.scans).acquire_owned()).await;
-        let place = place.map_err(|_| self.not_confirmed("this node reads too many lists"))?;
-        let place = place.map_err(|_| ReadError::Stopping)?;
-        let rows = self.rows.clone();
-        let scanned = spawn_blocking(move || {
-            // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
-            let _place = place;
-            let rows = rows;
-            read(&rows)
-        });
-        scanned.await.map_err(|_| ReadError::Stopping)?.map_err(storage)
+        let (sender, mut result) = oneshot::channel();
+        self.run_scan(deadline, Box::new(move |rows| drop(sender.send(read(rows))))).await?;
+        result.try_recv().map_err(|_| ReadError::Stopping)?.map_err(storage)
+    }
+
+    /// Not generic, so that tokio's task code is compiled once and not for each of the many callers.
+    fn run_scan(&self, deadline: Instant, read: Scan) -> BoxFuture<'_, Result<(), ReadError>> {
+        Box::pin(async move {
+            let place = timeout_at(deadline, Arc::clone(&self.scans).acquire_owned()).await;
+            let place = place.map_err(|_| self.not_confirmed("this node reads too many lists"))?;
+            let place = place.map_err(|_| ReadError::Stopping)?;
+            let rows = self.rows.clone();
+            let scanned = spawn_blocking(move || {
+                // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
+                let _place = place;
+                let rows = rows;
+                read(&rows);
+            });
+            scanned.await.map_err(|_| ReadError::Stopping)
+        })
     }
 
     /// Refuses further scans, and resolves when none is running.
@@ -481,74 +500,6 @@ impl Reader {
 
     pub(crate) fn look(&self, multihash: Multihash) -> Result<AsOf<Option<Row>>, ReadError> {
         self.rows.visible(&multihash).map_err(storage)
-    }
-
-    /// The good copy here, if any.
-    pub(crate) async fn copy(&self, multihash: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
-        if let Some(block) = self.inline.get(&multihash) {
-            return Ok(Some(block));
-        }
-        match timeout_at(deadline, self.blocks.get(multihash)).await {
-            Ok(Ok(Lookup::Present(block))) => Ok(Some(block)),
-            Ok(Ok(Lookup::Damaged)) => {
-                self.scrub.send_modify(|scrub| scrub.found_by_read(multihash));
-                Ok(self.inline.get(&multihash))
-            }
-            // Between the two looks the block may have gone from the log's memory into the store.
-            Ok(Ok(Lookup::Absent)) => Ok(self.inline.get(&multihash)),
-            Ok(Err(error)) => Err(ReadError::Storage { what: error.to_string() }),
-            Err(_) => Err(ReadError::NoCopy { multihash }),
-        }
-    }
-
-    /// Whether the copy can be read and has the right checksum; never, if the store keeps no checksums.
-    pub(crate) async fn reads_copy(&self, multihash: Multihash) -> bool {
-        let Some(store) = self.blocks.vouched() else { return false };
-        matches!(store.is_intact(multihash).await, Ok(true))
-    }
-
-    /// See [`Node::has_intact_copies`](crate::Node::has_intact_copies).
-    pub(crate) async fn has_intact_copies(&self, multihashes: &[Multihash]) -> bool {
-        let Ok(_place) = self.checks.try_acquire() else { return false };
-        let deadline = self.deadline();
-        if !self.rows_of(multihashes, deadline).await.is_ok_and(|rows| rows.value.iter().all(Option::is_some)) {
-            return false;
-        }
-        for multihash in multihashes {
-            if timeout_at(deadline, self.reads_copy(*multihash)).await != Ok(true) {
-                return false;
-            }
-        }
-        true
-    }
-
-    /// The copy here, if the store keeps checksums and the copy's checksum is right. Otherwise [`copy`](Self::copy)
-    /// finds the cause.
-    pub(crate) async fn vouched_copy(&self, multihash: Multihash, deadline: Instant) -> Option<VouchedBlock> {
-        if let Some(block) = self.inline.get_vouched(&multihash) {
-            return Some(block);
-        }
-        timeout_at(deadline, self.blocks.vouched()?.get_vouched(multihash)).await.ok()?.ok()?
-    }
-
-    pub(crate) async fn repair(&self, multihash: Multihash, length: u32, deadline: Instant) -> Result<(), ReadError> {
-        self.await_repair(multihash, Input::Repair { name: multihash, length }.into(), deadline).await
-    }
-
-    /// Begins a repair with `question`, and waits for its end.
-    pub(super) async fn await_repair(
-        &self,
-        multihash: Multihash,
-        question: Inputs,
-        deadline: Instant,
-    ) -> Result<(), ReadError> {
-        let mut place = self.waiting.repairs.wait(multihash);
-        self.driver.gate(question).map_err(|_| ReadError::Stopping)?;
-        match timeout_at(deadline, place.answer()).await {
-            Ok(Some(Repair::Done)) => Ok(()),
-            Ok(Some(Repair::Failed)) | Err(_) => Err(ReadError::NoCopy { multihash }),
-            Ok(None) => Err(ReadError::Stopping),
-        }
     }
 
     pub(crate) fn now(&self) -> Moment {

@@ -28,6 +28,7 @@ use blockraft_transport::{PeerStatus, Transport};
 use blockraft_types::{SessionId, Turn};
 use blockraft_wire::node::NotProposed;
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -251,57 +252,59 @@ impl Writer {
     }
 
     /// Follows the steps of the course until the answer.
-    async fn follow(
-        &self,
+    fn follow<'a>(
+        &'a self,
         (mut course, mut step): (WriteCourse, Step),
-        put: Option<Put<'_>>,
-    ) -> Result<Done, WriteError> {
-        // Held until the write is over.
-        let (mut _room, mut _round, mut _hold) = (None, None, None);
-        let timer = &self.put_timer;
-        loop {
-            let begun = Instant::now();
-            let ended = |stage: &Counts| {
-                if put.is_some() {
-                    stage.end(begun);
-                }
-            };
-            // The futures of rare steps are boxed, or they would enlarge the future of every put.
-            step = match step {
-                Step::Confirm => {
-                    let (confirmed, view) = Box::pin(self.confirm(put)).await;
-                    course.confirmed(confirmed, view)
-                }
-                Step::CheckCopy => course.checked(Box::pin(check_copy(put)).await),
-                Step::Admit => {
-                    _room = Some(self.admit(put).await?);
-                    ended(&timer.room);
-                    course.admitted(self.now())
-                }
-                Step::Spread(block) => {
-                    if block.bytes().len() <= SMALL_BYTES_MAX {
-                        _round = self.transfers.join(1).await;
+        put: Option<Put<'a>>,
+    ) -> BoxFuture<'a, Result<Done, WriteError>> {
+        Box::pin(async move {
+            // Held until the write is over.
+            let (mut _room, mut _round, mut _hold) = (None, None, None);
+            let timer = &self.put_timer;
+            loop {
+                let begun = Instant::now();
+                let ended = |stage: &Counts| {
+                    if put.is_some() {
+                        stage.end(begun);
                     }
-                    let name = *block.multihash();
-                    let (hold, mut open) = self.open_puts(vec![block]);
-                    let mut open = open.pop().expect("each block gets a put");
-                    let (outcome, view) = self.spread(&mut open, &name, Instant::now()).await;
-                    _hold = Some(hold);
-                    ended(&timer.copies);
-                    course.spread(outcome, view)
-                }
-                Step::Submit(request) => {
-                    let (fate, view) = self.submit(request, put, self.instant(course.deadline())).await;
-                    ended(&timer.entry);
-                    course.submitted(fate, view)
-                }
-                Step::Pause { until } => {
-                    Box::pin(self.wait_for_news(self.instant(until))).await;
-                    course.resumed(self.view())
-                }
-                Step::Answer(answer) => return answer,
-            };
-        }
+                };
+                // The futures of rare steps are boxed, or they would enlarge the future of every put.
+                step = match step {
+                    Step::Confirm => {
+                        let (confirmed, view) = Box::pin(self.confirm(put)).await;
+                        course.confirmed(confirmed, view)
+                    }
+                    Step::CheckCopy => course.checked(Box::pin(check_copy(put)).await),
+                    Step::Admit => {
+                        _room = Some(self.admit(put).await?);
+                        ended(&timer.room);
+                        course.admitted(self.now())
+                    }
+                    Step::Spread(block) => {
+                        if block.bytes().len() <= SMALL_BYTES_MAX {
+                            _round = self.transfers.join(1).await;
+                        }
+                        let name = *block.multihash();
+                        let (hold, mut open) = self.open_puts(vec![block]);
+                        let mut open = open.pop().expect("each block gets a put");
+                        let (outcome, view) = self.spread(&mut open, &name, Instant::now()).await;
+                        _hold = Some(hold);
+                        ended(&timer.copies);
+                        course.spread(outcome, view)
+                    }
+                    Step::Submit(request) => {
+                        let (fate, view) = self.submit(request, put, self.instant(course.deadline())).await;
+                        ended(&timer.entry);
+                        course.submitted(fate, view)
+                    }
+                    Step::Pause { until } => {
+                        Box::pin(self.wait_for_news(self.instant(until))).await;
+                        course.resumed(self.view())
+                    }
+                    Step::Answer(answer) => return answer,
+                };
+            }
+        })
     }
 
     async fn confirm(&self, put: Option<Put<'_>>) -> (Confirmed, View) {

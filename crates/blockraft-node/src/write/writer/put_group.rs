@@ -14,7 +14,7 @@ use blockraft_member::write_course::{CommandFate, Done, Step, WriteCourse};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Turn;
 use blockraft_wire::node::NotProposed;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use futures::{StreamExt, stream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -32,45 +32,48 @@ const TOGETHER_TIME_MAX: Duration = Duration::from_millis(100);
 
 impl Writer {
     /// Puts blocks concurrently, the first in `turn` and the others in the turns behind.
-    pub(crate) async fn put_many(
-        &self,
-        reader: &Reader,
+    pub(crate) fn put_many<'a>(
+        &'a self,
+        reader: &'a Reader,
         turn: Option<Turn>,
         blocks: Vec<Block>,
-    ) -> Vec<Result<Written, WriteError>> {
-        let begun = Instant::now();
-        let turns = (0..).map(|number| turn.map(|turn| turn.plus(number)));
-        let Some((_room, inline_bytes_max)) = self.admit_group(reader, &blocks) else {
-            let puts = stream::iter(turns.zip(blocks)).map(|(turn, block)| self.put(reader, turn, block));
-            return puts.buffered(SIDE_BY_SIDE_MAX).collect().await;
-        };
-        self.put_timer.room.end_many(begun, blocks.len());
-        let now = self.now();
-        let begin = |(turn, block): (Option<Turn>, &Block)| {
-            let (mut course, _admit) = WriteCourse::put(turn, block.clone(), false, &self.limits);
-            course.divert_above(inline_bytes_max);
-            let step = course.admitted(now);
-            (course, step)
-        };
-        let mut courses: Vec<(WriteCourse, Step)> = turns.zip(&blocks).map(begin).collect();
-        // The round and the data plane's leases last until the puts are over.
-        let (_round, _hold, mut open) = self.spread_group(&mut courses).await;
-        if !courses.iter().any(|(_, step)| matches!(step, Step::Spread(_))) {
-            self.submit_group(&mut courses, &blocks).await;
-        }
-        let answers: Vec<_> = if courses.iter().all(|(_, step)| matches!(step, Step::Answer(_))) {
-            let answer = |(_, step)| if let Step::Answer(answer) = step { Some(answer) } else { None };
-            courses.into_iter().filter_map(answer).collect()
-        } else {
-            let mut open = open.iter_mut();
-            let rest = courses.into_iter().zip(&blocks);
-            join_all(
-                rest.map(|(course, block)| self.go_on(course, open.next(), Put { block, reader, queued: None }, now)),
-            )
-            .await
-        };
-        self.put_timer.put.end_many(begun, answers.iter().flatten().count());
-        answers.into_iter().map(|answer| answer.map(|done| done.settled.into())).collect()
+    ) -> BoxFuture<'a, Vec<Result<Written, WriteError>>> {
+        Box::pin(async move {
+            let begun = Instant::now();
+            let turns = (0..).map(|number| turn.map(|turn| turn.plus(number)));
+            let Some((_room, inline_bytes_max)) = self.admit_group(reader, &blocks) else {
+                let puts = stream::iter(turns.zip(blocks)).map(|(turn, block)| self.put(reader, turn, block));
+                return puts.buffered(SIDE_BY_SIDE_MAX).collect().await;
+            };
+            self.put_timer.room.end_many(begun, blocks.len());
+            let now = self.now();
+            let begin = |(turn, block): (Option<Turn>, &Block)| {
+                let (mut course, _admit) = WriteCourse::put(turn, block.clone(), false, &self.limits);
+                course.divert_above(inline_bytes_max);
+                let step = course.admitted(now);
+                (course, step)
+            };
+            let mut courses: Vec<(WriteCourse, Step)> = turns.zip(&blocks).map(begin).collect();
+            // The round and the data plane's leases last until the puts are over.
+            let (_round, _hold, mut open) = self.spread_group(&mut courses).await;
+            if !courses.iter().any(|(_, step)| matches!(step, Step::Spread(_))) {
+                self.submit_group(&mut courses, &blocks).await;
+            }
+            let answers: Vec<_> =
+                if courses.iter().all(|(_, step)| matches!(step, Step::Answer(_))) {
+                    let answer = |(_, step)| if let Step::Answer(answer) = step { Some(answer) } else { None };
+                    courses.into_iter().filter_map(answer).collect()
+                } else {
+                    let mut open = open.iter_mut();
+                    let rest = courses.into_iter().zip(&blocks);
+                    join_all(rest.map(|(course, block)| {
+                        self.go_on(course, open.next(), Put { block, reader, queued: None }, now)
+                    }))
+                    .await
+                };
+            self.put_timer.put.end_many(begun, answers.iter().flatten().count());
+            answers.into_iter().map(|answer| answer.map(|done| done.settled.into())).collect()
+        })
     }
 
     /// Room for all blocks, and the present length limit for inlining. `None` unless the blocks are new and small,

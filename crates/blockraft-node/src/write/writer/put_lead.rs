@@ -7,51 +7,55 @@ use blockraft_catalog::AnyCommand;
 use blockraft_member::write_course::Done;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Turn;
-use futures::future::{join, try_join_all};
+use futures::future::{BoxFuture, join, try_join_all};
 use tokio::sync::Notify;
 
 use super::{Put, Writer};
 use crate::read::reader::Reader;
+
+type PutsAndCommand = (Result<(), WriteError>, Option<Result<Done, WriteError>>);
 
 impl Writer {
     /// Puts blocks from `turn` on, and carries out a command in the turn behind them. Mostly the command shares the entry
     /// of the last put, but the command may be applied without a put, or before.
     ///
     /// Returns the first error of a put, and the result of the command, unless that error came before the command began.
-    pub(crate) async fn put_all_before(
-        &self,
-        reader: &Reader,
+    pub(crate) fn put_all_before<'a>(
+        &'a self,
+        reader: &'a Reader,
         turn: Turn,
-        blocks: &[Block],
+        blocks: &'a [Block],
         command: AnyCommand,
-    ) -> (Result<(), WriteError>, Option<Result<Done, WriteError>>) {
-        let signals: Vec<Notify> = blocks.iter().map(|_| Notify::new()).collect();
-        let (mut puts, mut turn) = (Vec::new(), turn);
-        for (block, signal) in blocks.iter().zip(&signals) {
-            // The command would find a present block even after a failed put, and the copies may be damaged.
-            let queued = (!reader.sees(block.multihash())).then_some(signal);
-            puts.push(async move {
-                self.perform(Some(turn), Put { block, reader, queued }).await.map(|_| signal.notify_one())
-            });
-            turn = turn.plus(1);
-        }
-        let mut puts = pin!(try_join_all(puts));
-        let queued = async {
-            for signal in &signals {
-                signal.notified().await;
+    ) -> BoxFuture<'a, PutsAndCommand> {
+        Box::pin(async move {
+            let signals: Vec<Notify> = blocks.iter().map(|_| Notify::new()).collect();
+            let (mut puts, mut turn) = (Vec::new(), turn);
+            for (block, signal) in blocks.iter().zip(&signals) {
+                // The command would find a present block even after a failed put, and the copies may be damaged.
+                let queued = (!reader.sees(block.multihash())).then_some(signal);
+                puts.push(async move {
+                    self.perform(Some(turn), Put { block, reader, queued }).await.map(|_| signal.notify_one())
+                });
+                turn = turn.plus(1);
             }
-        };
-        let next = self.run_without_room(Some(turn), command);
-        tokio::select! {
-            biased;
-            put = &mut puts => match put {
-                Ok(_) => (Ok(()), Some(next.await)),
-                Err(error) => (Err(error), None),
-            },
-            () = queued => {
-                let (put, done) = join(puts, next).await;
-                (put.map(drop), Some(done))
+            let mut puts = pin!(try_join_all(puts));
+            let queued = async {
+                for signal in &signals {
+                    signal.notified().await;
+                }
+            };
+            let next = self.run_without_room(Some(turn), command);
+            tokio::select! {
+                biased;
+                put = &mut puts => match put {
+                    Ok(_) => (Ok(()), Some(next.await)),
+                    Err(error) => (Err(error), None),
+                },
+                () = queued => {
+                    let (put, done) = join(puts, next).await;
+                    (put.map(drop), Some(done))
+                }
             }
-        }
+        })
     }
 }

@@ -1,0 +1,99 @@
+//! Reads, checks and repairs this node's copy of a block.
+
+use blockraft_blocks::store::Lookup;
+use blockraft_blocks::{Block, Multihash, VouchedBlock};
+use blockraft_exchange::Input;
+use futures::future::BoxFuture;
+use tokio::time::{Instant, timeout_at};
+
+use crate::plane::group_gate::Inputs;
+use crate::read::read_error::ReadError;
+use crate::read::reader::Reader;
+use crate::waiting::Repair;
+
+impl Reader {
+    /// The good copy here, if any.
+    pub(crate) fn copy(
+        &self,
+        multihash: Multihash,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Option<Block>, ReadError>> {
+        Box::pin(async move {
+            if let Some(block) = self.inline.get(&multihash) {
+                return Ok(Some(block));
+            }
+            match timeout_at(deadline, self.blocks.get(multihash)).await {
+                Ok(Ok(Lookup::Present(block))) => Ok(Some(block)),
+                Ok(Ok(Lookup::Damaged)) => {
+                    self.scrub.send_modify(|scrub| scrub.found_by_read(multihash));
+                    Ok(self.inline.get(&multihash))
+                }
+                // Between the two looks the block may have gone from the log's memory into the store.
+                Ok(Ok(Lookup::Absent)) => Ok(self.inline.get(&multihash)),
+                Ok(Err(error)) => Err(ReadError::Storage { what: error.to_string() }),
+                Err(_) => Err(ReadError::NoCopy { multihash }),
+            }
+        })
+    }
+
+    /// Whether the copy can be read and has the right checksum; never, if the store keeps no checksums.
+    pub(crate) async fn reads_copy(&self, multihash: Multihash) -> bool {
+        let Some(store) = self.blocks.vouched() else { return false };
+        matches!(store.is_intact(multihash).await, Ok(true))
+    }
+
+    /// See [`Node::has_intact_copies`](crate::Node::has_intact_copies).
+    pub(crate) fn has_intact_copies<'a>(&'a self, multihashes: &'a [Multihash]) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let Ok(_place) = self.checks.try_acquire() else { return false };
+            let deadline = self.deadline();
+            if !self.rows_of(multihashes, deadline).await.is_ok_and(|rows| rows.value.iter().all(Option::is_some)) {
+                return false;
+            }
+            for multihash in multihashes {
+                if timeout_at(deadline, self.reads_copy(*multihash)).await != Ok(true) {
+                    return false;
+                }
+            }
+            true
+        })
+    }
+
+    /// The copy here, if the store keeps checksums and the copy's checksum is right. Otherwise [`copy`](Self::copy)
+    /// finds the cause.
+    pub(crate) fn vouched_copy(&self, multihash: Multihash, deadline: Instant) -> BoxFuture<'_, Option<VouchedBlock>> {
+        Box::pin(async move {
+            if let Some(block) = self.inline.get_vouched(&multihash) {
+                return Some(block);
+            }
+            timeout_at(deadline, self.blocks.vouched()?.get_vouched(multihash)).await.ok()?.ok()?
+        })
+    }
+
+    pub(crate) fn repair(
+        &self,
+        multihash: Multihash,
+        length: u32,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), ReadError>> {
+        Box::pin(async move {
+            self.await_repair(multihash, Input::Repair { name: multihash, length }.into(), deadline).await
+        })
+    }
+
+    /// Begins a repair with `question`, and waits for its end.
+    pub(super) async fn await_repair(
+        &self,
+        multihash: Multihash,
+        question: Inputs,
+        deadline: Instant,
+    ) -> Result<(), ReadError> {
+        let mut place = self.waiting.repairs.wait(multihash);
+        self.driver.gate(question).map_err(|_| ReadError::Stopping)?;
+        match timeout_at(deadline, place.answer()).await {
+            Ok(Some(Repair::Done)) => Ok(()),
+            Ok(Some(Repair::Failed)) | Err(_) => Err(ReadError::NoCopy { multihash }),
+            Ok(None) => Err(ReadError::Stopping),
+        }
+    }
+}
