@@ -100,9 +100,10 @@ impl Work {
     /// The state of the work, whose request was answered with `begun`.
     fn state(self, begun: &BucketStatus, now: &BucketStatus) -> State {
         match self {
+            // After a takeover or a move, a completed detach also changes the reported prefix.
+            Self::Detach if now.phase == BucketPhase::None => State::Done,
             _ if now.folder != begun.folder => State::Ended("the cluster has another bucket now"),
             Self::Detach => match now.phase {
-                BucketPhase::None => State::Done,
                 BucketPhase::Detaching => State::UnderWay,
                 _ => State::Ended("`blockraft bucket attach` has cancelled it"),
             },
@@ -185,6 +186,14 @@ mod tests {
         (status.phase, status.checkpoint_wanted, status.checkpoint_done) = (phase, wanted, done);
         (status.purge_wanted, status.purge_done) = (wanted, done);
         status
+    }
+
+    #[test]
+    fn a_detach_is_done_once_there_is_no_bucket_whatever_the_prefix_was() {
+        let mut begun = status(BucketPhase::Detaching, 0, 0);
+        begun.folder = "/inherited".to_owned();
+        assert_eq!(Work::Detach.state(&begun, &status(BucketPhase::None, 0, 0)), State::Done);
+        assert!(matches!(Work::Detach.state(&begun, &status(BucketPhase::Detaching, 0, 0)), State::Ended(_)));
     }
 
     #[test]
