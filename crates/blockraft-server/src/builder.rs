@@ -16,7 +16,7 @@ use blockraft_node::BucketOpener;
 use blockraft_node::swarm::SwarmOpener;
 use blockraft_transport::Transport;
 use tokio::sync::watch;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::assembly::assemble;
 use crate::bucket::key_file::KeyFile;
@@ -253,7 +253,15 @@ impl ServerBuilder {
             Some(file) => Some(file.clone()),
             None => location::settings_file(found.as_ref().unwrap_or(&self.dir)).or_kind(ErrorKind::Configuration)?,
         };
-        let loaded = self.overrides.over(file.as_deref()).or_kind(ErrorKind::Configuration)?;
+        let mut loaded = self.overrides.over(file.as_deref()).or_kind(ErrorKind::Configuration)?;
+        if self.settings_file.is_none() {
+            let expected = file.clone().unwrap_or_else(|| self.dir.join(location::SETTINGS));
+            for ignored in location::ignored_settings_files(&self.dir, file.as_deref()) {
+                let advice = format!("move its settings to {}, or name it with --config", expected.display());
+                warn!(file = %ignored.display(), advice, "settings_file_ignored");
+                loaded.report.warnings.push(format!("{} is not read; {advice}", ignored.display()));
+            }
+        }
         if found.is_none() && self.plan.is_none() && !self.creates {
             return Err(ErrorKind::Missing.because(DataDirError::Missing { path: self.dir.clone() }));
         }
@@ -285,6 +293,9 @@ impl ServerBuilder {
         let Some(address) = expected.map(|expected| settings.listen_for(expected)) else { return Ok(report) };
         report.set_default("listen", address);
         let is_lone = self.plan.is_none() && data_dir.is_none_or(location::is_lone);
+        if self.has_standard_ports && is_lone {
+            report.warnings.extend(disabled_kubo_addresses(&beside, address));
+        }
         if self.has_standard_ports && is_lone && leaves_kubo_addresses(&beside, address) {
             report.set_default("http_api", KUBO_ADDRESSES.api);
             report.set_default("http_gateway", KUBO_ADDRESSES.gateway);
@@ -317,7 +328,7 @@ impl ServerBuilder {
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.node.clone(), assembled.quic.local_address());
         let follower = Follower::start(&node, known, denylist.clone()).await;
-        let hosts = follower.hosts();
+        let (hosts, lacks_gateway) = (follower.hosts(), follower.lacks_gateway());
         node.set_scrub_policy(beside.scrub);
         node.set_inline_under_load(beside.inline_under_load);
 
@@ -334,6 +345,9 @@ impl ServerBuilder {
         if let Some(file) = denylist_file {
             supervisor.tasks.spawn("denylist", file.keep(denylist.clone()));
         }
+        if self.has_standard_ports && is_lone {
+            disabled_kubo_addresses(&beside, address).for_each(|advice| warn!(advice, "http_default_port_off"));
+        }
         let is_default = self.has_standard_ports && leaves_kubo_addresses(&beside, address) && is_lone;
         let listening = async {
             // First, so that no request meets the node without its swarm.
@@ -344,6 +358,7 @@ impl ServerBuilder {
             let http = http_server::start(&node, &beside, denylist, hosts, is_default).await;
             let http = http.or_kind(ErrorKind::Network)?;
             supervisor.http = http.threads;
+            lacks_gateway.send_replace(http.gateway.is_none());
             Ok((http.api, http.gateway))
         };
         let listening: Result<_, ServerError> = listening.await;
@@ -363,6 +378,15 @@ impl ServerBuilder {
 /// Whether the settings leave a lone node at `address` its default addresses for HTTP.
 fn leaves_kubo_addresses(beside: &Beside, address: SocketAddr) -> bool {
     !beside.names_http && address == LONE_ADDRESS
+}
+
+/// A warning for each default HTTP address that a single node at `address` loses because of another HTTP setting.
+fn disabled_kubo_addresses(beside: &Beside, address: SocketAddr) -> impl Iterator<Item = String> {
+    let defaults = [("http_api", KUBO_ADDRESSES.api), ("http_gateway", KUBO_ADDRESSES.gateway)].into_iter();
+    let is_affected = beside.names_http && address == LONE_ADDRESS;
+    defaults.filter(move |(key, _)| is_affected && beside.unset_http_addresses.contains(key)).map(|(key, default)| {
+        format!("{key} is off, because other HTTP settings disable its default; set it to \"{default}\" or \"off\"")
+    })
 }
 
 /// Locks a data directory that may be served, and brings the volume around it up to date with the plan.

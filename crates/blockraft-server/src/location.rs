@@ -47,6 +47,16 @@ pub(crate) fn settings_file(dir: &Path) -> Result<Option<PathBuf>, anyhow::Error
     Ok(files.pop())
 }
 
+/// The settings files in the working directory and beside `dir` that a node doesn't read, since it reads `used`.
+pub(crate) fn ignored_settings_files(dir: &Path, used: Option<&Path>) -> Vec<PathBuf> {
+    let used = used.and_then(|file| file.canonicalize().ok());
+    let nearby = [PathBuf::from(SETTINGS), dir.join("..").join(SETTINGS)];
+    let mut files: Vec<_> = nearby.iter().filter_map(|file| file.canonicalize().ok()).collect();
+    files.dedup();
+    files.retain(|file| Some(file) != used.as_ref());
+    files
+}
+
 /// The distinct files called `name` in `dir` and the folders around it, the innermost first.
 ///
 /// `dir` is the data directory, or else the named folder.

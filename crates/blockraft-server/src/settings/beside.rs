@@ -20,6 +20,8 @@ pub(crate) struct Beside {
     /// Whether the file has a setting for HTTP beside version and denylist. Otherwise a lone node uses the default
     /// addresses.
     pub(crate) names_http: bool,
+    /// Those of `http_api` and `http_gateway` that were not given.
+    pub(crate) unset_http_addresses: Vec<&'static str>,
     /// The address of the HTTP API, with the RPC of Kubo, health and metrics.
     pub(crate) http_api: Option<SocketAddr>,
     /// The web pages that may use the RPC.
@@ -110,6 +112,7 @@ impl Beside {
             names_http: given
                 .iter()
                 .any(|key| key.starts_with("http_") && !["http_kubo_version", "http_denylist"].contains(key)),
+            unset_http_addresses: ["http_api", "http_gateway"].into_iter().filter(|key| !given.contains(key)).collect(),
             http_api: keys.http_api.get_or_insert(Endpoint::Off).address(),
             http_gateway: keys.http_gateway.get_or_insert(Endpoint::Off).address(),
             http_certificate: path(&mut keys.http_certificate),
