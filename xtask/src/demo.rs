@@ -131,5 +131,4 @@ fn sources_of_dependencies(workspace: &Workspace) -> Result<PathBuf> {
     }
 }
 
-const NEXT: &str =
-    "Next: `target/debug/blockraft dev` starts a cluster that you can use; docs/tutorial.md shows how.";
+const NEXT: &str = "Next: `target/debug/blockraft dev` starts a cluster that you can use; docs/tutorial.md shows how.";

@@ -22,6 +22,7 @@ pub mod advice;
 pub mod apt;
 pub mod cache;
 pub mod janitor;
+pub mod kubo;
 pub mod live;
 pub mod process;
 pub mod runtimes;

@@ -52,7 +52,7 @@ use crate::bench::imports::Imports;
 use crate::bench::jobs::Jobs;
 use crate::bench::row::{Row, table};
 use crate::bench::stage::Stage;
-use crate::clients::kubo::{self, Kubo};
+use crate::clients::kubo;
 
 /// Benchmark a cluster, and compare it with baselines on the same machine
 #[derive(Debug, Args)]
@@ -247,7 +247,7 @@ impl Bench {
             self.compare.fetch()?;
         }
         if self.wants(Part::Jobs) {
-            Kubo::install()?.context(kubo::LACKING)?;
+            kubo::install()?.context(kubo::LACKING)?;
         }
         Network::enter_hosts()
     }

@@ -6,9 +6,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+pub(crate) use xtask::kubo::{LACKING, VERSION, install};
 use xtask::live::network::Network;
 use xtask::live::server::Server;
-use xtask::{cache, process};
+use xtask::process;
 
 use crate::clients::script;
 
@@ -20,22 +21,6 @@ pub(crate) struct Kubo {
 }
 
 impl Kubo {
-    /// Installs Kubo once per machine, and returns the program. `None` without micromamba.
-    pub(crate) fn install() -> Result<Option<PathBuf>> {
-        let _lock = cache::lock("kubo")?;
-        let folder = cache::folder()?.join(format!("kubo-{VERSION}"));
-        let program = folder.join("bin/ipfs");
-        if !program.is_file() {
-            if !process::exists("micromamba") {
-                return Ok(None);
-            }
-            let mut create = Command::new("micromamba");
-            create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"]);
-            process::run(create.arg(&folder).arg(format!("kubo={VERSION}")), TIME_MAX)?;
-        }
-        Ok(Some(program))
-    }
-
     /// Installs Kubo, and creates `repository`. `None` without micromamba.
     pub(crate) fn prepare(repository: &Path) -> Result<Option<Self>> {
         Self::prepare_with(repository, "test")
@@ -43,7 +28,7 @@ impl Kubo {
 
     /// As [`prepare`](Self::prepare), with Kubo's `profiles`, separated by commas.
     pub(crate) fn prepare_with(repository: &Path, profiles: &str) -> Result<Option<Self>> {
-        let Some(program) = Self::install()? else { return Ok(None) };
+        let Some(program) = install()? else { return Ok(None) };
         let kubo = Self { program, repository: repository.to_owned() };
         process::capture(kubo.offline().args(["init", "--empty-repo", "--profile", profiles]))?;
         Ok(Some(kubo))
@@ -113,7 +98,4 @@ pub(crate) fn output(command: Command) -> Result<String> {
     Ok(ended.output.trim().to_owned())
 }
 
-pub(crate) const LACKING: &str = "micromamba is needed to install Kubo from conda-forge";
-
-pub(crate) const VERSION: &str = "0.40.1";
 const TIME_MAX: Duration = Duration::from_secs(20 * 60);
