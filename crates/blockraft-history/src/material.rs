@@ -45,6 +45,7 @@ pub fn overlapping_blocks(seed: u64, count: usize, bytes: usize) -> Vec<Block> {
     Block::hash_many(HashCode::Sha2_256, starts.map(|start| buffer.slice(start..start + bytes)))
 }
 
+/// The bytes of block `number` of a seed.
 pub fn content(seed: u64, number: u64, bytes: usize) -> Vec<u8> {
     let mut content = vec![0; bytes];
     generator(seed ^ number.rotate_left(32), number).fill_bytes(&mut content);

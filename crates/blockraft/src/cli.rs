@@ -5,8 +5,10 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap_complete::Shell;
 use tracing_subscriber::EnvFilter;
 
+use crate::aliases::with_aliases;
 use crate::commands::add::AddArguments;
 use crate::commands::authority::AuthorityCommand;
 use crate::commands::backup::BackupCommand;
@@ -16,6 +18,7 @@ use crate::commands::cat::CatArguments;
 use crate::commands::client::ClientCommand;
 use crate::commands::config::ConfigCommand;
 use crate::commands::dag::DagCommand;
+use crate::commands::dev::DevArguments;
 use crate::commands::export::ExportArguments;
 use crate::commands::files::FilesArguments;
 use crate::commands::gc::GcArguments;
@@ -65,58 +68,60 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Form a new cluster: an identity and a data directory for each member, and a folder for clients
+    /// Run a local cluster of three nodes, with the web page, RPC and gateway
+    Dev(DevArguments),
+    /// Create a cluster: a data directory for each member, and client credentials
     Init(InitArguments),
-    /// Make the secret with which members form a cluster on empty volumes
+    /// Create the secret from which members bootstrap a cluster on empty volumes
     Secret(SecretArguments),
-    /// Run one node until told to stop; without a cluster, a lone node
+    /// Run one member of a cluster, or a single node
     Serve(ServeArguments),
     /// Change settings for all members, or show and check those of one node
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Put files, or standard input, as blocks and print their CIDs
+    /// Store files or standard input as raw blocks, and print their CIDs
     Put(PutArguments),
-    /// Get blocks, or write a file or folder to the disk
+    /// Download raw blocks (CID), or a file or directory (CID/)
     Get(GetArguments),
-    /// Say whether blocks are present
+    /// Check whether blocks exist
     Has(HasArguments),
-    /// Say how long blocks are
+    /// Print the sizes of blocks
     Stat(StatArguments),
     /// Delete blocks
     Rm(RmArguments),
     /// List all blocks
     Ls(LsArguments),
-    /// Keep blocks from being deleted or collected, with everything below them
+    /// Protect content from deletion and garbage collection
     #[command(subcommand)]
     Pin(PinCommand),
-    /// Give CIDs names that stay while the CIDs change
+    /// Manage references: mutable names for CIDs, with a history
     #[command(subcommand)]
     Ref(RefCommand),
     /// Publish references as IPNS names, and resolve names
     #[command(subcommand)]
     Name(NameCommand),
-    /// Make, copy and list the keys of IPNS names
+    /// Create, import, export and list IPNS keys
     #[command(subcommand)]
     Key(KeyCommand),
-    /// Count the blocks that no pin covers, or remove them
+    /// Count unpinned blocks, or remove them (garbage collection)
     Gc(GcArguments),
-    /// List or end the open imports, which keep the blocks of uploads from `gc`
+    /// List or end uploads in progress, whose blocks are protected from `gc`
     #[command(subcommand)]
     Imports(ImportsCommand),
-    /// Add files and folders, with the CIDs of `ipfs add`
+    /// Add files and directories, with the CIDs of `ipfs add --cid-version=1`
     Add(AddArguments),
     /// Write a file, or a part of it, to standard output
     Cat(CatArguments),
-    /// List a folder
+    /// List a directory
     Files(FilesArguments),
-    /// Put the blocks of CAR files
+    /// Import CAR files, or migrate from Kubo or IPFS Cluster
     Import(ImportArguments),
-    /// Write a file, a folder or another graph as a CAR file to standard output
+    /// Write a file, a directory or another DAG to standard output as a CAR file
     Export(ExportArguments),
-    /// Show and make blocks of structured data
+    /// Read and write IPLD data
     #[command(subcommand)]
     Dag(DagCommand),
-    /// Show how every node of the cluster is doing
+    /// Show the health of the cluster and the state of each node
     Status(StatusArguments),
     /// Check every copy of every block now, and repair bad copies from other members
     Scrub(ScrubArguments),
@@ -125,31 +130,43 @@ pub(crate) enum Command {
     /// Show and change the members of the cluster
     #[command(subcommand)]
     Members(MembersCommand),
-    /// Make, check and restore backups in a folder or an S3 bucket
+    /// Create, verify and restore backups in a directory or an S3 bucket
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Keep the bulk of the blocks in an S3 bucket, with the local disks as a cache
+    /// Manage tiered storage: blocks in an S3 bucket, with the local disks as a cache
     #[command(subcommand)]
     Bucket(BucketCommand),
-    /// Make and renew certificates for clients
+    /// Create and renew client credentials
     #[command(subcommand)]
     Client(ClientCommand),
-    /// Make, list and remove tokens for programs on other machines that use HTTPS
+    /// Create, list and revoke tokens for the HTTP APIs
     #[command(subcommand)]
     Token(TokenCommand),
-    /// Set the quotas and rights of users, and list their usage
+    /// Set the quotas and rights of owners (tenants), and list their usage
     #[command(subcommand)]
     Owner(OwnerCommand),
-    /// Refuse the keys of stolen machines and client folders
+    /// Revoke the keys of lost or stolen machines and client credentials
     #[command(subcommand)]
     LostKey(LostKeyCommand),
-    /// Replace the authority that signs certificates
+    /// Rotate the certificate authority (CA)
     #[command(subcommand)]
     Authority(AuthorityCommand),
-    /// Make the data directory of an invited node, for `serve`
+    /// Create the data directory of an invited node
     Join(JoinArguments),
-    /// Go on with one stopped node when a majority of the voters is permanently lost; may lose data
+    /// Force a new cluster from one surviving node after permanent quorum loss; may lose data
     Recover(RecoverArguments),
+    /// Print the completion script for a shell
+    #[command(after_help = COMPLETIONS_HELP)]
+    Completions {
+        /// The shell that will read the script
+        #[arg(ignore_case = true)]
+        shell: Shell,
+    },
+}
+
+/// All commands for users, with their aliases.
+pub(crate) fn program() -> clap::Command {
+    with_aliases(Cli::command())
 }
 
 /// What the command line asks for.
@@ -173,7 +190,7 @@ impl Asked {
     pub(crate) fn parse(line: &[OsString]) -> Result<Self, clap::Error> {
         let folder = Arg::new("DIR").required(true).value_parser(clap::value_parser!(PathBuf));
         let manual = clap::Command::new(WRITE_MANUAL).hide(true).arg(folder);
-        let mut program = variables::with_rules(with_groups(Cli::command()).subcommand(manual));
+        let mut program = variables::with_rules(with_groups(program()).subcommand(manual));
         let matches = program.try_get_matches_from_mut(line).map_err(without_secrets);
         let matches = matches.map_err(|refusal| ipfs_habits::explain(&program, line, &refusal).unwrap_or(refusal))?;
         if let Some((WRITE_MANUAL, arguments)) = matches.subcommand()
@@ -228,44 +245,48 @@ fn trace_filter(told: Option<&str>, otherwise: &str) -> EnvFilter {
 /// The hidden command for those who make packages.
 const WRITE_MANUAL: &str = "write-manual";
 
+const COMPLETIONS_HELP: &str = "\
+Examples:
+  source <(blockraft completions bash)      in ~/.bashrc
+  source <(blockraft completions zsh)       in ~/.zshrc, after compinit
+  blockraft completions fish | source       in ~/.config/fish/config.fish";
+
 const AFTER_HELP: &str = "\
 Examples:
-  blockraft serve                        a lone node, in ./blockraft-data
-  echo hello | blockraft put             put standard input as a block, print its CID
-  blockraft get bafkrei… > hello.txt     get it back
-  blockraft status                       how the cluster is doing
-  blockraft help add                     the options of a command";
+  blockraft dev                          start a local cluster of three nodes
+  blockraft serve                        start a single node, in ./blockraft-data
+  blockraft add photos                   add a directory and print its CID
+  blockraft cat CID/notes.txt            print one of its files
+  blockraft get CID/ -o photos-again     download the whole directory
+  blockraft status                       show the health of the cluster
+  blockraft help add                     show the options of a command";
 
 const AFTER_LONG_HELP: &str = "\
 Examples:
-  blockraft serve                        a lone node, in ./blockraft-data
-  echo hello | blockraft put             put standard input as a block, print its CID
-  blockraft get bafkrei… > hello.txt     get it back
-  blockraft add photos                   a folder, with the CIDs of `ipfs add`
-  blockraft get bafybei…/may/1.jpg       a file of it, back on the disk
-  blockraft put --recursive photos       every file below a folder, a block each
-  blockraft put --chunk 1MiB movie.mkv   a long file, cut into blocks
-  blockraft ls --json                    all blocks, an object per line
-  blockraft status                       how the cluster is doing
-  blockraft help add                     the options of a command
+  blockraft dev                          start a local cluster of three nodes
+  blockraft serve                        start a single node, in ./blockraft-data
+  blockraft add photos                   add a directory and print its CID
+  blockraft cat CID/notes.txt            print one of its files
+  blockraft get CID/ -o photos-again     download the whole directory
+  blockraft status                       show the health of the cluster
+  blockraft help add                     show the options of a command
 
-A cluster of three on one machine:
-  blockraft init --dir cluster
-  blockraft serve --data cluster/node-1      (and node-2 and node-3, each in a terminal of its own)
-  export BLOCKRAFT_CLIENT=cluster/client
-  blockraft status
+Commands find the cluster through its client credentials: the directory in --client or BLOCKRAFT_CLIENT, by default \
+./blockraft-data/client.
 
 Exit codes:
-  0    done
-  1    failed: nothing was done, or not all of it
-  2    the command line can't be understood
-  3    absent: at least one block that the command needs is missing
-  4    outcome unknown: a change got no answer in time, and may take effect or have done so
+  0    success
+  1    the command failed, completely or in part
+  2    the command line is invalid
+  3    at least one block that the command needs is missing
+  4    outcome unknown: a write timed out, and may or may not take effect
   5    no member of the cluster can be reached, or the client's own certificate isn't valid now
   6    serve: the node was permanently removed from its cluster
-  7    serve: the data directory was rolled back, as by restoring an old copy; replace the node
-  141  whoever read the output has gone away
-Of several, the first of 4, 5, 1, 3 counts.
+  7    serve: the data directory was rolled back, for example to an old copy; replace the node
+  8    status --check: the cluster is degraded
+  9    status --check: the cluster has no quorum
+  141  the output pipe was closed
+If several apply, the order of precedence is 4, 5, 1, 3.
 
 With --json, each line of standard output is one object with the fields that each command's --help names. Fields may \
 be added; none will change its meaning. Errors go to standard error, as text.";

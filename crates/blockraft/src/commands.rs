@@ -13,6 +13,7 @@ pub(crate) mod client;
 pub(crate) mod cluster_config;
 pub(crate) mod config;
 pub(crate) mod dag;
+pub(crate) mod dev;
 pub(crate) mod export;
 pub(crate) mod files;
 pub(crate) mod full_disks;

@@ -30,13 +30,14 @@ pub(crate) const HELP_COLUMNS_MAX: usize = 100;
 
 /// Headings and their commands, in the order of the help. Every command is in exactly one group.
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Run a node", &["serve", "config", "secret", "init", "join"]),
-    ("Files and graphs", &["add", "get", "cat", "files", "import", "export", "dag"]),
+    ("Run a node", &["dev", "serve", "config", "secret", "init", "join"]),
+    ("Files and DAGs", &["add", "get", "cat", "files", "import", "export", "dag"]),
     ("Single blocks", &["put", "has", "stat", "ls", "rm"]),
-    ("Keep and collect", &["pin", "ref", "gc", "imports"]),
+    ("Pins and garbage collection", &["pin", "ref", "gc", "imports"]),
     ("IPNS names", &["name", "key"]),
     ("Operate a cluster", &["status", "members", "scrub", "backup", "bucket", "bench", "recover"]),
     ("Access and certificates", &["client", "token", "owner", "lost-key", "authority"]),
+    ("Shell", &["completions"]),
 ];
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use std::{fs, io};
+use std::{fs, io, thread};
 
 use blockraft_client::Client;
 use futures::StreamExt;
@@ -57,6 +57,14 @@ pub(crate) fn terminate_at_hang_up() -> Result<(), Failure> {
         }
     });
     Ok(())
+}
+
+/// Stops a node as SIGTERM does when its standard input closes.
+pub(crate) fn terminate_at_end_of_input() {
+    thread::spawn(|| {
+        let _closed_or_unreadable = io::copy(&mut io::stdin(), &mut io::sink());
+        let _unknown_signal = raise(SIGTERM);
+    });
 }
 
 fn listen(is_fatal: Arc<AtomicBool>) -> io::Result<oneshot::Receiver<i32>> {

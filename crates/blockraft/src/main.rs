@@ -1,5 +1,6 @@
-//! The program `blockraft`: form a cluster, run a node, and use a cluster from the command line.
+//! The program `blockraft`: create a cluster, run a node, and use a cluster from the command line.
 
+mod aliases;
 mod cli;
 mod commands;
 mod connection;
@@ -11,6 +12,7 @@ mod ipfs_habits;
 mod keeping;
 mod key_file;
 mod kubo_keys;
+mod local_http;
 mod manual;
 mod member_name;
 mod migration;
@@ -36,7 +38,6 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
 
-use clap::CommandFactory;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Asked, Cli, Command};
@@ -65,7 +66,7 @@ fn main() -> ExitCode {
 }
 
 fn write_manual(folder: &Path) -> ExitCode {
-    let Err(error) = manual::write(&Cli::command(), folder) else { return exit::Exit::Done.into() };
+    let Err(error) = manual::write(&cli::program(), folder) else { return exit::Exit::Done.into() };
     let failure = Failure::failed(format_args!("writing the manual to {}", folder.display()), &error);
     Output::new(Format::Text).report(&failure);
     failure.exit.into()
@@ -77,6 +78,9 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
         Command::Secret(arguments) => return commands::secret::run(&arguments, output),
         Command::Join(arguments) => return commands::join::run(&arguments, output),
         Command::Client(command) => return commands::client::run(&command, output),
+        Command::Completions { shell } => {
+            return output.bytes(&manual::completions(cli::program(), shell)).map(|()| exit::Exit::Done);
+        }
         command => command,
     };
     let runtime = runtime(&command);
@@ -84,9 +88,14 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
     let waits = matches!(command, Command::Serve(_));
     let ended = runtime.block_on(async {
         match command {
-            Command::Init(_) | Command::Secret(_) | Command::Join(_) | Command::Client(_) => {
+            Command::Init(_)
+            | Command::Secret(_)
+            | Command::Join(_)
+            | Command::Client(_)
+            | Command::Completions { .. } => {
                 unreachable!("they have returned already")
             }
+            Command::Dev(arguments) => commands::dev::run(&arguments, output).await,
             Command::Serve(arguments) => commands::serve::run(arguments, output).await,
             Command::Config(command) => commands::config::run(&command, output).await,
             Command::Put(arguments) => commands::put::run(arguments, output).await,

@@ -1,4 +1,4 @@
-//! Writes the man pages and shell completions, for packages of the program.
+//! Writes the man pages and shell completions.
 
 use std::fs;
 use std::io;
@@ -28,6 +28,13 @@ pub(crate) fn write(command: &Command, folder: &Path) -> io::Result<()> {
     write_pages(&command, &pages)
 }
 
+/// The completion script for one shell.
+pub(crate) fn completions(mut command: Command, shell: Shell) -> Vec<u8> {
+    let (name, mut script) = (command.get_name().to_owned(), Vec::new());
+    clap_complete::generate(shell, &mut command, name, &mut script);
+    script
+}
+
 fn write_pages(command: &Command, folder: &Path) -> io::Result<()> {
     let notes = command.get_after_long_help().or(command.get_after_help()).map(ToString::to_string);
     let without_notes = command.clone().after_help(Resettable::Reset).after_long_help(Resettable::Reset);
@@ -51,5 +58,7 @@ fn render_notes(notes: &str, page: &mut Vec<u8>) -> io::Result<()> {
     section.control("fi", []).to_writer(page)
 }
 
+#[cfg(test)]
+mod reference;
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,24 @@
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 
 use super::*;
 
 #[test]
 fn the_command_line_is_consistent() {
-    Cli::command().debug_assert();
+    cli::program().debug_assert();
+}
+
+#[test]
+fn both_spellings_of_list_and_remove_mean_the_same() {
+    let parsed = |line: &str| {
+        let words: Vec<_> = ["blockraft"].into_iter().chain(line.split(' ')).map(Into::into).collect();
+        format!("{:?}", Asked::parse(&words).expect(line))
+    };
+    for command in ["members", "client", "pin", "token", "owner", "ref", "key", "config", "imports", "lost-key"] {
+        assert_eq!(parsed(&format!("{command} ls")), parsed(&format!("{command} list")));
+    }
+    for command in ["members", "token", "owner", "ref"] {
+        assert_eq!(parsed(&format!("{command} rm db")), parsed(&format!("{command} remove db")));
+    }
 }
 
 #[test]
@@ -81,5 +95,14 @@ fn no_help_names_a_release_by_its_commit() {
         command = command.mut_args(|argument| argument.hide_env(true));
         let help = command.render_long_help().to_string();
         assert!(!names_a_commit(&help), "{help}");
+    }
+}
+
+#[test]
+fn out_and_output_are_the_same_option() {
+    let invite = "members invite --address 127.0.0.1:4001";
+    for command in ["get bafkqaaa", "key export site", "secret", "client issue app", "members renew 2", invite] {
+        let parsed = |option| Cli::try_parse_from(format!("blockraft {command} {option} file").split(' ')).unwrap();
+        assert_eq!(format!("{:?}", parsed("--out")), format!("{:?}", parsed("--output")));
     }
 }

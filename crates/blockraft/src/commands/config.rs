@@ -14,7 +14,7 @@ pub(crate) enum ConfigCommand {
     /// Print the settings that `serve` would use with these options and variables, and their sources
     #[command(long_about = None, after_help = SHOW_HELP)]
     Show(ServeArguments),
-    /// Try the settings, and the files that they name, as `serve` would; changes nothing
+    /// Validate the settings and the files that they name, without starting the node
     #[command(long_about = None, after_help = CHECK_HELP)]
     Check(ServeArguments),
     #[command(flatten)]
@@ -22,19 +22,24 @@ pub(crate) enum ConfigCommand {
 }
 
 pub(crate) async fn run(command: &ConfigCommand, output: &mut Output) -> Result<Exit, Failure> {
-    let report = match command {
-        ConfigCommand::Show(arguments) => Start::of(arguments)?.builder().read_settings(),
-        ConfigCommand::Check(arguments) => Start::of(arguments)?.builder().check_settings(),
+    let start = match command {
+        ConfigCommand::Show(arguments) | ConfigCommand::Check(arguments) => Start::of(arguments)?,
         ConfigCommand::Cluster(command) => return cluster_config::run(command, output).await,
     };
+    let shows = matches!(command, ConfigCommand::Show(_));
+    let report = if shows { start.builder().read_settings() } else { start.builder().check_settings() };
     let report = report.map_err(|error| Failure::failed("reading the settings", &error))?;
     report.warnings.iter().for_each(|warning| output.warn(warning));
-    if matches!(command, ConfigCommand::Show(_)) {
+    if shows {
         report.settings.iter().try_for_each(|setting| show(setting, output))?;
     } else {
         let file = report.file.map(|file| file.display().to_string());
         let text = format!("the settings are valid; file: {}", file.as_deref().unwrap_or("none"));
         output.line(text, || json!({ "file": file, "warnings": report.warnings }))?;
+        if file.is_none() {
+            output.flush()?;
+            output.remark(format_args!("To change settings, create {}.", start.settings_path().display()));
+        }
     }
     Ok(Exit::Done)
 }
@@ -58,8 +63,8 @@ const SHOW_HELP: &str = "\
 Examples:
   blockraft config show --data /srv/blockraft
 
-The command asks no node: a running node keeps the settings of its start. The values of
-`blockraft config ls` take precedence.
+The command reads local files and variables only. A running node still uses the settings that it started with, and the \
+cluster-wide settings of `blockraft config ls` override these.
 
 JSON, for each setting: {\"key\", \"value\", \"source\"}
 The source is \"default\", \"flag\", \"variable\" with the field \"variable\", or \"file\" with the fields \"file\" and \"line\".";
@@ -69,7 +74,7 @@ Examples:
   blockraft config check --data /srv/blockraft
   blockraft config check --data /srv/blockraft --config new.toml
 
-Run the command as the node's user, with the node's options and variables. The node may be running: no port is bound, and
+Run the command as the node's user, with the node's options and variables. The node may be running: no port is bound, and \
 no store is opened.
 
 JSON: {\"file\", \"warnings\"}";

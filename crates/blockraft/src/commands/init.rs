@@ -6,22 +6,21 @@ use std::path::PathBuf;
 
 use blockraft::address;
 use blockraft::init::{self, Formed, InitError};
+use blockraft_server::data_dir::DataDirError;
 use blockraft_transport::PeerAddress;
 use clap::Args;
 use serde_json::{Value, json};
 
 use crate::exit::{Exit, Failure};
+use crate::local_http::{HttpPorts, PortArguments, successive};
 use crate::output::Output;
 use crate::typed;
 
-/// Form a new cluster: an identity and a data directory for each member, and a folder for clients.
-///
-/// For a member on another machine, move the folder there. Never use two copies of a folder: a node's identity and its
-/// data belong together for ever.
+/// The options of `init`.
 #[derive(Debug, Args)]
-#[command(after_help = AFTER_HELP)]
+#[command(after_help = AFTER_HELP, mut_group("PortArguments", |ports| ports.requires("http")))]
 pub(crate) struct InitArguments {
-    /// The folder to make; must be empty, or not exist yet
+    /// The directory to create; an existing one must be empty
     #[arg(long, default_value = "blockraft-data", value_parser = typed::path())]
     dir: PathBuf,
     /// How many members the new cluster has: 1, 3, 5 or 7 [default: 3, or the number of addresses]
@@ -33,31 +32,38 @@ pub(crate) struct InitArguments {
     /// The shared IP address of all members
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
     host: IpAddr,
-    /// The port of node 1; the next members take the following ports
+    /// The UDP port of node 1; the other nodes use the following ports
     #[arg(long, value_name = "PORT", default_value_t = 4001, value_parser = clap::value_parser!(u16).range(1..))]
     base_port: u16,
+    /// Write a blockraft.toml for each node that enables the web page, RPC and gateway on 127.0.0.1
+    #[arg(long)]
+    http: bool,
+    #[command(flatten)]
+    ports: PortArguments,
 }
 
 pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<Exit, Failure> {
     let addresses = match (arguments.addresses.as_slice(), arguments.nodes) {
-        ([], nodes) => successive(arguments, nodes.unwrap_or(3))?,
+        ([], nodes) => successive("--base-port", arguments.base_port, nodes.unwrap_or(3).into())?
+            .map(|port| SocketAddr::new(arguments.host, port).into())
+            .collect(),
         (given, Some(nodes)) if given.len() != usize::from(nodes) => {
             let message = format!("--nodes {nodes} doesn't fit {} times --address", given.len());
             return Err(Failure::usage(message));
         }
         (given, _) => given.to_vec(),
     };
+    let http = arguments.http.then(|| HttpPorts::new(arguments.ports, addresses.len())).transpose()?;
     let dir = arguments.dir.clone();
     let formed = init::form(dir, &addresses).map_err(|error| failure(arguments, &error))?;
+    http.map_or(Ok(()), |http| http.write(&formed))?;
     output.line(text(&formed, &addresses), || object(&formed, &addresses))?;
+    output.flush()?;
+    output.remark(match arguments.http {
+        true => "The HTTP ports of each node are set in blockraft.toml in its data directory.",
+        false => "To serve HTTP, set http_api and http_gateway in blockraft.toml in each data directory, as `init --http` does.",
+    });
     Ok(Exit::Done)
-}
-
-fn successive(arguments: &InitArguments, nodes: u16) -> Result<Vec<PeerAddress>, Failure> {
-    let port = |offset| arguments.base_port.checked_add(offset);
-    let ports: Option<Vec<_>> = (0..nodes).map(port).collect();
-    let ports = ports.ok_or_else(|| Failure::usage("--base-port leaves no ports for all members"))?;
-    Ok(ports.into_iter().map(|port| SocketAddr::new(arguments.host, port).into()).collect())
 }
 
 fn failure(arguments: &InitArguments, error: &InitError) -> Failure {
@@ -71,6 +77,7 @@ fn failure(arguments: &InitArguments, error: &InitError) -> Failure {
         InitError::NotOneHost { .. } => usage.hint(
             "name the address at which members and clients reach the node; `serve --listen 0.0.0.0:PORT` listens on all",
         ),
+        InitError::Folder(DataDirError::Exists { .. }) => Failure { exit: Exit::Failed, ..usage }.hint(EXISTS),
         _ => Failure { exit: Exit::Failed, ..usage },
     }
 }
@@ -96,14 +103,19 @@ fn object(formed: &Formed, addresses: &[PeerAddress]) -> Value {
     })
 }
 
+const EXISTS: &str = "\
+name a new directory with --dir; `blockraft serve` without --data keeps its single node in ./blockraft-data";
+
 const AFTER_HELP: &str = "\
 Examples:
-  blockraft init                                    three nodes on ports 4001 to 4003 of this machine
-  blockraft init --nodes 5 --base-port 5001
+  blockraft init --http      three nodes on this machine, each with the web page, RPC and gateway
+  blockraft init --nodes 5 --base-port 7001
   blockraft init --address 10.0.0.1:4001 --address 10.0.0.2:4001 --address 10.0.0.3:4001
-  blockraft init --address db-1.example:4001 --address db-2.example:4001 --address db-3.example:4001
+  blockraft init --address db-1:4001 --address db-2:4001 --address db-3:4001
 
-A host name is looked up at each attempt to connect, and needs to lead nowhere yet. A member with a host name listens on all
-addresses of its machine; `serve --listen` says otherwise. IPv6 addresses stand in brackets: [::1]:4001.
+Move each data directory to the machine of its member. Never run two copies of a data directory.
+
+Host names are resolved at each connection attempt, so they don't have to exist yet. A member with a host name listens \
+on all addresses of its machine, unless you pass `serve --listen`. Write IPv6 addresses in brackets: [::1]:4001.
 
 JSON: {\"cluster\", \"client_dir\", \"members\": [{\"node\", \"address\", \"data_dir\"}]}";

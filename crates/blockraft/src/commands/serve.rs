@@ -16,24 +16,21 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::exit::{Exit, Failure};
-use crate::interrupt::terminate_at_hang_up;
+use crate::interrupt::{terminate_at_end_of_input, terminate_at_hang_up};
 use crate::output::Output;
 use crate::panics;
 use crate::threads::Threads;
 use crate::variables;
 
-/// Run one node until told to stop.
-///
-/// Without --data, the node is a lone one in ./blockraft-data, which is created if missing. With --data, the directory
-/// must exist: `blockraft init` makes the directories of a cluster, and --new makes the directory of a lone node. With
-/// --members, the directory may be empty. SIGINT, SIGTERM and SIGHUP hand leadership over before the node stops.
+/// The options of `serve`.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ServeArguments {
-    /// The node's data directory, as made by `init`; with --members, the member's volume
+    /// The node's data directory, or its volume with --members [default: a single node in ./blockraft-data, created
+    /// if missing]
     #[arg(long = "data", value_name = "DIR", env = "BLOCKRAFT_DATA")]
     data_dir: Option<PathBuf>,
-    /// Form a lone node in the directory of --data, which must be empty or missing; later starts go without --new
+    /// Create a single node in the directory of --data, which must be empty or missing; omit --new on later starts
     #[arg(long, requires = "data_dir")]
     new: bool,
     /// All members, as NAME=HOST:PORT separated by commas; without NAME=, the name is the host up to the first dot
@@ -44,7 +41,7 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "BLOCKRAFT_NAME", requires = "members")]
     #[arg(value_parser = variables::text(|text| Ok(text.to_owned())))]
     name: Option<String>,
-    /// The file that `blockraft secret` made, the same for all members
+    /// The file that `blockraft secret` created, the same for all members
     #[arg(long, alias = "secret", value_name = "FILE", env = "BLOCKRAFT_SECRET_FILE", requires = "members")]
     secret_file: Option<PathBuf>,
     /// The settings file; by default blockraft.toml in the data directory or on its volume, if present
@@ -53,10 +50,10 @@ pub(crate) struct ServeArguments {
     /// The listen address, instead of the one in the settings; a host name is resolved at the start
     #[arg(long, value_name = "HOST:PORT", value_parser = address::parse_listen)]
     listen: Option<SocketAddr>,
-    /// The longest block accepted from clients, such as 4MiB; at most 64MiB
+    /// The largest block accepted from clients, such as 4MiB; at most 64MiB
     #[arg(long = "block-max", value_name = "SIZE", value_parser = size::parse)]
     block_bytes_max: Option<u64>,
-    /// The room for blocks on this node, such as 500GiB; at least 256MiB. With a bucket, older copies are evicted
+    /// The disk capacity for blocks on this node, such as 500GiB; at least 256MiB. With a bucket, older copies are evicted
     #[arg(long, value_name = "SIZE", value_parser = size::parse)]
     local_bytes: Option<u64>,
     /// The threads for requests and the network; log and stores have their own. With 1, consensus shares the thread.
@@ -67,6 +64,9 @@ pub(crate) struct ServeArguments {
     /// Log a line for each request of a client. Removals and administrative changes are logged by default
     #[arg(long)]
     pub(crate) log_requests: bool,
+    /// Stop when standard input closes; `dev` starts its nodes this way
+    #[arg(long, hide = true)]
+    stop_with_stdin: bool,
 }
 
 /// What the arguments of `serve` ask for.
@@ -101,6 +101,11 @@ impl Start {
         Ok(Self { options, local_bytes: arguments.local_bytes, plan })
     }
 
+    /// Where the node looks for a settings file without --config.
+    pub(crate) fn settings_path(&self) -> PathBuf {
+        self.options.data_dir.join("blockraft.toml")
+    }
+
     pub(crate) fn builder(&self) -> ServerBuilder {
         let mut builder = self.options.clone().builder().settings_from_env();
         if let Some(bytes) = self.local_bytes {
@@ -118,10 +123,13 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
     let has_plan = start.plan.is_some();
     let attempt = format!("serving {}", start.options.data_dir.display());
     terminate_at_hang_up()?;
+    if arguments.stop_with_stdin {
+        terminate_at_end_of_input();
+    }
     let panicked = panics::first();
     let served = tokio::select! {
         served = serve_through_rebuilds(start, output) => served,
-        Ok(panicked) = panicked => Err(anyhow!("{panicked}, which is a bug; the node can't go on")),
+        Ok(panicked) = panicked => Err(anyhow!("{panicked}, which is a bug; the node can't continue")),
     };
     let failed = |error: anyhow::Error| {
         let failure = Failure::failed(attempt, error.as_ref());
@@ -207,6 +215,8 @@ fn announce(server: &Server, output: &mut Output) -> Result<(), Failure> {
             "node": node.0,
             "address": address.to_string(),
             "client_dir": client_dir,
+            "http_api": server.http_api(),
+            "http_gateway": server.http_gateway(),
         });
         if let Some((addresses, id)) = peer {
             event["swarm"] = json!({ "id": id, "addresses": addresses });
@@ -222,41 +232,42 @@ const REBUILDS_MAX: u32 = 3;
 const DEFAULT_DIR: &str = "blockraft-data";
 
 const EMPTY_THE_VOLUME: &str = "\
-if `blockraft status` shows a leader among the other members, empty this volume and start again: the member then names the \
+if `blockraft status` shows a leader among the other members, empty this volume and start again: the member then prints the \
 command that admits it; without a leader, see `blockraft recover --help`";
 
 const FORM: &str = "\
-`blockraft serve --data DIR --new` makes a lone node in an empty or missing directory; `blockraft init` makes the \
+`blockraft serve --data DIR --new` creates a single node in an empty or missing directory; `blockraft init` creates the \
 directories of a cluster's members";
 
 const SERVE_AGAIN: &str = "without --new, `blockraft serve` serves the node in an existing directory";
 
 const FORCED_RECOVERY: &str = "\
-where another node holds the log, replace this one; where none does, see `blockraft recover --help` for how to go on with \
-what is left";
+if another node has the log, replace this node; otherwise see `blockraft recover --help` to continue with the remaining data";
 
 const REPLACE: &str = "\
 invite a new node with `blockraft members invite`, and let it take the place of this one with `blockraft members replace`; \
-where the others are no majority, see `blockraft recover --help`";
+if the other members have no quorum, see `blockraft recover --help`";
 
 const AFTER_HELP: &str = "\
 Examples:
-  blockraft serve                                   a lone node
-  blockraft serve --data blockraft-data/node-1      a member of a cluster
-  blockraft serve --data /srv/blocks --new          a lone node in a new directory
-  blockraft serve --data /srv/blocks                the same node again
+  blockraft serve                                   start a single node
+  blockraft serve --data blockraft-data/node-1      start a member that `init` created
+  blockraft serve --data /srv/blocks --new          create a single node in a new directory
+  blockraft serve --data /srv/blocks                start that node again
 
-A cluster from one secret. Each member starts and restarts with this command and its own name:
+To bootstrap a cluster from a secret, start and restart each member with its own name:
   blockraft serve --data /srv/blockraft --secret-file cluster.secret \\
       --name db-1 --members db-1:4001,db-2:4001,db-3:4001
 The cluster forms once all members have started. A member that lost its volume waits for `blockraft members admit`.
 
-Each setting of blockraft.toml has a variable, which takes precedence: BLOCKRAFT_HTTP_API for http_api, and so on.
-`blockraft config show` lists the settings, and `blockraft config check` tries them before a restart.
+Each setting of blockraft.toml has an environment variable that overrides it, such as BLOCKRAFT_HTTP_API for http_api. \
+`blockraft config show` lists the settings, and `blockraft config check` validates them before a restart.
 
-A node that was removed from its cluster ends with exit code 6, now and whenever it is started again: a supervisor should not
-restart it. The exit code is 1 if too few members are there to confirm the removal. A node whose data directory was restored
-from an old copy, or whose disk lost what was synced, ends with exit code 7, and should not be restarted either.
+On SIGINT, SIGTERM or SIGHUP, a leader transfers leadership before it stops. A supervisor should not restart a node \
+after these exit codes:
+  6  the node was removed from its cluster (1 if too few members are up to confirm that)
+  7  the data directory was restored from an old copy, or the disk lost synced writes
 
-JSON, once the node listens: {\"event\": \"serving\", \"cluster\", \"node\", \"address\", \"client_dir\"}
-With a swarm, the object also has \"swarm\": {\"id\", \"addresses\"}";
+JSON, once the node listens:
+  {\"event\": \"serving\", \"cluster\", \"node\", \"address\", \"client_dir\", \"http_api\", \"http_gateway\"}
+On the IPFS network, the object also has \"swarm\": {\"id\", \"addresses\"}";

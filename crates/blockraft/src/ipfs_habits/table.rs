@@ -11,23 +11,26 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("block stat", "use `blockraft stat CID`"),
     ("cid, multibase", "there is no counterpart; all commands take CIDs of both versions, in any multibase"),
     ("commands", "use `blockraft --help`"),
-    ("commands completion", "the packages of blockraft include completions for bash, zsh and fish"),
+    ("commands completion", "use `blockraft completions bash`, or name another shell"),
     ("config edit, config profile, config replace", SETTINGS),
     ("daemon", "use `blockraft serve`"),
     ("shutdown", "send SIGTERM to the process of `blockraft serve`, or press Ctrl-C there"),
     ("dag export", "use `blockraft export CID`"),
     ("dag import", "use `blockraft import FILE`"),
-    ("dag resolve, resolve", "`blockraft files CID` shows the CIDs in a folder, and `blockraft dag get CID` any links"),
+    (
+        "dag resolve, resolve",
+        "`blockraft files CID` shows the CIDs in a directory, and `blockraft dag get CID` any links",
+    ),
     (
         "dag stat, files stat, object stat",
-        "`blockraft stat CID` measures a block, and `blockraft files CID` lists a folder",
+        "`blockraft stat CID` measures a block, and `blockraft files CID` lists a directory",
     ),
     ("files ls", "use `blockraft files CID`"),
     ("files read", "use `blockraft cat CID/name`"),
     (
         "files chcid, files chmod, files cp, files flush, files mkdir, files mv, files rm, files touch, \
          files write, object patch",
-        "the mutable folders are at a node's http_api: give that address to Kubo's own command line, with --api",
+        "for MFS, use the ipfs command with --api set to a node's http_api address",
     ),
     ("filestore", NO_FILESTORE),
     ("id, diag, ping, stats, repo stat", "use `blockraft status`"),
@@ -41,14 +44,11 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("name put", "members sign their own records: `blockraft name publish --key NAME REFERENCE`"),
     ("name pubsub", "names travel through the DHT and routers: `blockraft name publish --key NAME REFERENCE`"),
     ("log", "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
-    ("mount", "nothing can be mounted; `blockraft get CID/` writes a file or folder to the disk"),
+    ("mount", "nothing can be mounted; `blockraft get CID/` writes a file or directory to the disk"),
     ("object", "use `blockraft dag get CID` or `blockraft dag put FILE`"),
     ("pin remote", "`blockraft pin add CID` pins on all members; to reach another pinning service, use ipfs"),
     ("pin update", "use `blockraft pin add CID` with the new root, then `blockraft pin rm CID` with the old root"),
-    (
-        "pin verify",
-        "`blockraft pin ls` marks incomplete pins, and `blockraft export CID` verifies each block of a graph",
-    ),
+    ("pin verify", "`blockraft pin ls` marks incomplete pins, and `blockraft export CID` verifies each block of a DAG"),
     ("refs", "`blockraft dag get CID` shows the links of a block; `blockraft ref ls` lists named references"),
     ("refs local, repo ls", "use `blockraft ls`"),
     ("repo", "use `blockraft status`, `blockraft ls` or `blockraft gc`"),
@@ -72,7 +72,6 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
 /// A command of both programs (empty for any), options of `ipfs` separated by spaces, and the advice.
 pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("add", "--pin", "pinning is the default; for --pin=false, use `blockraft add --no-pin FILE`"),
-    ("add", "--pin-name", "add first, then use `blockraft pin add --name NAME CID`"),
     ("add", "--to-files", "point Kubo's own command line at a node's http_api, or use `blockraft add --ref NAME FILE`"),
     (
         "add",
@@ -80,7 +79,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
         "there are no ignore rules; name the wanted paths: `blockraft add --wrap-with-directory FILE DIR`",
     ),
     ("add", "--dereference-args --dereference-symlinks", "there is no counterpart; add a copy made with cp -RL"),
-    ("add", "--empty-dirs -E", "empty folders are always added; leave the option out"),
+    ("add", "--empty-dirs -E", "empty directories are always added; leave the option out"),
     ("add", "--nocopy --fscache", NO_FILESTORE),
     (
         "add",
@@ -103,7 +102,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ),
     ("dag put", "--allow-big-block", "the nodes set the limit: `blockraft serve --block-max 4MiB`"),
     ("dag put", SURPLUS, "run `blockraft dag put FILE` once for each file"),
-    ("files", "--flush -f", "leave the option out; `blockraft files CID` lists a folder"),
+    ("files", "--flush -f", "leave the option out; `blockraft files CID` lists a directory"),
     (
         "get",
         "--archive -a --compress -C --compression-level -l",
@@ -151,7 +150,8 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     (
         "",
         "--api --api-auth --repo-dir",
-        "a client folder names the cluster, as in `blockraft status --client DIR`; for a node, use `blockraft serve --data DIR`",
+        "select the cluster with a client directory, as in `blockraft status --client DIR`; for a node, use \
+         `blockraft serve --data DIR`",
     ),
     ("", "--config-file", "only a node has a settings file: `blockraft serve --config FILE`"),
     ("", "--encoding --enc", "for JSON, use --json, as in `blockraft status --json`"),
@@ -159,16 +159,20 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("", "--offline --local -L", "reads never ask the IPFS network; leave the option out"),
     ("", "--cid-base --upgrade-cidv0-in-output", "a CIDv1 is always printed in base32, and a CIDv0 in base58btc"),
     ("", "--ipns-base", "IPNS names are always printed in base36"),
-    ("", "--timeout", "commands that ask the cluster take seconds after their name: `blockraft status --timeout 30`"),
+    (
+        "",
+        "--timeout",
+        "put --timeout after the name of a command that contacts the cluster: `blockraft status --timeout 30`",
+    ),
 ];
 
 /// Stands in [`OPTIONS`] for a surplus argument that is no option.
 pub(super) const SURPLUS: &str = "ARGUMENT";
 
-const FOLDER: &str = "`blockraft files CID` lists a folder; `blockraft ls` lists all blocks";
+const FOLDER: &str = "`blockraft files CID` lists a directory; `blockraft ls` lists all blocks";
 const NO_FILESTORE: &str = "there is no filestore: `blockraft add FILE` copies the bytes to every member";
 const KEY_FORMAT: &str =
     "an import detects format and type, and an export has the default format; leave the option out";
 const KEY_LIST: &str = "the IPNS names are always printed; leave the option out";
-const PROGRESS: &str = "a terminal shows the progress of files and folders by default; leave the option out";
+const PROGRESS: &str = "a terminal shows the progress of files and directories by default; leave the option out";
 const SETTINGS: &str = "edit blockraft.toml in the data directory; `blockraft config show` lists the settings";

@@ -18,7 +18,7 @@ fn every_command_has_a_page_that_keeps_the_lines_of_its_examples() {
     }
     let serve = fs::read_to_string(folder.join("man1/blockraft-serve.1")).unwrap();
     let (_, notes) = serve.split_once(".nf").unwrap();
-    assert!(notes.contains("a lone node\n"), "{notes}");
+    assert!(notes.contains("a single node\n"), "{notes}");
     assert!(write(&Cli::command(), &folder).is_err(), "an existing folder was written to");
 }
 

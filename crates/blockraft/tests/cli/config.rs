@@ -86,3 +86,38 @@ fn a_secret_in_the_wrong_place_is_never_printed() {
         assert!(output.status.code() == Some(2) && !String::from_utf8_lossy(&output.stderr).contains(key), "{flag}");
     }
 }
+
+#[test]
+fn a_settings_file_that_is_not_read_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let check = |options| run(folder.path(), &format!("config check --data blockraft-data/node-2{options}"), &[]).1;
+    assert_eq!(run(folder.path(), "init", &[]).0, 0);
+    assert!(check("").contains("create blockraft-data/node-2/blockraft.toml"));
+    for (count, dir) in ["blockraft-data/node-2", "blockraft-data", "."].into_iter().enumerate() {
+        fs::write(folder.path().join(dir).join("blockraft.toml"), "").unwrap();
+        assert_eq!(check("").matches("blockraft.toml is not read").count(), count);
+    }
+    assert!(!check(" --config blockraft.toml").contains("warning"));
+}
+
+#[test]
+fn a_setting_that_turns_off_a_default_port_is_warned_of() {
+    let folder = tempfile::tempdir().unwrap();
+    let warns = |variables: &[_]| run(folder.path(), "config check", variables).1.contains("http_api is off");
+    let gateway = ("HTTP_GATEWAY", "127.0.0.1:0");
+    assert_eq!([warns(&[]), warns(&[gateway]), warns(&[gateway, ("HTTP_API", "off")])], [false, true, false]);
+}
+
+#[test]
+fn init_enables_http_only_on_request() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |line| run(folder.path(), line, &[]);
+    for line in ["init --api-port 7", "init --http --api-port 8079", "init --http --gateway-port 65534"] {
+        assert_eq!(run(line).0, 2, "{line}");
+    }
+    assert_eq!((run("init").0, run("init --http --dir web").0), (0, 0));
+    assert!(run("init").1.contains("--dir"));
+    assert!(run("config show --data blockraft-data/node-3").1.contains(r#"http_api = "off""#));
+    let (_, shown) = run("config show --data web/node-3");
+    assert!(shown.contains("127.0.0.1:5003") && shown.contains("127.0.0.1:8082"), "{shown}");
+}

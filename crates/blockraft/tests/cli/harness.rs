@@ -170,6 +170,15 @@ pub(crate) fn program(folder: &Path) -> Command {
     in_folder(Command::new(env!("CARGO_BIN_EXE_blockraft")), folder)
 }
 
+/// Bash with the program in its `PATH`, and `folder` as its working and home directory.
+pub(crate) fn shell(folder: &Path) -> Command {
+    let programs = Path::new(env!("CARGO_BIN_EXE_blockraft")).parent().unwrap();
+    let mut bash = in_folder(Command::new("bash"), folder);
+    bash.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+    bash.env("HOME", folder).env("no_proxy", "*");
+    bash
+}
+
 fn in_folder(mut command: Command, folder: &Path) -> Command {
     // A background job ignores SIGINT, and so would its children. A handler here gives the children the default.
     static HANDLER: std::sync::Once = std::sync::Once::new();

@@ -4,12 +4,12 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use multibase::Base;
 
-use crate::harness::LoneNode;
+use crate::dev::free_ports;
+use crate::harness::{LoneNode, shell};
 use crate::migration::serve_rpc;
 use crate::trio::free_addresses;
 
@@ -32,31 +32,18 @@ fn run(script: &str) {
 
 /// Runs a script in `folder`, which is also its home directory.
 fn run_at_home(folder: &Path, script: &str) {
-    let program = Path::new(env!("CARGO_BIN_EXE_blockraft")).parent().unwrap();
-    let path = format!("{}:{}", program.display(), std::env::var("PATH").unwrap());
     // With job control, each node is a job, as in a terminal.
     let script = format!("set -emo pipefail\ntrap 'kill $(jobs -p) 2> jobs || true' EXIT\n{script}\n");
-    let ran = Command::new("bash")
-        .arg("-xc")
-        .arg(script)
-        .current_dir(folder)
-        .env("HOME", folder)
-        .env_remove("BLOCKRAFT_CLIENT")
-        .env("PATH", path)
-        .output()
-        .unwrap();
+    let ran = shell(folder).arg("-xc").arg(script).output().unwrap();
     let said = String::from_utf8_lossy(&ran.stderr);
     let last: Vec<&str> = said.lines().rev().take(30).collect();
     assert!(ran.status.success(), "{}: {}", ran.status, last.into_iter().rev().collect::<Vec<_>>().join("\n"));
 }
 
 #[test]
-fn the_first_commands_of_the_readme_work() {
-    let fence = commands("README.md").into_iter().next().unwrap();
-    // The build comes first.
-    let first = fence.get(fence.find("\nblockraft ").unwrap()..).unwrap();
-    let script = first.replace("blockraft serve ", &format!("blockraft serve --listen {} ", free_addresses(1)[0]));
-    assert_ne!(script, first, "the README starts a lone node");
+fn the_single_node_of_the_readme_works() {
+    let fence = commands("README.md").into_iter().find(|fence| fence.starts_with("blockraft serve ")).unwrap();
+    let script = fence.replace("blockraft serve ", &format!("blockraft serve --listen {} ", free_addresses(1)[0]));
     run(&script);
 }
 
@@ -67,10 +54,10 @@ fn the_manual_for_operators_works_from_start_to_end() {
     let mut script = fences.join("\n");
     let free = free_addresses(3 + ADDRESSES.len());
     let (founders, others) = free.split_at(3);
-    let init =
-        format!("blockraft init --address {} --address {} --address {}\n", founders[0], founders[1], founders[2]);
-    assert!(script.starts_with("blockraft init\n"), "the manual begins with a cluster on one machine");
-    script = script.replacen("blockraft init\n", &init, 1);
+    let (addresses, port) = (founders.join(" --address "), free_ports());
+    let init = format!("blockraft init --http --address {addresses} --api-port {port} --gateway-port {}\n", port + 3);
+    assert!(script.starts_with("blockraft init --http\n"), "the manual begins with a cluster on one machine");
+    script = script.replacen("blockraft init --http\n", &init, 1);
     let is_replaced = |text: &str| ADDRESSES.iter().any(|named| text.starts_with(named));
     let mut named = fences.iter().flat_map(|fence| fence.match_indices("127.0.0.1:").map(|(at, _)| fence.get(at..)));
     assert!(named.all(|text| text.is_some_and(is_replaced)), "an address of the manual is missing in this test");
@@ -84,7 +71,7 @@ fn the_manual_for_operators_works_from_start_to_end() {
 fn the_tour_has_every_page_with_commands_in_the_order_of_the_index() {
     let index = include_str!("../../../../docs/README.md");
     let listed = index.lines().filter_map(|row| row.strip_prefix("| [")?.split_once("](")?.1.split(')').next());
-    let toured = listed.filter(|page| *page != CONTAINERS && !commands(&format!("docs/{page}")).is_empty());
+    let toured = listed.filter(|page| !commands(&format!("docs/{page}")).is_empty());
     assert_eq!(toured.collect::<Vec<_>>(), TOUR);
 }
 
@@ -123,15 +110,11 @@ const TOUR: &[&str] = &[
     "use/remote-access.md",
     "use/owners.md",
     "operate/members.md",
-    "operate/addresses.md",
     "operate/certificates.md",
     "operate/backup.md",
     "operate/recovery.md",
     "operate/upgrades.md",
 ];
-
-/// The page that starts a separate cluster.
-const CONTAINERS: &str = "setup/containers.md";
 
 /// The address of Kubo in the manual.
 const KUBO: &str = "http://127.0.0.1:5001";

@@ -1,0 +1,93 @@
+//! `blockraft dev`. The tutorial's test covers its ordinary use.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use crate::harness::{PATIENCE, program, run_in, wait_until};
+use crate::trio::free_addresses;
+
+/// A running `blockraft dev`, which is killed when the value is dropped.
+pub(crate) struct Dev {
+    process: Child,
+    pub(crate) printed: String,
+}
+
+impl Dev {
+    /// Starts the cluster with the UDP and RPC ports from `port`, and the gateways from `port + 3`.
+    pub(crate) fn start(dir: &Path, port: u16) -> Self {
+        let ports = format!("--base-port={port} --api-port={port} --gateway-port={}", port + 3);
+        let mut process =
+            program(dir).arg("dev").args(ports.split(' ')).process_group(0).stdout(Stdio::piped()).spawn().unwrap();
+        let mut stdout = BufReader::new(process.stdout.take().unwrap());
+        let mut dev = Self { process, printed: String::new() };
+        while !dev.printed.contains("Ctrl-C") {
+            assert_ne!(stdout.read_line(&mut dev.printed).unwrap(), 0, "the cluster did not start");
+        }
+        dev
+    }
+
+    /// Interrupts the whole process group, as a terminal does.
+    pub(crate) fn press_ctrl_c(mut self) {
+        let kill = format!("kill -INT -- -{}", self.process.id());
+        assert!(Command::new("bash").args(["-c", &kill]).status().unwrap().success());
+        assert_eq!(self.process.wait().unwrap().code(), Some(0));
+    }
+}
+
+impl Drop for Dev {
+    fn drop(&mut self) {
+        let _already_exited = self.process.kill();
+        let _already_waited = self.process.wait();
+    }
+}
+
+/// The first of six successive ports that are free for UDP and TCP.
+pub(crate) fn free_ports() -> u16 {
+    let candidates = (0..100).map(|_| free_addresses(6).into_iter().map(|at| at.parse::<SocketAddr>().unwrap().port()));
+    let mut successive = candidates.map(Vec::from_iter).filter(|ports| ports[5] == ports[0] + 5);
+    successive.find(|ports| are_free(ports[0])).unwrap()[0]
+}
+
+fn are_free(first: u16) -> bool {
+    let mut addresses = (first..first + 6).map(|port| ("127.0.0.1", port));
+    addresses.all(|address| UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok())
+}
+
+#[test]
+fn no_node_outlives_an_interrupt_a_failed_start_or_a_kill() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), free_ports());
+    let refusal = |arguments: &[&str]| {
+        let run = run_in(dir.path(), arguments, b"");
+        assert_ne!(run.code, 0);
+        run.stderr
+    };
+    let dev = Dev::start(dir.path(), port);
+    assert!(refusal(&["dev"]).contains("already running"));
+    let pid_file = dir.path().join("blockraft-dev/node-1.pid");
+    assert!(!are_free(port) && pid_file.exists());
+    dev.press_ctrl_c();
+    assert!(are_free(port) && !pid_file.exists());
+
+    assert!(refusal(&["dev", "--api-port=1"]).contains("already has http_api"));
+    let taken = TcpListener::bind(("127.0.0.1", port + 1)).unwrap();
+    let said = refusal(&["dev"]);
+    assert!(said.contains("node-2") && said.contains("in use"), "{said}");
+    drop(taken);
+    assert!(are_free(port));
+
+    drop(Dev::start(dir.path(), port));
+    wait_until("the stop of the nodes", PATIENCE, || are_free(port));
+}
+
+#[test]
+fn a_directory_with_other_files_is_left_alone() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("notes"), "").unwrap();
+    let run = run_in(dir.path(), &["dev", "--dir", "."], b"");
+    assert!(run.code == 1 && run.stderr.contains("--dir"), "{}", run.stderr);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+}
