@@ -247,7 +247,10 @@ mod tests {
     fn a_quick_run_names_the_steps_that_it_leaves_out() {
         let without = |quick| left_out(&Ci { quick, ..Ci::default() }.steps()).join(" ");
         assert_eq!(without(false), "");
-        assert_eq!(without(true), "deny package programs s3 cluster clients doc seeds seeded api dependents bucket");
+        assert_eq!(
+            without(true),
+            "deny package tutorial programs s3 cluster clients doc seeds seeded api dependents bucket"
+        );
     }
 
     #[test]

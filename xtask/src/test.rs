@@ -12,10 +12,10 @@ use clap::Args;
 use crate::workspace::Workspace;
 use crate::{process, setup};
 
-/// Set up the machine if need be, then run every test
+/// Set up the machine if necessary, then run every test
 #[derive(Debug, Args)]
 pub(crate) struct Test {
-    /// Minutes after which building and running is ended; no limit by default
+    /// The timeout for building and running, in minutes; none by default
     #[arg(long)]
     minutes: Option<u64>,
 
@@ -23,7 +23,7 @@ pub(crate) struct Test {
     #[arg(long, value_name = "N", default_value = "2")]
     overlap: NonZeroUsize,
 
-    /// Leave out the tests of the program and of the simulator
+    /// Neither build nor test the program and the simulator
     #[arg(long)]
     quick: bool,
 
@@ -63,18 +63,17 @@ impl Test {
             plain.extend(self.arguments.iter().map(String::as_str));
             return vec![plain];
         }
-        plain.extend(["--workspace", "--no-fail-fast"]);
-        let mut nextest = vec!["nextest", "run", "--locked", "--workspace"];
-        if has_nextest {
-            nextest.extend(self.quick.then_some("--profile=quick"));
-            // Nextest runs no doctests. Its summary comes last, where readers of a long log begin.
-            plain.extend(["--doc", "--", "--quiet"]);
-            return vec![plain, nextest];
-        }
+        let mut packages = vec!["--workspace", "--no-fail-fast"];
         if self.quick {
-            plain.extend(["--exclude=blockraft", "--exclude=blockraft-sim"]);
+            packages.extend(["--exclude=blockraft", "--exclude=blockraft-sim"]);
         }
-        vec![plain]
+        plain.extend(&packages);
+        if !has_nextest {
+            return vec![plain];
+        }
+        // Nextest runs no doctests. Its summary comes last, where readers of a long log begin.
+        plain.extend(["--doc", "--", "--quiet"]);
+        vec![plain, [vec!["nextest", "run", "--locked"], packages].concat()]
     }
 }
 

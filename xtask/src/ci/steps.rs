@@ -1,13 +1,15 @@
 //! The steps of CI, a line for each property of the main branch.
 
+use std::process::Command;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail, ensure};
 
 use crate::api::Api;
 use crate::ci::{bare, deny, dependents, doc, runs, seeded};
-use crate::process;
+use crate::skipped::Skipped;
 use crate::workspace::Workspace;
+use crate::{kubo, process};
 
 /// A check that must pass.
 pub(crate) struct Step {
@@ -62,6 +64,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "lock", about: "the lock file of tests/other-rafts fits our crates", when: When::Alone, run: lock },
     Step { name: "package", about: "every crate can be packed for a registry", when: When::Alone, run: package },
     Step { name: "test", about: "the README's test command", when: When::Alone, run: test },
+    Step { name: "tutorial", about: "the tutorial works with Kubo's own command", when: When::Alone, run: tutorial },
     Step {
         name: "programs",
         about: "the programs of the next steps build",
@@ -96,7 +99,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "seeds",
-        about: "2,000 simulated clusters and 1,000 RaftNode groups violate no invariant and cover every scenario",
+        about: "2,000 simulated clusters, 1,000 RaftNode groups, and the slowest tests at full size",
         when: When::Afterwards,
         run: seeds,
     },
@@ -196,11 +199,36 @@ fn package(workspace: &Workspace) -> Result<()> {
 
 fn seeds(workspace: &Workspace) -> Result<()> {
     runs::sim(workspace, "--seeds 2000 --all-marks")?;
+    let mut cargo = workspace.cargo();
+    cargo.envs([("FULL_SIZE_TESTS", "1"), ("BLOCKRAFT_SEEDS", "300"), ("BLOCKRAFT_TEST_SEEDS", "1000")]);
+    named_tests(&mut cargo, &["--lib", "--test=worlds"], SIZED_TESTS)
+}
+
+/// The tests that `cargo xtask test` runs at a smaller size.
+const SIZED_TESTS: &[&str] = &[
+    "a_cluster_under_random_faults_keeps_every_invariant_and_recovers",
+    "a_large_pin_is_filled_and_released",
+    "a_sound_application_breaks_no_law_and_meets_every_situation",
+    "both_elect_the_same_leaders_and_commit_the_same_entries",
+    "gradual_pins_hold_what_the_model_reaches",
+    "no_law_is_broken_in_any_state_of_the_small_spaces",
+    "pins_hold_and_count_exactly_their_graphs",
+];
+
+fn tutorial(workspace: &Workspace) -> Result<()> {
+    let Some(ipfs) = kubo::install()? else { bail!(Skipped(kubo::LACKING.to_owned())) };
+    named_tests(workspace.cargo().env("TEST_IPFS", ipfs), &["--test=cli"], &["the_tutorial_works_as_written"])
+}
+
+/// Runs some tests again, and fails if one of them no longer exists.
+fn named_tests(cargo: &mut Command, targets: &[&str], names: &[&str]) -> Result<()> {
     // With the whole workspace, the binaries are those of the step `test`.
-    let (mut cargo, mut output) = (workspace.cargo(), String::new());
-    cargo.args(["test", "--locked", "--workspace", "--lib", "--quiet", "a_sound_application_breaks_no_law"]);
-    process::run_watched(cargo.env("BLOCKRAFT_TEST_SEEDS", "1000"), minutes(20), |line| output.push_str(line))?;
-    anyhow::ensure!(output.contains(" 1 passed"), "the simulation of blockraft-testkit did not run");
+    cargo.args(["test", "--locked", "--workspace"]).args(targets).arg("--").args(names);
+    let mut output = String::new();
+    process::run_watched(cargo, minutes(30), |line| output.push_str(line))?;
+    for name in names {
+        ensure!(output.contains(&format!("{name} ...")), "the test `{name}` did not run");
+    }
     Ok(())
 }
 

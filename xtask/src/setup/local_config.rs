@@ -53,7 +53,8 @@ impl LocalConfig {
     pub(crate) fn render(&self) -> String {
         let mut text = String::from(
             "# Written by `cargo xtask setup` for this machine; not under version control. Without this file cargo\n\
-             # compiles RocksDB by itself, once per profile.\n",
+             # compiles RocksDB by itself, once per profile.\n\
+             build.rustc-workspace-wrapper = \".cargo/rustc-wrapper\"\n",
         );
         if !self.variables.is_empty() {
             text.push_str("[env]\n");

@@ -11,6 +11,7 @@ use crate::commands::graph_command::GraphCommand;
 use crate::outcomes::graph_outcome::GraphOutcome;
 use crate::pins::gradual::StepLimits;
 use crate::pins::pin::PinMode;
+use crate::tests::size::sized;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, Table, View, WriteBatch, WriteError};
 
@@ -104,17 +105,18 @@ fn a_step_costs_the_same_in_a_small_and_in_a_large_graph() {
 }
 
 #[test]
-fn a_pin_of_200_000_blocks_is_filled_and_released() {
+fn a_large_pin_is_filled_and_released() {
+    let branches = sized(100, 1_000);
     let (mut catalog, mut log) = (Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap(), Log::new());
-    two_floors(&mut catalog, &mut log, 1_000, 199);
+    two_floors(&mut catalog, &mut log, branches, 199);
     catalog.flusher().flush().unwrap();
     graph(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
     let pin = pin_id(log.position.index.0, 0);
     let first = log.position.index.0;
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
-    assert!(log.position.index.0 - first < 300, "{} steps", log.position.index.0 - first);
+    assert!(log.position.index.0 - first < branches * 3 / 10, "{} steps", log.position.index.0 - first);
     let record = catalog.reader().gradual_pin(&pin).unwrap().value.unwrap();
-    assert_eq!((record.vertices, record.blocks), (200_001, 200_001));
+    assert_eq!((record.vertices, record.blocks), (200 * branches + 1, 200 * branches + 1));
     catalog.flusher().flush().unwrap();
     graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinReleased));

@@ -18,6 +18,7 @@ use crate::pins::gradual::StepLimits;
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
+use crate::tests::size::sized;
 use blockraft_table::memory::MemoryTable;
 
 const BLOCKS: u64 = 8;
@@ -159,7 +160,7 @@ fn check_end(catalog: &mut Catalog<MemoryTable>, log: &mut Log, model: &Model) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(512))]
+    #![proptest_config(ProptestConfig::with_cases(sized(128, 512)))]
 
     #[test]
     fn gradual_pins_hold_what_the_model_reaches(

@@ -15,6 +15,7 @@ use crate::pins::gradual_pin::Holding;
 use crate::sharing::ancestry::Ancestry;
 use crate::sharing::measure::{Difference, Progress};
 use crate::sharing::view::SharesView;
+use crate::tests::size::sized;
 use crate::{
     AnyRequest, Catalog, Command, GradualPin, GraphCommand, GraphOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
     PublicBlocks, StepLimits, Vertex,
@@ -153,6 +154,8 @@ fn check_at_rest(catalog: &mut Catalog<MemoryTable>, log: &mut Log) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(sized(16, 256)))]
+
     #[test]
     fn pins_hold_and_count_exactly_their_graphs(
         shape in prop::collection::vec(any::<u32>(), BLOCKS as usize),

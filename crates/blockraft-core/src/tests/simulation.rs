@@ -493,7 +493,8 @@ fn the_same_seed_tells_the_same_story() {
 fn seeds() -> std::ops::Range<u64> {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let first = number("BLOCKRAFT_SEED_FIRST").unwrap_or(1);
-    first..first + number("BLOCKRAFT_SEEDS").unwrap_or(300)
+    // CI's step `seeds` runs 300.
+    first..first + number("BLOCKRAFT_SEEDS").unwrap_or(if cfg!(seeded_bugs) { 300 } else { 40 })
 }
 
 #[cfg(not(seeded_bugs))]

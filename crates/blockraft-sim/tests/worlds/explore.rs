@@ -2,6 +2,8 @@
 
 use blockraft_sim::explore::{Bounds, Census, Disk, STATES_MAX, Size, Space, explore};
 
+use crate::size::sized;
+
 fn closes(bounds: Bounds) -> Census {
     let census = explore(bounds, STATES_MAX, |config| config).unwrap_or_else(|example| panic!("{example}"));
     assert!(census.closed, "the limit of states came first within {bounds:?}");
@@ -10,12 +12,10 @@ fn closes(bounds: Bounds) -> Census {
 
 #[test]
 fn no_law_is_broken_in_any_state_of_the_small_spaces() {
-    for Space { name, bounds, size } in Space::ALL {
-        if *size == Size::Small {
-            let census = closes(*bounds);
-            println!("{name}: {census:?}");
-            assert!(500 < census.states, "that is too few to have gone through {name}");
-        }
+    for Space { name, bounds, .. } in Space::ALL.iter().filter(|space| space.size == Size::Small).step_by(sized(3, 1)) {
+        let census = closes(*bounds);
+        println!("{name}: {census:?}");
+        assert!(500 < census.states, "that is too few to have gone through {name}");
     }
 }
 

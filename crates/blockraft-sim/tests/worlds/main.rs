@@ -1,7 +1,10 @@
-//! Whole worlds and explorations. As unit tests, these would have the simulator optimised a second time.
+//! Whole worlds and explorations. Unlike unit tests, these use the optimised simulator.
 
 #[cfg(test)]
+mod core_alone;
+#[cfg(test)]
 mod explore;
+mod size;
 
 use blockraft_sim::campaign::{Campaign, Times};
 use blockraft_sim::catch_up::{Backlog, catch_up};

@@ -9,7 +9,7 @@ use raft::storage::MemStorage;
 use raft::{Config, StateRole};
 use slog::{Discard, Logger, o};
 
-use crate::cluster::{Cluster, ELECTION_TICKS, HEARTBEAT_TICKS, Links, Timer, View};
+use crate::core_alone::cluster::{Cluster, ELECTION_TICKS, HEARTBEAT_TICKS, Links, Timer, View};
 
 pub(crate) struct Oracle {
     members: BTreeMap<u64, Member>,

@@ -6,8 +6,8 @@
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
-use crate::cluster::{Cluster, ELECTION_TICKS};
-use crate::ours::Ours;
+use crate::core_alone::cluster::{Cluster, ELECTION_TICKS};
+use crate::core_alone::ours::Ours;
 
 /// The open links between members.
 #[derive(Clone, Copy, Debug)]

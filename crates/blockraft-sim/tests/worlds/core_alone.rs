@@ -14,13 +14,14 @@ mod ours;
 mod pair;
 mod schedule;
 
-use crate::pair::Pair;
-use crate::schedule::Schedule;
+use crate::core_alone::pair::Pair;
+use crate::core_alone::schedule::Schedule;
+use crate::size::sized;
 
 #[test]
 fn both_elect_the_same_leaders_and_commit_the_same_entries() {
-    let (mut leaders, mut committed) = (0, 0);
-    for seed in 0..SEEDS {
+    let (seeds, mut leaders, mut committed) = (sized(180, 900), 0, 0);
+    for seed in 0..seeds {
         let size = [1, 3, 5][(seed % 3) as usize];
         let mut pair = Pair::new(size, seed);
         let mut schedule = Schedule::new(seed, size);
@@ -34,8 +35,8 @@ fn both_elect_the_same_leaders_and_commit_the_same_entries() {
         committed += pair.committed();
     }
     // Schedules without events would agree too.
-    assert!(SEEDS < leaders, "{leaders} leaders");
-    assert!(10 * SEEDS < committed, "{committed} entries");
+    assert!(seeds < leaders, "{leaders} leaders");
+    assert!(10 * seeds < committed, "{committed} entries");
 }
 
 /// A control: the comparison notices a command for only one of the clusters.
@@ -51,5 +52,4 @@ fn a_lost_proposal_is_noticed() {
     pair.compare().expect_err("one has an entry more");
 }
 
-const SEEDS: u64 = 900;
 const EPISODES: usize = 60;

@@ -9,7 +9,7 @@ use blockraft_types::{
     Role,
 };
 
-use crate::cluster::{Cluster, ELECTION_TICKS, HEARTBEAT_TICKS, Links, Timer, View};
+use crate::core_alone::cluster::{Cluster, ELECTION_TICKS, HEARTBEAT_TICKS, Links, Timer, View};
 
 /// All members, and the messages between them.
 #[derive(Debug)]

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use crate::cluster::{Cluster, ELECTION_TICKS, HEARTBEAT_TICKS, Timer, View};
-use crate::oracle::Oracle;
-use crate::ours::Ours;
-use crate::schedule::Episode;
+use crate::core_alone::cluster::{Cluster, ELECTION_TICKS, HEARTBEAT_TICKS, Timer, View};
+use crate::core_alone::oracle::Oracle;
+use crate::core_alone::ours::Ours;
+use crate::core_alone::schedule::Episode;
 
 pub(crate) struct Pair {
     ours: Ours,
