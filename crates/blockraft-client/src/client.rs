@@ -1,12 +1,13 @@
 //! Connecting and closing a client; the operations have files of their own.
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_transport_quic::Subject;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 use blockraft_types::{ClusterId, NodeId, Position};
-use futures::future::{BoxFuture, join_all};
+use futures::future::join_all;
 use thiserror::Error;
 use tokio::time::Instant;
 
@@ -153,7 +154,7 @@ impl Client {
         Ok(Self { pool: Arc::new(Pool::new(roster, first, LeaderRoute::new(prefer.is_none()), options)) })
     }
 
-    fn reach(&self) -> BoxFuture<'_, Result<(), Unavailable>> {
+    fn reach(&self) -> Pin<Box<dyn Future<Output = Result<(), Unavailable>> + Send + Sync + '_>> {
         Box::pin(async move {
             let mut attempts = Attempts::new(self.pool.options.connect_time_max);
             while !attempts.is_over() {

@@ -158,14 +158,12 @@ impl Pool {
     }
 
     /// Connects to a member and makes it the current one.
-    pub(crate) fn reach<'a>(&'a self, slot: &'a Slot, attempts: &'a Attempts) -> BoxFuture<'a, Result<(), Trouble>> {
-        Box::pin(async move {
-            let left = attempts.deadline().saturating_duration_since(Instant::now());
-            slot.link(DIAL_PATIENCE.min(left)).await?;
-            slot.answered();
-            self.current.store(slot.member.node.0, Ordering::Relaxed);
-            Ok(())
-        })
+    pub(crate) async fn reach(&self, slot: &Slot, attempts: &Attempts) -> Result<(), Trouble> {
+        let left = attempts.deadline().saturating_duration_since(Instant::now());
+        slot.link(DIAL_PATIENCE.min(left)).await?;
+        slot.answered();
+        self.current.store(slot.member.node.0, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Asks a member for all members, in the background.

@@ -46,6 +46,7 @@ mod node;
 mod program;
 mod seams;
 mod service;
+mod sync_futures;
 mod transport;
 mod transport_quic;
 mod types;

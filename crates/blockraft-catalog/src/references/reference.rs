@@ -49,6 +49,10 @@ impl Reference {
 }
 
 impl Label {
+    /// The prefix of each [`times_reference`](Self::times_reference).
+    #[doc(hidden)]
+    pub const TIMES_PREFIX: &str = "blockraft/ref-time/";
+
     /// The reference that tells when this reference was changed; `None` for the program's own references.
     ///
     /// Each of its targets, current or previous, is a [record](Target::record) of two `u64`: the log index of a change,
@@ -59,7 +63,7 @@ impl Label {
             return None;
         }
         // Hashed, because the longest name leaves no space for a prefix.
-        Self::new(format!("blockraft/ref-time/{}", Multihash::of(HashCode::Sha2_256, self.as_str().as_bytes()))).ok()
+        Self::new(format!("{}{}", Self::TIMES_PREFIX, Multihash::of(HashCode::Sha2_256, self.as_str().as_bytes()))).ok()
     }
 }
 

@@ -3,23 +3,30 @@
 //! The time is a second write, to the `Label::times_reference`. Every release replicates, compares and backs up such a
 //! reference, so times need no new format or cluster version. If that write fails, the change simply has no time.
 
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use blockraft_catalog::{GraphOutcome, Reference, ReferenceChange, RequestCommand, Target};
+use blockraft_catalog::{
+    AsOf, CatalogReader, GraphOutcome, Label, Reference, ReferenceChange, ReferencePage, RequestCommand, RowError,
+    Table, Target,
+};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::Position;
+use futures::future::BoxFuture;
 use tokio::time::timeout;
 
 use crate::node::Node;
 
 impl Node {
     /// Follows a command that has changed a reference at `position`, or earlier if the command was a repetition.
-    pub(crate) async fn record_reference_time(&self, command: RequestCommand, position: Position) {
-        if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
-            command.split_author()
-        {
-            let _no_time_otherwise = timeout(TIMEOUT, self.write_time(&change, position)).await;
-        }
+    pub(crate) fn record_reference_time(&self, command: RequestCommand, position: Position) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
+                command.split_author()
+            {
+                let _no_time_otherwise = timeout(TIMEOUT, self.write_time(&change, position)).await;
+            }
+        })
     }
 
     async fn write_time(&self, made: &ReferenceChange, position: Position) -> Option<()> {
@@ -52,6 +59,27 @@ impl Node {
             }
         }
     }
+}
+
+/// A page of references without the records of times, which would double a user's list, unless `prefix` names them.
+pub(super) fn list_without_times(
+    rows: &CatalogReader<Arc<dyn Table>>,
+    prefix: &str,
+    after: Option<&Label>,
+    limit: usize,
+) -> Result<AsOf<ReferencePage>, RowError> {
+    if prefix.starts_with(Label::TIMES_PREFIX) {
+        return rows.references(prefix, after, limit);
+    }
+    let AsOf { mut position, value: mut page } = rows.references(prefix, after, limit)?;
+    let hidden = page.references.extract_if(.., |(name, _)| name.as_str().starts_with(Label::TIMES_PREFIX)).count();
+    if hidden > 0 && page.next.is_some() {
+        let after_all_times = Label::new(format!("{}~", Label::TIMES_PREFIX)).ok();
+        let rest = rows.references(prefix, page.next.max(after_all_times).as_ref(), hidden)?;
+        page.references.extend(rest.value.references);
+        (position, page.next) = (rest.position, rest.value.next);
+    }
+    Ok(AsOf { position, value: page })
 }
 
 /// All targets, each with the log index that set it.

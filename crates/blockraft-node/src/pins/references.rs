@@ -13,6 +13,7 @@ use thiserror::Error;
 
 use crate::answer::Answer;
 use crate::node::Node;
+use crate::pins::reference_times::list_without_times;
 use crate::pins::wall_clock::milliseconds;
 use crate::read::read_error::ReadError;
 use crate::settings_gate::SETTINGS;
@@ -95,7 +96,10 @@ impl Node {
         limit: usize,
         consistency: Consistency,
     ) -> Result<Answer<ReferencePage>, ReadError> {
-        self.shared.reader.look_up(consistency, move |rows| rows.references(&prefix, after.as_ref(), limit)).await
+        self.shared
+            .reader
+            .look_up(consistency, move |rows| list_without_times(rows, &prefix, after.as_ref(), limit))
+            .await
     }
 
     /// Sets, moves or deletes a reference, provided that it is as expected. Returns the position of the change.
@@ -150,7 +154,12 @@ impl Node {
     /// See [`PublishError`].
     pub async fn publish(&self, publication: Publication) -> Result<Position, PublishError> {
         let Publication { import, pin, reference } = publication;
-        published(self.graph_command(GraphCommand::Publish { import, pin, reference }).await?)
+        let command = GraphCommand::Publish { import, pin, reference: reference.clone() };
+        let position = published(self.graph_command(command).await?)?;
+        if let Some(change) = reference {
+            self.record_reference_time(RequestCommand::ChangeReference(change), position).await;
+        }
+        Ok(position)
     }
 }
 

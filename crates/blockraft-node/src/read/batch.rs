@@ -9,12 +9,11 @@ use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::AsOf;
 use blockraft_member::batch_course::{BatchCourse, Step};
 use blockraft_member::consistency::Consistency;
-use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 
 use crate::answer::Answer;
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
+use crate::read::reader::{Reader, SyncFuture};
 
 /// Blocks with known rows, whose bytes are still to be read.
 ///
@@ -150,7 +149,7 @@ fn follow<'a>(
     reader: &'a Reader,
     names: &'a [Multihash],
     (course, mut step): (&'a mut BatchCourse, Step),
-) -> BoxFuture<'a, Result<(), ReadError>> {
+) -> SyncFuture<'a, Result<(), ReadError>> {
     Box::pin(async move {
         let deadline = reader.deadline();
         loop {

@@ -3,6 +3,7 @@
 //! The catalog is as up to date as the caller asked. A copy that is damaged or still on its way is repaired from a
 //! peer.
 
+use core::pin::Pin;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -22,8 +23,8 @@ use blockraft_member::write_course::Copy;
 use blockraft_peers::{ReadIndexAsker, ReadIndexFailure};
 use blockraft_types::{LogIndex, Position};
 use futures::future::BoxFuture;
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
-use tokio::task::spawn_blocking;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::answer::{Answer, Count, ListPage};
@@ -68,6 +69,9 @@ pub(crate) struct Reader {
     /// Places for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.
     pub(crate) checks: Arc<Semaphore>,
 }
+
+/// A boxed future that keeps the futures of the public calls above it `Sync`, as they were released.
+pub(super) type SyncFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + Sync + 'a>>;
 
 type Scan = Box<dyn FnOnce(&CatalogReader<Arc<dyn Table>>) + Send>;
 
@@ -218,7 +222,7 @@ impl Reader {
         root: Vertex,
         missing_max: usize,
         consistency: Consistency,
-    ) -> BoxFuture<'_, Result<Answer<Completeness>, ReadError>> {
+    ) -> SyncFuture<'_, Result<Answer<Completeness>, ReadError>> {
         Box::pin(async move {
             let deadline = self.deadline();
             self.come_up_to(consistency, deadline).await?;
@@ -420,7 +424,7 @@ impl Reader {
     }
 
     /// Takes a read index after the start of this call, and waits until the index is applied here.
-    pub(crate) fn apply_read_index(&self, deadline: Instant) -> BoxFuture<'_, Result<(), ReadError>> {
+    pub(crate) fn apply_read_index(&self, deadline: Instant) -> SyncFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
             loop {
                 let (asked, begun) = (self.now(), Instant::now());
@@ -451,7 +455,7 @@ impl Reader {
         })
     }
 
-    pub(crate) fn apply_through(&self, index: LogIndex, deadline: Instant) -> BoxFuture<'_, Result<(), ReadError>> {
+    pub(crate) fn apply_through(&self, index: LogIndex, deadline: Instant) -> SyncFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
             match timeout_at(deadline, self.driver.wait_applied(index)).await {
                 Ok(Ok(_)) => Ok(()),
@@ -468,25 +472,28 @@ impl Reader {
         deadline: Instant,
         read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<T, RowError> + Send + 'static,
     ) -> Result<T, ReadError> {
+        let place = self.scan_permit(deadline).await?;
         let (sender, mut result) = oneshot::channel();
-        self.run_scan(deadline, Box::new(move |rows| drop(sender.send(read(rows))))).await?;
+        let scanned = self.spawn_scan(place, Box::new(move |rows| drop(sender.send(read(rows)))));
+        scanned.await.map_err(|_| ReadError::Stopping)?;
         result.try_recv().map_err(|_| ReadError::Stopping)?.map_err(storage)
     }
 
-    /// Not generic, so that tokio's task code is compiled once and not for each of the many callers.
-    fn run_scan(&self, deadline: Instant, read: Scan) -> BoxFuture<'_, Result<(), ReadError>> {
+    fn scan_permit(&self, deadline: Instant) -> SyncFuture<'_, Result<OwnedSemaphorePermit, ReadError>> {
         Box::pin(async move {
             let place = timeout_at(deadline, Arc::clone(&self.scans).acquire_owned()).await;
-            let place = place.map_err(|_| self.not_confirmed("this node reads too many lists"))?;
-            let place = place.map_err(|_| ReadError::Stopping)?;
-            let rows = self.rows.clone();
-            let scanned = spawn_blocking(move || {
-                // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
-                let _place = place;
-                let rows = rows;
-                read(&rows);
-            });
-            scanned.await.map_err(|_| ReadError::Stopping)
+            place.map_err(|_| self.not_confirmed("this node reads too many lists"))?.map_err(|_| ReadError::Stopping)
+        })
+    }
+
+    /// Not generic, so that tokio's task code is compiled once and not for each of the many callers.
+    fn spawn_scan(&self, place: OwnedSemaphorePermit, read: Scan) -> JoinHandle<()> {
+        let rows = self.rows.clone();
+        spawn_blocking(move || {
+            // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
+            let _place = place;
+            let rows = rows;
+            read(&rows);
         })
     }
 

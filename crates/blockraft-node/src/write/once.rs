@@ -78,7 +78,7 @@ impl Node {
         Box::pin(self.require_version(BatchVersion::of_request(&command).cluster_version())).await?;
         let done = self.once(turn, command.clone().into()).await?;
         if matches!(done.graph, Some(GraphOutcome::ReferenceMoved | GraphOutcome::Published)) {
-            Box::pin(self.record_reference_time(command, done.settled.position)).await;
+            self.record_reference_time(command, done.settled.position).await;
         }
         done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
     }

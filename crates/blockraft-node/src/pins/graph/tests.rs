@@ -294,6 +294,32 @@ async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_a
 }
 
 #[tokio::test]
+async fn publications_have_times_that_no_page_of_all_references_shows() {
+    let node = lone_node(HOUR).await;
+    let names = ["a", "b", "c", "d", "e"];
+    for name in names {
+        let target = Some(Target(Cid::v1(Codec::RAW, leaf(1).multihash)));
+        let reference = Some(ReferenceChange { name: Label::new(name).expect("short"), expected: None, target });
+        node.publish(Publication { reference, ..Publication::default() }).await.expect("published");
+    }
+    let list = async |prefix: &str, after, limit| {
+        node.references(prefix.into(), after, limit, Consistency::default()).await.expect("listed").value
+    };
+    assert_eq!(list(Label::TIMES_PREFIX, None, 10).await.references.len(), names.len());
+    for limit in 1..12 {
+        let mut page = list("", None, limit).await;
+        let mut all = page.references.clone();
+        while page.next.is_some() {
+            assert_eq!(page.references.len(), limit);
+            page = list("", page.next, limit).await;
+            all.extend(page.references.clone());
+        }
+        assert_eq!(Vec::from_iter(all.iter().map(|(name, _)| name.as_str())), names, "pages of {limit}");
+    }
+    node.shutdown().await;
+}
+
+#[tokio::test]
 async fn a_block_that_its_codec_does_not_explain_is_named() {
     let node = lone_node(HOUR).await;
     node.put(block(1)).await.expect("put");
