@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::fmt;
+use std::path::Path;
 use std::process::ExitCode;
 
 use blockraft::certificates::CertificateError;
@@ -67,6 +68,9 @@ impl Failure {
     pub(crate) fn load(error: &LoadError) -> Self {
         let failure = Self::failed("finding the cluster", error);
         match error {
+            LoadError::NotAClientFolder { .. } if Path::new("blockraft-dev/client").is_dir() => {
+                failure.hint("for the cluster of `blockraft dev`, run `export BLOCKRAFT_CLIENT=blockraft-dev/client`")
+            }
             LoadError::NotAClientFolder { .. } => failure.hint(
                 "pass the client credentials directory with --client or BLOCKRAFT_CLIENT; `blockraft init` creates one, and so does `blockraft serve` for a single node, or with --members once all members have started",
             ),
@@ -142,7 +146,7 @@ pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
 }
 
 impl Exit {
-    const fn code(self) -> u8 {
+    pub(crate) const fn code(self) -> u8 {
         match self {
             Self::Done => 0,
             Self::Failed => 1,

@@ -111,7 +111,8 @@ impl Keeping {
         }
         drop(pins);
         if expires.is_some_and(|end| u128::from(end) <= UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()) {
-            output.warn("the time of --expires passed during the upload, so the new pins expire immediately");
+            output.complain("the time of --expires passed during the upload; repeat the command with a later time");
+            exit = exit.max(Exit::Failed);
         }
         if let Some(name) = &self.reference {
             exit = exit.max(publish(&self.client, import.import(), name, &staging, roots, exit, output).await);

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
+use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
 use blockraft_member::settings_records::{PART_BYTES, VALUE_BYTES_MAX};
 use blockraft_member::settings_store::{self, Change, Failure, Found, Store};
 use blockraft_types::LogIndex;
 use thiserror::Error;
 
+use crate::cluster_settings::records::{STANCES, Stance};
 use crate::settings::shared::{DENYLIST, KEYS, Shared, check_key, checked};
 
 /// Why a setting of the cluster wasn't read or changed.
@@ -77,6 +79,11 @@ pub async fn add_sites(client: &Client, sites: &str) -> Result<(), ClusterSettin
         return Err(ClusterSettingError::Invalid("there are no sites to append".to_owned()));
     }
     let found = read(client, SITES).await?;
+    if found.claim.value.is_none() && has_own_sites(client).await? {
+        let problem = "members have http_sites in their own settings, which the cluster's list would override: \
+            set the complete list once without --append";
+        return Err(ClusterSettingError::Invalid(problem.to_owned()));
+    }
     let before = text(&found, SITES)?;
     if !before.is_empty() && valid(SITES, &before).is_err() {
         return Err(ClusterSettingError::Foreign(SITES.to_owned()));
@@ -91,6 +98,13 @@ pub async fn add_sites(client: &Client, sites: &str) -> Result<(), ClusterSettin
     }
     let all: Vec<String> = all.iter().map(|(host, name)| format!("{host}={name}")).collect();
     write(client, SITES, found, valid(SITES, &all.join(","))?).await
+}
+
+/// Whether a member reports sites from its settings file or environment.
+async fn has_own_sites(client: &Client) -> Result<bool, GraphError> {
+    let records = listed(client, STANCES, Consistency::Linearizable).await?;
+    let members = records.into_iter().filter_map(|listed| Target(listed.current.target).record::<Vec<Stance>>().ok());
+    Ok(members.flat_map(|stances| KEYS.iter().zip(stances)).any(|(key, stance)| *key == SITES && stance.own.is_some()))
 }
 
 /// The references by normalised host name.

@@ -91,13 +91,7 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
 
 async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
     match key {
-        SITES => {
-            let is_first = cluster_settings::get(client, key).await.map_err(failure)?.is_none();
-            cluster_settings::add_sites(client, value).await.map_err(failure)?;
-            if is_first {
-                output.remark("The cluster's list now overrides any http_sites in the members' own settings.");
-            }
-        }
+        SITES => cluster_settings::add_sites(client, value).await.map_err(failure)?,
         DENYLIST => {
             let rules = read_list(value)?;
             if rules.trim().is_empty() {

@@ -64,15 +64,21 @@ pub(crate) async fn run(arguments: &DevArguments, output: &mut Output) -> Result
 async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -> Result<(), Failure> {
     let mut serving = Vec::new();
     for node in &mut *nodes {
-        serving.push(node.serving().await?);
+        match node.serving().await {
+            Err(removed) if removed.exit == Exit::Removed => {}
+            started => serving.push(started?),
+        }
     }
     let client_dir = absolute(dir.join("client")).map_err(|error| Failure::failed("finding the cluster", &error))?;
     await_leader(&client_dir).await?;
     output.line(summary(dir, &client_dir, &serving), || json!({ "client_dir": client_dir, "members": serving }))?;
     output.flush()?;
-    let mut exits: FuturesUnordered<_> = nodes.iter_mut().map(NodeProcess::exited).collect();
+    let mut exits: FuturesUnordered<_> = nodes.iter_mut().map(NodeProcess::failure).collect();
     while let Some(exit) = exits.next().await {
-        output.warn(format_args!("{exit}. To start it again, press Ctrl-C and repeat this command"));
+        output.warn(exit.message);
+        if exit.exit != Exit::Removed {
+            output.remark("To start the node again, press Ctrl-C and repeat this command.");
+        }
     }
     Err(Failure { exit: Exit::Failed, message: "all nodes have exited".to_owned(), hint: None })
 }

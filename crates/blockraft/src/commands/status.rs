@@ -55,7 +55,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     };
     let verdict = Verdict::of(&heard);
     output.remark(format_args!("{}: {}", verdict.word, verdict.detail));
-    let Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits } = heard;
+    let Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits, .. } = heard;
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
     let names = arguments.connection.names_from(&nodes).await?;

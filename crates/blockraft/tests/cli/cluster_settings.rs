@@ -99,6 +99,18 @@ fn sites_are_appended_and_dropped_hosts_are_named() {
 }
 
 #[test]
+fn an_append_takes_no_site_of_a_settings_file_offline() {
+    let mut trio = Trio::start();
+    trio.stop(3);
+    let settings = "http_gateway = '127.0.0.1:0'\nhttp_sites = { 'old.localhost' = 'old' }";
+    fs::write(trio.folder().join("site.toml"), settings).unwrap();
+    trio.serve_with(3, 3, &["--config", "site.toml"]);
+    trio.wait_until("the member's report", |trio| trio.run(&["status"]).stderr.contains("differ in http_sites"));
+    let run = trio.run(&["config", "set", "http_sites", "new.localhost=new", "--append"]);
+    assert!(run.code == 2 && run.stderr.contains("complete list"), "{}", run.stderr);
+}
+
+#[test]
 fn status_warns_of_sites_until_one_member_has_a_gateway() {
     let mut trio = Trio::start();
     let warns = |trio: &Trio| trio.run(&["status"]).stderr.contains("http_gateway");

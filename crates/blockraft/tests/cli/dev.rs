@@ -7,7 +7,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use crate::harness::{PATIENCE, program, run_in, wait_until};
+use crate::harness::{PATIENCE, program, run_in, shell, wait_until};
 use crate::trio::free_addresses;
 
 /// A running `blockraft dev`, which is killed when the value is dropped.
@@ -81,6 +81,26 @@ fn no_node_outlives_an_interrupt_a_failed_start_or_a_kill() {
 
     drop(Dev::start(dir.path(), port));
     wait_until("the stop of the nodes", PATIENCE, || are_free(port));
+}
+
+#[test]
+fn a_lost_quorum_is_reported_at_once_and_a_removed_node_prevents_no_restart() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), free_ports());
+    let code = |script| {
+        let mut bash = shell(dir.path());
+        bash.env("BLOCKRAFT_CLIENT", "blockraft-dev/client").args(["-ec", script]).status().unwrap().code()
+    };
+    let dev = Dev::start(dir.path(), port);
+    assert!(run_in(dir.path(), &["status"], b"").stderr.contains("BLOCKRAFT_CLIENT=blockraft-dev/client"));
+    assert_eq!(code("kill -9 $(cat blockraft-dev/node-[12].pid); blockraft status --check"), Some(9));
+    dev.press_ctrl_c();
+
+    let dev = Dev::start(dir.path(), port);
+    assert_eq!(code("blockraft status --check --wait 60; blockraft members rm 3"), Some(0));
+    wait_until("the exit of node 3", PATIENCE, || !dir.path().join("blockraft-dev/node-3.pid").exists());
+    dev.press_ctrl_c();
+    let _dev = Dev::start(dir.path(), port);
+    assert_eq!(code("blockraft status --check --wait 60"), Some(0));
 }
 
 #[test]

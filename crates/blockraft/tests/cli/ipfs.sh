@@ -1,7 +1,7 @@
-# The `ipfs` command of the tutorial's test: Kubo's own if BLOCKRAFT_TEST_IPFS names it, or else the same RPC calls with curl.
+# The `ipfs` command of the tutorial's test: Kubo's own if TEST_IPFS names it, or else the same RPC calls with curl.
 ipfs() {
-    if [ -n "${BLOCKRAFT_TEST_IPFS:-}" ]; then
-        "$BLOCKRAFT_TEST_IPFS" "$@"
+    if [ -n "${TEST_IPFS:-}" ]; then
+        "$TEST_IPFS" "$@"
         return
     fi
     [[ $1 = --api && $2 = /ip4/127.0.0.1/tcp/* ]] || return

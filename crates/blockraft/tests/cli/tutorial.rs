@@ -1,6 +1,6 @@
 //! Runs `docs/tutorial.md` as written, on free ports, and compares the output of each step with the page.
 //!
-//! `BLOCKRAFT_TEST_IPFS` names Kubo's program, as in CI's step `tutorial`. Without it, `ipfs.sh` makes the RPC calls.
+//! `TEST_IPFS` names Kubo's program, as in CI's step `tutorial`. Without it, `ipfs.sh` makes the RPC calls.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;

@@ -65,7 +65,7 @@ impl NodeProcess {
     }
 
     /// Waits until the process has exited, and describes how.
-    pub(super) async fn exited(&mut self) -> String {
+    async fn exited(&mut self) -> String {
         let status = self.child.wait().await.map_or_else(|error| error.to_string(), |status| status.to_string());
         let _already_removed = fs::remove_file(self.data_dir.with_extension("pid"));
         format!("{} has exited ({status}); see {}", self.data_dir.display(), self.log().display())
@@ -88,12 +88,16 @@ impl NodeProcess {
         self.stop().await
     }
 
-    async fn failure(&mut self) -> Failure {
+    /// Waits until the process has exited, and returns its own error.
+    pub(super) async fn failure(&mut self) -> Failure {
         let mut message = self.exited().await;
         if let Some((_, error)) = self.log_tail().unwrap_or_default().rsplit_once("\nerror: ") {
             message = format!("{message}\n{}", error.trim_end());
         }
-        Failure { exit: Exit::Failed, message, hint: None }
+        let is_removed = self.child.wait().await.is_ok_and(|status| status.code() == Some(Exit::Removed.code().into()));
+        let hint =
+            format!("the node's HTTP ports and other settings are in {}/blockraft.toml", self.data_dir.display());
+        Failure { exit: if is_removed { Exit::Removed } else { Exit::Failed }, message, hint: Some(hint) }
     }
 
     /// The last lines that this process has logged, after a line break.

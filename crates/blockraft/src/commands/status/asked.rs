@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use blockraft_client::condition::is_quorum;
 use blockraft_client::status::furthest;
-use blockraft_client::{BucketPhase, BucketStatus, CatalogAudit, Client, GraphError, NodeStatus, PutTimes};
+use blockraft_client::{
+    BucketPhase, BucketStatus, CatalogAudit, Client, Consistency, GraphError, NodeStatus, PutTimes,
+};
 use blockraft_server::cluster_settings::differences;
 use blockraft_types::NodeId;
 use blockraft_wire::client::Connection;
@@ -32,6 +35,8 @@ pub(crate) struct Heard {
     /// The settings in which members differ, as sentences.
     pub(crate) differences: Vec<String>,
     pub(crate) audits: BTreeMap<NodeId, CatalogAudit>,
+    /// Too few voters responded to make a quorum, and a linearizable read failed too.
+    pub(crate) is_quorum_lost: bool,
 }
 
 pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failure> {
@@ -52,8 +57,16 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
         Ok(Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) => Vec::new(),
         Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
     };
+    let is_quorum_lost = is_quorum_lost(&client, &nodes).await;
     client.close().await;
-    Ok(Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits })
+    Ok(Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits, is_quorum_lost })
+}
+
+/// Silent members may be down, or only out of this client's reach. The others take seconds to notice; a read tells.
+async fn is_quorum_lost(client: &Client, nodes: &[Asked]) -> bool {
+    let Some(view) = furthest(nodes).and_then(group).filter(|view| view.leader.is_some()) else { return false };
+    !is_quorum(view, |node| of_node(nodes, node).is_some())
+        && !matches!(timeout(PROBE_TIMEOUT, client.list(None, 1, Consistency::Linearizable)).await, Ok(Ok(_)))
 }
 
 pub(crate) async fn buckets(client: &Client, nodes: &[Asked]) -> Buckets {
@@ -91,5 +104,7 @@ pub(super) fn cut_off(nodes: &[Asked]) -> Vec<(NodeId, NodeId)> {
 
 /// How long after its start a node has connected to all reachable members.
 const CONNECTED_WITHIN_MS: u64 = 30_000;
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 const COMPARISON_TIME_MAX: Duration = Duration::from_secs(5);

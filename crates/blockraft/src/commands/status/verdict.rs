@@ -22,7 +22,7 @@ pub(super) struct Verdict {
 
 impl Verdict {
     pub(super) fn of(heard: &Heard) -> Self {
-        let Some((leader, view)) = leader_with_quorum(&heard.nodes) else {
+        let Some((leader, view)) = leader_with_quorum(&heard.nodes).filter(|_| !heard.is_quorum_lost) else {
             return Self { word: "no quorum", detail: without_quorum(&heard.nodes), exit: Exit::NoQuorum };
         };
         let (problems, steps): (Vec<_>, Vec<_>) = problems(heard, view).into_iter().unzip();
