@@ -20,6 +20,7 @@ mod pitfalls;
 mod recovery;
 mod scripts;
 mod simulation;
+mod size;
 mod slow_syncs;
 mod snapshots;
 mod solo;

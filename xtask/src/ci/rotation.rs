@@ -120,6 +120,6 @@ mod tests {
         ("crates/blockraft-core/src/member.rs", "seeded"),
         ("crates/blockraft-client/src/lib.rs", "api"),
         ("Cargo.lock", "dependents"),
-        ("crates/blockraft-cold/src/takeover.rs", "bucket"),
+        ("crates/blockraft-packs/src/layout.rs", "bucket"),
     ];
 }

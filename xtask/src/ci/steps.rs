@@ -200,16 +200,19 @@ fn package(workspace: &Workspace) -> Result<()> {
 fn seeds(workspace: &Workspace) -> Result<()> {
     runs::sim(workspace, "--seeds 2000 --all-marks")?;
     let mut cargo = workspace.cargo();
-    cargo.envs([("FULL_SIZE_TESTS", "1"), ("BLOCKRAFT_SEEDS", "300"), ("BLOCKRAFT_TEST_SEEDS", "1000")]);
+    cargo.envs([("FULL_SIZE_TESTS", "1"), ("BLOCKRAFT_TEST_SEEDS", "1000")]);
     named_tests(&mut cargo, &["--lib", "--test=worlds"], SIZED_TESTS)
 }
 
 /// The tests that `cargo xtask test` runs at a smaller size.
 const SIZED_TESTS: &[&str] = &[
     "a_cluster_under_random_faults_keeps_every_invariant_and_recovers",
+    "a_follower_whose_disk_is_always_slow_gets_each_entry_once",
+    "a_follower_whose_disk_is_slow_now_and_then_gets_each_entry_once",
     "a_large_pin_is_filled_and_released",
     "a_sound_application_breaks_no_law_and_meets_every_situation",
     "both_elect_the_same_leaders_and_commit_the_same_entries",
+    "drawn_ways_to_cut_the_links_of_five_members_leave_a_connected_quorum_working",
     "gradual_pins_hold_what_the_model_reaches",
     "no_law_is_broken_in_any_state_of_the_small_spaces",
     "pins_hold_and_count_exactly_their_graphs",

@@ -41,7 +41,7 @@ fn what_the_walks_name_is_there() {
         ("Member", include_str!("../member.rs")),
     ];
     let page = include_str!("../lib.rs");
-    let walks = page.split("//! # Three walks").nth(1).and_then(|rest| rest.split("//! # Reading order").next());
+    let walks = page.split("//! # Code walkthroughs").nth(1).and_then(|rest| rest.split("//! # Reading order").next());
     let mut found = 0;
     for code in walks.expect("the page has walks").split('`').skip(1).step_by(2) {
         let Some((owner, name)) = code.split_once("::") else { continue };

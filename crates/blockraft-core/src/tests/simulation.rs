@@ -11,6 +11,7 @@ use blockraft_types::{LogIndex, Membership, MembershipChange, Message, NodeId};
 use super::chance::Chance;
 use super::cluster::{Cluster, Envelope, incarnation, voters};
 use super::configurations::is_quorum;
+use super::size::sized;
 use crate::{Config, Input, Options, Snapshot};
 
 /// The faults of a run, in thousandths per tick, node or message.
@@ -493,8 +494,7 @@ fn the_same_seed_tells_the_same_story() {
 fn seeds() -> std::ops::Range<u64> {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let first = number("BLOCKRAFT_SEED_FIRST").unwrap_or(1);
-    // CI's step `seeds` runs 300.
-    first..first + number("BLOCKRAFT_SEEDS").unwrap_or(if cfg!(seeded_bugs) { 300 } else { 40 })
+    first..first + number("BLOCKRAFT_SEEDS").unwrap_or(if cfg!(seeded_bugs) { 300 } else { sized(40, 300) })
 }
 
 #[cfg(not(seeded_bugs))]

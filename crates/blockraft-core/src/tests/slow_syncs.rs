@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use blockraft_types::{LogIndex, Message, NodeId};
 
 use super::cluster::{Cluster, Envelope, voters};
+use super::size::sized;
 use crate::Config;
 
 /// A group with a sync time for each batch. Messages take one tick.
@@ -78,7 +79,7 @@ fn run(seed: u64, sync: impl Fn(u64) -> u64 + Copy) -> (usize, usize) {
 #[test]
 fn a_follower_whose_disk_is_slow_now_and_then_gets_each_entry_once() {
     for ticks in [12, 15, 20, 25] {
-        for seed in 1..4 {
+        for seed in 1..sized(2, 4) {
             let (sent, repeated) = run(seed, |at| if at % 5 == 0 { ticks } else { 2 });
             assert!(1_700 < sent && repeated <= sent / 200, "{repeated} of {sent} twice with syncs of {ticks} ticks");
         }
@@ -88,7 +89,7 @@ fn a_follower_whose_disk_is_slow_now_and_then_gets_each_entry_once() {
 #[test]
 fn a_follower_whose_disk_is_always_slow_gets_each_entry_once() {
     for ticks in [2, 8, 12, 15, 20, 25] {
-        for seed in 1..4 {
+        for seed in 1..sized(2, 4) {
             let (sent, repeated) = run(seed, |_| ticks);
             assert!(1_700 < sent && repeated == 0, "{repeated} of {sent} twice with syncs of {ticks} ticks");
         }
