@@ -143,7 +143,7 @@ async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusa
     };
     let bytes = timeout(BODY_PATIENCE, to_bytes(body, BODY_BYTES_MAX)).await.map_err(late)?;
     let bytes =
-        bytes.map_err(|_| Refusal::bad_request(format!("a pin request is limited to {BODY_BYTES_MAX} bytes")))?;
+        bytes.map_err(|_| Refusal::bad_request(format!("a pin request may have at most {BODY_BYTES_MAX} bytes")))?;
     let order = Posted::parse(&bytes, node, caller)?;
     if let Some(account) = caller.account(node) {
         account.pay_for_roots(std::slice::from_ref(&order.cid)).await.map_err(|error| match error {

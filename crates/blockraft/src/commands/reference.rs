@@ -171,7 +171,9 @@ async fn get(arguments: RefGetArguments, shown: Shown, output: &mut Output) -> R
         let (cid, time) = (&setting.target, times.get(&setting.set.index.0).copied());
         let text = if long { format!("{cid}  {}", time.map_or("-".to_owned(), utc)) } else { cid.to_string() };
         let mut object = object(&name, setting);
-        object["time"] = json!(time);
+        if let Some(time) = time {
+            object["time"] = json!(time);
+        }
         output.line(text, || object)?;
     }
     Ok(Exit::Done)
@@ -479,7 +481,7 @@ handled each change. A time is `-` if that node ran a release before 0.4.0, or f
 Prints `CID  name` for ls, the CID for get, one CID per line for log (`CID  time` with --long),
 `CID  name  set|moved|unchanged` for set, `name  keeps N` for keep, `name  deleted|absent` for rm.
 Exit code 3: the reference doesn't exist, or a block to be pinned is missing.
-JSON: {\"name\", \"cid\", \"index\": the log entry that set the CID}; log adds \"time\": Unix time or null
+JSON: {\"name\", \"cid\", \"index\": the log entry that set the CID}; log adds \"time\": Unix time if any
 set: {\"name\", \"cid\", \"before\", \"outcome\", \"pinned\"}; rm: {\"name\", \"before\", \"outcome\"}
 keep: {\"name\", \"keep\", \"site\"}";
 

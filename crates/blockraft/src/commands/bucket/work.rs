@@ -62,7 +62,7 @@ impl Work {
         )?;
         output.flush()?;
         if self == Self::Detach && !is_left && !begun.folder.is_empty() {
-            output.remark(format_args!("the data in {} was kept; you can delete it now", escaped(&begun.folder)));
+            output.remark(format_args!("the data in {} stays; you can delete it now", escaped(&begun.folder)));
         }
         Ok(())
     }
