@@ -193,7 +193,9 @@ fn quick_test(workspace: &Workspace) -> Result<()> {
 /// Packs without building, which would compile every crate once more.
 fn package(workspace: &Workspace) -> Result<()> {
     let mut cargo = workspace.cargo();
-    cargo.args(["package", "--workspace", "--exclude=xtask-trials", "--no-verify", "--locked", "--allow-dirty"]);
+    cargo.args(["package", "--workspace", "--no-verify", "--locked", "--allow-dirty"]);
+    // Cargo can't pack a crate that depends on an unpublished one. These two are unpublished themselves.
+    cargo.args(["--exclude=xtask-trials", "--exclude=blockraft-load"]);
     process::run(&mut cargo, minutes(5))
 }
 

@@ -75,7 +75,7 @@ impl Endpoint {
     /// Runs a command that asks this node first, if the client folder names the node.
     pub(crate) fn cli(&self, line: &str) -> Result<Vec<Value>> {
         let answer = self.run(&format!("{line} --node {}", self.node), &[]);
-        unless(&["is to be preferred"], answer)?.map_or_else(|| self.run(line, &[]), Ok)
+        unless(&["is not in the client configuration"], answer)?.map_or_else(|| self.run(line, &[]), Ok)
     }
 
     /// Runs `blockraft` in the client folder, with the words of `line` and further arguments.
