@@ -45,15 +45,15 @@ impl Drop for Dev {
     }
 }
 
-/// The first of six successive ports that are free for UDP and TCP.
+/// The first of seven successive ports that are free for UDP and TCP.
 pub(crate) fn free_ports() -> u16 {
-    let candidates = (0..100).map(|_| free_addresses(6).into_iter().map(|at| at.parse::<SocketAddr>().unwrap().port()));
-    let mut successive = candidates.map(Vec::from_iter).filter(|ports| ports[5] == ports[0] + 5);
+    let candidates = (0..100).map(|_| free_addresses(7).into_iter().map(|at| at.parse::<SocketAddr>().unwrap().port()));
+    let mut successive = candidates.map(Vec::from_iter).filter(|ports| ports[6] == ports[0] + 6);
     successive.find(|ports| are_free(ports[0])).unwrap()[0]
 }
 
 fn are_free(first: u16) -> bool {
-    let mut addresses = (first..first + 6).map(|port| ("127.0.0.1", port));
+    let mut addresses = (first..first + 7).map(|port| ("127.0.0.1", port));
     addresses.all(|address| UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok())
 }
 

@@ -28,7 +28,7 @@ fn follow(page: &str) -> Result<usize, String> {
     let (dir, port) = (tempfile::tempdir().unwrap(), free_ports());
     let mut page = page.replace(HOME, dir.path().canonicalize().unwrap().to_str().unwrap());
     for (named, free) in
-        [4001..=4004, 5001..=5003].into_iter().flat_map(|ports| ports.zip(port..)).chain((8080..=8082).zip(port + 3..))
+        [4001..=4004, 5001..=5003].into_iter().flat_map(|ports| ports.zip(port..)).chain((8080..=8083).zip(port + 3..))
     {
         for before in ["127.0.0.1:", "/tcp/"] {
             page = page.replace(&format!("{before}{named}"), &format!("{before}{free}"));
