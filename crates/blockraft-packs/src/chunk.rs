@@ -24,3 +24,9 @@ pub fn take_page(chunk: &mut Bytes) -> Option<Bytes> {
 pub fn key(id: &str, number: usize) -> String {
     format!("{CATALOGS}/{id}.{number}")
 }
+
+/// The full key for a name in [`CATALOGS`]. Pass this function to [`list`](crate::layout::list).
+#[must_use]
+pub fn listed_key(name: &str) -> Option<String> {
+    Some(format!("{CATALOGS}/{name}"))
+}

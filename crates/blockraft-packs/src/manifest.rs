@@ -1,5 +1,7 @@
 //! The manifest of a backup: a line of JSON, and a line with the multihash of the first line.
 
+use std::collections::BTreeMap;
+
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::Position;
 use bytes::Bytes;
@@ -7,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use crate::chunk;
 use crate::layout::{MANIFESTS, POINTS, Unreadable};
 
 /// One state of a cluster in a repository.
@@ -87,6 +90,22 @@ impl Backup {
     pub fn layers(&self) -> Vec<Layer> {
         let own = Layer { id: self.id.clone(), time: self.time, position: self.position, chunks: self.chunks.clone() };
         self.below.iter().cloned().chain([own]).collect()
+    }
+
+    /// Key, length and digest of every catalog chunk that this state needs, in all layers.
+    pub fn needed_chunks(&self) -> impl Iterator<Item = (String, u64, &str)> {
+        let layers = self.below.iter().map(|layer| (&layer.id, &layer.chunks)).chain([(&self.id, &self.chunks)]);
+        layers.flat_map(|(id, chunks)| {
+            (0..).zip(chunks).map(move |(number, (length, digest))| (chunk::key(id, number), *length, digest.as_str()))
+        })
+    }
+
+    /// The key of the first needed chunk that is missing from `listing`, or has another length there.
+    ///
+    /// `listing` maps [full keys](chunk::listed_key) to lengths. Take it after reading the manifest, which is written last.
+    #[must_use]
+    pub fn missing_chunk(&self, listing: &BTreeMap<String, u64>) -> Option<String> {
+        self.needed_chunks().find(|(key, length, _)| listing.get(key) != Some(length)).map(|(key, ..)| key)
     }
 
     /// The time of the first layer.
