@@ -64,9 +64,37 @@ impl Drop for Scratch {
 fn hire(folder: &Path) -> Result<Child> {
     use std::os::unix::process::CommandExt as _;
 
-    let own = std::env::current_exe().context("can't find this program")?;
-    let mut janitor = Command::new(own);
+    let mut janitor = Command::new(own_program()?);
     janitor.arg("janitor").arg(folder).process_group(0);
     janitor.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
     janitor.spawn().context("can't start the janitor")
+}
+
+/// The running program. Cargo replaces its file when a later build selects other features, and on Linux `current_exe`
+/// then returns a path that doesn't exist.
+fn own_program() -> Result<PathBuf> {
+    let link = PathBuf::from("/proc/self/exe");
+    if link.exists() { Ok(link) } else { std::env::current_exe().context("can't find this program") }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::{Command, fs, own_program};
+    use crate::process;
+
+    #[test]
+    fn a_program_can_start_itself_after_its_file_was_removed() {
+        let own = std::env::current_exe().unwrap();
+        if own.ends_with("removed") {
+            fs::remove_file(own).unwrap();
+            assert!(!std::env::current_exe().unwrap().exists());
+            process::capture(Command::new(own_program().unwrap()).arg("--list")).unwrap();
+            return;
+        }
+        let directory = tempfile::tempdir_in(own.parent().unwrap()).unwrap();
+        let link = directory.path().join("removed");
+        fs::hard_link(own, &link).unwrap();
+        process::capture(Command::new(&link).arg("a_program_can_start_itself")).unwrap();
+        assert!(!link.exists());
+    }
 }
