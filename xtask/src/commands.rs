@@ -40,6 +40,8 @@ commands! {
     Demo(demo::Demo),
     /// Run real processes under faults, and check the responses that clients got
     Cluster(Trial),
+    /// Run the disaster recovery procedures of the manual
+    Drill(Trial),
     Sim(sim::Sim),
     /// Measure speed and memory against baselines
     Bench(Trial),

@@ -4,6 +4,7 @@
 mod bench;
 mod clients;
 mod cluster;
+mod drill;
 mod lines;
 mod s3;
 
@@ -24,6 +25,7 @@ enum Command {
     Cluster(cluster::Cluster),
     #[command(after_help = examples::BENCH)]
     Bench(Box<bench::Bench>),
+    Drill(drill::Drills),
     Upkeep(bench::upkeep::Upkeep),
     Lines(lines::Lines),
     #[command(after_help = examples::CLIENTS)]
@@ -38,6 +40,7 @@ fn main() -> ExitCode {
     commands::in_workspace(|workspace| match command {
         Command::Cluster(cluster) => cluster.run(workspace),
         Command::Bench(bench) => bench.run(workspace),
+        Command::Drill(drills) => drills.run(workspace),
         Command::Upkeep(upkeep) => upkeep.run(workspace),
         Command::Lines(lines) => lines.run(workspace),
         Command::Clients(clients) => clients.run(workspace),
