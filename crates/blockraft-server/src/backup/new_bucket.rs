@@ -7,9 +7,9 @@ use std::sync::Arc;
 use anyhow::{Context, ensure};
 use blockraft_backup::{Backup, Lack, OnLack, Patience, Repository};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{Backfill, ColdChange, ColdCommand, Epoch, Stamp, Tier};
+use blockraft_catalog::cold::{Amount, Backfill, ColdChange, ColdCommand, Epoch, Offsets, Stamp, Tier};
 use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};
-use blockraft_cold::{ColdError, Folder, Hearing, Host, inherit};
+use blockraft_cold::{ColdError, Folder, Hearing, Host, Uploader, inherit};
 use blockraft_node::BucketOpener;
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
@@ -141,7 +141,7 @@ impl NewBucket {
     }
 }
 
-/// Packs the blocks that have no place yet. Blocks without a good copy stay queued.
+/// Packs the blocks that have no place yet.
 async fn pack_queue(
     host: Arc<OfflineHost>,
     tier: Tier,
@@ -151,13 +151,47 @@ async fn pack_queue(
     if host.rows().tier()?.value.is_some_and(|tier| tier.queued.blocks == 0) {
         return Ok(Lack::default());
     }
-    let packer = Packer::new(host, tier);
+    let packer = Packer::new(Arc::<OfflineHost>::clone(&host), tier.clone());
     let packing = async {
         let lack = repository.restore_blocks(backup, &packer, on_lack).await?;
         packer.finish().await?;
+        if QUEUED_LOSSES_MAX < lack.blocks {
+            record_as_damaged(&*host, &tier).await?;
+        }
         Ok(lack)
     };
     let packed = packing.await;
     packer.close().await;
     packed
 }
+
+/// Moves the queued blocks into records of damaged packs that have no object, as if a running cluster had lost them.
+///
+/// In the queue, they would count as a backlog, and every checkpoint and restore point would search for them again.
+async fn record_as_damaged(host: &dyn Host, tier: &Tier) -> Result<(), anyhow::Error> {
+    let mut after = None;
+    loop {
+        let (mut written, mut offsets) = (Amount::default(), Vec::new());
+        for block in host.rows().contents(None, after.as_ref())?.value {
+            if Uploader::is_full(&host.policy(), written, block.length) {
+                break;
+            }
+            offsets.push((block.name, u32::try_from(written.bytes)?));
+            written.add(block.length);
+            after = Some(block);
+        }
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        let (nonce, length, time) = (host.random(), u32::try_from(written.bytes)?, host.now().as_secs());
+        let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen: tier.since, time }).await?;
+        host.change(tier, ColdChange::MarkDamaged(id)).await?;
+        for offsets in Offsets::lists(&offsets) {
+            host.change(tier, ColdChange::Locate(id, offsets)).await?;
+        }
+        host.change(tier, ColdChange::Seal(id)).await?;
+    }
+}
+
+/// So many lost blocks may stay queued: a leader asks its peers for all of them at once.
+const QUEUED_LOSSES_MAX: u64 = 32;
