@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_objects::ErrorKind;
-use blockraft_packs::layout::{CLUSTER_MARKER, HOLDERS, MANIFESTS, list, read};
+use blockraft_packs::layout::{CLUSTER_MARKER, HOLDERS, MANIFESTS, MOVE_NOTICE, POINTS, list, read};
 use blockraft_packs::manifest;
 use futures::StreamExt;
 
@@ -37,7 +37,7 @@ impl Repository {
         Ok(folders.pop().map(|(name, _)| name))
     }
 
-    /// The clusters' folders with a checkpoint, each with the id of the newest, in the order of those ids. Lists the whole store.
+    /// The clusters' folders with a saved state, each with the id of the newest, in the order of those ids. Lists the whole store.
     ///
     /// # Errors
     /// [`BackupError::Store`].
@@ -60,17 +60,40 @@ impl Repository {
         Ok(folders)
     }
 
+    /// The address to which the cluster began to move this prefix, unless a state was saved here afterwards.
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn moved_to(&self) -> Result<Option<String>, BackupError> {
+        let (folder, name) = MOVE_NOTICE.split_once('/').unwrap_or_default();
+        let length = list(&*self.store, folder, |other| (other == name).then_some(())).await?.remove(&());
+        let notice = read(&*self.store, MOVE_NOTICE, 0..length.unwrap_or(0).min(NOTICE_BYTES_MAX)).await?;
+        let notice = notice.as_deref().and_then(|bytes| str::from_utf8(bytes).ok());
+        let Some((last, address)) = notice.and_then(|text| text.strip_suffix('\n')?.split_once('\n')) else {
+            return Ok(None);
+        };
+        for folder in [MANIFESTS, POINTS] {
+            if list(&*self.store, folder, manifest::parse_id).await?.keys().any(|id| last < id.as_str()) {
+                return Ok(None);
+            }
+        }
+        Ok(Some(address.to_owned()))
+    }
+
     /// Keeps writers out of a cluster's folder, whose packs hold live blocks.
     pub(crate) async fn refuse_bucket(&self) -> Result<(), BackupError> {
         if self.is_cluster_folder().await? { Err(BackupError::BucketOfCluster) } else { Ok(()) }
     }
 }
 
-/// The folder and the id in the key of a checkpoint's manifest.
+/// The folder and the id in the key of the manifest of a checkpoint or restore point.
 fn checkpoint_of(key: &str) -> Option<(&str, String)> {
     let (folder, rest) = key.split_once('/')?;
-    let id = manifest::parse_id(rest.strip_prefix(MANIFESTS)?.strip_prefix('/')?)?;
+    let id =
+        manifest::parse_id(rest.strip_prefix(MANIFESTS).or_else(|| rest.strip_prefix(POINTS))?.strip_prefix('/')?)?;
     let (cluster, attachment) = folder.rsplit_once('-')?;
     let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
     (attachment.len() == 16 && !cluster.is_empty() && is_hex(folder)).then_some((folder, id))
 }
+
+const NOTICE_BYTES_MAX: u64 = 1_024;

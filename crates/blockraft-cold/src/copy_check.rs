@@ -3,25 +3,80 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{PackState, Stamp, Tier};
 use blockraft_packs::chunk;
-use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
+use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
 use blockraft_packs::manifest::{self, Backup};
 
 use crate::error::ColdError;
 use crate::folder::{Folder, checkpoint_id, object_of};
 use crate::work::Round;
 
+impl Folder {
+    /// The id for a move that accepts data loss, made from a random number. The id tells the members of that choice.
+    ///
+    /// A move accepts data loss exactly if this function leaves its id unchanged.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn lossy_move_id(random: u64) -> u64 {
+        random | 0xffff_ffff_0000_0000
+    }
+
+    /// Stores the destination of the move in `tier`, for a later restore to show. Without a move, removes that notice.
+    ///
+    /// # Errors
+    /// A request failed, or the marker is missing.
+    #[doc(hidden)]
+    pub async fn update_move_notice(&self, tier: &Tier) -> Result<(), ColdError> {
+        self.check_marker().await?;
+        let Some(moved) = tier.moved().filter(|moved| moved.address != tier.address) else {
+            return self.delete_unmarked(MOVE_NOTICE).await;
+        };
+        let (last, bucket) =
+            (manifest::id(tier.checkpoint_time, u32::MAX), moved.address.as_str().trim_end_matches('/'));
+        self.put_unmarked(MOVE_NOTICE, format!("{last}\n{bucket}/{}\n", self.name).into()).await
+    }
+}
+
 /// Fails unless this member can use the folder of `moved`, and finds each needed object there with its length.
+///
+/// A move that accepts data loss needs only the objects that can still be copied from the old folder.
 pub(crate) async fn check(round: &Round<'_>, moved: &Tier) -> Result<(), ColdError> {
-    let copy = match round.host.folder(moved).await {
+    let open = async {
+        let copy = round.host.folder(moved).await?;
+        copy.refuse_rival().await.map(|()| copy)
+    };
+    let copy = match open.await {
+        Err(ColdError::TakenOver { key }) => {
+            let (_, marker) = key.split_once('/').unwrap_or_default();
+            return Err(ColdError::Local(format!(
+                "another cluster holds the copy: use another prefix, or destroy that cluster and delete its marker `{marker}`"
+            )));
+        }
         Err(ColdError::Unmarked { key }) => return Err(ColdError::NotCopied { key }),
         opened => opened?,
     };
     copy.probe(round.member.node(), round.host.random()).await?;
     // The member's keys may fit only the new server.
-    let old = round.folder().await.ok();
+    let old = match round.folder().await {
+        Ok(old) => old.check_marker().await.is_ok().then_some(old),
+        Err(_) => None,
+    };
+    let accepts_loss = Folder::lossy_move_id(moved.id) == moved.id;
+    if accepts_loss && old.is_none() {
+        return Ok(());
+    }
     let folders = Folders { copy, old };
-    folders.check_packs(round).await?;
-    folders.check_checkpoints(&round.tier).await
+    let compare = async {
+        folders.check_packs(round).await?;
+        folders.check_checkpoints(&round.tier).await
+    };
+    match compare.await {
+        Err(ColdError::NotCopied { key }) if accepts_loss => {
+            Err(ColdError::Local(format!("the copy lacks {key}, which the old bucket still has: copy it first")))
+        }
+        // A failing bucket may still serve its marker.
+        Err(ColdError::Bucket(_)) if accepts_loss => folders.copy.check_marker().await,
+        checked => checked,
+    }
 }
 
 struct Folders {

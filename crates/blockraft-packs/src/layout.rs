@@ -93,5 +93,10 @@ pub const CLUSTER_MARKER: &str = "cluster";
 /// The folder of the marker that replaces [`CLUSTER_MARKER`] in a takeover. Its name begins with the id of the new cluster.
 pub const HOLDERS: &str = "holders";
 
+/// The key of the notice that a move leaves in the old prefix. It has two lines: a backup id, and the new address.
+///
+/// The notice is obsolete if the prefix has a checkpoint or restore point with a greater id.
+pub const MOVE_NOTICE: &str = "notices/moved";
+
 /// More than a pack with the longest block, or a nearly full pack and a block of 40 MiB.
 const OBJECT_BYTES_MAX: u64 = 84 << 20;

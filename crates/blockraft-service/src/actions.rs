@@ -179,7 +179,7 @@ const fn bucket(operation: &BucketOperation) -> Action<'_> {
         BucketOperation::Checkpoint => audited("bucket/checkpoint", Object::None),
         BucketOperation::Purge => audited("bucket/purge", Object::None),
         BucketOperation::Adopt => audited("bucket/adopt", Object::None),
-        BucketOperation::Move(_) => audited("bucket/move", Object::None),
+        BucketOperation::Move(_) | BucketOperation::MoveAcceptingLoss(_) => audited("bucket/move", Object::None),
         BucketOperation::Status => plain("bucket/status"),
         _ => UNKNOWN,
     }

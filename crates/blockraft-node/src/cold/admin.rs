@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier};
 use blockraft_catalog::{ClusterVersion, Label, RowError};
-use blockraft_cold::{ColdPolicy, Rows};
+use blockraft_cold::{ColdError, ColdPolicy, Folder, Rows};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::NodeId;
 use blockraft_wire::client::{BucketOperation, BucketStatus};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join};
 use thiserror::Error;
-use tokio::time::{Instant, sleep};
-use tracing::info;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
 
 use crate::cold::bucket::BucketOpener;
 use crate::cold::host::{commit, random};
@@ -117,7 +117,11 @@ impl Node {
             }
             (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
             (BucketOperation::Move(address), _) => {
-                return self.move_to(address, attached?).await.map(|()| self.bucket_status());
+                return self.move_to(address, attached?, Loss::Refused).await.map(|()| self.bucket_status());
+            }
+            (BucketOperation::MoveAcceptingLoss(address), _) => {
+                let tier = tier.as_ref().filter(|tier| tier.is_in_use()).ok_or(BucketError::NotAttached)?;
+                return self.move_to(address, tier, Loss::Accepted).await.map(|()| self.bucket_status());
             }
             (_, Some(tier)) if tier.is_moving() => {
                 return Err(BucketError::Moving { address: tier.address.to_string() });
@@ -129,6 +133,9 @@ impl Node {
             (operation, _) => return Err(unavailable(format!("this node doesn't know the request {operation:?}"))),
         };
         self.change_bucket(id, change).await?;
+        if tier.as_ref().is_some_and(Tier::is_moving) {
+            self.update_move_notice().await;
+        }
         Ok(self.bucket_status())
     }
 
@@ -152,7 +159,11 @@ impl Node {
             let created = self.shared.reader.bucket.mark_folder(&marked, &live).await;
             let folder = created.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
             if let Some(tier) = in_use {
-                return self.change_bucket(id, ColdChange::Attach(tier.since)).await.map(drop);
+                self.change_bucket(id, ColdChange::Attach(tier.since)).await?;
+                if tier.is_moving() {
+                    self.update_move_notice().await;
+                }
+                return Ok(());
             }
             let since = self.change_bucket(id, ColdChange::Propose(label)).await?;
             if let Err(error) = self.await_reports(since).await {
@@ -167,11 +178,12 @@ impl Node {
         })
     }
 
-    fn move_to<'a>(&'a self, address: String, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+    fn move_to<'a>(&'a self, address: String, tier: &'a Tier, loss: Loss) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             let label = |text: String| Label::new(text).map_err(|_| BucketError::LongAddress);
             let (address, moving) = (label(address)?, BucketError::Moving { address: tier.address.to_string() });
-            if address == tier.address {
+            let (accepts_loss, deadline) = (loss == Loss::Accepted, Instant::now() + 2 * self.shared.request_timeout);
+            if address == tier.address && !accepts_loss {
                 return if tier.is_moving() { Err(moving) } else { Ok(()) };
             }
             self.require_version(ClusterVersion::Upkeep).await.map_err(|error| match error {
@@ -179,18 +191,52 @@ impl Node {
                 error => unavailable(error),
             })?;
             // The check of a large copy outlasts a request, so a repetition waits for the same answers.
-            let is_asked = tier.moved().is_some_and(|moved| moved.address == address);
-            let since = if is_asked && tier.reports.iter().all(|report| report.is_ready) {
+            let is_same = |it: Tier| it.address == address && accepts_loss == (Folder::lossy_move_id(it.id) == it.id);
+            let since = if tier.moved().is_some_and(is_same) && tier.reports.iter().all(|report| report.is_ready) {
                 tier.since
             } else {
+                let id = if accepts_loss { self.prepare_lossy_move(tier, &address).await? } else { random() >> 1 };
                 let (folder, address) = (label(self.shared.reader.bucket.folder_name(tier))?, address.clone());
-                self.change_bucket(tier.id, ColdChange::BeginMove { folder, id: random(), address }).await?
+                self.change_bucket(tier.id, ColdChange::BeginMove { folder, id, address }).await?
             };
-            let reported = self.await_reports(since).await;
+            // By the end of the move, the members' credentials may fit only the new server.
+            let (reported, ()) = join(self.await_reports(since), self.update_move_notice()).await;
             reported.map_err(|error| if matches!(error, BucketError::Silent { .. }) { moving } else { error })?;
             self.change_bucket(tier.id, ColdChange::EndMove(since)).await?;
-            info!(%address, "moved_bucket");
+            info!(%address, accepts_loss, "moved_bucket");
+            self.update_move_notice().await;
+            // The response counts the missing packs, once the leader has listed the new bucket.
+            let is_in_doubt = || self.shared.rows.tier().is_ok_and(|it| it.value.is_some_and(|it| it.is_in_doubt));
+            while accepts_loss && is_in_doubt() && Instant::now() < deadline {
+                sleep(REPORTS_PAUSE).await;
+            }
             Ok(())
+        })
+    }
+
+    /// Marks the destination, which may be empty, and cancels a detachment. Returns the id for the move.
+    async fn prepare_lossy_move(&self, tier: &Tier, address: &Label) -> Result<u64, BucketError> {
+        let (mut moved, node) = (tier.clone(), self.shared.identity.node);
+        moved.address.clone_from(address);
+        let marked = self.shared.reader.bucket.mark_folder(&moved, &[]).await;
+        marked.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
+        if tier.phase == Phase::Detaching {
+            self.change_bucket(tier.id, ColdChange::Attach(tier.since)).await?;
+        }
+        Ok(Folder::lossy_move_id(random()))
+    }
+
+    /// Notes in the current prefix whether the cluster is leaving it. That bucket may be lost, so a failure stops nothing.
+    fn update_move_notice(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let update = async {
+                let tier = self.shared.rows.tier()?.value.ok_or(ColdError::Outdated)?;
+                self.shared.reader.bucket.folder(&tier).await?.update_move_notice(&tier).await
+            };
+            let updated = timeout(self.shared.request_timeout / 2, update).await;
+            if let Err(error) = updated.map_err(unavailable).and_then(|updated| updated.map_err(unavailable)) {
+                warn!(%error, "move_notice_failed");
+            }
         })
     }
 
@@ -218,6 +264,13 @@ impl Node {
         let committed = commit(&self.shared.writer, &self.shared.reader, ColdCommand { tier, change }).await;
         committed.map_err(unavailable)?.ok_or(BucketError::Outdated)
     }
+}
+
+/// Whether a move may leave objects behind in a bucket that can't be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Loss {
+    Refused,
+    Accepted,
 }
 
 /// A few packs with live blocks; none only if there are none.

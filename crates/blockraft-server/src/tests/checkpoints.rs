@@ -64,8 +64,7 @@ impl Original {
     }
 
     fn repository(&self) -> Repository {
-        let target: blockraft_objects_s3::Target = self.folder.to_str().unwrap().parse().unwrap();
-        Repository::new(target.open(&S3Settings::new()).unwrap())
+        repository(&self.folder)
     }
 
     fn with_bucket(&self) -> RestoreOptions {
@@ -102,6 +101,20 @@ async fn state(server: &Server, root: &Cid) -> String {
     let pins = node.pin_set().of(root).await.unwrap();
     assert_eq!(pins.len(), 1);
     format!("{rows:?} {reference:?} {pins:?}")
+}
+
+fn copy_folder(from: &Path, to: &Path) {
+    for path in files(from) {
+        let to = to.join(path.strip_prefix(from).unwrap());
+        fs::create_dir_all(to.parent().unwrap()).unwrap();
+        // The cluster may have removed the object.
+        drop(fs::copy(path, to));
+    }
+}
+
+fn repository(folder: &Path) -> Repository {
+    let target: blockraft_objects_s3::Target = folder.to_str().unwrap().parse().unwrap();
+    Repository::new(target.open(&S3Settings::new()).unwrap())
 }
 
 fn objects(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -203,20 +216,12 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
     assert_eq!(original.repository().find(None).await.unwrap().cluster, server.cluster().to_string());
 
     let (copy, moved) = (original.path("copy"), original.path("copy").join(name));
-    let copy_folder = || {
-        for path in files(&original.folder) {
-            let to = moved.join(path.strip_prefix(&original.folder).unwrap());
-            fs::create_dir_all(to.parent().unwrap()).unwrap();
-            // The cluster may have removed the object.
-            drop(fs::copy(path, to));
-        }
-    };
     let move_there = async || server.node().bucket(BucketOperation::Move(copy.display().to_string())).await;
-    copy_folder();
+    copy_folder(&original.folder, &moved);
     put(&server, blocks(40..42)).await;
     checkpoint(&server).await;
     assert!(move_there().await.unwrap_err().to_string().contains("the copy lacks packs/"));
-    copy_folder();
+    copy_folder(&original.folder, &moved);
     assert_eq!(Path::new(&move_there().await.unwrap().folder), moved);
     fs::rename(original.path("bucket"), original.path("gone")).unwrap();
 
@@ -298,4 +303,98 @@ async fn a_wrong_bucket_forms_no_node_and_a_lost_block_stays_queued() {
     until(|| server.node().bucket_status().backlog_blocks == 0).await;
     original.assert_is_in(&server).await;
     stop([server]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_was_restored_without_many_blocks_saves_its_later_writes() {
+    let small = (0..1_100_u32).map(|number| Block::hash(HashCode::Sha2_256, number.to_string()));
+    let original = Original::destroyed(small.collect()).await;
+    fs::remove_dir_all(original.folder.join("packs")).unwrap();
+    let lossy = RestoreOptions { on_lack: OnLack::GoOn, ..original.with_bucket() };
+    let lost = original.restore("new", lossy.clone()).await.unwrap().lack.blocks;
+    let server = builder(&original.path("new")).start().await.unwrap();
+    let status = server.node().bucket(BucketOperation::Status).await.unwrap();
+    assert!(1_100 < lost && status.backlog_blocks == 0 && 0 < status.damaged_packs, "{status:?}");
+    put(&server, blocks(40..42)).await;
+    checkpoint(&server).await;
+    stop([server]).await;
+
+    let new = Original { folder: status.folder.into(), ..original };
+    let again = new.restore("again", RestoreOptions { bucket: None, ..lossy }).await.unwrap();
+    assert_eq!(again.lack.blocks, lost);
+    // After a restore to a disk, the lost blocks enter the queue of a new bucket.
+    let server = builder(&new.path("again")).start().await.unwrap();
+    hurry(&server);
+    attach(&server, &new.path("bucket")).await;
+    checkpoint(&server).await;
+    assert_has(&server, blocks(40..42)).await;
+    stop([server]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_bucket_is_replaced_by_an_outdated_mirror_or_an_empty_bucket() {
+    let original = Original::destroyed(Vec::new()).await;
+    let start = async || {
+        let server = builder(&original.path("new")).start().await.unwrap();
+        let mut policy = blockraft_node::ColdPolicy::default();
+        (policy.beat, policy.local_bytes) = (Duration::from_millis(5), Some(1 << 30));
+        server.node().set_cold_policy(policy);
+        server
+    };
+    let move_to = |name| BucketOperation::MoveAcceptingLoss(original.path(name).display().to_string());
+    // The restored blocks have no local copies.
+    original.restore("new", original.with_bucket()).await.unwrap();
+    copy_folder(&original.path("bucket"), &original.path("mirror"));
+    let server = start().await;
+    put(&server, blocks(40..42)).await;
+    checkpoint(&server).await;
+    let refused = server.node().bucket(move_to("mirror")).await.unwrap_err().to_string();
+    assert!(refused.contains("the old bucket still has"), "{refused}");
+    stop([server]).await;
+
+    fs::remove_dir_all(original.path("bucket")).unwrap();
+    let server = start().await;
+    server.node().bucket(BucketOperation::Detach).await.unwrap();
+    let folder = server.node().bucket(move_to("mirror")).await.unwrap().folder;
+    checkpoint(&server).await;
+    until(|| server.node().bucket_status().damaged_packs == 0).await;
+    original.assert_is_in(&server).await;
+    stop([server]).await;
+
+    fs::remove_dir_all(&folder).unwrap();
+    let server = start().await;
+    assert_eq!(server.node().bucket(move_to("mirror")).await.unwrap().folder, folder);
+    checkpoint(&server).await;
+    assert_has(&server, blocks(40..42)).await;
+    stop([server]).await;
+    assert!(repository(Path::new(&folder)).find(None).await.is_ok());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_move_refuses_a_held_copy_and_only_an_abandoned_prefix_names_its_successor() {
+    let (original, server) = Original::start(Vec::new()).await;
+    let (old, new) = (&original.folder, &original.path("copy").join(original.folder.file_name().unwrap()));
+    let move_to =
+        async |name| server.node().bucket(BucketOperation::Move(original.path(name).display().to_string())).await;
+    let successor = async |folder: &Path| repository(folder).moved_to().await.unwrap().map(PathBuf::from);
+    let stored = server.node().bucket_status().last_checkpoint;
+    until(|| stored <= server.node().bucket_status().last_point).await;
+    move_to("copy").await.unwrap_err();
+    assert_eq!(successor(old).await.as_ref(), Some(new));
+    attach(&server, &original.path("bucket")).await;
+    assert_eq!(successor(old).await, None);
+
+    move_to("copy").await.unwrap_err();
+    copy_folder(old, new);
+    fs::create_dir(new.join("holders")).unwrap();
+    fs::write(new.join("holders/rehearsal"), "marker").unwrap();
+    assert!(move_to("copy").await.unwrap_err().to_string().contains("another cluster holds the copy"));
+    fs::remove_dir_all(new.join("holders")).unwrap();
+    copy_folder(old, new);
+    move_to("copy").await.unwrap();
+    assert_eq!((successor(old).await.as_ref(), successor(new).await), (Some(new), None));
+    checkpoint(&server).await;
+    stop([server]).await;
+    copy_folder(&old.join("notices"), &new.join("notices"));
+    assert_eq!(successor(new).await, None);
 }

@@ -26,6 +26,9 @@ pub enum BucketOperation {
     /// Pause the uploads, and use the copy of the folder at this address once every member has found it complete. After
     /// a failure, the uploads stay paused until the request succeeds, or until [`Attach`](Self::Attach) cancels it.
     Move(String),
+    /// As [`Move`](Self::Move), after the loss of the bucket: the destination may be empty, or lack any object that can't
+    /// be read from the old bucket. Missing packs are marked as damaged. Also cancels a detachment.
+    MoveAcceptingLoss(String),
 }
 
 /// Whether a cluster uses a bucket.

@@ -16,7 +16,7 @@ impl BucketOperation {
     /// # Errors
     /// The address has more than 4,096 bytes.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
-        if let Self::Attach(address) | Self::Move(address) = self {
+        if let Self::Attach(address) | Self::Move(address) | Self::MoveAcceptingLoss(address) = self {
             frame::at_most("bytes of an address", address.len(), ADDRESS_BYTES_MAX)?;
         }
         let request = WireRequest { position: Position::ZERO, operation: WireOperation::Bucket(self.clone()) };

@@ -37,13 +37,7 @@ pub(crate) enum BucketCommand {
     },
     /// Switch to a copy of the cluster's S3 prefix, after every member has checked that the copy is complete
     #[command(after_help = MOVE_HELP)]
-    Move {
-        /// The copy of the cluster's prefix, or the location that contains the copy
-        #[arg(value_parser = parse_target)]
-        target: String,
-        #[command(flatten)]
-        connection: ConnectionArguments,
-    },
+    Move(MoveArguments),
     /// Show the upload backlog, the packs, the checkpoints and the state of each member
     #[command(after_help = STATUS_HELP)]
     Status(ConnectionArguments),
@@ -68,6 +62,19 @@ pub(crate) enum BucketCommand {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct MoveArguments {
+    /// The copy of the cluster's prefix, or the location that contains the copy
+    #[arg(value_parser = parse_target)]
+    target: String,
+    /// Replace a lost bucket with an incomplete copy or an empty bucket. Blocks that neither the target nor a member has
+    /// are lost
+    #[arg(long)]
+    accept_data_loss: bool,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct AdoptArguments {
     /// Confirm that the lost members will never run again, and that blocks known only to them may be deleted
     #[arg(long)]
@@ -83,7 +90,7 @@ pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<E
             return Err(refusal.hint("if the lost members are gone for certain, add --accept-data-loss"));
         }
         BucketCommand::Attach { connection, .. }
-        | BucketCommand::Move { connection, .. }
+        | BucketCommand::Move(MoveArguments { connection, .. })
         | BucketCommand::Status(connection)
         | BucketCommand::Adopt(AdoptArguments { connection, .. }) => connection,
         BucketCommand::Checkpoint(work) | BucketCommand::Purge { work, .. } | BucketCommand::Detach(work) => {
@@ -105,7 +112,7 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
             output.remark("the leader keeps all blocks in this folder; see `blockraft bucket status`");
             Ok(())
         }
-        BucketCommand::Move { target, .. } => move_to(client, target, output).await,
+        BucketCommand::Move(arguments) => move_to(client, arguments, output).await,
         BucketCommand::Status(_) => {
             let (node, status) = ask(client, "asking about the bucket", &BucketOperation::Status).await?;
             output.line(report::text(node, &status), || report::object(node, &status))
@@ -126,15 +133,23 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
     }
 }
 
-async fn move_to(client: &Client, target: String, output: &mut Output) -> Result<(), Failure> {
+async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output) -> Result<(), Failure> {
+    let MoveArguments { target, accept_data_loss, .. } = arguments;
     let attempt = "moving to the copy";
     let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
     // The target may be the copy itself, as it was for the program that copied.
     let name = before.folder.rsplit_once('/').map(|(_, name)| name);
     let above = name.and_then(|name| target.strip_suffix(name)).filter(|above| above.ends_with('/'));
     let target = above.and_then(|above| parse_target(above).ok()).unwrap_or(target);
-    let (_, status) = ask(client, attempt, &BucketOperation::Move(target)).await?;
-    if status.folder == before.folder {
+    let operation = if accept_data_loss { BucketOperation::MoveAcceptingLoss } else { BucketOperation::Move };
+    let (_, status) = ask(client, attempt, &operation(target)).await?;
+    if accept_data_loss {
+        output.warn(format_args!(
+            "packs found missing or damaged so far: {} of {}. The leader uploads the blocks that members still have; \
+             follow it with `blockraft bucket status`. `blockraft scrub` lists the lost blocks and their pins",
+            status.damaged_packs, before.packs
+        ));
+    } else if status.folder == before.folder {
         output.warn(
             "the cluster already uses this address, so nothing was moved or checked; a copy on another server needs \
              another bucket name or prefix",
@@ -217,6 +232,10 @@ old location.
 
 The old prefix is not deleted. Never run `rclone sync` after the move: it would
 delete the new packs.
+
+If the bucket is permanently lost, add --accept-data-loss. The target may then
+be an outdated mirror or an empty bucket, even at the old address. This cancels
+a detach. It still fails if the old bucket has an object that the target lacks.
 
 JSON: {\"folder\"}";
 

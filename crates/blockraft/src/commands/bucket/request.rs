@@ -1,6 +1,6 @@
 //! Sends a request about the bucket, and explains its failure.
 
-use blockraft_client::{BucketError, BucketOperation, BucketStatus, Client};
+use blockraft_client::{BucketError, BucketOperation, BucketPhase, BucketStatus, Client};
 use blockraft_input::shown::escaped;
 use blockraft_types::NodeId;
 use blockraft_wire::client::GiveUpReason;
@@ -13,7 +13,14 @@ pub(super) async fn ask(
     attempt: &str,
     operation: &BucketOperation,
 ) -> Result<(NodeId, BucketStatus), Failure> {
-    client.bucket(operation).await.map_err(|error| {
+    let asked = client.bucket(operation).await;
+    let may_be_lost = matches!(asked, Err(BucketError::Failed { .. }))
+        && matches!(operation, BucketOperation::Attach(_) | BucketOperation::Move(_))
+        && client
+            .bucket(&BucketOperation::Status)
+            .await
+            .is_ok_and(|(_, status)| matches!(status.phase, BucketPhase::Attached | BucketPhase::Detaching));
+    asked.map_err(|error| {
         let (exit, hint) = match &error {
             BucketError::Unavailable(unavailable) => (of_unavailable(unavailable), None),
             BucketError::Unknown { .. } => (Exit::Unknown, Some("it is safe to run the command again")),
@@ -21,8 +28,11 @@ pub(super) async fn ask(
                 Exit::Failed,
                 Some("only the client `admin` may do this; pass its credentials directory with --client"),
             ),
-            _ => (Exit::Failed, None),
+            _ => (Exit::Failed, may_be_lost.then_some(LOST_BUCKET)),
         };
         Failure { exit, message: format!("{attempt}: {}", escaped(&error)), hint: hint.map(str::to_owned) }
     })
 }
+
+pub(super) const LOST_BUCKET: &str = "only if the current bucket is permanently lost: `blockraft bucket move TARGET \
+    --accept-data-loss` switches to a mirror or an empty bucket, without the blocks that neither it nor a member has";

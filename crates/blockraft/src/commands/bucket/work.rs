@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::commands::bucket::report::{DAMAGE_CURE, blocks, troubles};
-use crate::commands::bucket::request::ask;
+use crate::commands::bucket::request::{LOST_BUCKET, ask};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -90,6 +90,9 @@ impl Work {
             }
             let troubles = troubles(&now);
             troubles.iter().filter(|trouble| !warned.contains(*trouble)).for_each(|trouble| output.warn(trouble));
+            if self == Self::Detach && warned.is_empty() && !troubles.is_empty() {
+                output.remark(LOST_BUCKET);
+            }
             warned = troubles;
             sleep(PAUSE).await;
             let asked = ask(client, &attempt, &BucketOperation::Status).await;
