@@ -22,7 +22,9 @@ use blockraft_load::relay::{Relay, Route};
 use blockraft_load::report::Event;
 use blockraft_load::target::Target;
 use blockraft_load::workload::WorkloadOptions;
-use blockraft_load::{car, crowd, dataset, floors, measure, pins, recorded_client, turnover, uploads, workload};
+use blockraft_load::{
+    car, crowd, damage, dataset, floors, measure, pins, recorded_client, turnover, uploads, workload,
+};
 use clap::{Args, Parser, Subcommand};
 
 /// Drive a blockraft cluster, record its answers, and judge them.
@@ -154,6 +156,14 @@ enum Command {
         address: SocketAddr,
         #[arg(long)]
         connections: u32,
+    },
+    /// Remove a record of a pinned block from the catalog of a stopped node
+    #[command(hide = true)]
+    DamageCatalog {
+        catalog: PathBuf,
+        /// The bytes of the block's multihash, in decimal
+        #[arg(required = true)]
+        multihash: Vec<u8>,
     },
     /// Measure the limits of the machine without a cluster
     Floors {
@@ -307,6 +317,7 @@ impl Cli {
             Command::Uploads { api, command, load } => uploads::run(api, &command, load.options()).await,
             Command::Pins { cluster, options } => pins::run(recorded_client::load(&cluster.dir)?, options).await,
             Command::Crowd { manner, address, connections } => crowd::run(address, manner, connections).await,
+            Command::DamageCatalog { catalog, multihash } => damage::remove_share(&catalog, &multihash),
             Command::Floors { dir, seconds } => floors::run(&dir, Duration::from_secs(seconds)).await,
             Command::Pipe { dir, receivers, naive } => {
                 let storage = if naive { Storage::Naive } else { Storage::Segments };

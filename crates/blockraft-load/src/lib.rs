@@ -11,6 +11,7 @@
 
 pub mod car;
 pub mod crowd;
+pub mod damage;
 pub mod dataset;
 pub mod disks;
 pub mod etcd;

@@ -35,6 +35,8 @@ pub struct Members {
     settings: Option<String>,
     nodes: Vec<Option<Node>>,
     addresses: BTreeMap<usize, SocketAddr>,
+    /// The length of each log at the last start of its node.
+    log_starts: BTreeMap<usize, usize>,
     /// Places without a member, mostly of removed nodes.
     gone: BTreeSet<usize>,
 }
@@ -89,6 +91,7 @@ impl Members {
             settings: None,
             nodes,
             addresses: addresses.into_iter().enumerate().collect(),
+            log_starts: BTreeMap::new(),
             gone: BTreeSet::new(),
         })
     }
@@ -240,13 +243,24 @@ impl Members {
         self.folder.join("logs").join(format!("node-{}.log", place + 1))
     }
 
+    /// What a node has logged since its last start.
+    pub fn output(&self, place: usize) -> String {
+        let (log, start) = (fs::read(self.log(place)).unwrap_or_default(), self.log_starts.get(&place));
+        String::from_utf8_lossy(start.and_then(|start| log.get(*start..)).unwrap_or_default()).into_owned()
+    }
+
     /// Starts a node unless it runs.
     pub fn start(&mut self, place: usize) -> Result<()> {
+        self.start_from(place, self.data(place))
+    }
+
+    /// As [`start`](Self::start), from any data directory.
+    pub fn start_from(&mut self, place: usize, data: PathBuf) -> Result<()> {
         let old = self.old.as_ref().filter(|old| old.places.contains(&place));
         let programs = old.map_or(&self.programs, |old| &old.programs);
         let launch = Launch {
             program: self.server.as_ref().unwrap_or(&programs.blockraft).clone(),
-            data: self.data(place),
+            data,
             log: self.log(place),
             preload: self.preload.clone(),
             threads: self.threads.iter().cycle().nth(place).copied(),
@@ -255,6 +269,7 @@ impl Members {
         };
         let slot = self.nodes.get_mut(place).context("no such node")?;
         if slot.is_none() {
+            self.log_starts.insert(place, fs::metadata(&launch.log).map_or(0, |log| log.len() as usize));
             *slot = Some(Node::start(&launch)?);
         }
         Ok(())

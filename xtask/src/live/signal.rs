@@ -11,6 +11,8 @@ use crate::process;
 pub enum Signal {
     /// Stop gracefully.
     Terminate,
+    /// End at once.
+    Kill,
     /// Pause.
     Stop,
     /// Resume.
@@ -21,6 +23,7 @@ pub enum Signal {
 pub fn send(signal: Signal, id: u32) -> Result<()> {
     let name = match signal {
         Signal::Terminate => "-TERM",
+        Signal::Kill => "-KILL",
         Signal::Stop => "-STOP",
         Signal::Continue => "-CONT",
     };

@@ -18,6 +18,7 @@ mod chronicle;
 mod control;
 mod course;
 pub(crate) mod dice;
+mod disasters;
 mod faults;
 mod features;
 pub(crate) mod files;
@@ -28,9 +29,11 @@ mod nemesis;
 mod operator;
 mod outcome;
 mod plan;
+mod prefix;
 mod schedule;
 mod server_program;
 mod stage;
+mod stops;
 mod threads;
 mod upgrade;
 mod workload;
@@ -38,7 +41,7 @@ mod workload;
 use std::fs;
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -55,6 +58,7 @@ use crate::cluster::blocks::Blocks;
 use crate::cluster::bucket::BucketRun;
 use crate::cluster::control::Control;
 use crate::cluster::course::Course;
+use crate::cluster::faults::Fault;
 use crate::cluster::files::{COLLECTION, Files};
 use crate::cluster::key_value::KeyValueRun;
 use crate::cluster::model::clients::Clients;
@@ -66,6 +70,7 @@ use crate::cluster::schedule::Schedule;
 use crate::cluster::stage::{Equipment, Stage};
 use crate::cluster::upgrade::Upgrade;
 use crate::cluster::workload::{LEVEL_TIME_MAX, Progress, Workload};
+use crate::s3::objects::ensure_curl;
 use crate::s3::server::{Kind, Server};
 use crate::s3::tenant::Tenant;
 
@@ -158,6 +163,9 @@ impl Cluster {
         if plan.load == Load::Files {
             programs = programs.with_load_for("files", workspace, profile)?;
         }
+        if plan.faults.contains(&Fault::Alarm) {
+            programs = programs.with_load_for(disasters::DAMAGE_COMMAND, workspace, profile)?;
+        }
         let scratch = Scratch::claim(self.dir.as_deref(), &format!("cluster-{}", self.seed))?;
         let sizes = (self.seconds, self.clients, self.nodes, self.log_entries);
         if self.with_bucket.bucket && self.selection.is_empty() && self.old.is_none() && sizes == Default::default() {
@@ -181,7 +189,7 @@ impl Cluster {
         }
         outcome.fallen.extend(stage.members.fallen());
         outcome.panics = stage.said("panicked at");
-        outcome.violations.extend(CATALOG_ALARMS.iter().filter_map(|event| stage.said(event).into_iter().next()));
+        outcome.violations.extend(stage.alarms());
         outcome.snapshots = stage.said("installed_snapshot").len();
         if plan.pattern == Pattern::Course && outcome.snapshots == 0 {
             outcome.fallen.push("whoever joined needed no snapshot: fewer --log-entries would change that".to_owned());
@@ -260,7 +268,7 @@ impl Cluster {
         stage.disks.values().try_for_each(Disk::sync)?;
         let mut workload = self.workload(plan, stage, program, outcome)?;
         let mut upgrade = Upgrade::begin(&stage.members, self.time());
-        let mut nemesis = self.nemesis(plan);
+        let mut nemesis = self.nemesis(plan, workload.world());
         loop {
             match workload.watch(TICK, outcome) {
                 Progress::Ended => break,
@@ -308,13 +316,14 @@ impl Cluster {
                     has_faults: self.old.is_some() || !plan.faults.is_empty(),
                     is_upgrade: self.old.is_some(),
                     records: Mutex::default(),
+                    gate: RwLock::default(),
                 };
                 Box::new(Clients::start(world, clients, time)?)
             }
         })
     }
 
-    fn nemesis(&self, plan: &Plan) -> Nemesis {
+    fn nemesis(&self, plan: &Plan, world: Option<Arc<World>>) -> Nemesis {
         let (seed, nodes, time) = (self.seed, self.nodes(), self.time());
         let schedule = match plan.pattern {
             Pattern::Crashes => Schedule::draw(seed, time, nodes, plan.cuts_power),
@@ -322,7 +331,7 @@ impl Cluster {
             Pattern::Course | Pattern::Chosen => Schedule::among(&plan.faults, seed, time, nodes),
         };
         let course = if plan.pattern == Pattern::Course { Course::draw } else { Course::between_faults };
-        Nemesis::new(schedule, &plan.faults, course(seed, nodes), time)
+        Nemesis::new(schedule, &plan.faults, course(seed, nodes), time, world)
     }
 
     fn conclude(&self, outcome: &Outcome) -> Result<()> {
@@ -363,11 +372,12 @@ fn s3_server(plan: &Plan, folder: &Path) -> Result<Option<Server>> {
         println!("skipped: an S3 server needs micromamba, so a folder is the bucket");
         return Ok(None);
     }
+    if plan.faults.iter().any(|fault| fault.needs_bucket()) {
+        ensure_curl()?;
+    }
     Server::start(Kind::Garage, &folder.join("server")).map(Some)
 }
 
-/// A restart or a rebuild could hide these from the judge.
-const CATALOG_ALARMS: [&str; 3] = ["catalogs_suspect", "holds_miscounted", "count_underflowed"];
 /// With so short a log, the writes of a minute are soon in snapshots only.
 const MEMBERS_LOG_ENTRIES: u64 = 1_000;
 const MODEL_LOG_ENTRIES: u64 = 200;

@@ -20,6 +20,10 @@ pub(crate) enum Control {
     LatePoint,
     /// The members are killed instead of stopped, so the bucket lacks the last pin
     UncleanStop,
+    /// In a shutdown under load, one member gets SIGKILL instead of SIGTERM
+    FailedStop,
+    /// In a shutdown under load, the members seem to exit with 0, but save no restore point
+    UnsavedStop,
     /// A takeover doesn't wait for the original cluster to respond
     UnheardOriginal,
     /// The cluster's denylist is removed
@@ -39,6 +43,8 @@ impl Control {
             Self::LostDenial => Some(("settings", "the gateway goes by another denylist")),
             Self::LatePoint => Some(("bucket", "restored-point: wrong facts")),
             Self::UncleanStop => Some(("bucket", "taken-over: wrong facts")),
+            Self::FailedStop => Some(("bucket", "didn't exit with 0 after SIGTERM")),
+            Self::UnsavedStop => Some(("bucket", "the bucket lacks the pin")),
             Self::UnheardOriginal => Some(("bucket", "took the folder of a living cluster")),
             Self::WrongUsage => Some(("owners", "the usage differs from a recount: 0 pins of 0 bytes")),
             Self::StaleBackup => Some(("backups", "restored-backup: wrong facts")),

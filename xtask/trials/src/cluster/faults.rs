@@ -23,6 +23,16 @@ pub(crate) enum Fault {
     Members,
     /// A node is killed, and rebuilds its catalog.
     Rebuild,
+    /// A node starts from an old copy of its data directory, and is replaced.
+    OldDisk,
+    /// All nodes run from old copies for a while, and must delete nothing in the bucket.
+    OldCluster,
+    /// The bucket loses a catalog chunk, and then a pack.
+    LostObject,
+    /// All nodes get SIGTERM, and the bucket must have every acknowledged write.
+    Shutdown,
+    /// A node's catalog loses a record, a scrub raises the alarm, and the catalog is rebuilt.
+    Alarm,
 }
 
 /// The target of a fault.
@@ -37,6 +47,15 @@ pub(crate) enum Victim {
 }
 
 impl Fault {
+    /// A disaster takes long, so it happens once, after the schedule. It needs the model.
+    pub(crate) const fn is_disaster(self) -> bool {
+        self.needs_bucket() || matches!(self, Self::OldDisk | Self::Alarm)
+    }
+
+    pub(crate) const fn needs_bucket(self) -> bool {
+        matches!(self, Self::OldCluster | Self::LostObject | Self::Shutdown)
+    }
+
     pub(crate) const fn is_of_links(self) -> bool {
         matches!(self, Self::Cut | Self::OneWay)
     }
@@ -53,6 +72,11 @@ impl fmt::Display for Fault {
             Self::OneWay => "one-way cut",
             Self::Members => "change of members",
             Self::Rebuild => "rebuild",
+            Self::OldDisk => "old disk",
+            Self::OldCluster => "old cluster",
+            Self::LostObject => "lost object",
+            Self::Shutdown => "shutdown",
+            Self::Alarm => "catalog alarm",
         })
     }
 }

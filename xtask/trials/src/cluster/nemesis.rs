@@ -1,21 +1,24 @@
 //! Carries out a schedule of faults, and heals them.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use xtask::live::signal::Signal;
 use xtask::live::words;
 
 use crate::cluster::chronicle::Chronicle;
-use crate::cluster::course::Course;
+use crate::cluster::course::{Course, Step};
+use crate::cluster::disasters;
 use crate::cluster::faults::{Fault, Victim};
+use crate::cluster::model::world::World;
 use crate::cluster::operator::{self, unix_ms};
 use crate::cluster::outcome::Outcome;
 use crate::cluster::schedule::{Schedule, Stroke};
 use crate::cluster::stage::Stage;
+use crate::cluster::stops::{self, Health};
 
 /// A schedule under way.
-#[derive(Debug)]
 pub(crate) struct Nemesis {
     begun: Instant,
     time: Duration,
@@ -23,9 +26,11 @@ pub(crate) struct Nemesis {
     strokes: Vec<Stroke>,
     /// Faults to end, with the times.
     wounds: Vec<Wound>,
-    /// Further attempts for the chosen faults that have had no effect when the schedule ends.
+    /// Further attempts for the chosen faults that have had no effect when the schedule ends, with the next at the end.
+    /// Disasters get their turn only here.
     spare: Vec<Fault>,
     course: Course,
+    world: Option<Arc<World>>,
 }
 
 #[derive(Clone, Debug)]
@@ -39,9 +44,18 @@ struct Wound {
 }
 
 impl Nemesis {
-    pub(crate) fn new(schedule: Schedule, chosen: &[Fault], course: Course, time: Duration) -> Self {
+    pub(crate) fn new(
+        schedule: Schedule,
+        chosen: &[Fault],
+        course: Course,
+        time: Duration,
+        world: Option<Arc<World>>,
+    ) -> Self {
         let strokes = schedule.strokes.into_iter().rev().collect();
-        Self { begun: Instant::now(), time, strokes, wounds: Vec::new(), spare: chosen.repeat(3), course }
+        let (mut spare, scheduled): (Vec<Fault>, Vec<Fault>) = chosen.iter().partition(|fault| fault.is_disaster());
+        spare.reverse();
+        spare.extend(scheduled.repeat(3));
+        Self { begun: Instant::now(), time, strokes, wounds: Vec::new(), spare, course, world }
     }
 
     pub(crate) fn is_over(&self) -> bool {
@@ -92,8 +106,8 @@ impl Nemesis {
 
     fn strike(&mut self, stroke: Stroke, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
         let Stroke { fault, victim, lasts, .. } = stroke;
-        if matches!(fault, Fault::Members | Fault::Rebuild) {
-            return self.operate(stroke, stage, outcome);
+        if matches!(fault, Fault::Members | Fault::Rebuild) || fault.is_disaster() {
+            return self.operate(stroke, stage, outcome).context(fault);
         }
         let present = stage.members.present();
         let mut hurt = match victim {
@@ -130,8 +144,8 @@ impl Nemesis {
                     stage.disk(place)?.restore_power()?;
                 }
                 Fault::Stop => {
-                    stage.members.node(place).map_or(Ok(()), |node| node.stop())?;
-                    stage.members.kill(place);
+                    let health = if self.wounds.is_empty() { Health::Healthy } else { Health::Degraded };
+                    stops::stop(self.world.as_deref(), &mut stage.members, &[place], health, outcome)?;
                 }
                 Fault::Pause => stage.members.node(place).map_or(Ok(()), |node| node.signal(Signal::Stop))?,
                 Fault::Cut | Fault::OneWay => {
@@ -141,7 +155,13 @@ impl Nemesis {
                         cuts.iter().map(|[from, to]| format!("{} to {}", from + 1, to + 1)).collect();
                     println!("{:>9}  nothing passes from {}", "", shown.join(", "));
                 }
-                Fault::Members | Fault::Rebuild => {}
+                Fault::Members
+                | Fault::Rebuild
+                | Fault::OldDisk
+                | Fault::OldCluster
+                | Fault::LostObject
+                | Fault::Shutdown
+                | Fault::Alarm => {}
             }
             self.wounds.push(Wound { from_unix_ms, until: self.begun.elapsed() + lasts, fault, place, cuts });
         }
@@ -160,18 +180,28 @@ impl Nemesis {
 
     /// An operator begins once the other faults have ended. The schedule waits meanwhile.
     fn operate(&mut self, stroke: Stroke, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
-        if !self.wounds.is_empty() {
+        // Older releases don't survive all disasters.
+        if !self.wounds.is_empty() || stroke.fault.is_disaster() && stage.members.old().next().is_some() {
             self.strokes.push(stroke);
             return Ok(());
         }
         self.heal(stage, outcome)?;
         println!("{:>9}  {}", words::time(self.begun.elapsed()), stroke.fault);
-        if stroke.fault == Fault::Rebuild {
-            let present = stage.members.present();
-            operator::rebuild(stage, present[self.course.any(present.len())])?;
-        } else {
+        let (present, course) = (stage.members.present(), &mut self.course);
+        let world =
+            || self.world.as_deref().context("the run has no model").and_then(|world| world.ready().map(|()| world));
+        match stroke.fault {
+            Fault::Rebuild => operator::rebuild(stage, present[course.any(present.len())])?,
             // Beside other faults, failed writes aren't the cost of a step.
-            operator::step(&mut self.course, stage, &mut Chronicle::default())?;
+            Fault::Members => operator::step(course, stage, &mut Chronicle::default())?,
+            Fault::OldDisk => {
+                world().and_then(|_| operator::perform(Step::ReplaceWiped, course, stage, &mut Chronicle::default()))?
+            }
+            Fault::OldCluster => disasters::run_old_cluster(world()?, &mut stage.members, outcome)?,
+            Fault::LostObject => disasters::lose_objects(world()?)?,
+            Fault::Shutdown => disasters::shut_down(world()?, &mut stage.members, outcome)?,
+            Fault::Alarm => disasters::raise_alarm(world()?, stage, present[course.any(present.len())], outcome)?,
+            Fault::Kill | Fault::Stop | Fault::Pause | Fault::PowerCut | Fault::Cut | Fault::OneWay => {}
         }
         outcome.struck(stroke.fault);
         let delay = self.begun.elapsed().saturating_sub(stroke.at);

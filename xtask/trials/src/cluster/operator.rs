@@ -21,7 +21,11 @@ use crate::cluster::stage::Stage;
 
 /// Takes the next step of `course` and records the step.
 pub(crate) fn step(course: &mut Course, stage: &mut Stage, chronicle: &mut Chronicle) -> Result<()> {
-    let step = course.next();
+    perform(course.next(), course, stage, chronicle)
+}
+
+/// Takes `step` and records it. `course` chooses the member.
+pub(crate) fn perform(step: Step, course: &mut Course, stage: &mut Stage, chronicle: &mut Chronicle) -> Result<()> {
     let (begun, begun_unix_ms) = (Instant::now(), unix_ms());
     let what = take(step, course, stage).with_context(|| format!("can't {step}"))?;
     let lasted = begun.elapsed();
@@ -114,7 +118,7 @@ fn roll_back(stage: &mut Stage, place: usize) -> Result<()> {
     members.start(place)
 }
 
-fn copy_folder(source: &Path, target: &Path) -> Result<()> {
+pub(crate) fn copy_folder(source: &Path, target: &Path) -> Result<()> {
     process::capture(Command::new("cp").arg("-a").args([source, target])).map(drop)
 }
 

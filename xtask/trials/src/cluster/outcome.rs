@@ -33,6 +33,9 @@ pub(crate) struct Outcome {
     pub(crate) chronicle: Chronicle,
     /// Nodes that ended by themselves.
     pub(crate) fallen: Vec<String>,
+    /// How often the exit code was checked after SIGTERM, and how often the restore point.
+    pub(crate) checked_exits: u64,
+    pub(crate) checked_points: u64,
     /// Snapshots that nodes installed.
     pub(crate) snapshots: usize,
     /// Panics in the nodes' logs.
@@ -136,6 +139,12 @@ impl Outcome {
                     words::count(judged.unknown),
                     words::bytes(self.bytes)
                 ),
+            );
+        }
+        if 0 < self.checked_exits {
+            line(
+                "stops",
+                format!("{} exit codes and {} restore points checked", self.checked_exits, self.checked_points),
             );
         }
         line("snapshots", format!("{} installed", self.snapshots));

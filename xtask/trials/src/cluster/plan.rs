@@ -13,7 +13,8 @@ use crate::cluster::model::world::Feature;
 /// The options that choose features and faults.
 #[derive(Debug, Default, PartialEq, Args)]
 pub(crate) struct Selection {
-    /// Check features together against a model. The seed picks the features and the faults that no option names
+    /// Check features together against a model. The seed picks the features and the faults that no option names.
+    /// Without --faults, all disasters that fit the features follow: old-disk, old-cluster, lost-object, shutdown, alarm
     #[arg(long)]
     all: bool,
 
@@ -113,7 +114,12 @@ impl Selection {
         } else {
             Pattern::Chosen
         };
-        let faults = if pattern == Pattern::Chosen { self.faults(setting, &mut dice)? } else { Vec::new() };
+        let has_bucket = features.iter().any(|feature| feature.name == "bucket");
+        let faults = if pattern == Pattern::Chosen {
+            self.faults(Setting { has_bucket, ..setting }, &mut dice)?
+        } else {
+            Vec::new()
+        };
         let cuts_power = self.power_cut || pattern == Pattern::OnePowerCut || faults.contains(&Fault::PowerCut);
         let plan = Plan { load, features, pattern, faults, cuts_power };
         let collects = plan.features.iter().any(|feature| feature.name == "collection");
@@ -140,6 +146,8 @@ impl Selection {
         if self.files && (!names.is_empty() || self.members || self.faults.is_some()) {
             names.extend(["pins", "references", "collection"]);
         }
+        let disasters = self.faults.iter().flatten().filter(|fault| fault.is_disaster());
+        names.extend(disasters.map(|fault| if fault.needs_bucket() { "bucket" } else { "pins" }));
         for feature in features::ALL.iter().rev() {
             if names.contains(&"all") || names.contains(&feature.name) {
                 names.extend(feature.needs.into_iter().chain([feature.name]));
@@ -149,20 +157,31 @@ impl Selection {
     }
 
     fn faults(&self, setting: Setting, dice: &mut Dice) -> Result<Vec<Fault>> {
-        let fits = |fault: &Fault| 3 <= setting.nodes || *fault <= Fault::PowerCut;
+        let fits = |fault: &Fault| 3 <= setting.nodes || *fault <= Fault::PowerCut || fault.needs_bucket();
         let can_happen = |fault: &Fault| setting.can_cut_links || !fault.is_of_links();
         let mut faults = self.faults.clone().unwrap_or_default();
         while self.all && self.faults.is_none() && faults.is_empty() {
-            faults.extend(Fault::value_variants().iter().filter(|_| dice.below(5) < 3));
+            faults.extend(Fault::value_variants().iter().filter(|fault| !fault.is_disaster() && dice.below(5) < 3));
             faults.retain(|fault| fits(fault) && (setting.can_cut_power || *fault != Fault::PowerCut));
             faults.retain(can_happen);
         }
+        // A user's own server may store its data and handle signals in another way.
+        if self.all && self.faults.is_none() && setting.can_cut_links {
+            let disasters = Fault::value_variants().iter().filter(|fault| fault.is_disaster() && fits(fault));
+            faults.extend(disasters.filter(|fault| setting.has_bucket || !fault.needs_bucket()));
+        }
+        faults.extend(
+            matches!(self.control, Some(Control::FailedStop | Control::UnsavedStop)).then_some(Fault::Shutdown),
+        );
         faults.extend(self.members.then_some(Fault::Members));
         faults.extend(self.power_cut.then_some(Fault::PowerCut));
         if faults.is_empty() && self.faults.is_none() && self.control.is_none() {
             faults = vec![Fault::Kill, Fault::Stop, Fault::Pause];
         }
-        ensure!(faults.iter().all(fits), "cut links, changes of members and rebuilds need at least three --nodes");
+        ensure!(
+            faults.iter().all(fits),
+            "cut links, membership changes, rebuilds, old-disk and alarm need at least three --nodes"
+        );
         ensure!(
             faults.iter().all(can_happen),
             "with --server-program, name --faults without cut and one-way: their relays carry only the built-in \
@@ -217,6 +236,20 @@ mod tests {
             let plan = Selection { all: true, ..Selection::default() }.plan(Setting { seed, ..setting }).unwrap();
             assert!(!plan.faults.iter().any(|fault| fault.is_of_links()));
         }
+    }
+
+    #[test]
+    fn all_brings_every_disaster_that_fits_and_a_named_disaster_brings_its_feature() {
+        let options = |feature: &str| {
+            Selection { all: true, features: vec![feature.to_owned()], ..Selection::default() }
+                .plan(SETTING)
+                .unwrap()
+                .options()
+        };
+        assert!(options("bucket").ends_with(",old-disk,old-cluster,lost-object,shutdown,alarm"));
+        assert!(options("pins").ends_with(",old-disk,alarm"));
+        let named = Selection { faults: Some(vec![Fault::Shutdown]), ..Selection::default() };
+        assert_eq!(named.plan(SETTING).unwrap().options(), "--features bucket --faults shutdown");
     }
 
     #[test]

@@ -51,13 +51,14 @@ impl Schedule {
         }
     }
 
-    /// Rounds in which each of `faults` happens once.
+    /// Rounds in which each of `faults` happens once, except for disasters.
     pub(crate) fn among(faults: &[Fault], seed: u64, time: Duration, nodes: usize) -> Self {
         let (mut dice, mut strokes, mut round) = (Dice::new(seed), Vec::new(), Vec::new());
+        let faults: Vec<Fault> = faults.iter().copied().filter(|fault| !fault.is_disaster()).collect();
         let mut at = Duration::from_secs(3);
         while !faults.is_empty() && at < time {
             if round.is_empty() {
-                round = faults.to_vec();
+                round.clone_from(&faults);
             }
             let fault = round.swap_remove(dice.below(round.len() as u64) as usize);
             let victim = match dice.below(100) {
@@ -87,6 +88,7 @@ fn length(fault: Fault, dice: &mut Dice) -> Duration {
         Fault::Pause => 100,
         Fault::Kill | Fault::Stop | Fault::PowerCut | Fault::Members | Fault::Rebuild => 200,
         Fault::Cut | Fault::OneWay => 1_500,
+        Fault::OldDisk | Fault::OldCluster | Fault::LostObject | Fault::Shutdown | Fault::Alarm => 0,
     };
     Duration::from_millis(least + dice.below(3_000))
 }

@@ -19,6 +19,8 @@ pub(crate) struct Stage {
     pub(crate) links: Links,
     pub(crate) apis: Apis,
     pub(crate) equipment: Equipment,
+    /// The log events, without their times, that injected damage has caused. A restart can repeat them.
+    expected_alarms: Vec<String>,
 }
 
 /// What each node gets.
@@ -39,7 +41,7 @@ impl Stage {
     /// The nodes don't run yet.
     pub(crate) fn new(members: Members, equipment: Equipment) -> Result<Self> {
         let (disks, links, apis) = Default::default();
-        let mut stage = Self { members, disks, links, apis, equipment };
+        let mut stage = Self { members, disks, links, apis, equipment, expected_alarms: Vec::new() };
         (0..stage.members.count()).try_for_each(|place| stage.equip(place))?;
         Ok(stage)
     }
@@ -61,6 +63,25 @@ impl Stage {
             found.extend(lines.map(|line| format!("node {}: {line}", place + 1)));
         }
         found
+    }
+
+    /// The first unexpected log line of each kind that reports an inconsistent catalog. A restart or a rebuild could hide
+    /// the inconsistency from the checker.
+    pub(crate) fn alarms(&self) -> Vec<String> {
+        let is_unexpected = |line: &String| !self.expected_alarms.iter().any(|event| line.ends_with(event));
+        [SUSPECT, MISCOUNTED, "count_underflowed"]
+            .iter()
+            .filter_map(|event| self.said(event).into_iter().find(is_unexpected))
+            .collect()
+    }
+
+    /// Accepts the alarm that has been raised, and the failed recounts of the node at `place`.
+    pub(crate) fn expect_alarms_about(&mut self, place: usize) {
+        for (event, node) in [(SUSPECT, String::new()), (MISCOUNTED, format!("node {}:", place + 1))] {
+            for line in self.said(event).iter().filter(|line| line.starts_with(&node)) {
+                self.expected_alarms.extend(line.split_once(event).map(|(_, fields)| format!("{event}{fields}")));
+            }
+        }
     }
 
     pub(crate) fn disk(&self, place: usize) -> Result<&Disk> {
@@ -103,3 +124,6 @@ impl Apis {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+const SUSPECT: &str = "catalogs_suspect";
+const MISCOUNTED: &str = "holds_miscounted";

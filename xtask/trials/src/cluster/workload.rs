@@ -1,11 +1,13 @@
 //! What the course of a run needs from clients and their judge.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use xtask::live::event::Event;
 use xtask::live::load::{Next, Run};
 
+use crate::cluster::model::world::World;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
 
@@ -13,6 +15,11 @@ use crate::cluster::stage::Stage;
 pub(crate) trait Workload {
     /// Lets the clients work for at most `time`.
     fn watch(&mut self, time: Duration, outcome: &mut Outcome) -> Progress;
+
+    /// The model, if the clients have one.
+    fn world(&self) -> Option<Arc<World>> {
+        None
+    }
 
     /// Ends the work and judges the cluster. All faults are healed.
     fn judge(self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()>;

@@ -14,7 +14,6 @@ use crate::cluster::model::graph::Graph;
 use crate::cluster::model::history::Facts;
 use crate::cluster::model::world::{Case, Feature, World};
 use crate::cluster::model::{judge, pin};
-use crate::s3::tenant;
 
 pub(crate) const FEATURE: Feature = Feature {
     name: "bucket",
@@ -28,7 +27,7 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    let (target, graph) = (target(case.world), Graph::oldest());
+    let (target, graph) = (case.world.bucket(), Graph::oldest());
     if case.world.tenant.bucket.is_none() {
         fs::create_dir(&target)?;
     }
@@ -48,10 +47,14 @@ fn request(case: &mut Case<'_>, line: &str) -> Result<()> {
 }
 
 fn check(world: &World, facts: &Facts) -> Result<()> {
+    let shutdowns = world.records().shutdowns.clone();
+    for (name, moment) in shutdowns {
+        judge::serve(world, name, |at| judge::read(world, at, &judge::facts(world, at, Some(&(moment..moment)))?))?;
+    }
     // A purge under way would remove the checkpoint during the restore.
     world.any()?.cli("bucket purge")?;
     world.any()?.cli("bucket checkpoint")?;
-    judge::restored(world, "restored-checkpoint", &[&target(world)], |at| judge::node(world, at, facts))
+    judge::restored(world, "restored-checkpoint", &[&world.bucket()], |at| judge::node(world, at, facts))
 }
 
 /// Ends the cluster, and judges what the bucket has: an earlier state, and the last one.
@@ -65,7 +68,7 @@ fn finish(world: &World, members: &mut Members) -> Result<()> {
     if world.control == Some(Control::LatePoint) {
         time = newest_point(world)?;
     }
-    let target = target(world);
+    let target = world.bucket();
     judge::restored(world, "restored-point", &[&target, "--at", &time], |at| {
         judge::read(world, at, &judge::facts(world, at, Some(&(moment..moment)))?)
     })?;
@@ -85,9 +88,7 @@ fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, St
     let point = (Instant::now(), newest_point(world)?);
 
     refuse_takeover(world, members)?;
-    for at in world.endpoints() {
-        wait::until(TIME_MAX, || at.ready().ok()).with_context(|| format!("node {} isn't ready", at.node))?;
-    }
+    world.ready()?;
     case.change("pin/rm", &[], |at| pin::remove(at, &pinned.0))?;
     case.ask("block/rm", |at| at.rpc(&format!("block/rm?force=true&arg={}", undone.root)))?;
     // Afterwards only the point holds the block's pack.
@@ -110,7 +111,7 @@ fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, St
 /// Starts the members during a takeover. They look for its call at their start, and otherwise only twice a minute.
 fn refuse_takeover(world: &World, members: &mut Members) -> Result<()> {
     let wait = if world.control == Some(Control::UnheardOriginal) { 0 } else { TIME_MAX.as_secs() };
-    let (at, target) = (world.any()?, target(world));
+    let (at, target) = (world.any()?, world.bucket());
     let line = format!("backup restore --data ../refused --address 127.0.0.1:0 --take-over --wait {wait}");
     let takeover = thread::spawn(move || at.run(&line, &[&target]));
     wait::pause(CALL_TIME.min(Duration::from_secs(wait)));
@@ -134,17 +135,10 @@ fn stop(members: &mut Members, places: &[usize]) -> Result<()> {
 
 /// The time in the newest id, such as `20300131T120000Z-00000000`, as a user types it.
 fn newest_point(world: &World) -> Result<String> {
-    let points = world.any()?.run("backup ls --points", &[&target(world)])?;
+    let points = world.any()?.run("backup ls --points", &[&world.bucket()])?;
     let id = points.iter().map(|point| text(&point["id"])).max().context("the bucket has no restore point")?;
     let mut digits = id.chars().filter(char::is_ascii_digit);
     Ok("####-##-## ##:##:##".chars().filter_map(|sign| if sign == '#' { digits.next() } else { Some(sign) }).collect())
-}
-
-fn target(world: &World) -> String {
-    match world.tenant.bucket {
-        Some(_) => tenant::target(),
-        None => world.folder.join("bucket").to_string_lossy().into_owned(),
-    }
 }
 
 const CHECKPOINTS_KEPT: usize = 2;

@@ -25,7 +25,7 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn start(world: World, count: u32, time: Duration) -> Result<Self> {
-        ready(&world)?;
+        world.ready()?;
         for feature in &world.features {
             world.play(feature.name, feature.prepare);
             let violations = world.records().violations.join("\n");
@@ -52,6 +52,7 @@ impl Clients {
             self.threads.push(thread::spawn(move || {
                 while wait::until(pause, || (!world.records().is_under_load).then_some(())).is_none() {
                     let (feature, script) = scripts[turn.fetch_add(1, Ordering::Relaxed) % scripts.len()];
+                    let _working = world.gate.read();
                     world.play(feature, script);
                 }
             }));
@@ -73,13 +74,17 @@ impl Workload for Clients {
         if Instant::now() < self.end + overtime { Progress::Working } else { Progress::Enough }
     }
 
+    fn world(&self) -> Option<Arc<World>> {
+        Some(Arc::clone(&self.world))
+    }
+
     fn judge(mut self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
         self.world.records().is_under_load = false;
         for thread in self.threads.drain(..) {
             ensure!(thread.join().is_ok(), "a client panicked");
         }
         let world = &*self.world;
-        let judged = ready(world).and_then(|()| {
+        let judged = world.ready().and_then(|()| {
             // A healed cluster has to answer every request of every script.
             judge::each(&world.features, |feature| {
                 feature.scripts.iter().for_each(|script| world.play(feature.name, *script));
@@ -133,12 +138,5 @@ fn scripts(feature: &Feature) -> Vec<(&'static str, Script)> {
     feature.scripts.iter().map(|script| (feature.name, *script)).collect()
 }
 
-fn ready(world: &World) -> Result<()> {
-    world.endpoints().iter().try_for_each(|at| {
-        wait::until(READY_TIME_MAX, || at.ready().ok()).with_context(|| format!("node {} isn't ready", at.node))
-    })
-}
-
 /// How much longer the load goes on while a feature has had no effect, as on a busy machine.
 const OVERTIME_MAX: Duration = Duration::from_secs(60);
-const READY_TIME_MAX: Duration = Duration::from_secs(90);

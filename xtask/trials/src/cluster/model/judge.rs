@@ -84,11 +84,22 @@ pub(crate) fn restored(
     source: &[&str],
     judge: impl FnOnce(&Endpoint) -> Result<()>,
 ) -> Result<()> {
-    let (folder, addresses) = (world.folder.join(name), free_addresses(2)?);
-    world.any()?.run(&format!("backup restore --with-tokens --data ../{name} --address {}", addresses[0]), source)?;
-    fs::write(folder.join("blockraft.toml"), format!("http_api = \"{}\"\n", addresses[1]))?;
+    restore(world, name, source)?;
+    serve(world, name, judge)
+}
+
+/// The first half of [`restored`].
+pub(crate) fn restore(world: &World, name: &str, source: &[&str]) -> Result<()> {
+    let address = free_addresses(1)?[0];
+    world.any()?.run(&format!("backup restore --with-tokens --data ../{name} --address {address}"), source).map(drop)
+}
+
+/// The second half of [`restored`].
+pub(crate) fn serve(world: &World, name: &str, judge: impl FnOnce(&Endpoint) -> Result<()>) -> Result<()> {
+    let (folder, api) = (world.folder.join(name), free_addresses(1)?[0]);
+    fs::write(folder.join("blockraft.toml"), format!("http_api = \"{api}\"\n"))?;
     let tenant = Tenant { client: folder.join("client"), ..world.tenant.clone() };
-    let at = Endpoint { node: 1, api: addresses[1], tenant };
+    let at = Endpoint { node: 1, api, tenant };
     let log = world.folder.join(format!("logs/{name}.log"));
     let mut daemon = Daemon::start(at.tenant.command("serve --data").arg(&folder), log)?;
     daemon.until(|_| at.ready().ok())?;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
@@ -20,7 +20,7 @@ use crate::cluster::model::history::{Facts, History, Keys};
 use crate::cluster::model::pin;
 use crate::cluster::operator::unix_ms;
 use crate::cluster::stage::Apis;
-use crate::s3::tenant::Tenant;
+use crate::s3::tenant::{self, Tenant};
 
 /// A feature's part in workload and judge.
 #[derive(Debug)]
@@ -61,6 +61,8 @@ pub(crate) struct World {
     pub(crate) has_faults: bool,
     pub(crate) is_upgrade: bool,
     pub(crate) records: Mutex<Records>,
+    /// Each client holds a read lock during a case.
+    pub(crate) gate: RwLock<()>,
 }
 
 #[derive(Default)]
@@ -81,6 +83,10 @@ pub(crate) struct Records {
     pub(crate) effects: BTreeMap<&'static str, u64>,
     pub(crate) unknown: u64,
     pub(crate) violations: Vec<String>,
+    /// Words of the errors that the current fault explains, in addition to outages.
+    pub(crate) excuses: &'static [&'static str],
+    /// The directories that were restored after shutdowns under load, each with a time at which no member ran.
+    pub(crate) shutdowns: Vec<(&'static str, Instant)>,
     /// What a feature's scripts leave for its check.
     pub(crate) notes: BTreeMap<&'static str, (Range<Instant>, String)>,
 }
@@ -128,7 +134,45 @@ impl World {
 
     /// Whether blocks without a pin may go at any time.
     pub(crate) fn collects(&self) -> bool {
-        self.features.iter().any(|feature| feature.name == "collection")
+        self.has("collection")
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.features.iter().any(|feature| feature.name == name)
+    }
+
+    /// The bucket, as commands name it.
+    pub(crate) fn bucket(&self) -> String {
+        match self.tenant.bucket {
+            Some(_) => tenant::target(),
+            None => self.folder.join("bucket").to_string_lossy().into_owned(),
+        }
+    }
+
+    /// Waits until all members are ready.
+    pub(crate) fn ready(&self) -> Result<()> {
+        self.endpoints().iter().try_for_each(|at| {
+            wait::until(READY_TIME_MAX, || at.ready().ok()).with_context(|| format!("node {} isn't ready", at.node))
+        })
+    }
+
+    /// Waits for the running cases, and starts no others until the result is dropped.
+    pub(crate) fn pause_clients(&self) -> RwLockWriteGuard<'_, ()> {
+        self.gate.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Pins a new block for the rest of the run. Returns it if the node at `place` has acknowledged and applied the pin.
+    pub(crate) fn pin_marker(&self, place: usize) -> Option<Graph> {
+        let (at, mut marker) = (self.endpoints().into_iter().find(|at| at.node == place + 1)?, None);
+        self.play("a fault", |case| {
+            let graph = Graph::leaf(format!("the marker of {};", case.name));
+            let pinned = case.pin(&graph, "");
+            case.allow(&[&pinned]);
+            case.ask_at(&at, "dag/import", |at| at.upload("dag/import", &graph.car()))?;
+            case.history.settle([pinned].into());
+            at.catch_up().map(|()| marker = Some(graph))
+        });
+        marker
     }
 
     pub(crate) fn endpoints(&self) -> Vec<Endpoint> {
@@ -162,7 +206,7 @@ impl World {
     pub(crate) fn play(&self, feature: &'static str, script: impl FnOnce(&mut Case<'_>) -> Result<()>) {
         let mut records = self.records();
         records.cases += 1;
-        let (number, is_under_load) = (records.cases, records.is_under_load);
+        let (number, is_under_load, excuses) = (records.cases, records.is_under_load, records.excuses);
         drop(records);
         let (name, dice) = (format!("case-{number}"), Dice::new(self.seed << 32 ^ number));
         let history = History::new(format!("{name} of {feature}"));
@@ -171,7 +215,8 @@ impl World {
         let mut records = self.records();
         if let Some(error) = error {
             case.history.is_open = true;
-            if is_under_load && self.has_faults && error.is::<Unavailable>() {
+            let is_excused = excuses.iter().chain(records.excuses).any(|words| format!("{error:#}").contains(words));
+            if is_under_load && self.has_faults && (is_excused || error.is::<Unavailable>()) {
                 records.unknown += 1;
             } else {
                 records.violations.push(case.history.explain(&format!("{error:#}")));
@@ -203,9 +248,13 @@ impl Case<'_> {
             wait::pause(PACE);
         }
         let at = self.endpoint()?;
+        self.ask_at(&at, what, request)
+    }
+
+    fn ask_at<T>(&mut self, at: &Endpoint, what: &str, request: impl FnOnce(&Endpoint) -> Result<T>) -> Result<T> {
         let (begun, time) = (Instant::now(), unix_ms() % 86_400_000);
         self.world.records().requests.insert(self.number, begun);
-        let answer = request(&at);
+        let answer = request(at);
         self.world.records().requests.remove(&self.number);
         let told = answer.as_ref().map_or_else(|error| format!("{error:#}"), |_| "answered".to_owned());
         let time = format!("{:02}:{:02}:{:06.3}", time / 3_600_000, time / 60_000 % 60, (time % 60_000) as f64 / 1e3);
@@ -312,4 +361,5 @@ impl fmt::Display for Left {
 /// How the RPC and the command line say that a block is absent.
 pub(crate) const ABSENT: &[&str] = &["could not find", "exit status: 3"];
 
+const READY_TIME_MAX: Duration = Duration::from_secs(90);
 const PACE: Duration = Duration::from_millis(100);

@@ -1,0 +1,49 @@
+//! The objects of a run's bucket, in S3 or in a directory, accessed without the code under test.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use anyhow::Result;
+
+use crate::cluster::model::world::World;
+use crate::s3::objects::Objects;
+use crate::s3::server::BUCKET;
+
+/// The keys of all objects.
+pub(crate) fn list(world: &World) -> Result<BTreeSet<String>> {
+    let target = world.bucket();
+    if let Some(server) = world.tenant.bucket {
+        return Ok(Objects(server).list(target.trim_start_matches(&format!("s3://{BUCKET}/")))?.into_keys().collect());
+    }
+    let (mut keys, mut directories) = (BTreeSet::new(), vec![target]);
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(directory)? {
+            let path = entry?.path();
+            let key = path.to_string_lossy().into_owned();
+            if path.is_dir() {
+                directories.push(key);
+            } else {
+                keys.insert(key);
+            }
+        }
+    }
+    Ok(keys)
+}
+
+/// A pack that contains `bytes`, and is not among the `known` objects.
+pub(crate) fn new_pack_with(world: &World, known: &BTreeSet<String>, bytes: &[u8]) -> Option<String> {
+    let read = |key: &str| match world.tenant.bucket {
+        Some(server) => Objects(server).download(key).output().map(|output| output.stdout),
+        None => fs::read(key),
+    };
+    let mut packs = (&list(world).ok()? - known).into_iter().filter(|key| key.contains("/packs/"));
+    packs.find(|key| read(key).is_ok_and(|pack| pack.windows(bytes.len()).any(|part| part == bytes)))
+}
+
+pub(crate) fn delete(world: &World, key: &str) -> Result<()> {
+    println!("{:>9}  delete {key}", "");
+    match world.tenant.bucket {
+        Some(server) => Objects(server).delete(key),
+        None => Ok(fs::remove_file(key)?),
+    }
+}
