@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 
 use crate::catalog_chunks::Spool;
 use crate::clock::now;
+use crate::dry_import::DryImport;
 use crate::entries::{Entries, Entry, Order, Sorter};
 use crate::error::BackupError;
 use crate::formation;
@@ -159,7 +160,7 @@ impl Repository {
 /// `None` if the dump was lost before its end.
 async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Option<Dump>, BackupError> {
     let (mut spool, mut lacking, mut copies) = (Spool::new()?, Sorter::new(Order::Place)?, inventory.copies.cursor());
-    let (mut state, mut formation, mut totals) = (None, None, (0, 0));
+    let (mut state, mut formation, mut import) = (None, None, DryImport::new());
     for number in 0.. {
         let bytes = match source.page(number).await.map_err(BackupError::Source)? {
             SourcePage::Next(bytes) => bytes,
@@ -167,19 +168,19 @@ async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Opt
             SourcePage::Lost => return Ok(None),
         };
         let page = DumpPage::decode(&bytes).map_err(|error| BackupError::Source(error.into()))?;
+        import.put(&page).map_err(BackupError::InconsistentSource)?;
         state = state.or(page.state());
         formation = formation.or_else(|| formation::on_page(&page));
         for row in page.rows() {
             let (name, length) = (row.multihash, row.row.length);
-            totals = (totals.0 + 1, totals.1 + u64::from(length));
             if copies.seek(&name)?.is_none() {
                 lacking.push(Entry { name, group: row.row.created.index.0, offset: 0, length })?;
             }
         }
         spool.push(&bytes)?;
     }
-    let state = state.filter(|state| (state.blocks, state.bytes) == totals);
-    let state = state.ok_or_else(|| BackupError::Source("the node's catalog contradicts its totals".into()))?;
+    import.finish().map_err(BackupError::InconsistentSource)?;
+    let state = state.ok_or_else(|| BackupError::InconsistentSource("the dump has no state".into()))?;
     Ok(Some(Dump { state, formation, spool, lacking: lacking.finish()? }))
 }
 

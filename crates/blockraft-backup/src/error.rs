@@ -114,4 +114,23 @@ pub enum BackupError {
     /// A task panicked, or the runtime is shutting down.
     #[error("a task ended early")]
     Task(#[from] tokio::task::JoinError),
+    /// The catalog of a backup is stored correctly, but a restore rejects its content.
+    #[error("backup {id} can't be restored, because it was made from an inconsistent catalog")]
+    Inconsistent {
+        /// The backup.
+        id: String,
+        /// The reason for the rejection.
+        source: Cause,
+    },
+    /// A restore would reject the catalog of the source, so no backup was made.
+    #[error("no backup was made, because the node's catalog is inconsistent")]
+    InconsistentSource(#[source] Cause),
+}
+
+impl BackupError {
+    /// Whether a saved state is damaged. Trying again won't help, but another state may be intact.
+    #[must_use]
+    pub const fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged { .. } | Self::Incomplete { .. } | Self::Lost { .. } | Self::Inconsistent { .. })
+    }
 }

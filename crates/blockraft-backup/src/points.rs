@@ -18,12 +18,20 @@ pub(crate) async fn find(
 ) -> Result<Option<(String, Result<Backup, BackupError>)>, BackupError> {
     let wanted = |name: &str| manifest::parse_id(name).filter(|name| id.is_none_or(|id| id == name));
     let Some((id, length)) = list(store, POINTS, wanted).await?.pop_last() else { return Ok(None) };
-    let key = manifest::point_key(&id);
-    // The cluster may have removed the point after the listing.
+    Ok(read_manifest(store, POINTS, &id, length).await?.map(|backup| (id, backup)))
+}
+
+/// Reads a listed manifest. `None` if the cluster has removed it since the listing.
+pub(crate) async fn read_manifest(
+    store: &dyn ObjectStore,
+    directory: &str,
+    id: &str,
+    length: u64,
+) -> Result<Option<Result<Backup, BackupError>>, BackupError> {
+    let key = format!("{directory}/{id}");
     let Some(bytes) = read(store, &key, 0..length).await? else { return Ok(None) };
-    let backup = Backup::decode(&id, &bytes).map_err(|error| match error {
+    Ok(Some(Backup::decode(id, &bytes).map_err(|error| match error {
         Unreadable::Newer => BackupError::Newer { key },
-        Unreadable::Damaged => BackupError::Damaged { id: id.clone(), key },
-    });
-    Ok(Some((id, backup)))
+        Unreadable::Damaged => BackupError::Damaged { id: id.to_owned(), key },
+    })))
 }

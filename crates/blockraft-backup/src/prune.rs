@@ -60,8 +60,8 @@ impl Repository {
     /// Removes backups according to `retention`, and the leftovers of interrupted runs.
     ///
     /// # Errors
-    /// See [`BackupError`]. No object is removed while a retained backup is unreadable, or lacks more than its
-    /// [lost blocks](Backup::lost_blocks).
+    /// See [`BackupError`]. No object is removed while a retained backup is unreadable or inconsistent, or lacks
+    /// more than its [lost blocks](Backup::lost_blocks).
     pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
         // A wrong store gets no lock.
         self.refuse_bucket().await?;
@@ -95,7 +95,7 @@ impl Repository {
     async fn needed(&self, inventory: &Inventory, backups: &[Backup]) -> Result<Vec<u8>, BackupError> {
         let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
         for backup in backups {
-            let (mut pages, mut copies) = (self.catalog(backup), inventory.copies.cursor());
+            let (mut pages, mut copies) = (self.checked_catalog(backup), inventory.copies.cursor());
             let mut excused = backup.lost_blocks;
             while let Some(page) = pages.try_next().await? {
                 for row in page.rows() {

@@ -12,6 +12,7 @@ use blockraft_packs::manifest::{self, Backup};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 
+use crate::dry_import::DryImport;
 use crate::error::BackupError;
 use crate::patience::Patience;
 use crate::{catalog_chunks, formation, lock, points};
@@ -165,6 +166,19 @@ impl Repository {
     /// The catalog of a backup, page by page.
     pub fn catalog<'a>(&'a self, backup: &'a Backup) -> BoxStream<'a, Result<DumpPage, BackupError>> {
         catalog_chunks::pages(&*self.store, backup)
+    }
+
+    /// As [`catalog`](Self::catalog), but ends with an error if a restore would reject the pages.
+    pub(crate) fn checked_catalog<'a>(&'a self, backup: &'a Backup) -> BoxStream<'a, Result<DumpPage, BackupError>> {
+        let rejected = move |source| BackupError::Inconsistent { id: backup.id.clone(), source };
+        let start = (self.catalog(backup), DryImport::new());
+        let checked = stream::try_unfold(start, move |(mut pages, mut import)| async move {
+            match pages.try_next().await? {
+                Some(page) => import.put(&page).map(|()| Some((page, (pages, import)))).map_err(rejected),
+                None => import.finish().map(|()| None).map_err(rejected),
+            }
+        });
+        checked.boxed()
     }
 }
 

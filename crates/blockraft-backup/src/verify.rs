@@ -1,19 +1,18 @@
 //! Checks that every backup could be restored.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use blockraft_packs::index::Index;
 use blockraft_packs::layout::{MANIFESTS, PACKS, list, read};
 use blockraft_packs::manifest::{self, Backup};
 use blockraft_packs::pack::scan;
-use futures::TryStreamExt;
 
-use crate::entries::{Entries, Entry, Order, Sorter};
+use crate::entries::Entry;
 use crate::error::BackupError;
+use crate::intact::{Search, by_place};
 use crate::inventory::{Access, Inventory};
 use crate::repository::{Listing, Repository};
-use crate::restore::{Lack, OnLack};
+use crate::restore::OnLack;
 
 /// How much a verification does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +34,8 @@ pub struct Verified {
     pub backups: Vec<(String, Result<(), BackupError>)>,
     /// The keys of damaged or missing packs, and of damaged indexes.
     pub damaged: BTreeSet<String>,
+    /// If the newest checkpoint or restore point is damaged: the [newest intact](Repository::newest_intact) one.
+    pub fallback: Option<Backup>,
 }
 
 impl Repository {
@@ -67,7 +68,7 @@ impl Repository {
         };
         let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
         for backup in backups {
-            match self.check(&backup, &sound).await {
+            match self.missing_blocks(&backup, &sound).await.and_then(|it| it.lack.check(&backup, OnLack::Fail)) {
                 Err(error @ (BackupError::Store(_) | BackupError::Temporary(_))) => return Err(error),
                 result => results.push((backup.id, result)),
             }
@@ -87,42 +88,21 @@ impl Repository {
             let packs = list(&*self.store, PACKS, |name| Some(format!("{PACKS}/{name}"))).await?;
             damaged.retain(|key| !key.starts_with(PACKS) || packs.contains_key(key));
         }
-        Ok(Verified { backups: results, damaged })
+        let fallback = match results.iter().max_by_key(|(id, _)| id) {
+            Some((id, Err(error))) if error.is_damage() => {
+                self.search(&Search { up_to: Some(id.clone()), ..Search::default() }, Some(sound)).await?.state
+            }
+            _ => None,
+        };
+        Ok(Verified { backups: results, damaged, fallback })
     }
 
-    /// The furthest checkpoint that passes a verification.
+    /// The state that [`newest_intact`](Self::newest_intact) finds, which may be a restore point.
     ///
     /// # Errors
-    /// As [`verify`](Self::verify).
+    /// As [`newest_intact`](Self::newest_intact).
     pub async fn whole_checkpoint(&self, depth: Depth) -> Result<Option<Backup>, BackupError> {
-        let mut checkpoints = self.list().await?.backups;
-        checkpoints.retain(|backup| backup.is_checkpoint);
-        if !checkpoints.is_empty() {
-            let results = self.verify(depth).await?.backups;
-            checkpoints.retain(|backup| results.iter().any(|(id, result)| *id == backup.id && result.is_ok()));
-        }
-        Ok(checkpoints.into_iter().max_by_key(|backup| backup.position))
-    }
-
-    /// Hashes all copies. Returns the sound ones by name, and adds the packs of the others to `damaged`.
-    async fn sound_copies(
-        &self,
-        inventory: &Arc<Inventory>,
-        damaged: &mut BTreeSet<String>,
-    ) -> Result<Entries, BackupError> {
-        let mut spans = inventory.spans(&by_place(&inventory.copies)?);
-        let (mut sound, mut done) = (Sorter::new(Order::Name)?, 0);
-        while let Some(span) = spans.try_next().await? {
-            for (entry, block) in span {
-                done += u64::from(entry.length);
-                match block {
-                    Some(_) => sound.push(entry)?,
-                    None => damaged.extend(inventory.pack_of(&entry).map(|pack| pack.id.pack_key())),
-                }
-            }
-            (self.progress)(done, inventory.copies.bytes);
-        }
-        Ok(sound.finish()?)
+        Ok(self.newest_intact(&Search { reads_blocks: depth != Depth::Names, ..Search::default() }).await?.state)
     }
 
     /// Makes each index list exactly the sound blocks of its pack, including blocks dropped by an earlier repair.
@@ -152,24 +132,4 @@ impl Repository {
         }
         Ok(())
     }
-
-    async fn check(&self, backup: &Backup, sound: &Entries) -> Result<(), BackupError> {
-        let (mut pages, mut sound, mut lack) = (self.catalog(backup), sound.cursor(), Lack::default());
-        while let Some(page) = pages.try_next().await? {
-            for row in page.rows() {
-                if sound.seek(&row.multihash)?.is_none() {
-                    lack.add(row.multihash);
-                }
-            }
-        }
-        lack.check(backup, OnLack::Fail)
-    }
-}
-
-fn by_place(entries: &Entries) -> std::io::Result<Entries> {
-    let (mut cursor, mut sorter) = (entries.cursor(), Sorter::new(Order::Place)?);
-    while let Some(entry) = cursor.next()? {
-        sorter.push(entry)?;
-    }
-    sorter.finish()
 }

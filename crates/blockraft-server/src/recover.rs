@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow, bail};
-use blockraft_backup::{Backup, Depth, Repository};
+use blockraft_backup::{Backup, Repository, Search};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::cold::Tier;
@@ -27,7 +27,7 @@ use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Posit
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::rebuild::kept;
-use crate::{durable_file, location, rollback_verdict};
+use crate::{durable_file, expiry_pause, location, rollback_verdict};
 
 /// The part of a cluster's state that a data directory holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,8 +74,8 @@ pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
     Ok(Survey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
 
-/// The furthest checkpoint in the bucket of a stopped node that is beyond `reach` and has all its packs, and the address
-/// of its folder. Reads no blocks, and writes nothing.
+/// The [newest intact](Repository::newest_intact) checkpoint or restore point in the bucket of a stopped node, if it is
+/// beyond `reach`, and the address of its prefix. Reads no blocks, and writes nothing.
 ///
 /// # Errors
 ///
@@ -83,16 +83,12 @@ pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
 pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(Backup, String)>, anyhow::Error> {
     let Some(folder) = bucket_folder(&DataDir::open(path)?)? else { return Ok(None) };
     let opener = DefaultOpener::new(path);
-    let finding = async {
-        let repository = Repository::new(opener.open(&folder).await?);
-        if repository.list().await?.backups.iter().all(|backup| backup.position <= reach) {
-            return Ok(None);
-        }
-        repository.whole_checkpoint(Depth::Names).await
-    };
+    let mut search = Search::default();
+    search.beyond = Some(reach);
+    let finding = async { Repository::new(opener.open(&folder).await?).newest_intact(&search).await };
     let found = finding.await;
     opener.stop().await;
-    Ok(found?.filter(|backup| reach < backup.position).map(|backup| (backup, folder)))
+    Ok(found?.state.map(|backup| (backup, folder)))
 }
 
 fn bucket_folder(directory: &DataDir) -> Result<Option<String>, anyhow::Error> {
@@ -159,7 +155,8 @@ pub fn is_rolled_back(path: &Path) -> Result<bool, anyhow::Error> {
 
 /// Lets the node of a data directory go on alone, after an operator said that the nodes `lost` never come back.
 ///
-/// The recovery is durable when the function returns, and safe to repeat.
+/// The recovery is durable when the function returns, and safe to repeat. If any pins expire, it also sets the cluster
+/// setting `pin_expiry_paused`, because the node may lack renewals.
 ///
 /// # Errors
 ///
@@ -192,6 +189,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     let blocks = SegmentStore::open_existing(directory.blocks(), SegmentOptions::default())
         .context("opening the block store")?;
     let plan = stopped.recover(log, &blocks, lost).await?;
+    expiry_pause::after_recovery(&stopped, log).context("pausing pin expiry")?;
     blocks.close().await.context("closing the block store")?;
     opened.take_place(&directory)?;
     drop(stopped);

@@ -24,6 +24,8 @@ pub(super) struct Cluster {
     /// Each dump is followed by the delete of the last of these blocks.
     pub(super) doomed: Vec<u8>,
     pub(super) dumps_to_lose: usize,
+    /// Whether dumps end after their rows.
+    pub(super) omits_records: bool,
     /// Runs in the middle of the next backup.
     pub(super) meanwhile: Mutex<Option<BoxFuture<'static, ()>>>,
 }
@@ -43,7 +45,8 @@ impl Cluster {
     pub(super) fn with(numbers: impl IntoIterator<Item = u8>) -> Self {
         let catalog = Catalog::open(MemoryTable::new(), GroupId(0), ChainDigest::from_bytes([7; 16])).unwrap();
         let (blocks, pages, doomed, meanwhile) = Default::default();
-        let mut cluster = Self { id: 1, catalog, blocks, pages, doomed, dumps_to_lose: 0, meanwhile };
+        let mut cluster =
+            Self { id: 1, catalog, blocks, pages, doomed, dumps_to_lose: 0, omits_records: false, meanwhile };
         cluster.put(numbers);
         cluster
     }
@@ -90,6 +93,7 @@ impl Source for Cluster {
     async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {
         if number == 0 {
             self.pages = self.catalog.reader().export()?.dump().map(|page| page.unwrap().encode()).collect();
+            self.pages.pop_if(|_| self.omits_records);
             let doomed = self.doomed.pop();
             self.delete(doomed);
         } else if 0 < self.dumps_to_lose {

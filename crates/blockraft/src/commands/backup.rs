@@ -5,6 +5,7 @@ mod ls;
 mod prune;
 mod restore;
 mod restore_root;
+mod state;
 mod target;
 mod verify;
 

@@ -11,6 +11,7 @@ use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
 
+use crate::commands::pin::expiry;
 use crate::exit::{Exit, Failure};
 use crate::member_name::{IdOrName, legend};
 use crate::output::Output;
@@ -106,7 +107,7 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
             Ok(names) => legend(&names).iter().for_each(|legend| output.remark(legend)),
             Err(error) => output.warn(format_args!("the members' names are unknown: {error:#}")),
         }
-        name_checkpoint(path, survey.remnant.reach(), output).await;
+        name_later_state(path, survey.remnant.reach(), output).await;
     }
     output.remark("nothing was changed; see `blockraft recover --help` before you recover one of them");
     Ok(Exit::Done)
@@ -163,6 +164,10 @@ async fn go_on(path: &Path, lost: &[IdOrName], output: &mut Output) -> Result<Ex
     output.remark(format_args!(
         "lost: all committed writes that had not reached node {node}: its log ends at entry {last}"
     ));
+    // Only the pause follows the recovery's own entry.
+    if survey(path).is_ok_and(|after| position < after.remnant.last) {
+        output.warn(expiry::PAUSED);
+    }
     if committed < last {
         output.remark(format_args!("kept: entries {} to {last}, which may not have been committed", committed.next()));
     }
@@ -178,7 +183,7 @@ async fn go_on(path: &Path, lost: &[IdOrName], output: &mut Output) -> Result<Ex
         path.display()
     ));
     output.remark("a member with a secret starts with its usual command; `blockraft members admit` adds the others");
-    name_checkpoint(path, remnant.reach(), output).await;
+    name_later_state(path, remnant.reach(), output).await;
     Ok(Exit::Done)
 }
 
@@ -191,16 +196,19 @@ fn unreadable(path: &Path, error: &anyhow::Error) -> Failure {
     Failure::failed(format_args!("looking into {}", path.display()), error.as_ref())
 }
 
-async fn name_checkpoint(path: &Path, reach: Position, output: &Output) {
+async fn name_later_state(path: &Path, reach: Position, output: &Output) {
     match further_checkpoint(path, reach).await {
         Ok(None) => {}
-        Ok(Some((checkpoint, folder))) => output.warn(format_args!(
-            "a checkpoint in the bucket reaches entry {}, and {} only entry {}: the node may need blocks that were removed since. \
-             Prefer `blockraft backup restore {folder} --id {} --data NEW`, before `bucket adopt` gives that checkpoint up",
-            checkpoint.position.index, path.display(), reach.index, checkpoint.id
+        Ok(Some((state, folder))) => output.warn(format_args!(
+            "the bucket has a later state: it reaches entry {}, and {} only entry {}. To keep the later writes, use \
+             `blockraft backup restore {folder} --id {} --data NEW` instead of this node",
+            state.position.index,
+            path.display(),
+            reach.index,
+            state.id
         )),
         Err(error) => output.warn(format_args!(
-            "if the cluster has a bucket, look for a newer checkpoint with `blockraft backup ls`; the search \
+            "if the cluster has a bucket, look for a later state with `blockraft backup ls TARGET --points`; the search \
              failed: {error:#}"
         )),
     }

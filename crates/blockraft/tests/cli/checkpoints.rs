@@ -83,7 +83,7 @@ fn a_restore_without_an_id_passes_over_a_broken_checkpoint() {
     let restore = ["backup", "restore", &bucket, "--data", "new", "--address", "127.0.0.1:0"];
     assert_eq!(node.run(&[&restore[..], &["--id", newest["id"].as_str().unwrap()]].concat()).code, 1);
     let run = node.run(&restore);
-    assert!(run.code == 0 && run.stderr.contains("the newest whole checkpoint"), "{}", run.stderr);
+    assert!(run.code == 0 && run.stderr.contains("the newest intact state"), "{}", run.stderr);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use blockraft_backup::{BackupError, Patience, Repository};
 use blockraft_client::GraphError;
@@ -45,8 +45,24 @@ pub(super) struct LockArgument {
 }
 
 impl TargetArgument {
-    /// The place to read from: the target, or the only folder of a cluster in a target without backups.
+    /// As [`located`](Self::located), with a warning if the cluster has left that prefix.
     pub(super) async fn for_reading(self, output: &Output) -> Result<Self, Failure> {
+        let found = self.located(output).await?;
+        // The states can be read without the notice.
+        let moved = found.repository(output, None)?.moved_to().await.unwrap_or_default();
+        let own = found.split().map(|(above, name)| format!("{above}/{name}"));
+        if let Some(address) = moved.filter(|address| own.as_ref() != Some(address)) {
+            output.warn(format_args!(
+                "the cluster began a move to {}. If that move completed, use that address: this prefix lacks all later \
+                 writes, and a takeover here can't detect the running cluster",
+                blockraft_input::shown::escaped(&address)
+            ));
+        }
+        Ok(found)
+    }
+
+    /// The place to read from: the target, or the only folder of a cluster in a target without backups.
+    async fn located(self, output: &Output) -> Result<Self, Failure> {
         let (repository, failure) = (self.repository(output, None)?, |error| self.failure(&error));
         let Some(name) = repository.find_cluster_folder().await.map_err(failure)? else {
             // The backups can be read without this hint.
@@ -108,7 +124,19 @@ impl TargetArgument {
 
     /// The id of the last backup or restore point up to `time`.
     pub(super) async fn id_at(&self, time: u64, output: &Output) -> Result<String, Failure> {
-        let id = self.open(output)?.0.find_at(time).await.map_err(|error| self.failure(&error))?.id;
+        let repository = self.repository(output, None)?;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        if let Ok(newest) = repository.find_at(u64::MAX).await
+            && time.max((now + CLOCK_SKEW_MAX).as_secs()) < newest.time
+        {
+            output.warn(format_args!(
+                "the newest state, {}, is dated in the future, so a clock is or was wrong. --at ignores such states, \
+                 even if they were saved before that time: list them with `blockraft backup ls TARGET --points`, and \
+                 select one with --id",
+                newest.id
+            ));
+        }
+        let id = repository.find_at(time).await.map_err(|error| self.failure(&error))?.id;
         output.remark(format_args!("The last state up to that time is {id}."));
         Ok(id)
     }
@@ -133,9 +161,11 @@ impl TargetArgument {
             BackupError::Unknown { .. } | BackupError::Ambiguous => {
                 failure.hint("`blockraft backup ls` lists the ids; `restore` takes one with --id")
             }
-            BackupError::Damaged { id, .. } => {
-                failure.hint(format!("restore another backup with --id; `backup prune --remove {id}` removes this one"))
+            BackupError::Damaged { .. } | BackupError::Inconsistent { .. } => {
+                failure.hint("`blockraft backup verify` shows which states are intact, and what to do about the others")
             }
+            BackupError::InconsistentSource(_) => failure
+                .hint("back up another member with --node, and run `blockraft scrub` to compare the members' catalogs"),
             BackupError::Incomplete { .. } | BackupError::KeptIncomplete { .. } => {
                 failure.hint("`blockraft backup verify` lists the damaged packs and how to repair them")
             }
@@ -171,3 +201,6 @@ pub(super) fn parse_id(text: &str) -> Result<String, String> {
     let id = value::clean(text);
     if id.is_empty() { Err("`blockraft backup ls` lists the ids".to_owned()) } else { Ok(id.to_owned()) }
 }
+
+/// How far the time of a state may be ahead of this machine's clock without a warning.
+const CLOCK_SKEW_MAX: Duration = Duration::from_mins(5);

@@ -31,7 +31,7 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
     };
     let verified = repository.verify(depth).await;
     progress.finish();
-    let Verified { backups, damaged, .. } = verified.map_err(|error| target.failure(&error))?;
+    let Verified { backups, damaged, fallback, .. } = verified.map_err(|error| target.failure(&error))?;
     for (id, result) in &backups {
         let error = result.as_ref().err().map(ToString::to_string);
         let object = || json!({ "id": id, "restorable": error.is_none(), "error": error });
@@ -39,6 +39,9 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
     }
     output.flush()?;
     damaged.iter().for_each(|key| output.warn(format_args!("{key} is damaged or missing")));
+    if let Some(state) = fallback {
+        output.warn(format_args!("the newest intact state is {}, which `backup restore` uses by default", state.id));
+    }
     let broken = backups.iter().filter(|(_, result)| result.is_err()).count();
     let first_step = if repair || damaged.is_empty() { "" } else { "`backup verify --repair`, and then " };
     let (message, hint) = match broken {
@@ -63,8 +66,9 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
 }
 
 const OF_A_CLUSTER: &str = "\
-only the cluster may change this folder: look at `blockraft bucket status`, and run `blockraft bucket purge` once \
-no pack is damaged: that replaces the old objects. Without the cluster, `backup restore --accept-data-loss` restores the other blocks";
+if the cluster still runs, wait until `blockraft bucket status` shows no damaged pack, and save a new state with \
+`blockraft bucket checkpoint`. Without the cluster, `backup restore --accept-data-loss` restores the remaining blocks \
+of the newest state with an intact catalog";
 
 const AFTER_HELP: &str = "\
 Reads all blocks and verifies their hashes. No running cluster is needed.

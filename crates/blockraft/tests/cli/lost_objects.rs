@@ -1,0 +1,176 @@
+//! `verify`, `restore`, `recover` and `bucket adopt` agree on the newest intact state, whichever object is lost.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::harness::{LoneNode, Run};
+use crate::trio::Trio;
+
+/// A stopped node that has saved one block in a checkpoint, and then one more in each of two restore points.
+struct Saved {
+    node: LoneNode,
+    prefix: String,
+}
+
+impl Saved {
+    fn new() -> Self {
+        let mut node = LoneNode::start();
+        let bucket = node.folder().join("bucket");
+        fs::create_dir(&bucket).unwrap();
+        node.put(b"first");
+        let attached = node.done(&["bucket", "attach", bucket.to_str().unwrap()]);
+        node.done(&["bucket", "checkpoint"]);
+        node.put(b"second");
+        assert!(node.terminate().success());
+        node.start_again();
+        node.put(b"third");
+        assert!(node.terminate().success());
+        Self { node, prefix: attached[0]["folder"].as_str().unwrap().to_owned() }
+    }
+
+    fn lose_newest(&self, directory: &str) {
+        fs::remove_file(objects(&Path::new(&self.prefix).join(directory)).iter().max().unwrap()).unwrap();
+    }
+}
+
+#[test]
+fn verify_and_restore_agree_after_the_loss_of_any_object_of_a_bucket() {
+    let Saved { node, prefix } = Saved::new();
+    assert_eq!(lose_each_object(&node, &prefix), [None, Some(1), Some(2), Some(3)]);
+}
+
+#[test]
+fn verify_and_restore_agree_after_the_loss_of_any_object_of_a_backup() {
+    let mut node = LoneNode::start();
+    for block in ["first", "second"] {
+        node.put(block.as_bytes());
+        node.done(&["backup", "create", "safe"]);
+    }
+    node.kill();
+    assert_eq!(lose_each_object(&node, "safe"), [None, Some(1), Some(2)]);
+}
+
+/// The negative control: a restore that falls back to checkpoints only.
+#[test]
+fn a_restore_that_ignores_restore_points_is_noticed() {
+    let saved = Saved::new();
+    let Saved { node, prefix } = &saved;
+    let states = states(node, prefix);
+    saved.lose_newest("packs");
+    let checkpoint = node.done(&["backup", "ls", prefix]).pop().unwrap();
+    let wrong = restore(node, prefix, &["--id", checkpoint["id"].as_str().unwrap()]);
+    assert_eq!(check(node, prefix, &states, &wrong), Err("verify and restore disagree"));
+    assert_eq!(check(node, prefix, &states, &restore(node, prefix, &[])), Ok(Some(2)));
+}
+
+#[test]
+fn a_takeover_falls_back_and_its_adoption_names_the_later_state() {
+    let mut saved = Saved::new();
+    let newest = states(&saved.node, &saved.prefix).pop_last().unwrap().0;
+    saved.lose_newest("packs");
+    let Saved { node, prefix } = &mut saved;
+    let taken = restore(node, prefix, &["--take-over", "--wait", "0"]);
+    assert!(taken.code == 0 && taken.stderr.contains(&newest), "{}", taken.stderr);
+    assert_eq!(taken.objects()[0]["backup"]["blocks"], 2);
+
+    node.start_again_in("new");
+    node.done(&["bucket", "checkpoint", "--client", "new/client"]);
+    let adopt = ["bucket", "adopt", "--accept-data-loss", "--client", "new/client"];
+    let refused = node.run(&adopt);
+    assert!(refused.code == 1 && refused.stderr.contains(&newest), "{}", refused.stderr);
+    assert_eq!(node.done(&[&adopt[..], &["--discard-later-state"]].concat())[0]["outcome"], "adopted");
+}
+
+#[test]
+fn a_recovery_and_its_adoption_name_a_later_restore_point() {
+    let mut trio = Trio::start();
+    let bucket = trio.folder().join("bucket").display().to_string();
+    fs::create_dir(&bucket).unwrap();
+    trio.done(&["bucket", "attach", &bucket]);
+    trio.done(&["bucket", "checkpoint"]);
+    let points = |trio: &Trio| trio.run(&["backup", "ls", &bucket, "--points", "--json"]).objects();
+    trio.wait_until("the first restore point", |trio| !points(trio).is_empty());
+    trio.done(&["bucket", "status", "--node", "3"]);
+    trio.stop(3);
+    trio.put(b"later");
+    (1..=2).for_each(|node| trio.stop(node));
+    let hint = format!("--id {}", points(&trio).pop().unwrap()["id"].as_str().unwrap());
+
+    let told = trio.run(&["recover", "--data", "blockraft-data/node-3", "--lost", "1,2", "--accept-data-loss"]);
+    assert!(told.code == 0 && told.stderr.contains(&hint), "{}", told.stderr);
+    trio.serve(3);
+    trio.run(&["status", "--wait", "60"]);
+    trio.done(&["bucket", "checkpoint"]);
+    let refused = trio.run(&["bucket", "adopt", "--accept-data-loss"]);
+    assert!(refused.code == 1 && refused.stderr.contains(&hint), "{}", refused.stderr);
+}
+
+#[test]
+fn a_restore_to_a_time_warns_of_states_from_the_future() {
+    let node = LoneNode::start();
+    let id = node.done(&["backup", "create", "safe"])[0]["id"].as_str().unwrap().to_owned();
+    let warns = || restore(&node, "safe", &["--at", "2001-01-01"]).stderr.contains("dated in the future");
+    assert!(!warns());
+    let manifests = node.folder().join("safe/manifests");
+    let mut ahead = blockraft_backup::Backup::decode(&id, &fs::read(manifests.join(&id)).unwrap()).unwrap();
+    (ahead.id, ahead.time) = ("30000101T000000Z-00000000".to_owned(), 32_503_680_000);
+    fs::write(manifests.join(&ahead.id), ahead.encode()).unwrap();
+    assert!(warns());
+}
+
+/// Returns the distinct outcomes: the number of restored blocks, or `None` for a failure.
+fn lose_each_object(node: &LoneNode, target: &str) -> Vec<Option<u64>> {
+    let (states, away, mut outcomes) = (states(node, target), node.folder().join("away"), Vec::new());
+    for object in objects(&node.folder().join(target)) {
+        fs::rename(&object, &away).unwrap();
+        let restored = restore(node, target, &[]);
+        let outcome = check(node, target, &states, &restored);
+        outcomes.push(outcome.unwrap_or_else(|why| panic!("without {}: {why}: {}", object.display(), restored.stderr)));
+        fs::rename(&away, &object).unwrap();
+    }
+    outcomes.sort_unstable();
+    outcomes.dedup();
+    outcomes
+}
+
+fn check(node: &LoneNode, target: &str, states: &States, restored: &Run) -> Result<Option<u64>, &'static str> {
+    let demand = |holds: bool, why| if holds { Ok(()) } else { Err(why) };
+    let verified = node.run(&["backup", "verify", target, "--json"]);
+    let newest = verified.objects().pop().unwrap();
+    let fallback = states.keys().find(|id| verified.stderr.contains(&format!("the newest intact state is {id}")));
+    let promised = newest["id"].as_str().filter(|_| newest["restorable"] == true).or(fallback.map(String::as_str));
+    let state = (restored.code == 0).then(|| restored.objects()[0]["backup"].clone());
+    demand(promised == state.as_ref().and_then(|state| state["id"].as_str()), "verify and restore disagree")?;
+    demand(newest["error"].as_str().is_none_or(|loss| restored.stderr.contains(loss)), "the loss isn't named")?;
+    let blocks = state.and_then(|state| state["blocks"].as_u64());
+    demand(promised.and_then(|id| states.get(id).copied()) == blocks, "the state never existed")?;
+    Ok(blocks)
+}
+
+/// The number of blocks in each saved state.
+type States = BTreeMap<String, u64>;
+
+fn states(node: &LoneNode, target: &str) -> States {
+    let manifests = ["manifests", "points"].map(|directory| objects(&node.folder().join(target).join(directory)));
+    let state = |path: &PathBuf| {
+        let id = path.file_name().unwrap().to_str().unwrap();
+        (id.to_owned(), blockraft_backup::Backup::decode(id, &fs::read(path).unwrap()).unwrap().blocks)
+    };
+    manifests.iter().flatten().map(state).collect()
+}
+
+fn restore(node: &LoneNode, target: &str, options: &[&str]) -> Run {
+    let new = node.folder().join("new");
+    if new.exists() {
+        fs::remove_dir_all(new).unwrap();
+    }
+    node.run(&[&["backup", "restore", target, "--json", "--data", "new", "--address", "127.0.0.1:0"], options].concat())
+}
+
+fn objects(path: &Path) -> Vec<PathBuf> {
+    if path.is_file() {
+        return vec![path.to_owned()];
+    }
+    fs::read_dir(path).into_iter().flatten().flat_map(|entry| objects(&entry.unwrap().path())).collect()
+}
