@@ -11,12 +11,12 @@ use blockraft_types::NodeId;
 
 use crate::bucket::cold;
 
-async fn delete_all(node: &Node, numbers: impl IntoIterator<Item = u32>) {
+pub(crate) async fn delete_all(node: &Node, numbers: impl IntoIterator<Item = u32>) {
     let deletes = node.delete_many(numbers.into_iter().map(|number| *block(number).multihash()).collect()).await;
     assert!(deletes.iter().all(Result::is_ok));
 }
 
-async fn checkpoint(node: &Node) {
+pub(crate) async fn checkpoint(node: &Node) {
     let wanted = node.bucket(BucketOperation::Checkpoint).await.expect("a checkpoint begins").checkpoint_wanted;
     until(node, "the checkpoint is stored", |status| wanted <= status.checkpoint_done).await;
 }

@@ -1,6 +1,7 @@
 //! The promises of a whole cluster, over in-memory parts.
 
 mod bucket;
+mod bucket_guard;
 mod bucket_pace;
 mod bucket_reads;
 mod bucket_space;

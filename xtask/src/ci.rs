@@ -249,7 +249,7 @@ mod tests {
         assert_eq!(without(false), "");
         assert_eq!(
             without(true),
-            "deny package tutorial programs s3 cluster clients doc seeds seeded api dependents bucket"
+            "deny package tutorial programs s3 cluster drill clients doc seeds seeded api dependents bucket drills"
         );
     }
 

@@ -4,7 +4,7 @@ use core::fmt;
 use std::sync::Arc;
 
 use blockraft_catalog::cold::Phase;
-use futures::future::{BoxFuture, FutureExt, join, join_all};
+use futures::future::{BoxFuture, FutureExt, join_all, join4, ready};
 use parking_lot::Mutex;
 use tracing::{info, warn};
 
@@ -25,7 +25,7 @@ use crate::sweep::Sweeper;
 use crate::tidy::Tidier;
 use crate::upload::Uploader;
 use crate::work::{IDLE, Pause, Round, Work};
-use crate::{checkpoint, purge};
+use crate::{checkpoint, guard, purge};
 
 /// The work of one member on the cluster's bucket. Without a bucket, the chores only look at the catalog now and then.
 pub struct Chores(Work);
@@ -38,7 +38,8 @@ impl Chores {
     #[must_use]
     pub fn new(member: Arc<dyn Member>, gauge: Arc<Gauge>) -> Self {
         let (uploader, queue_turn) = (Uploader::default(), tokio::sync::Mutex::new(()));
-        Self(Work { member, gauge, uploader, queue_turn, fetched_back: Mutex::default() })
+        let (check_turn, orphans) = Default::default();
+        Self(Work { member, gauge, uploader, queue_turn, check_turn, orphans, fetched_back: Mutex::default() })
     }
 
     /// The chores of every member. Never ends.
@@ -51,6 +52,8 @@ impl Chores {
             &[Phase::Attached, Phase::Detaching],
             |(fetcher, refiller, evictor): &mut (Fetcher, Refiller, Evictor), round| match round.tier.phase {
                 Phase::Detaching => fetcher.round(round).boxed(),
+                // The successor may delete the packs.
+                _ if round.work.gauge.replaced_in() == Some(round.tier.id) => ready(Ok(IDLE)).boxed(),
                 _ if round.policy.local_bytes.is_none() => refiller.round(round).boxed(),
                 _ => {
                     (*refiller, *round.work.gauge.lacking_bytes.lock()) = Default::default();
@@ -58,7 +61,24 @@ impl Chores {
                 }
             },
         );
-        join(reports, join(copies, store_offers(&self.0))).await;
+        let copies = async {
+            self.0.gauge.ownership.started().await;
+            copies.await;
+        };
+        join4(self.watch_prefix(), reports, copies, store_offers(&self.0)).await;
+    }
+
+    async fn watch_prefix(&self) {
+        let (member, phases) = (&self.0.member, &[Phase::Attached, Phase::Detaching]);
+        let has_bucket = || matches!(self.0.round(phases), Ok(Some(_)));
+        // After a crash, the catalog may not have applied the attachment yet.
+        while !has_bucket() && member.catch_up().await.is_err() {
+            member.sleep(member.policy().beat).await;
+        }
+        if !has_bucket() {
+            self.0.gauge.ownership.end_startup();
+        }
+        self.repeat("checking the prefix", phases, |(): &mut (), round| guard::watch(round).boxed()).await;
     }
 
     /// The chores of the leader. Never ends.
@@ -70,6 +90,7 @@ impl Chores {
         {
             member.sleep(member.policy().beat * IDLE).await;
         }
+        self.0.gauge.ownership.started().await;
         join_all([
             self.repeat(PACKING, attached, |state: &mut Packer, round| state.round(round).boxed()),
             self.repeat(checkpoint::CHORE, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),

@@ -72,12 +72,31 @@ pub enum ColdError {
         /// The first such object.
         key: String,
     },
+    /// The prefix has a state that this cluster's log doesn't know: the members were started from old copies of their
+    /// disks, or a forced recovery has replaced them.
+    #[error(
+        "the bucket has a newer state than this cluster, {id}: stop these nodes. If no newer cluster exists, create one \
+         with `blockraft backup restore --take-over`"
+    )]
+    NewerHistory {
+        /// The id of the checkpoint or restore point.
+        id: String,
+    },
+    /// A second cluster uses the prefix too, and neither has replaced the other.
+    #[error(
+        "a second cluster uses the prefix, so nothing is deleted there: stop one permanently. To keep this one, delete \
+         {key} from the prefix"
+    )]
+    Shared {
+        /// The other cluster's marker, or the pattern of its manifests.
+        key: String,
+    },
 }
 
 /// Puts off the bucket's refusals until the end of a round: a locked object mustn't stop the work on others.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
-    first: Option<ObjectError>,
+    first: Option<ColdError>,
     count: usize,
 }
 
@@ -91,7 +110,7 @@ impl Refusals {
             return Ok(());
         }
         match work.await {
-            Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => {
+            Err(error) if is_refusal(&error) => {
                 self.first.get_or_insert(error);
                 self.count += 1;
                 Ok(())
@@ -102,8 +121,13 @@ impl Refusals {
 
     /// Fails with the first refusal.
     pub(crate) fn end(self) -> Result<(), ColdError> {
-        self.first.map_or(Ok(()), |error| Err(error.into()))
+        self.first.map_or(Ok(()), Err)
     }
+}
+
+fn is_refusal(error: &ColdError) -> bool {
+    matches!(error, ColdError::Shared { .. })
+        || matches!(error, ColdError::Bucket(it) if it.kind() == ErrorKind::Refused)
 }
 
 impl From<RowError> for ColdError {

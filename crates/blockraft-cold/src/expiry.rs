@@ -25,7 +25,6 @@ pub(crate) struct Expirer {
 impl Expirer {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         let Some(history) = round.tier.history.filter(|it| it.oldest.time <= it.newest.time) else { return Ok(IDLE) };
-        round.trust_catalog()?;
         let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay).as_secs();
         let clock = self.clock.get_or_insert(WaryClock::new(history.newest.time));
         let now = clock.advance(round.host.seconds(), period);
@@ -42,7 +41,7 @@ impl Expirer {
         let cleared = Some((history.oldest.base, round.tier.checkpoints.iter().map(|it| it.begun).collect()));
         if self.cleared != cleared {
             let folder = round.folder().await?;
-            remove(&folder, unused_chunks(&round.tier, &folder).await?).await?.end()?;
+            remove(round, unused_chunks(&round.tier, &folder).await?).await?.end()?;
             self.cleared = cleared;
         }
         Ok(IDLE)
@@ -64,8 +63,9 @@ pub(crate) async fn expire(round: &Round<'_>, since: u64) -> Result<Option<Strin
     }
     // The manifests go before the hold on their packs ends: a takeover relies on each manifest that it finds.
     let expired = points.range(..id(oldest.time)).map(|(id, _)| manifest::point_key(id)).collect();
-    let refusals = remove(&folder, expired).await?;
+    let refusals = remove(round, expired).await?;
     if oldest != history.oldest {
+        round.delete_guard().await?;
         point::change(round, HistoryChange::Expire(oldest)).await?;
     }
     refusals.end().map(|()| next)
@@ -96,10 +96,10 @@ fn own_id(tier: &Tier, name: &str) -> Option<String> {
     manifest::parse_id(name.split('.').next()?).filter(|id| id.ends_with(&format!("-{:08x}", tier.epoch.0)))
 }
 
-async fn remove(folder: &Folder, keys: Vec<String>) -> Result<Refusals, ColdError> {
+async fn remove(round: &Round<'_>, keys: Vec<String>) -> Result<Refusals, ColdError> {
     let mut refusals = Refusals::default();
     for key in keys {
-        refusals.attempt(folder.delete(&key)).await?;
+        refusals.attempt(round.delete_guard().await?.delete(&key)).await?;
     }
     Ok(refusals)
 }

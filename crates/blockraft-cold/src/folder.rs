@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_catalog::Label;
 use blockraft_catalog::cold::{Checkpoint, Epoch, Pack, Stamp, Tier};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
-use blockraft_packs::layout::{self, CLUSTER_MARKER, HOLDERS, PackId};
+use blockraft_packs::layout::{self, CATALOGS, CLUSTER_MARKER, HOLDERS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
 use blockraft_packs::manifest;
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
@@ -163,27 +163,28 @@ impl Folder {
     }
 
     /// Fails if the folder has the marker of another cluster.
-    async fn refuse_rival(&self) -> Result<(), ColdError> {
-        let other = |name: &str| Some(format!("{HOLDERS}/{name}")).filter(|key| *key != self.marker);
-        match self.list(HOLDERS, other).await?.pop_first() {
-            Some((key, _)) => Err(ColdError::TakenOver { key: self.path(&key) }),
-            None => self.refuse_original().await,
-        }
+    pub(crate) async fn refuse_rival(&self) -> Result<(), ColdError> {
+        self.rival().await?.map_or(Ok(()), |key| Err(ColdError::TakenOver { key: self.path(&key) }))
     }
 
-    /// Fails if the first cluster's marker is back after a takeover, as `bucket attach` of release 0.2.0 causes.
-    async fn refuse_original(&self) -> Result<(), ColdError> {
+    /// The key of another cluster's marker. The first cluster's marker can return after a takeover, through a copy of the
+    /// prefix or through `bucket attach` of release 0.2.0.
+    pub(crate) async fn rival(&self) -> Result<Option<String>, ColdError> {
+        let other = |name: &str| Some(format!("{HOLDERS}/{name}")).filter(|key| *key != self.marker);
+        if let Some((key, _)) = self.list(HOLDERS, other).await?.pop_first() {
+            return Ok(Some(key));
+        }
         let is_back = self.marker != CLUSTER_MARKER && self.read(CLUSTER_MARKER, 0..1).await?.is_some();
-        if is_back { Err(ColdError::TakenOver { key: self.path(CLUSTER_MARKER) }) } else { Ok(()) }
+        Ok(is_back.then(|| CLUSTER_MARKER.to_owned()))
     }
 
     /// Shows a [takeover](Self::take_over) that this cluster runs, by deleting its call.
     pub(crate) async fn answer_call(&self) -> Result<(), ColdError> {
         let call = format!("{PROBES}/{CALL}");
         if self.read(&call, 0..1).await?.is_some() {
-            self.delete(&call).await?;
+            self.delete_signal(&call).await?;
         }
-        self.refuse_original().await
+        Ok(())
     }
 
     pub(crate) async fn mark(&self) -> Result<(), ColdError> {
@@ -218,16 +219,17 @@ impl Folder {
         if is_stored { Ok(()) } else { Err(ColdError::NotStored { key: self.path(key) }) }
     }
 
-    /// Deletes an object beside the marker. So no decision from after a takeover removes anything.
-    pub(crate) async fn delete(&self, key: &str) -> Result<(), ColdError> {
+    /// Deletes a marker or a probe, provided that this cluster still has its own marker.
+    pub(crate) async fn delete_signal(&self, key: &str) -> Result<(), ColdError> {
         self.check_marker().and_then(|()| self.delete_unmarked(key)).await
     }
 
+    /// Deletes a marker, a probe or a notice. Objects with data need a `DeleteGuard`.
     pub(crate) async fn delete_unmarked(&self, key: &str) -> Result<(), ColdError> {
-        match self.store.delete(&self.path(key)).await {
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            deleted => Ok(deleted?),
+        if [PACKS, INDEXES, CATALOGS, MANIFESTS, POINTS].iter().any(|data| key.starts_with(data)) {
+            return Err(ColdError::Local(format!("{key} may be deleted only with proof of ownership")));
         }
+        unless_absent(self.store.delete(&self.path(key)).await)
     }
 
     /// The lengths of the objects in a subfolder, by their parsed names.
@@ -260,6 +262,19 @@ pub(crate) fn object_of(pack: &Pack) -> PackId {
 /// The epoch and the id in the name of a pack.
 pub(crate) const fn origin_of(PackId(name): PackId) -> (Epoch, Stamp) {
     (Epoch((name >> 96) as u32), Stamp((name >> 32) as u64))
+}
+
+/// The epoch in the id of a checkpoint or restore point.
+pub(crate) fn epoch_of(id: &str) -> Option<Epoch> {
+    u32::from_str_radix(id.rsplit('-').next()?, 16).ok().map(Epoch)
+}
+
+/// Deleting an absent object is no error.
+pub(crate) fn unless_absent(deleted: Result<(), ObjectError>) -> Result<(), ColdError> {
+    match deleted {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        deleted => Ok(deleted?),
+    }
 }
 
 pub(crate) const PROBES: &str = "probes";

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use crate::heat::Heat;
 use crate::offers::Offers;
+use crate::ownership::KnownOwnership;
 use crate::policy::{ColdPolicy, room_for};
 
 /// A member's local bytes and present failures.
@@ -26,6 +27,7 @@ pub struct Gauge {
     pub(crate) oldest_check: Mutex<Option<u64>>,
     pub(crate) heat: Mutex<Heat>,
     pub(crate) offers: Offers,
+    pub(crate) ownership: KnownOwnership,
     suspects: Mutex<BTreeSet<Stamp>>,
     troubles: Mutex<BTreeMap<&'static str, String>>,
 }
@@ -102,6 +104,19 @@ impl Gauge {
     #[must_use]
     pub fn take_failure(&self) -> bool {
         self.has_failed.swap(false, Ordering::Relaxed)
+    }
+
+    /// The attachment id in which the cluster was found to be replaced, by a takeover or by a newer history. While that
+    /// attachment lasts, the member should refuse writes, because they can't be saved.
+    #[must_use]
+    pub fn replaced_in(&self) -> Option<u64> {
+        self.ownership.replaced_in()
+    }
+
+    /// Waits for the member's first attempt to find out whether it was [replaced](Self::replaced_in). `None` afterwards.
+    #[must_use]
+    pub fn first_check(&self) -> Option<impl Future<Output = ()>> {
+        (!self.ownership.has_started()).then(|| Box::pin(self.ownership.started()))
     }
 
     /// The failure of a chore that hasn't succeeded since.

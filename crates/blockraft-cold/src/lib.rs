@@ -10,7 +10,7 @@
 //!
 //! ```text
 //!   Chores::lead    on the leader:    queue  checkpoint (point)  expiry  tidy (repack, removal)  sweep (rescue)  purge  scrub
-//!   Chores::serve   on every member:  report  eviction  returning  refill  fetch_back
+//!   Chores::serve   on every member:  guard  report  eviction  returning  refill  fetch_back
 //!   read            a block that has no local copy
 //!   Uploader        one pack: reserve, upload, read back, locate, seal
 //! ```
@@ -31,12 +31,16 @@ mod eviction;
 mod expiry;
 mod fetch_back;
 mod folder;
+mod fork;
 mod gather;
 mod gauge;
+mod guard;
 mod heat;
 mod host;
 mod inherit;
 mod offers;
+mod orphans;
+mod ownership;
 mod parents;
 mod point;
 mod policy;

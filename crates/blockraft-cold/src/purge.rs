@@ -43,15 +43,16 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
     };
     // The first checkpoint after the request is full, so no layer keeps the names of the blocks.
     let changed = if tier.history.is_some() { changed.max(Stamp::end_of(tier.purge_wanted.index())) } else { changed };
-    if tier.published().any(|checkpoint| changed < checkpoint.begun) {
+    // Two independent checkpoints replace the old ones, so that one lost object can't destroy all saved states.
+    if round.policy.checkpoints_kept.clamp(1, 2) <= tier.published().filter(|it| changed < it.begun).count() {
+        round.delete_guard().await?;
         for old in tier.published().filter(|checkpoint| checkpoint.begun < changed) {
             round.change(ColdChange::DropCheckpoint(old.begun)).await?;
         }
         if tier.history.is_some_and(|history| history.oldest.stamp < changed) {
-            round.trust_catalog()?;
             expire(round, u64::MAX).await?;
         }
-    } else if tier.checkpoint_wanted < changed {
+    } else if tier.checkpoint_wanted < changed || tier.published().any(|it| tier.checkpoint_wanted < it.begun) {
         round.change(ColdChange::WantCheckpoint).await?;
     }
     Ok(IDLE)

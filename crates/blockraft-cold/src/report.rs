@@ -10,6 +10,7 @@ use tracing::{info, warn};
 use crate::copy_check;
 use crate::error::ColdError;
 use crate::folder::pack_key;
+use crate::ownership::Ownership;
 use crate::work::{IDLE, Pause, Round};
 
 #[derive(Debug, Default)]
@@ -83,7 +84,11 @@ impl Reporter {
                 false => folder.probe(round.member.node(), round.host.random()).await,
             }
         };
-        let failure = tried.await.err().map(|error| error.to_string());
+        let failure = tried.await.err();
+        if let Some(error @ ColdError::TakenOver { .. }) = &failure {
+            round.work.gauge.ownership.set(round.tier.id, round.host.now(), Ownership::Replaced(error.clone()));
+        }
+        let failure = failure.map(|error| error.to_string());
         match failure {
             Some(_) => round.work.gauge.failed(),
             None => self.proved = Some(round.tier.since),

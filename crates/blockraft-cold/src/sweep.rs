@@ -13,8 +13,9 @@ use tracing::{info, warn};
 
 use crate::error::{ColdError, Refusals};
 use crate::expiry::unused_chunks;
-use crate::folder::{Folder, checkpoint_id, object_of, origin_of, pack_key};
+use crate::folder::{Folder, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
 use crate::gather::{Batches, spans};
+use crate::guard::announce_adoption;
 use crate::upload::Filling;
 use crate::work::{IDLE, Pause, Round};
 
@@ -30,6 +31,7 @@ pub(crate) struct Sweeper {
 pub(crate) enum Cause {
     /// No object is removed while a pack needs healing: an operator may find the last copy of a block there.
     Time,
+    /// Orphans don't wait for the removal delay.
     Purge,
 }
 
@@ -38,7 +40,11 @@ impl Sweeper {
         let beats = if 0 < round.tier.damaged_packs { DAMAGED_BEATS } else { SWEEP_BEATS };
         let adopted = round.tier.adopted.len();
         let saw = (adopted, 0 < adopted && has_checkpoint(&round.tier));
-        if round.tier.is_in_doubt || saw != self.saw || round.has_passed(self.swept_at, round.policy.beat * beats) {
+        let mut interval = round.policy.beat * beats;
+        if !round.work.orphans.lock().is_empty() {
+            interval = interval.min(round.policy.removal_delay);
+        }
+        if round.tier.is_in_doubt || saw != self.saw || round.has_passed(self.swept_at, interval) {
             sweep(round, Cause::Time).await?;
             *self = Self { swept_at: Some(round.host.now()), saw };
         }
@@ -61,6 +67,7 @@ pub(crate) fn may_have_unplaced_blocks(tier: &Tier, pack: &Pack) -> bool {
 pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdError> {
     let folder = round.folder().await?;
     folder.check_marker().await?;
+    announce_adoption(&round.tier, &folder).await?;
     let mut packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
     let mut indexes = folder.list(INDEXES, PackId::parse).await?;
     // The records are read after the listing, and no earlier than the state of the round.
@@ -70,8 +77,9 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
         let Some(last) = page.last() else { break };
         after = last.id;
         for pack in &page {
-            // A takeover may have chosen another copy of a block than the one that the original kept.
-            let has_spares = is_inherited(&round.tier, pack) && pack.dead_since.is_some();
+            // A takeover may have chosen another copy of a block than the one that the original kept, and an
+            // outdated mirror may have a block only in a pack that was repacked since.
+            let has_spares = (is_inherited(&round.tier, pack) || pack.live.blocks == 0) && pack.dead_since.is_some();
             if has_spares || may_have_unplaced_blocks(&round.tier, pack) {
                 unfinished.extend(indexes.get_key_value(&object_of(pack)).map(|(object, length)| (*object, *length)));
             }
@@ -92,31 +100,48 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
         rescue(round, &folder, &indexes).await?;
     }
     if round.tier.is_in_doubt {
+        folder.note_fork(round.tier.checkpoint_time, round.tier.epoch).await?;
         round.change(ColdChange::Surveyed(round.tier.epoch)).await?;
     }
     if is_recovering || cause == Cause::Time && 0 < round.tier_now()?.0.damaged_packs {
         return Ok(());
     }
-    round.trust_catalog()?;
     let is_orphan = |object: &PackId| {
         let (epoch, id) = origin_of(*object);
         // A later pack may have a record that this member has yet to apply.
         if epoch == round.tier.epoch { id <= round.seen } else { round.tier.owns(epoch) }
     };
     let packs = packs.into_keys().filter(is_orphan).map(PackId::pack_key);
-    let mut orphans: Vec<String> = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
-    orphans.extend(unused_chunks(&round.tier, &folder).await?);
+    let orphans = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
+    match remove_orphans(round, &folder, orphans, cause).await {
+        // The check of the prefix reports this, and repeating the sweep wouldn't help.
+        Err(ColdError::Shared { .. }) if cause == Cause::Time => Ok(()),
+        removed => removed,
+    }
+}
+
+/// Removes the `orphans` among the packs and indexes, and the saved states that have no record.
+async fn remove_orphans(
+    round: &Round<'_>,
+    folder: &Folder,
+    mut orphans: Vec<String>,
+    cause: Cause,
+) -> Result<(), ColdError> {
+    let guard = round.delete_guard().await?;
     for subfolder in [CATALOGS, POINTS, MANIFESTS] {
         let names =
             folder.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
         orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
     }
-    let mut refusals = Refusals::default();
+    let delay = if cause == Cause::Purge { Duration::ZERO } else { round.policy.removal_delay };
+    let Some(due) = round.work.orphans.lock().due(orphans, round.host.now(), delay) else { return Ok(()) };
+    let (orphans, mut refusals) = ([unused_chunks(&round.tier, folder).await?, due].concat(), Refusals::default());
     // Manifests go first, and one that stays keeps the rest.
     for key in orphans.iter().rev() {
-        let delete = folder.delete(key);
+        let delete = guard.delete(key);
         if key.starts_with(MANIFESTS) { delete.await } else { refusals.attempt(delete).await }?;
     }
+    round.work.orphans.lock().cleared_epochs = round.tier.adopted.len();
     refusals.end()?;
     if !orphans.is_empty() {
         info!(objects = orphans.len(), "removed_orphans");
@@ -171,9 +196,7 @@ async fn confirm_missing(round: &Round<'_>, folder: &Folder, pack: &Pack) -> Res
 /// Whether the name of a manifest or a chunk belongs to a checkpoint that has no record and never will.
 fn is_stale(tier: &Tier, subfolder: &str, name: &str) -> bool {
     let Some(id) = name.split('.').next().and_then(manifest::parse_id) else { return false };
-    let Some(epoch) = id.rsplit('-').next().and_then(|digits| u32::from_str_radix(digits, 16).ok()) else {
-        return false;
-    };
+    let Some(Epoch(epoch)) = epoch_of(&id) else { return false };
     // Points and layers outlast the records of their checkpoints. Those of the present epoch expire.
     let has_layers = tier.history.is_some() && tier.checkpoints.iter().any(|it| it.epoch == Epoch(epoch));
     let expires = tier.history.is_some() && Epoch(epoch) == tier.epoch;

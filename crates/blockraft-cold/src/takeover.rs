@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 
 use crate::error::ColdError;
-use crate::folder::{CALL, Folder, PROBES, origin_of};
+use crate::folder::{CALL, Folder, PROBES, epoch_of, origin_of};
 
 /// How long a takeover waits for a sign of the original.
 #[derive(Clone, Copy, Debug)]
@@ -39,18 +39,19 @@ impl Folder {
         self.mark().await?;
         let holders = self.names(HOLDERS).await?.into_iter().map(|name| format!("{HOLDERS}/{name}"));
         for marker in holders.chain([CLUSTER_MARKER.to_owned()]).filter(|marker| *marker != self.marker) {
-            self.delete(&marker).await?;
+            self.delete_signal(&marker).await?;
         }
         // Release 0.2.0 knows no calls and no points. But a member that misses its marker replaces and deletes its probe.
         let probes: Vec<String> = (1..=OLD_MEMBERS_MAX).map(|node| node.to_string()).collect();
         if self.names(POINTS).await?.is_empty() && self.is_answered(&probes, hearing).await? {
             Self { marker: CLUSTER_MARKER.to_owned(), ..self.clone() }.mark().await?;
-            self.delete(&self.marker).await?;
+            self.delete_signal(&self.marker).await?;
             return Err(in_use());
         }
         // A manifest goes before its packs. So no DELETE that is still under way takes a block's last copy.
         self.check_manifest(id).await?;
         self.check_marker().await?;
+        self.note_fork(time_of(id), epoch).await?;
         self.succession(epoch).await
     }
 
@@ -63,7 +64,7 @@ impl Folder {
         // Chunks precede their manifest, which may still be under way.
         let ids = self.list(CATALOGS, |name| manifest::parse_id(name.split('.').next()?)).await?;
         let mut epochs: BTreeSet<Epoch> = self.list(PACKS, of_pack).await?.into_keys().collect();
-        epochs.extend(ids.keys().filter_map(|id| u32::from_str_radix(id.rsplit('-').next()?, 16).ok().map(Epoch)));
+        epochs.extend(ids.keys().filter_map(|id| epoch_of(id)));
         let label = |text: &str| Label::new(text).map_err(|error| ColdError::Local(error.to_string()));
         Ok(ColdChange::TakeOver {
             folder: label(&self.name)?,

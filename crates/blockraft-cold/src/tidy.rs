@@ -77,13 +77,19 @@ async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
         PackState::Open if !round.work.uploader.is_uploading(pack) => ColdChange::Seal(pack.id),
         _ if pack.live.blocks == 0 && round.host.rows().is_suspect()? => return Ok(()),
         PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => ColdChange::Condemn(pack.id, now),
+        // After a move, the sweep may still need the pack to replace a missing one.
+        PackState::Condemned { .. } if tier.is_in_doubt => return Ok(()),
         PackState::Condemned { .. } if tier.history.is_some_and(|history| history.holds(pack)) => return Ok(()),
         PackState::Condemned { time }
             if tier.owns(pack.epoch) && !waits(time) && !may_have_unplaced_blocks(tier, pack) =>
         {
-            let (folder, object) = (round.folder().await?, object_of(pack));
-            folder.delete(&object.pack_key()).await?;
-            folder.delete(&object.index_key()).await?;
+            // The saved states of an adopted epoch are deleted before its packs.
+            if !is_urgent && pack.epoch != tier.epoch && round.work.orphans.lock().cleared_epochs < tier.adopted.len() {
+                return Ok(());
+            }
+            let (guard, object) = (round.delete_guard().await?, object_of(pack));
+            guard.delete(&object.pack_key()).await?;
+            guard.delete(&object.index_key()).await?;
             debug!(key = object.pack_key(), "removed_pack");
             ColdChange::Forget(pack.id)
         }

@@ -10,6 +10,7 @@ use crate::error::ColdError;
 use crate::folder::Folder;
 use crate::gauge::Gauge;
 use crate::host::{Host, Member};
+use crate::orphans::Orphans;
 use crate::policy::ColdPolicy;
 use crate::upload::Uploader;
 
@@ -19,6 +20,9 @@ pub(crate) struct Work {
     pub(crate) uploader: Uploader,
     /// Held while queued blocks are packed, so that no block is uploaded twice.
     pub(crate) queue_turn: tokio::sync::Mutex<()>,
+    /// Held during a check of the prefix, so that concurrent tasks share its result.
+    pub(crate) check_turn: tokio::sync::Mutex<()>,
+    pub(crate) orphans: Mutex<Orphans>,
     /// The [question](Tier::since) for which this member has fetched all blocks back.
     pub(crate) fetched_back: Mutex<Option<Stamp>>,
 }
@@ -46,8 +50,9 @@ impl Work {
         let (member, found) = (&*self.member, self.member.rows().tier()?);
         let (seen, policy) = (Stamp::end_of(found.position.index), member.policy());
         let tier = found.value.filter(|tier| phases.contains(&tier.phase));
-        // The chores that change packs and checkpoints rest during a move.
-        let tier = tier.filter(|tier| !tier.is_moving() || phases != [Phase::Attached]);
+        // The tasks that change packs and checkpoints pause during a move, and in a cluster that was replaced.
+        let pauses = |tier: &Tier| tier.is_moving() || self.gauge.replaced_in() == Some(tier.id);
+        let tier = tier.filter(|tier| !pauses(tier) || phases != [Phase::Attached]);
         Ok(tier.map(|tier| Round { work: self, member, host: member, tier, seen, policy }))
     }
 }

@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
 use blockraft_node::Consistency;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use crate::served::Served;
 
@@ -17,7 +17,7 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 }
 
 /// Ready means: a leader answers, and the node has applied what was committed before the request. A node that
-/// alone can't read the bucket isn't ready.
+/// alone can't read the bucket isn't ready, and neither is a cluster that was replaced.
 async fn ready(State(served): State<Arc<Served>>) -> (StatusCode, String) {
     let unready = |reason: String| (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n"));
     if served.node.current_leader().is_none() {
@@ -27,8 +27,13 @@ async fn ready(State(served): State<Arc<Served>>) -> (StatusCode, String) {
         // Anybody may ask, so the cause stays out.
         return unready("other members can read the bucket, and this one can't: see `blockraft bucket status`".into());
     }
-    match timeout(PATIENCE, served.node.count(Consistency::Linearizable)).await {
-        Ok(Ok(_)) => (StatusCode::OK, "ready\n".to_owned()),
+    let deadline = Instant::now() + PATIENCE;
+    match timeout_at(deadline, served.node.count(Consistency::Linearizable)).await {
+        Ok(Ok(_)) => match timeout_at(deadline, served.node.is_replaced()).await {
+            Ok(false) => (StatusCode::OK, "ready\n".to_owned()),
+            Ok(true) => unready("this cluster was replaced: see `blockraft bucket status`".to_owned()),
+            Err(_) => unready("the node is checking the bucket".to_owned()),
+        },
         Ok(Err(error)) => unready(error.to_string()),
         Err(_) => unready(format!("the node isn't up to date, or no leader responded within {PATIENCE:?}")),
     }

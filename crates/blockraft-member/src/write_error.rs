@@ -61,9 +61,13 @@ impl From<ForeignOutcome> for WriteError {
     }
 }
 
-/// The time limit in words, except for a full disk, which is reported before the limit.
+/// The time limit in words, except for obstacles that are reported before the limit.
 fn time_limit(within: Duration, reason: Obstacle) -> String {
-    if reason == Obstacle::DiskFull { String::new() } else { format!(" within {within:?}") }
+    if matches!(reason, Obstacle::DiskFull | Obstacle::Replaced) {
+        String::new()
+    } else {
+        format!(" within {within:?}")
+    }
 }
 
 /// Why a write was not proposed.
@@ -95,4 +99,7 @@ pub enum Obstacle {
     /// release.
     #[error("the leader can't take the entry with the command; all nodes may have to run the same release")]
     Invalid,
+    /// Another cluster has taken over the bucket, or the bucket holds a newer history than this cluster's.
+    #[error("this cluster was replaced, and accepts no writes: see `blockraft bucket status`")]
+    Replaced,
 }

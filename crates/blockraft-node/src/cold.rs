@@ -4,6 +4,7 @@ pub(crate) mod admin;
 pub(crate) mod bucket;
 pub(crate) mod cache;
 mod counted;
+pub(crate) mod fence;
 pub(crate) mod host;
 mod last_point;
 mod pacing;

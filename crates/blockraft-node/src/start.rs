@@ -32,6 +32,7 @@ use tokio::time::sleep;
 
 use crate::audit::task::audit;
 use crate::cold::bucket::Bucket;
+use crate::cold::fence::Fence;
 use crate::cold::host::ColdHost;
 use crate::cold::stop_notice::record_return;
 use crate::driver::NodeDriver;
@@ -308,6 +309,7 @@ impl Wiring {
             Arc::clone(&put_timer),
             Arc::clone(&self.transport),
             distance.clone(),
+            Fence::new(Arc::clone(&self.bucket.gauge), self.rows.clone()),
         );
         let (rounds, askers) = mpsc::channel(READ_ASKERS_MAX);
         let (renewals, renewed) = mpsc::channel(RENEWALS_MAX);

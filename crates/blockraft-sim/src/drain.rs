@@ -28,6 +28,7 @@ pub(crate) fn drain(world: &mut World, patience: u64) -> Result<(), Breach> {
             Phase::Attached => None,
         };
         drop(members);
+        operator::discard_recovery(&mut world.stage);
         let now = world.stage.now;
         if deadline < now {
             return Err(Breach {

@@ -1,9 +1,11 @@
 //! The operator of a world's bucket, and the faults that strike the bucket at a moment.
 
 use blockraft_catalog::cold::Phase;
+use blockraft_packs::layout::MANIFESTS;
 
 use crate::bucket::climate::BucketFaults;
 use crate::bucket::operation::Operation;
+use crate::call::Author;
 use crate::happening::What;
 use crate::member::Member;
 use crate::stage::{Bucket, Stage};
@@ -54,6 +56,17 @@ pub(crate) fn calm(stage: &mut Stage) {
     if let Some(bucket) = &mut stage.bucket {
         (bucket.climate.faults, bucket.down_until) = (BucketFaults::default(), stage.now);
         bucket.objects.restore();
+    }
+}
+
+/// Deletes the manifests that a node saved after its forced recovery, as the group's status advises. Until then, the
+/// group deletes nothing.
+pub(crate) fn discard_recovery(stage: &mut Stage) {
+    let Some(Bucket { objects, truth, .. }) = &mut stage.bucket else { return };
+    let Some(folder) = truth.audit(objects).map(|audit| format!("{}/{MANIFESTS}", audit.folder)) else { return };
+    let manifests = objects.below(&folder).filter(|(_, object)| object.author == Author::Fork);
+    for key in manifests.map(|(name, _)| format!("{folder}/{name}")).collect::<Vec<_>>() {
+        objects.delete(&key);
     }
 }
 

@@ -40,6 +40,15 @@ pub(crate) fn bucket(workspace: &Workspace) -> Result<()> {
     trial(workspace, "cluster --bucket --local-mib 256 --data-mib 1024 --part-mib 128 --outage-seconds 15")
 }
 
+/// One disaster recovery procedure, and a negative control.
+pub(crate) fn drill(workspace: &Workspace) -> Result<()> {
+    ["drill backup", "drill --control no-renewal"].into_iter().try_for_each(|arguments| trial(workspace, arguments))
+}
+
+pub(crate) fn drills(workspace: &Workspace) -> Result<()> {
+    trial(workspace, "drill")
+}
+
 /// A busy machine needs a minute for the planned changes of members. After the run with files, the imports of killed
 /// nodes take about half a minute to expire. No disk loses its power, so root isn't needed.
 pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {

@@ -84,6 +84,12 @@ pub(crate) const STEPS: &[Step] = &[
         run: runs::cluster,
     },
     Step {
+        name: "drill",
+        about: "the manual's procedure restores a lost cluster from a backup",
+        when: When::Waiting,
+        run: runs::drill,
+    },
+    Step {
         name: "clients",
         about: "unmodified IPFS clients get correct responses, also while the leader is killed",
         when: When::Waiting,
@@ -140,6 +146,12 @@ pub(crate) const STEPS: &[Step] = &[
         about: "a cluster stores more than its disks hold in a real S3 server, under kills and an outage",
         when: When::Rotating { percent: 20, paths: &["bucket", "-cold/", "-packs/", "-objects", "-backup/"] },
         run: runs::bucket,
+    },
+    Step {
+        name: "drills",
+        about: "every disaster recovery procedure of the manual preserves every owner's data",
+        when: When::Rotating { percent: 20, paths: &["drill", "recover", "restore", "takeover"] },
+        run: runs::drills,
     },
 ];
 

@@ -27,6 +27,12 @@ impl Node {
         }))))
     }
 
+    /// Whether another cluster has taken over the bucket, or the bucket holds a newer history than this cluster's. The
+    /// node then refuses writes. Right after a start, this waits up to three seconds for the bucket to respond.
+    pub async fn is_replaced(&self) -> bool {
+        self.shared.writer.fence.pass().await.is_err()
+    }
+
     /// Whether this node needs the bucket for reads and can't open it, while at least half of the voters report no trouble.
     ///
     /// False once an outage has reached all members: no other node would serve more.

@@ -34,6 +34,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use crate::answer::Written;
+use crate::cold::fence::Fence;
 use crate::driver::NodeDriver;
 use crate::peers::proposer::Proposer;
 use crate::peers::stop_gate;
@@ -85,6 +86,7 @@ pub(crate) struct Writer {
     transfers: Rounds,
     pub(crate) late_puts: Arc<LatePuts>,
     transport: Arc<dyn Transport>,
+    pub(crate) fence: Arc<Fence>,
 }
 
 /// A block to be put, with the reader to look it up.
@@ -111,6 +113,7 @@ impl Writer {
         put_timer: Arc<PutTimer>,
         transport: Arc<dyn Transport>,
         distance: Distance,
+        fence: Fence,
     ) -> (Self, mpsc::Receiver<Submission>) {
         let (commands, queue) = mpsc::channel(limits.puts_max.max(1));
         let writer = Self {
@@ -128,6 +131,7 @@ impl Writer {
             transfers: Rounds::start(distance),
             late_puts: Arc::default(),
             transport,
+            fence: Arc::new(fence),
         };
         (writer, queue)
     }
@@ -167,6 +171,7 @@ impl Writer {
     }
 
     async fn perform(&self, turn: Option<Turn>, put: Put<'_>) -> Result<Written, WriteError> {
+        self.fence.pass().await?;
         let (Put { block, reader, .. }, begun) = (put, Instant::now());
         let (mut course, step) = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &self.limits);
         course.divert_above(self.inline_bytes_max_beside(0, 0));
@@ -177,8 +182,7 @@ impl Writer {
 
     /// Deletes a block. See [`Node::delete`](crate::Node::delete) and [`Node::delete_in`](crate::Node::delete_in).
     pub(crate) async fn delete(&self, turn: Option<Turn>, multihash: Multihash) -> Result<Written, WriteError> {
-        let course = WriteCourse::command(turn, Command::Delete { multihash }, &self.limits);
-        Ok(self.follow(course, None).await?.settled.into())
+        Ok(self.run_in(turn, Command::Delete { multihash }.into()).await?.settled.into())
     }
 
     /// Opens a session. See [`Node::open_session`](crate::Node::open_session).
@@ -200,6 +204,7 @@ impl Writer {
 
     /// Carries out any command without payload.
     pub(crate) async fn run_in(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
+        self.fence.pass().await?;
         self.follow(WriteCourse::command(turn, command, &self.limits), None).await
     }
 

@@ -51,7 +51,7 @@ pub enum RetryElsewhereReason {
     NoQuorum,
     /// The node is too far behind to answer in time.
     Behind,
-    /// The node is stopping.
+    /// The node is stopping, its block store has failed, or its cluster was replaced.
     Stopping,
     /// The node's copy of a block is damaged or still on its way.
     Unreadable,
@@ -120,7 +120,7 @@ impl fmt::Display for RetryElsewhereReason {
             Self::NoLeader => "the node reaches no leader",
             Self::NoQuorum => "no quorum confirmed in time",
             Self::Behind => "the node is too far behind",
-            Self::Stopping => "the node is stopping",
+            Self::Stopping => "the node is stopping, or accepts no writes for a reason that `blockraft status` shows",
             Self::Unreadable => "the node's copy of the block can't be read",
         })
     }

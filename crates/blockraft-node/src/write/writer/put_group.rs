@@ -39,6 +39,9 @@ impl Writer {
         blocks: Vec<Block>,
     ) -> BoxFuture<'a, Vec<Result<Written, WriteError>>> {
         Box::pin(async move {
+            if let Err(error) = self.fence.pass().await {
+                return vec![Err(error); blocks.len()];
+            }
             let begun = Instant::now();
             let turns = (0..).map(|number| turn.map(|turn| turn.plus(number)));
             let Some((_room, inline_bytes_max)) = self.admit_group(reader, &blocks) else {

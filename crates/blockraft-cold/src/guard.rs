@@ -1,0 +1,168 @@
+//! The proof that a cluster may delete objects in its prefix.
+//!
+//! The catalog can't provide that proof: it may come from an old disk, and it knows nothing of takeovers and forced
+//! recoveries that happened without it. So the prefix is searched for the markers and saved states of other histories.
+
+use std::collections::BTreeMap;
+
+use blockraft_catalog::cold::{Epoch, Tier};
+use blockraft_packs::layout::{MANIFESTS, POINTS};
+use blockraft_packs::manifest;
+use bytes::Bytes;
+use futures::future::try_join4;
+
+use crate::error::ColdError;
+use crate::folder::{Folder, epoch_of, unless_absent};
+use crate::ownership::Ownership;
+use crate::work::{IDLE, Pause, Round};
+
+/// Proof that this cluster is the only owner of its prefix, that the prefix holds no newer history, and that no catalog
+/// alarm is raised. Packs, indexes, chunks and manifests are deleted only through this type.
+pub(crate) struct DeleteGuard<'a> {
+    round: &'a Round<'a>,
+    folder: Folder,
+}
+
+impl DeleteGuard<'_> {
+    /// Renews the proof if it has expired. The marker is read every time, because a takeover doesn't wait for that.
+    pub(crate) async fn delete(&self, key: &str) -> Result<(), ColdError> {
+        self.round.allow_deletes().await?;
+        self.folder.check_marker().await?;
+        unless_absent(self.folder.store.delete(&self.folder.path(key)).await)
+    }
+}
+
+impl Round<'_> {
+    pub(crate) async fn delete_guard(&self) -> Result<DeleteGuard<'_>, ColdError> {
+        self.allow_deletes().await?;
+        Ok(DeleteGuard { round: self, folder: self.folder().await? })
+    }
+
+    /// Fails if the cluster was replaced. A state that it saved would look newer than those of its successor.
+    pub(crate) async fn allow_saving(&self) -> Result<(), ColdError> {
+        match self.ownership(PROOF_BEATS).await? {
+            Ownership::Sole | Ownership::Shared(_) => Ok(()),
+            Ownership::Replaced(error) => Err(error),
+        }
+    }
+
+    async fn allow_deletes(&self) -> Result<(), ColdError> {
+        self.trust_catalog()?;
+        self.ownership(PROOF_BEATS).await?.require_sole()
+    }
+
+    /// The result of a check that ended at most `age_max` beats ago.
+    async fn ownership(&self, age_max: u32) -> Result<Ownership, ColdError> {
+        let (_turn, known) = (self.work.check_turn.lock().await, &self.work.gauge.ownership);
+        if let Some((time, ownership)) = known.get(self.tier.id) {
+            let age_max = if matches!(ownership, Ownership::Sole) { age_max } else { RECHECK_BEATS };
+            if !self.has_passed(Some(time), self.policy.beat * age_max) {
+                return Ok(ownership);
+            }
+        }
+        let ownership = match check(self).await {
+            Err(error @ ColdError::TakenOver { .. }) => Ownership::Replaced(error),
+            checked => checked?,
+        };
+        // A round from before a move must not overwrite the result for the new prefix.
+        self.tier_now()?;
+        known.set(self.tier.id, self.host.now(), ownership.clone());
+        Ok(ownership)
+    }
+}
+
+/// Every member checks the prefix for itself: at startup, while any member reports a failure, and otherwise rarely.
+pub(crate) async fn watch(round: &Round<'_>) -> Result<Pause, ColdError> {
+    let has_failures = round.tier.reports.iter().any(|report| report.trouble.is_some());
+    let ownership = round.ownership(if has_failures { FAILURE_BEATS } else { WATCH_BEATS }).await;
+    match ownership {
+        // The check has found an unknown state, and needs a leader to tell whose it is.
+        Err(ColdError::Cluster(_) | ColdError::Outdated) => return Ok(1),
+        Ok(_) | Err(_) => round.work.gauge.ownership.end_startup(),
+    }
+    ownership?.require_sole().map(|()| IDLE)
+}
+
+/// Tells the members that were left behind by a forced recovery that they have been replaced.
+pub(crate) async fn announce_adoption(tier: &Tier, folder: &Folder) -> Result<(), ColdError> {
+    let key = adoption_key(tier.epoch);
+    if !tier.adopted.is_empty() && folder.read(&key, 0..1).await?.is_none() {
+        folder.put(&key, Bytes::from_static(ADOPTION.as_bytes())).await?;
+    }
+    Ok(())
+}
+
+async fn check(round: &Round<'_>) -> Result<Ownership, ColdError> {
+    let folder = round.folder().await?;
+    let list = async |name| Ok(folder.list(name, manifest::parse_id).await?);
+    let ((), rival, checkpoints, points) =
+        try_join4(folder.check_marker(), folder.rival(), list(MANIFESTS), list(POINTS)).await?;
+    // A state is recorded in the log before it is uploaded. So a catalog that has caught up after the listing knows
+    // every listed state of its own history.
+    let ids = || checkpoints.keys().chain(points.keys());
+    let (mut tier, _) = round.tier_now()?;
+    if newer_state(&tier, ids()).is_some() || checkpoints.keys().any(|id| unknown_epoch(&tier, id).is_some()) {
+        round.member.catch_up().await?;
+        (tier, _) = round.tier_now()?;
+    }
+    if let Some(id) = newer_state(&tier, ids()) {
+        return Ok(Ownership::Replaced(ColdError::NewerHistory { id: id.clone() }));
+    }
+    Ok(match (recovered_elsewhere(round, &tier, &folder, &checkpoints).await?, rival) {
+        (Ownership::Sole, Some(key)) => Ownership::Shared(ColdError::Shared { key }),
+        (ownership, _) => ownership,
+    })
+}
+
+/// The newest state of the current epoch, if it is later than all that the catalog has begun.
+fn newer_state<'a>(tier: &Tier, ids: impl Iterator<Item = &'a String>) -> Option<&'a String> {
+    let last_begun = manifest::id(tier.checkpoint_time, tier.epoch.0);
+    ids.filter(|id| epoch_of(id) == Some(tier.epoch)).max().filter(|newest| last_begun < **newest)
+}
+
+fn unknown_epoch(tier: &Tier, id: &str) -> Option<Epoch> {
+    epoch_of(id).filter(|epoch| !tier.owns(*epoch) && !tier.former.contains(epoch))
+}
+
+/// Looks for the checkpoints of a forced recovery, whose cluster shares this one's id and marker.
+///
+/// That cluster replaces this one only once it has adopted the prefix. Until then, the recovery may be a rehearsal or a
+/// mistake.
+async fn recovered_elsewhere(
+    round: &Round<'_>,
+    tier: &Tier,
+    folder: &Folder,
+    checkpoints: &BTreeMap<String, u64>,
+) -> Result<Ownership, ColdError> {
+    let mut ownership = Ownership::Sole;
+    for (id, length) in checkpoints {
+        let Some(epoch) = unknown_epoch(tier, id) else { continue };
+        let state = folder.read(&manifest::key(id), 0..*length).await?.unwrap_or_default();
+        let Ok(state) = manifest::Backup::decode(id, &state) else { continue };
+        if state.is_checkpoint && state.cluster == round.member.cluster().to_string() {
+            if folder.read(&adoption_key(epoch), 0..1).await?.is_some() {
+                return Ok(Ownership::Replaced(ColdError::NewerHistory { id: id.clone() }));
+            }
+            ownership = Ownership::Shared(ColdError::Shared { key: format!("{MANIFESTS}/*-{:08x}", epoch.0) });
+        }
+    }
+    Ok(ownership)
+}
+
+fn adoption_key(epoch: Epoch) -> String {
+    format!("adoptions/{:08x}", epoch.0)
+}
+
+const ADOPTION: &str = "The cluster with this epoch has run `blockraft bucket adopt`, and replaces its predecessors.\n";
+
+/// How long a check counts as proof; half a minute by default.
+const PROOF_BEATS: u32 = 300;
+
+/// Ten minutes by default, because listings are the most expensive requests.
+const WATCH_BEATS: u32 = 6_000;
+
+/// The time between checks while a member reports a failure; ten seconds by default.
+const FAILURE_BEATS: u32 = 100;
+
+/// The time between checks while another owner is known; five seconds by default.
+const RECHECK_BEATS: u32 = 50;

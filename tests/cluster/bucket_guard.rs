@@ -1,0 +1,136 @@
+//! A cluster deletes in its prefix only while it is the only owner and has the newest history.
+
+use core::time::Duration;
+
+use blockraft_node::{BucketOperation, Node};
+use blockraft_objects::ObjectStore;
+use blockraft_tests::bucket::{Fault, block, put_all, read_all, until};
+use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_types::NodeId;
+
+use crate::bucket::cold;
+use crate::bucket_space::{checkpoint, delete_all};
+
+fn key(cluster: &Cluster, name: &str) -> String {
+    let packs = cluster.bucket.objects_in("/packs/");
+    format!("{}/{name}", packs.keys().next().and_then(|key| key.split('/').next()).expect("a pack exists"))
+}
+
+async fn plant(cluster: &Cluster, name: &str) -> String {
+    let key = key(cluster, name);
+    cluster.bucket.objects.put(&key, "bytes".into()).await.expect("the put succeeds");
+    key
+}
+
+async fn until_reported(node: &Node, text: &str) {
+    let id = node.status().node();
+    until(node, text, |status| {
+        status.members.iter().any(|it| it.node == id && it.trouble.as_ref().is_some_and(|it| it.contains(text)))
+    })
+    .await;
+}
+
+async fn assert_refuses_writes(node: &Node) {
+    let mut results = node.put_many(vec![block(900), block(901)]).await;
+    results.extend([node.put(block(0)).await, node.delete(*block(0).multihash()).await]);
+    for result in results {
+        assert!(result.expect_err("the write is refused").to_string().contains("was replaced"));
+    }
+    assert!(node.is_replaced().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_state_is_gone() {
+    let (mut cluster, id) = (cold(Cluster::start(1).await, 8).await, NodeId(1));
+    cluster.crash(id).await;
+    let (point, pack) = (plant(&cluster, "points/29990101T000000Z-00000000").await, plant(&cluster, ORPHAN).await);
+    let manifests = cluster.bucket.objects_in("/manifests/");
+    cluster.restart(id).await;
+    let node = cluster.node(id);
+    let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
+    node.bucket(BucketOperation::Checkpoint).await.unwrap();
+    until_reported(node, "a newer state").await;
+    assert_refuses_writes(node).await;
+    read_all(node, 0..8).await;
+    assert!(cluster.bucket.objects_in("").contains_key(&pack));
+    assert_eq!(cluster.bucket.objects_in("/manifests/"), manifests);
+
+    cluster.bucket.objects.delete(&point).await.unwrap();
+    until(node, "the purge ends", |status| wanted <= status.purge_done).await;
+    assert!(!cluster.bucket.objects_in("").contains_key(&pack));
+    put_all(node, [8]).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_marker_stops_deletes_and_a_takeover_stops_writes_at_every_member() {
+    let cluster = cold(Cluster::start(3).await, 8).await;
+    let (node, objects) = (cluster.node(cluster.leader().await), &cluster.bucket.objects);
+    let rival = plant(&cluster, "holders/other").await;
+    // A failure makes the members check the prefix before the usual interval is over.
+    cluster.bucket.set([cluster.follower().await], Some(Fault::OtherServer));
+    until_reported(node, "a second cluster").await;
+    cluster.bucket.set(cluster.ids(), None);
+    delete_all(node, 0..8).await;
+    put_all(node, 8..16).await;
+    let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
+    until(node, "uploads continue", |status| status.backlog_blocks == 0).await;
+
+    objects.delete(&key(&cluster, "cluster")).await.unwrap();
+    for node in cluster.running() {
+        until_reported(node, "has taken over").await;
+        assert_refuses_writes(node).await;
+    }
+    assert!(cluster.bucket.holds(&block(0)));
+
+    plant(&cluster, "cluster").await;
+    objects.delete(&rival).await.unwrap();
+    until(node, "the purge ends", |status| wanted <= status.purge_done).await;
+    assert!(!cluster.bucket.holds(&block(0)));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_majority_that_returns_after_a_forced_recovery_deletes_nothing_and_the_adoption_replaces_it() {
+    let mut cluster = cold(Cluster::start(3).await, 8).await;
+    let [survivor, second, third] = [1, 2, 3].map(NodeId);
+    for id in cluster.ids() {
+        cluster.crash(id).await;
+    }
+    cluster.recover_alone(survivor).await;
+    cluster.restart(survivor).await;
+    cluster.isolate(survivor);
+    checkpoint(cluster.node(survivor)).await;
+    cluster.restart(second).await;
+    cluster.restart(third).await;
+    cluster.isolate(survivor);
+    let old = cluster.node(second);
+    for id in [second, third] {
+        until_reported(cluster.node(id), "a second cluster").await;
+    }
+    delete_all(old, 0..8).await;
+    old.bucket(BucketOperation::Purge).await.unwrap();
+
+    cluster.node(survivor).bucket(BucketOperation::Adopt).await.unwrap();
+    until_reported(old, "a newer state").await;
+    assert_refuses_writes(old).await;
+    assert!(cluster.bucket.holds(&block(0)));
+    put_all(cluster.node(survivor), [8]).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_object_is_deleted_only_after_the_removal_delay() {
+    let (mut cluster, id) = (cold(Cluster::start(1).await, 8).await, NodeId(1));
+    cluster.crash(id).await;
+    let (pack, delay) = (plant(&cluster, ORPHAN).await, Duration::from_secs(2));
+    cluster.bucket.tune(cluster.running(), |policy| policy.removal_delay = delay);
+    let start = tokio::time::Instant::now();
+    cluster.restart(id).await;
+    eventually("the orphan is deleted", PATIENCE, || cluster.bucket.objects_in(&pack).is_empty().then_some(())).await;
+    assert!(delay <= start.elapsed());
+    cluster.stop().await;
+}
+
+/// A pack of the first epoch, whose id has no record.
+const ORPHAN: &str = "packs/00000000000000000000000100000000.car";
