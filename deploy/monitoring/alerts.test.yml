@@ -48,3 +48,29 @@ tests:
       - expr: *firing
         eval_time: 90m
         exp_samples: [{ labels: '{alertname="BlockraftBucketScrubLate", job="late"}', value: 1 }]
+
+  - interval: 5m
+    input_series:
+      - { series: 'blockraft_bucket_phase{job="stuck", phase="attached"}', values: 1+0x50 }
+      - { series: 'blockraft_bucket_checkpoint_outdated{job="stuck"}', values: 1+0x50 }
+      - { series: 'blockraft_bucket_checkpoint_timestamp_seconds{job="stuck"}', values: 2592000+0x50 }
+      - { series: 'blockraft_bucket_phase{job="saving", phase="attached"}', values: 1+0x50 }
+      - { series: 'blockraft_bucket_checkpoint_outdated{job="saving"}', values: 1+0x50 }
+      - { series: 'blockraft_bucket_checkpoint_timestamp_seconds{job="saving"}', values: 2592000+1x50 }
+      - { series: 'blockraft_bucket_checkpoint_timestamp_seconds{job="punctual"}', values: 5+300x50 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4h
+        exp_samples:
+          - { labels: '{alertname="BlockraftBucketCheckpointOld", job="stuck"}', value: 1 }
+          - { labels: '{alertname="BlockraftBucketTimeInFuture", job="stuck"}', value: 1 }
+          - { labels: '{alertname="BlockraftBucketTimeInFuture", job="saving"}', value: 1 }
+
+  - interval: 5m
+    input_series:
+      - { series: 'blockraft_pin_expiry_paused{job="paused"}', values: 1+0x20 }
+      - { series: 'blockraft_pin_expiry_paused{job="resumed"}', values: 1 1 0+0x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 90m
+        exp_samples: [{ labels: '{alertname="BlockraftPinExpiryPaused", job="paused"}', value: 1 }]

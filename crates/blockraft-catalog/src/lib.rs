@@ -109,6 +109,8 @@ pub use copies::{dump, pin_records, snapshot};
 pub use graph::{bond, cover, links, reach, vertex};
 pub use outcomes::{answers, applied, graph_outcome, outcome};
 pub use pins::{gradual, gradual_pin, label, notes, pin, pin_changes, pin_id, pin_reader, root_reader};
+#[doc(hidden)]
+pub use references::settings_records;
 pub use references::{inline_record, reference, reference_reader};
 pub use storage::{flusher, moment, record, row, row_names};
 

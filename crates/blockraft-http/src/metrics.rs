@@ -37,6 +37,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         audit: timeout(DISK_PATIENCE, node.catalog_audit()).await.ok().and_then(Result::ok),
         gets: node.gets(),
         last_backup: last_backup(node).await,
+        is_expiry_paused: timeout(DISK_PATIENCE, node.is_pin_expiry_paused()).await.ok().and_then(Result::ok),
         bucket: node.bucket_status(),
         swarm: node.swarm().map(|swarm| (swarm.status(), node.fetch_counts())),
         health: node.health().await,

@@ -1,10 +1,11 @@
 //! The expiry of pins: each voter reports its clock, and the leader releases the pins that are due for a majority.
 
+use core::ops::RangeInclusive;
 use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::{GraphCommand, GraphOutcome, LifetimeCommand, PinId};
+use blockraft_catalog::{GraphCommand, GraphOutcome, LifetimeCommand, PinId, RowError};
 use blockraft_types::{Membership, NodeId, Position};
 use futures::future::join_all;
 use tracing::debug;
@@ -47,12 +48,12 @@ pub async fn report_clock(host: Arc<dyn ClockHost>) {
     }
 }
 
-async fn report(host: &dyn ClockHost, doubt: &mut Doubt) -> Result<(), KeeperError> {
+pub(crate) async fn report(host: &dyn ClockHost, doubt: &mut Doubt) -> Result<(), KeeperError> {
     let (node, time) = (host.id(), host.wall_clock());
     doubt.note(host.now(), time);
     let (reported, due) = read(host, move |rows| {
         let reported = rows.clocks()?.and_then(|clocks| clocks.of(node, rows.state().position.term));
-        let due = rows.expiring(reported.map_or(0, |time| time.saturating_add(1))..=time, 1)?;
+        let due = due_pins(rows, reported.map_or(0, |time| time.saturating_add(1))..=time, 1)?;
         Ok((reported, due.first().map(|(expiry, _)| *expiry)))
     })
     .await?;
@@ -74,7 +75,7 @@ pub async fn expire_pins(host: Arc<dyn ClockHost>) {
 }
 
 /// `seen` is the last round, with the time when it was first seen. Tells whether more pins may be due.
-async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Duration)>) -> Result<bool, KeeperError> {
+pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Duration)>) -> Result<bool, KeeperError> {
     let Some(clocks) = read(host, Rows::clocks).await? else { return Ok(false) };
     let (round, term) = (clocks.round(), host.rows().state().position.term);
     seen.take_if(|(seen, _)| *seen != round);
@@ -86,10 +87,19 @@ async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Duration)>) -
     let Membership { voters, outgoing, .. } = host.membership();
     let voters = [voters, outgoing].map(|half| Vec::from_iter(half.into_keys()));
     let Some(time) = clocks.agreed(&voters) else { return Ok(false) };
-    let due = read(host, move |rows| rows.expiring(0..=time, PAGE)).await?;
+    let due = read(host, move |rows| due_pins(rows, 0..=time, PAGE)).await?;
     let command = |pin| LifetimeCommand::Expire { pin, round, voters: voters.clone() }.into();
     let outcomes = join_all(due.into_iter().map(|(_, pin)| host.expire(pin, command(pin)))).await;
     Ok(outcomes.into_iter().collect::<Result<Vec<_>, _>>()?.contains(&GraphOutcome::PinReleasing))
+}
+
+/// The first pins that may expire within `times`: none while expiry is paused.
+///
+/// The setting comes from the same catalog as the pins, so it holds from the first moment of a restored cluster. Voters
+/// then report no clocks either, so a majority of them also stops a leader of release 0.3.0, which ignores the setting.
+fn due_pins(rows: &Rows, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, RowError> {
+    let due = rows.expiring(times, limit)?;
+    Ok(if due.is_empty() || rows.is_expiry_paused()?.value { Vec::new() } else { due })
 }
 
 const BEAT: Duration = Duration::from_secs(1);

@@ -1,20 +1,25 @@
-//! The chores that concern quotas, on a catalog in memory.
+//! The chores that concern quotas and expiry, on a catalog in memory.
 
 use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Codec, HashCode, Multihash};
+use blockraft_catalog::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS, Stored, cid_of};
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, AnyRequest, Author, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command,
     GraphCommand, GraphOutcome, Label, Links, MemoryTable, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
-    PinId, PinMode, PinRoot, RequestCommand, Table, Uploads, Vertex,
+    PinId, PinMode, PinRoot, ReferenceChange, RequestCommand, Table, Target, Uploads, Vertex,
 };
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Position, Term};
+use blockraft_types::{
+    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Incarnation, Membership, NodeId, Position, Term,
+};
 use futures::FutureExt;
 use parking_lot::Mutex;
 
 use crate::chores::{Chore, Memory};
+use crate::doubt::Doubt;
+use crate::expiry::{ClockHost, expire, report};
 use crate::host::{Filled, Host, KeeperError, Replica, Rows};
 use crate::refunds::sweep;
 
@@ -58,6 +63,17 @@ impl Member {
         self.apply(RequestCommand::Owner(owner(), OwnerChange::Charge(uploads)));
     }
 
+    fn set_paused(&self, text: &str) {
+        let run = Stored { generation: self.rows.state().position.index.0, bytes: text.len() };
+        let head = Head { claimed: run.generation, value: Some(vec![run]) };
+        let part = (run.part_name(PIN_EXPIRY_PAUSED, 0), cid_of(&text.as_bytes()));
+        for (name, cid) in [part, (format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"), cid_of(&head))] {
+            let name = Label::new(name).unwrap();
+            let expected = self.rows.reference(&name).unwrap().value.map(|reference| reference.target);
+            self.apply(RequestCommand::ChangeReference(ReferenceChange { name, expected, target: Some(Target(cid)) }));
+        }
+    }
+
     fn usage(&self) -> OwnerUsage {
         self.rows.owner(&owner()).unwrap().value.unwrap().usage
     }
@@ -99,6 +115,20 @@ impl Host for Member {
     }
 }
 
+impl ClockHost for Member {
+    fn id(&self) -> NodeId {
+        NodeId(1)
+    }
+
+    fn membership(&self) -> Membership {
+        Membership::of_voters([(self.id(), Incarnation::from_bytes([1; 16]))])
+    }
+
+    fn wall_clock(&self) -> u64 {
+        2
+    }
+}
+
 fn owner() -> Owner {
     Owner::new("a").unwrap()
 }
@@ -137,4 +167,32 @@ fn an_order_waits_for_room_without_entries_and_another_pin_is_abandoned() {
         turn();
         assert_eq!([member.usage().pins, member.usage().pinned_bytes], [u64::from(waits); 2]);
     }
+}
+
+#[test]
+fn a_pause_stops_clock_reports_and_expiry_until_it_is_resumed() {
+    let member = Member::with_quota(1);
+    let root = PinRoot::any(Vertex { multihash: name(1), codec: Codec::RAW });
+    let mut author = Author::new(Some(owner()), 0);
+    author.expires = Some(1);
+    let request = NewPin::new(root, PinMode::Recursive, Label::default(), Notes::default());
+    member.apply(RequestCommand::AddPin(request).by(author));
+    for (value, reports) in [("true", false), ("false", true)] {
+        member.set_paused(value);
+        report(&*member, &mut Doubt::new(Duration::ZERO, 2, Duration::ZERO)).now_or_never().unwrap().unwrap();
+        assert_eq!(member.rows.clocks().unwrap().is_some(), reports, "{value}");
+    }
+    for (value, expires) in [("true", false), ("damaged", false), ("false", true)] {
+        member.set_paused(value);
+        assert_eq!(expire(&*member, &mut None).now_or_never().unwrap().unwrap(), expires, "{value}");
+    }
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn an_ignored_pause_is_noticed() {
+    crate::planted::choose(Some("PausedPinsExpire"));
+    let noticed = std::panic::catch_unwind(a_pause_stops_clock_reports_and_expiry_until_it_is_resumed);
+    crate::planted::choose(None);
+    assert!(noticed.is_err());
 }

@@ -73,8 +73,6 @@ pub mod pacing;
 pub mod pin_course;
 pub mod read_course;
 #[doc(hidden)]
-pub mod settings_records;
-#[doc(hidden)]
 pub mod settings_store;
 pub mod write_batch;
 pub mod write_course;
@@ -85,4 +83,6 @@ pub mod lost_tail;
 mod chunk_extras;
 mod marker_row;
 
+#[doc(hidden)]
+pub use blockraft_catalog::settings_records;
 pub use blockraft_driver::{high_water, high_water_format, rollback_check};

@@ -4,11 +4,12 @@ use core::fmt::Display;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::Target;
+use blockraft_catalog::settings_records::{
+    Head, PART_BYTES, PARTS, RUNS_MAX, SETTINGS, Stored, VALUE_BYTES_MAX, cid_of, reuse,
+};
 use blockraft_types::LogIndex;
 use futures::{TryStreamExt, stream};
 use tracing::debug;
-
-use crate::settings_records::{Head, PART_BYTES, PARTS, RUNS_MAX, SETTINGS, Stored, VALUE_BYTES_MAX, cid_of, reuse};
 
 /// The references of a cluster. No read is older than an earlier one.
 pub trait Store: Sync {
@@ -89,9 +90,9 @@ pub async fn write<S: Store>(store: &S, key: &str, found: Found, value: &str) ->
     move_head(store, key, record, &claim).await?;
     let (kept, rest) = reuse(&texts.unwrap_or_default(), value);
     let run = Stored { generation: claim.claimed, bytes: rest.len() };
-    let (prefix, mut parts) = (run.prefix(key), Vec::new());
+    let mut parts = Vec::new();
     for (number, part) in rest.as_bytes().chunks(PART_BYTES).enumerate() {
-        parts.push(Change { name: format!("{prefix}{number:08x}"), expected: None, target: Some(cid_of(&part)) });
+        parts.push(Change { name: run.part_name(key, number), expected: None, target: Some(cid_of(&part)) });
     }
     change_parts(store, key, parts).await?;
     let runs = claim.value.iter().flatten().copied().take(kept).chain([run]).collect();

@@ -5,7 +5,8 @@
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{AsOf, Label, Reference};
+use blockraft_catalog::{AsOf, CatalogReader, Label, Reference};
+use blockraft_member::consistency::Consistency;
 use blockraft_member::freshness::Moment;
 #[doc(hidden)]
 pub use blockraft_member::settings_records::Head;
@@ -83,6 +84,14 @@ impl Node {
     #[must_use]
     pub fn cluster_sharing(&self) -> Option<Sharing> {
         *self.shared.settings.sharing.lock()
+    }
+
+    /// Whether the cluster setting `pin_expiry_paused` is on, according to this node's catalog.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    pub async fn is_pin_expiry_paused(&self) -> Result<bool, ReadError> {
+        Ok(self.shared.reader.look_up(Consistency::Local, CatalogReader::is_expiry_paused).await?.value)
     }
 
     /// Remembers a yes until the next entry, since every served block asks.

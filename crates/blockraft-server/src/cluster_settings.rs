@@ -12,7 +12,9 @@ mod sites;
 
 pub use crate::settings::shared::{DENYLIST, KEYS};
 pub use differences::differences;
-pub use operations::{ClusterSettingError, add_sites, deny, get, list, replace_sites, set, unset};
+pub use operations::{
+    ClusterSettingError, add_sites, deny, get, is_pin_expiry_paused, list, replace_sites, set, unset,
+};
 
 /// The longest value in bytes.
 pub const VALUE_BYTES_MAX: usize = blockraft_member::settings_records::VALUE_BYTES_MAX;

@@ -73,6 +73,7 @@ mod cure;
 mod denylist_file;
 mod durable_file;
 mod error;
+mod expiry_pause;
 mod folders;
 mod formation;
 mod http_server;

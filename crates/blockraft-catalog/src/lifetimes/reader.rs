@@ -10,6 +10,8 @@ use crate::lifetimes::retention::Retention;
 use crate::pins::label::Label;
 use crate::pins::pin_id::PinId;
 use crate::reader::{AsOf, CatalogReader};
+use crate::references::reference::Reference;
+use crate::references::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS};
 use crate::storage::moment::{RowError, record_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
@@ -37,6 +39,29 @@ impl<T: Table> CatalogReader<T> {
         let (first, end) = (keys.expiries_at(*times.start()), after_prefix(keys.expiries_at(*times.end())));
         let pairs = scan(view.as_ref(), &first, &end, limit.clamp(1, LIST_LIMIT_MAX))?;
         pairs.iter().map(|(_, record)| decode(record).map_err(|source| RowError::Pin { source })).collect()
+    }
+
+    /// Whether the cluster setting `pin_expiry_paused` is on. A damaged value counts as on.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn is_expiry_paused(&self) -> Result<AsOf<bool>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let target = |name: String| {
+            let found: Option<Reference> = record_in(view.as_ref(), &keys.reference(&name))?;
+            Ok::<_, RowError>(found.map(|reference| reference.target))
+        };
+        let value = match target(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?.map(|head| head.record::<Head>()) {
+            None | Some(Ok(Head { value: None, .. })) => false,
+            Some(Ok(Head { value: Some(runs), .. })) => {
+                // A valid value is shorter than one part.
+                let texts = runs.iter().map(|run| Ok(run.join(target(run.part_name(PIN_EXPIRY_PAUSED, 0))?)));
+                texts.collect::<Result<Option<String>, RowError>>()?.as_deref() != Some("false")
+            }
+            Some(Err(_)) => true,
+        };
+        Ok(AsOf { position, value })
     }
 
     /// What a reference keeps; `None` if it keeps nothing.

@@ -30,6 +30,7 @@ pub(crate) struct Measured {
     pub(crate) overloads: u64,
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) pins: Option<PinCount>,
+    pub(crate) is_expiry_paused: Option<bool>,
     pub(crate) last_backup: Option<u64>,
     pub(crate) bucket: BucketStatus,
     pub(crate) swarm: Option<(SwarmStatus, FetchCounts)>,
@@ -68,6 +69,8 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.counter("blockraft_http_overloads_total", "HTTP requests rejected with status 429.", measured.overloads);
     page.http_requests(&measured.traffic);
     page.pins(measured.pins);
+    let help = "1 while pin expiry is paused, as after a restore, otherwise 0.";
+    page.optional_gauge("blockraft_pin_expiry_paused", help, measured.is_expiry_paused.map(u64::from));
     page.troubles(status, measured.reserve.as_ref());
     page.snapshot(measured.health.snapshot_blocks);
     page.scrub(&measured.scrub);

@@ -31,6 +31,7 @@ use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDirError, NodeFile, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
 use crate::durable_file;
 use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::expiry_pause;
 use crate::init::{form_with, lone_data_dir};
 use crate::location::{LONE_ADDRESS, free_port};
 use crate::lost_keys::LOST_KEYS;
@@ -66,6 +67,9 @@ pub struct Restored {
     pub bucket_folder: Option<String>,
     /// The address of the folder that the attempt before has left in a bucket. The new cluster doesn't use it.
     pub abandoned_folder: Option<String>,
+    /// Whether the cluster setting `pin_expiry_paused` is on. A restore sets it if any pin expires, because the backup
+    /// lacks later renewals.
+    pub is_pin_expiry_paused: bool,
 }
 
 /// Forms a cluster of one node in `folder`, with new keys and the state of `backup`.
@@ -136,9 +140,10 @@ async fn write_node(
     if 0 < lack.blocks {
         ScrubFile::note_damage(&dir).context("asking for a scrub")?;
     }
+    let is_pin_expiry_paused = rows.is_expiry_paused()?.value;
     unfinished::forget(&dir)?;
     rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
-    Ok(Restored { lack, bucket_folder, abandoned_folder })
+    Ok(Restored { lack, bucket_folder, abandoned_folder, is_pin_expiry_paused })
 }
 
 async fn write_blocks(
@@ -214,6 +219,7 @@ async fn write_catalog(
     let state =
         importer.seal(genesis, if options.with_tokens { &[LOST_KEYS] } else { &[LOST_KEYS, TOKENS, USAGES] })?;
     catalog.install(state.position, state.chain)?;
+    expiry_pause::after_restore(&mut catalog).context("pausing pin expiry")?;
     Ok(catalog)
 }
 

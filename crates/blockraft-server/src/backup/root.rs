@@ -1,5 +1,6 @@
 //! Restores one graph and its pins from backups into a running cluster.
 
+use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_backup::{Backup, BackupError, Repository};
@@ -8,21 +9,27 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::dump::DumpedPin;
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::{Owner, PinMode, PinRoot};
-use blockraft_client::{Client, GraphError, PinExtent, PinOptions, PinSet};
+use blockraft_client::{Client, GraphError, PinExtent, PinOptions, PinOutcome, PinRow, PinSearch, PinSet};
 use blockraft_files::{
     BlockRecord, ExportError, ImportError, Keeping, Progress, Written, export, export_large, import,
 };
 use blockraft_graph::car::CarOptions;
 use blockraft_node::ORDER_NOTE;
+use blockraft_node::swarm::SHARED_PREFIX;
 use futures::TryStreamExt;
 use thiserror::Error;
 
 /// The restore of one root: [`plan`](Self::plan) finds the pins, and [`run`](Self::run) copies the blocks and pins them.
+///
+/// It restores the pins of one owner, never changes an existing pin, and [publishes](Self::publishing) only on request.
 #[derive(Debug)]
 pub struct RootRestore<'a> {
     repository: &'a Repository,
     root: Cid,
     pins: Vec<RestoredPin>,
+    /// The chosen owner, who also gets any added recursive pin.
+    owner: Option<Owner>,
+    publishes: bool,
     was_pinned: bool,
     skipped: Vec<BackupError>,
 }
@@ -41,6 +48,8 @@ pub struct RestoredPin {
     pub expires: Option<u64>,
     /// Whether the expiry was dropped because it has passed.
     pub has_expired: bool,
+    /// Whether the run has renamed the pin from `public/…` to `hidden/…`.
+    pub is_hidden: bool,
 }
 
 /// Why a root wasn't restored. The restore may be repeated after any error.
@@ -65,6 +74,12 @@ pub enum RootRestoreError {
     /// The cluster refused pins with an owner or an expiry; this is the first. All other pins were set.
     #[error("a plain pin keeps the blocks, since the pin {} was refused", .0.as_ref().map_or("with an expiry".to_owned(), |owner| format!("of {owner}")))]
     Refused(Option<Owner>, #[source] GraphError),
+    /// No owner was chosen, and the backups have pins of these. `None` stands for pins without an owner.
+    #[error("several owners have pinned this root: {}", listed(.0))]
+    SeveralOwners(Vec<Option<Owner>>),
+    /// The chosen owner has no pin of the root in the searched backups.
+    #[error("{0} has no pin of this root in the searched backups")]
+    NotPinnedBy(Owner),
 }
 
 impl<'a> RootRestore<'a> {
@@ -72,9 +87,31 @@ impl<'a> RootRestore<'a> {
     /// recursive one, and so does a version of a reference.
     ///
     /// # Errors
-    /// See [`RootRestoreError`].
+    /// See [`RootRestoreError`]. If the backups have pins of several owners, use [`plan_for`](Self::plan_for).
     pub async fn plan(repository: &'a Repository, id: Option<&str>, root: Cid) -> Result<Self, RootRestoreError> {
-        let (backups, skipped) = if id.is_some() {
+        Self::search(repository, id, root, Whose::TheOnly).await
+    }
+
+    /// Like [`plan`](Self::plan), for the newest pins of `owner`. `None` selects the pins without an owner.
+    ///
+    /// # Errors
+    /// See [`RootRestoreError`].
+    pub async fn plan_for(
+        repository: &'a Repository,
+        id: Option<&str>,
+        root: Cid,
+        owner: Option<&Owner>,
+    ) -> Result<Self, RootRestoreError> {
+        Self::search(repository, id, root, Whose::Chosen(owner.cloned())).await
+    }
+
+    async fn search(
+        repository: &'a Repository,
+        id: Option<&str>,
+        root: Cid,
+        whose: Whose,
+    ) -> Result<Self, RootRestoreError> {
+        let (backups, mut skipped) = if id.is_some() {
             (vec![repository.find(id).await?], Vec::new())
         } else {
             let listing = repository.list().await?;
@@ -83,11 +120,12 @@ impl<'a> RootRestore<'a> {
         if backups.is_empty() && skipped.is_empty() {
             return Err(BackupError::Empty.into());
         }
-        let found = newest_pins(repository, &backups, &root).await?;
+        let found = newest_pins(repository, &backups, (&root, &whose), &mut skipped).await?;
         // Only a move makes a version, and a failed move would remove a pin with such a name.
         let (versions, pins): (Vec<_>, Vec<_>) = found.iter().partition(|pin| pin.name.kept_reference().is_some());
         let pins = pins.into_iter().map(|pin| request_of(pin, &root)).collect();
-        let plan = Self { repository, root, pins, was_pinned: !found.is_empty(), skipped };
+        let owner = if let Whose::Chosen(owner) = whose { owner } else { None };
+        let plan = Self { repository, root, pins, owner, publishes: false, was_pinned: !found.is_empty(), skipped };
         Ok(if plan.pins.is_empty() || !versions.is_empty() { plan.recursive() } else { plan })
     }
 
@@ -95,10 +133,15 @@ impl<'a> RootRestore<'a> {
     #[must_use]
     pub fn recursive(mut self) -> Self {
         if self.is_direct() {
-            let (root, options) = (self.root.clone(), PinOptions::default());
-            self.pins.push(RestoredPin { root, options, owner: None, expires: None, has_expired: false });
+            self.pins.push(RestoredPin::nameless(self.root.clone(), PinExtent::Recursive, self.owner.clone()));
         }
         self
+    }
+
+    /// Restores `public/…` pins under their own names, which shares the content. By default they become `hidden/…`.
+    #[must_use]
+    pub fn publishing(self) -> Self {
+        Self { publishes: true, ..self }
     }
 
     /// Whether all pins are direct, so that only the root's own block is restored.
@@ -113,7 +156,7 @@ impl<'a> RootRestore<'a> {
         self.was_pinned
     }
 
-    /// The pins to set.
+    /// The pins to set unless they exist, with their names in the backup.
     #[must_use]
     pub fn pins(&self) -> &[RestoredPin] {
         &self.pins
@@ -135,6 +178,20 @@ impl<'a> RootRestore<'a> {
         record: Option<&mut dyn BlockRecord>,
         watch: &(dyn Fn(Progress) + Send + Sync),
     ) -> Result<Written, RootRestoreError> {
+        self.run_reporting(client, record, watch, &mut |_, _| ()).await
+    }
+
+    /// Like [`run`](Self::run), and calls `report` for each pin that was set or already existed.
+    ///
+    /// # Errors
+    /// See [`RootRestoreError`].
+    pub async fn run_reporting(
+        &self,
+        client: &Client,
+        record: Option<&mut dyn BlockRecord>,
+        watch: &(dyn Fn(Progress) + Send + Sync),
+        report: &mut (dyn FnMut(&RestoredPin, PinOutcome) + Send),
+    ) -> Result<Written, RootRestoreError> {
         // A raw block has no links, so a direct pin gets its block alone.
         let alone = Cid::v1(Codec::RAW, PinRoot::for_cid(&self.root).vertex().multihash);
         let roots = vec![if self.is_direct() { alone } else { self.root.clone() }];
@@ -154,19 +211,25 @@ impl<'a> RootRestore<'a> {
                 (Ok(_) | Err(ExportError::Write(_)), imported) => imported?.written,
                 (Err(error), _) => return Err(error.into()),
             };
-            Box::pin(self.pin(client)).await.map(|()| written)
+            Box::pin(self.pin(client, report)).await.map(|()| written)
         };
         let written = restoring.await;
         keeping.end().await;
         written
     }
 
-    async fn pin(&self, client: &Client) -> Result<(), RootRestoreError> {
+    async fn pin(&self, client: &Client, report: Report<'_>) -> Result<(), RootRestoreError> {
         let mut refused = Vec::new();
         for pin in &self.pins {
-            let set = pin.owner.iter().map(Owner::as_str).fold(client.pin_set(), PinSet::of_owner);
-            match set.expiring(pin.expires).add(&pin.root, &pin.options).await {
-                Ok(_) => {}
+            let mut pin = pin.clone();
+            if let Some(rest) = pin.options.name.strip_prefix(SHARED_PREFIX)
+                && !self.publishes
+                && !pin.exists(client).await?
+            {
+                (pin.options.name, pin.is_hidden) = (format!("{HIDDEN_PREFIX}{rest}"), true);
+            }
+            match pin.set(client).await {
+                Ok(outcome) => report(&pin, outcome),
                 Err(
                     error @ (GraphError::Impossible { .. }
                     | GraphError::TooOld { .. }
@@ -181,32 +244,112 @@ impl<'a> RootRestore<'a> {
                 first.get_or_insert(RootRestoreError::Pin(error));
             } else {
                 // Without the name, which might share the content.
-                client.pin_set().add(&pin.root, &PinOptions::new(pin.options.extent)).await?;
-                first.get_or_insert(RootRestoreError::Refused(pin.owner.clone(), error));
+                let plain = RestoredPin::nameless(pin.root, pin.options.extent, None);
+                let outcome = plain.set(client).await?;
+                report(&plain, outcome);
+                first.get_or_insert(RootRestoreError::Refused(pin.owner, error));
             }
         }
         first.map_or(Ok(()), Err)
     }
 }
 
-/// The pins of `root` in the last backup that has any.
+type Report<'a> = &'a mut (dyn FnMut(&RestoredPin, PinOutcome) + Send);
+
+impl RestoredPin {
+    fn nameless(root: Cid, extent: PinExtent, owner: Option<Owner>) -> Self {
+        Self { root, options: PinOptions::new(extent), owner, expires: None, has_expired: false, is_hidden: false }
+    }
+
+    /// Leaves an existing pin alone, since pinning again could extend its lifetime.
+    async fn set(&self, client: &Client) -> Result<PinOutcome, GraphError> {
+        if self.exists(client).await? {
+            return Ok(PinOutcome::AlreadyPinned);
+        }
+        self.pin_set(client).expiring(self.expires).add(&self.root, &self.options).await
+    }
+
+    async fn exists(&self, client: &Client) -> Result<bool, GraphError> {
+        let root = PinRoot::for_cid(&self.root);
+        let root = if self.options.is_exact { root } else { PinRoot::any(root.vertex()) };
+        let is_same = |row: &PinRow| {
+            (row.extent, &row.name) == (self.options.extent, &self.options.name)
+                && row.owner.as_deref() == self.owner.as_ref().map(Owner::as_str)
+                && root.matches(&PinRoot::for_cid(&row.cid))
+        };
+        let (pins, mut search) = (self.pin_set(client), PinSearch::default());
+        search.text.clone_from(&self.options.name);
+        loop {
+            let page = match pins.search(&search).await {
+                // Such a cluster has no expiries, so pinning again changes nothing.
+                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => return Ok(false),
+                page => page?,
+            };
+            let exists = page.pins.iter().any(is_same);
+            if exists || page.next.is_none() {
+                return Ok(exists);
+            }
+            search.after = page.next;
+        }
+    }
+
+    fn pin_set(&self, client: &Client) -> PinSet {
+        self.owner.iter().map(Owner::as_str).fold(client.pin_set(), PinSet::of_owner)
+    }
+}
+
+/// Whose pins to restore. The pins without an owner count as those of one more owner.
+enum Whose {
+    TheOnly,
+    Chosen(Option<Owner>),
+}
+
+/// One owner's pins of `root`, from the last backup that has any of them.
 async fn newest_pins(
     repository: &Repository,
     backups: &[Backup],
-    root: &Cid,
+    (root, whose): (&Cid, &Whose),
+    skipped: &mut Vec<BackupError>,
 ) -> Result<Vec<DumpedPin>, RootRestoreError> {
-    let (mut pins, vertex) = (Vec::new(), PinRoot::for_cid(root).vertex());
+    let (mut newest, mut owners) = (Vec::new(), BTreeSet::new());
     for backup in backups.iter().rev() {
-        let mut pages = repository.catalog(backup);
-        while let Some(page) = pages.try_next().await? {
-            let found = page.pins()?;
-            pins.extend(found.into_iter().filter(|pin| pin.root.vertex() == vertex));
-        }
-        if !pins.is_empty() {
-            break;
+        let mut pins = match pins_in(repository, backup, root).await {
+            // Older backups are read only to find further owners.
+            Err(RootRestoreError::Backup(error)) if !newest.is_empty() => {
+                skipped.push(error);
+                continue;
+            }
+            pins => pins?,
+        };
+        owners.extend(pins.iter().map(|pin| pin.owner.clone()));
+        if let Whose::Chosen(owner) = whose {
+            pins.retain(|pin| pin.owner == *owner);
+            if !pins.is_empty() {
+                return Ok(pins);
+            }
+        } else if newest.is_empty() {
+            newest = pins;
         }
     }
+    match whose {
+        Whose::TheOnly if 1 < owners.len() => Err(RootRestoreError::SeveralOwners(Vec::from_iter(owners))),
+        Whose::Chosen(Some(owner)) => Err(RootRestoreError::NotPinnedBy(owner.clone())),
+        Whose::TheOnly | Whose::Chosen(None) => Ok(newest),
+    }
+}
+
+async fn pins_in(repository: &Repository, backup: &Backup, root: &Cid) -> Result<Vec<DumpedPin>, RootRestoreError> {
+    let (mut pins, vertex) = (Vec::new(), PinRoot::for_cid(root).vertex());
+    let mut pages = repository.catalog(backup);
+    while let Some(page) = pages.try_next().await? {
+        pins.extend(page.pins()?.into_iter().filter(|pin| pin.root.vertex() == vertex));
+    }
     Ok(pins)
+}
+
+fn listed(owners: &[Option<Owner>]) -> String {
+    let names = owners.iter().take(OWNERS_SHOWN).map(|owner| owner.as_ref().map_or("(no owner)", Owner::as_str));
+    Vec::from_iter(names.chain((OWNERS_SHOWN < owners.len()).then_some("…"))).join(", ")
 }
 
 fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {
@@ -218,7 +361,19 @@ fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {
     options.is_exact = pin.root != PinRoot::any(pin.root.vertex());
     let root = if pin.root.is_stand_in() { asked.clone() } else { pin.root.cid() };
     let options = meta.fold(options, |options, (key, value)| options.with_meta(key.as_str(), value.as_str()));
-    RestoredPin { root, options, owner: pin.owner.clone(), expires, has_expired: expires != pin.expires }
+    RestoredPin {
+        root,
+        options,
+        owner: pin.owner.clone(),
+        expires,
+        has_expired: expires != pin.expires,
+        is_hidden: false,
+    }
 }
+
+/// As long as `public/`, so that every name still fits.
+const HIDDEN_PREFIX: &str = "hidden/";
+
+const OWNERS_SHOWN: usize = 20;
 
 const PIPE_BYTES: usize = 1 << 20;

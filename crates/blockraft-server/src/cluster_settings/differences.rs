@@ -10,7 +10,7 @@ use blockraft_node::settings_gate::SETTINGS;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 
-use crate::cluster_settings::operations::listed;
+use crate::cluster_settings::operations::{is_pin_expiry_paused, listed};
 use crate::cluster_settings::records::{NO_GATEWAY, STANCES, Stance};
 use crate::settings::shared::{DENYLIST, KEYS};
 
@@ -32,6 +32,11 @@ pub async fn differences(client: &Client, nodes: &[Asked]) -> Result<Vec<String>
     let lacks_gateway = |(member, _): &Asked| record::<()>(&marks, &format!("{NO_GATEWAY}{}", member.node.0)).is_some();
     if !nodes.is_empty() && nodes.iter().all(lacks_gateway) {
         sentences.push(UNSERVED.to_owned());
+    }
+    let statuses = nodes.iter().filter_map(|(_, status)| status.as_ref().ok());
+    let old = Vec::from_iter(statuses.filter(|status| status.release.starts_with("0.3.")).map(|status| status.node));
+    if !old.is_empty() && is_pin_expiry_paused(client).await.unwrap_or(false) {
+        sentences.extend(old.iter().map(|node| format!("node {node} ignores pin_expiry_paused: upgrade it")));
     }
     Ok(sentences)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Cid;
 use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
-use blockraft_member::settings_records::{PART_BYTES, VALUE_BYTES_MAX};
+use blockraft_member::settings_records::{PART_BYTES, PIN_EXPIRY_PAUSED, VALUE_BYTES_MAX};
 use blockraft_member::settings_store::{self, Change, Failure, Found, Store};
 use blockraft_types::LogIndex;
 use thiserror::Error;
@@ -119,7 +119,7 @@ fn sites_of(value: &str) -> BTreeMap<String, String> {
 /// See [`ClusterSettingError`]. The call may be repeated after any error.
 pub async fn unset(client: &Client, key: &str) -> Result<bool, ClusterSettingError> {
     check_key(key).map_err(ClusterSettingError::Invalid)?;
-    settings_store::unset(&References(client), key).await.map_err(failed)
+    settings_store::unset(&References(client, Consistency::Linearizable), key).await.map_err(failed)
 }
 
 /// The cluster's value of a setting, if any.
@@ -130,6 +130,16 @@ pub async fn get(client: &Client, key: &str) -> Result<Option<String>, ClusterSe
     check_key(key).map_err(ClusterSettingError::Invalid)?;
     let found = read(client, key).await?;
     Ok(Some(text(&found, key)?).filter(|_| found.claim.value.is_some()))
+}
+
+/// Whether `pin_expiry_paused` is on, according to any one member. Unlike [`get`], this needs no quorum.
+///
+/// # Errors
+/// See [`ClusterSettingError`].
+pub async fn is_pin_expiry_paused(client: &Client) -> Result<bool, ClusterSettingError> {
+    let found =
+        settings_store::read(&References(client, Consistency::Local), PIN_EXPIRY_PAUSED).await.map_err(failed)?;
+    Ok(found.texts.is_none_or(|texts| found.claim.value.is_some() && texts.concat() != "false"))
 }
 
 /// All values of the cluster by key, each as from [`get`].
@@ -161,15 +171,17 @@ fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSettingError> 
 }
 
 async fn read(client: &Client, key: &str) -> Result<Found, ClusterSettingError> {
-    settings_store::read(&References(client), key).await.map_err(failed)
+    settings_store::read(&References(client, Consistency::Linearizable), key).await.map_err(failed)
 }
 
 /// Fails if the key has changed since it was `found`.
 async fn write(client: &Client, key: &str, found: Found, value: &str) -> Result<(), ClusterSettingError> {
-    if found.record.is_none() {
-        refuse_old_members(client).await?;
+    if key == PIN_EXPIRY_PAUSED && value == "true" {
+        refuse_old_members(client, &["0.1.", "0.2.", "0.3."]).await?;
+    } else if found.record.is_none() {
+        refuse_old_members(client, &["0.1.", "0.2."]).await?;
     }
-    settings_store::write(&References(client), key, found, value).await.map_err(failed)
+    settings_store::write(&References(client, Consistency::Linearizable), key, found, value).await.map_err(failed)
 }
 
 fn failed(failure: Failure<GraphError>) -> ClusterSettingError {
@@ -179,25 +191,25 @@ fn failed(failure: Failure<GraphError>) -> ClusterSettingError {
     }
 }
 
-/// A node of this release checks the cluster version. An older one would store the value, and ignore it.
-async fn refuse_old_members(client: &Client) -> Result<(), GraphError> {
+/// Members of these releases would store the value, and ignore it.
+async fn refuse_old_members(client: &Client, releases: &[&str]) -> Result<(), GraphError> {
     let mut answers = client.status_all().await.into_iter().filter_map(|(_, status)| status.ok());
-    let old = answers.find(|status| ["0.1.", "0.2."].iter().any(|old| status.release.starts_with(old)));
+    let old = answers.find(|status| releases.iter().any(|old| status.release.starts_with(old)));
     old.map_or(Ok(()), |status| Err(GraphError::TooOld { node: status.node }))
 }
 
-struct References<'a>(&'a Client);
+struct References<'a>(&'a Client, Consistency);
 
 impl Store for References<'_> {
     type Error = GraphError;
 
     async fn get(&self, name: String) -> Result<Option<(Cid, LogIndex)>, GraphError> {
-        let found = self.0.reference(&name, Consistency::Linearizable).await?;
+        let found = self.0.reference(&name, self.1).await?;
         Ok(found.map(|reference| (reference.current.target, reference.current.set.index)))
     }
 
     async fn list(&self, prefix: String) -> Result<Vec<(String, Cid)>, GraphError> {
-        let all = listed(self.0, &prefix, Consistency::Linearizable).await?;
+        let all = listed(self.0, &prefix, self.1).await?;
         Ok(all.into_iter().map(|listed| (listed.name, listed.current.target)).collect())
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use blockraft_catalog::settings_records::PIN_EXPIRY_PAUSED;
 use blockraft_http::{Denylist, Hosts};
 use blockraft_input::value;
 use blockraft_node::swarm::Sharing;
@@ -58,6 +59,10 @@ impl Shared {
     }
 
     fn take(&mut self, key: &str, text: &str) -> Result<(), Mistake> {
+        if key == PIN_EXPIRY_PAUSED {
+            // The expiry tasks read this value from the catalog.
+            return text.parse::<bool>().map(drop).map_err(|_| Mistake::new(key, "must be true or false"));
+        }
         let given = Given::Text(text.to_owned());
         check_given(key, &given)?;
         let mut keys = Keys::read(vec![(key, &given)])?;
@@ -93,7 +98,9 @@ pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
 }
 
 fn check_given(key: &str, given: &Given) -> Result<(), Mistake> {
-    screen(key, given)?;
+    if key != PIN_EXPIRY_PAUSED {
+        screen(key, given)?;
+    }
     if KEYS.contains(&key) {
         return Ok(());
     }
@@ -121,6 +128,7 @@ pub const KEYS: &[&str] = &[
     "bucket_scrub_period_seconds",
     "bucket_scrub_bytes_per_second",
     "bucket_restore_period_seconds",
+    PIN_EXPIRY_PAUSED,
 ];
 
 /// The key whose value in the cluster is the text of a list, and not the name of a file.

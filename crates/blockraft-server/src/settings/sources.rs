@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::path::Path;
 
+use blockraft_catalog::settings_records::PIN_EXPIRY_PAUSED;
 use blockraft_driver::RaftConfig;
 use blockraft_input::{text, value};
 use serde::de::Error as _;
@@ -59,7 +60,7 @@ impl Overrides {
             let Some(key) = variable.strip_prefix(PREFIX).map(str::to_ascii_lowercase) else { continue };
             // Kubernetes sets variables for every service, such as BLOCKRAFT_PORT and BLOCKRAFT_SERVICE_HOST.
             let is_service_link = variable.contains("_PORT") || variable.contains("_SERVICE_HOST");
-            if Keys::names().contains(&key.as_str()) {
+            if Keys::names().contains(&key.as_str()) || key == PIN_EXPIRY_PAUSED {
                 self.values.entry(key).or_insert((Source::Variable(variable), text));
             } else if !is_service_link && !OF_THE_PROGRAM.contains(&key.as_str()) {
                 let advice =
@@ -127,6 +128,9 @@ fn read(path: &Path) -> Result<Entries, SettingsError> {
 
 /// Refuses what is wrong with a value of any form.
 pub(super) fn screen(key: &str, given: &Given) -> Result<(), Mistake> {
+    if key == PIN_EXPIRY_PAUSED {
+        return Err(Mistake::new(key, "applies only to the whole cluster: use `blockraft config set`"));
+    }
     if !Keys::names().contains(&key) {
         if matches!(given, Given::Toml(Value::Table(_))) && nearest(key, &[]) != Some("http_sites") {
             return Err(Mistake::new(
@@ -134,7 +138,10 @@ pub(super) fn screen(key: &str, given: &Given) -> Result<(), Mistake> {
                 "is no setting, and keys have no sections: write http_api = \"off\" and so on",
             ));
         }
-        return Err(Mistake::new(key, format!("is no setting; {}", advice(nearest(key, &[]).map(str::to_owned)))));
+        return Err(Mistake::new(
+            key,
+            format!("is no setting; {}", advice(nearest(key, &[PIN_EXPIRY_PAUSED]).map(str::to_owned))),
+        ));
     }
     refuse_secret(&format!("{given:?}")).map_err(|problem| Mistake::new(key, format!("is invalid: {problem}")))?;
     let is_setting =

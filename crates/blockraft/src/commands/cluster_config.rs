@@ -179,7 +179,7 @@ Examples:
   blockraft config set http_sites blog.example.org=blog --append
   blockraft config set collect continuous
 
-Keys: http_denylist, http_sites, swarm_share, collect, collect_… and bucket_….
+Keys: http_denylist, http_sites, swarm_share, collect, collect_…, bucket_… and pin_expiry_paused.
 Requires the `admin` credentials. The value replaces the cluster's previous value, and overrides
 each member's own setting. A member's own denylist still applies in addition.
 

@@ -19,6 +19,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use crate::commands::bucket::report;
+use crate::commands::pin::expiry;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::{Format, Output};
@@ -55,7 +56,8 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     };
     let verdict = Verdict::of(&heard);
     output.remark(format_args!("{}: {}", verdict.word, verdict.detail));
-    let Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits, .. } = heard;
+    let Heard { nodes, certificate_days, put_times, healths, buckets, differences, is_expiry_paused, audits, .. } =
+        heard;
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
     let names = arguments.connection.names_from(&nodes).await?;
@@ -87,6 +89,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                 }
                 if !differences.is_empty() {
                     object["settings_differences"] = json!(differences);
+                }
+                if is_expiry_paused {
+                    object["pin_expiry_paused"] = json!(true);
                 }
                 if let Some(fault) = &catalog_fault {
                     object["catalog_fault"] = json!(fault);
@@ -123,6 +128,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         output.remark(format_args!("not ready: {lack}"));
     }
     differences.iter().for_each(|difference| output.remark(difference));
+    if is_expiry_paused {
+        output.remark(expiry::PAUSED);
+    }
     catalog_fault.iter().for_each(|fault| output.remark(fault));
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
     Ok(match lack {
@@ -350,7 +358,8 @@ Exit codes:
   9  with --check: no quorum
 
 JSON, one object per node: {\"node\", \"address\", \"name\", \"reachable\", \"verdict\", \"verdict_detail\"},
-with \"catalog_fault\" and \"settings_differences\" if there are any. An unreachable node adds \"error\".
+with \"catalog_fault\", \"settings_differences\" and \"pin_expiry_paused\" where they apply.
+An unreachable node adds \"error\".
 The others add \"cluster\", \"incarnation\", \"release\", \"uptime_ms\", \"role\", \"term\", \"leader\",
 \"log_first\", \"log_last\", \"commit\", \"applied\", \"lag\", \"blocks\", \"bytes\", \"reaches\", and:
   \"lost_tail\"         null, or the lowest \"index\" and highest \"term\" that the lost log end can have

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{LoneNode, PATIENCE, wait_until};
 use crate::http_client::HttpClient;
+use crate::trio::Trio;
 
 fn pinned(node: &LoneNode) -> Vec<String> {
     node.run(&["pin", "ls", "--quiet"]).text().lines().map(str::to_owned).collect()
@@ -51,9 +52,87 @@ fn a_restored_root_has_its_owners_and_expiries_and_a_plain_pin_for_a_removed_own
         node.done(&["pin", "rm", "--owner", owner, &cid]);
     }
     node.done(&["owner", "rm", "alice"]);
-    let restored = node.run(&["backup", "restore", "safe", "--root", &cid]);
+    node.done(&["backup", "restore", "safe", "--root", &cid, "--owner", "bob"]);
+    let restored = node.run(&["backup", "restore", "safe", "--root", &cid, "--owner", "alice"]);
     assert!(restored.code == 1 && restored.stderr.contains("of alice was refused"), "{}", restored.stderr);
     assert_eq!(facts(), [json!([null, null]), of_bob]);
+}
+
+#[test]
+fn a_root_restore_sets_only_one_owners_missing_pins_and_publishes_on_request() {
+    let node = LoneNode::start();
+    let cid = node.put(b"common");
+    for owner in ["alice", "bob"] {
+        node.done(&["owner", "set", owner]);
+        node.done(&["pin", "add", "--owner", owner, "--name", owner, &cid]);
+    }
+    node.done(&["pin", "add", "--name", "public/page", &cid]);
+    let first = node.done(&["backup", "create", "safe"]);
+    let listed = node.done(&["backup", "ls", "safe", "--long", "--id", first[0]["id"].as_str().unwrap()]);
+    assert!(listed.iter().any(|pin| pin["owner"] == "alice"), "{listed:?}");
+    node.done(&["pin", "rm", "--owner", "alice", &cid]);
+    node.done(&["pin", "rm", "--name", "public/page", &cid]);
+    node.done(&["backup", "create", "safe"]);
+    node.done(&["pin", "expire", "1d", "--owner", "bob", "--name", "bob", &cid]);
+
+    let mut expected = vec![json!(["bob", true])];
+    for (options, code, words, added) in [
+        (&[][..], 2, "(no owner), alice, bob", None),
+        (&["--owner", "carol"], 3, "carol has no pin", None),
+        (&["--owner", "bob"], 0, "left unchanged", None),
+        (&["--owner", "alice"], 0, "pin set: recursive, owner alice", Some("alice")),
+        (&["--no-owner"], 0, "--publish", Some("hidden/page")),
+        (&["--no-owner", "--publish"], 0, "public/page", Some("public/page")),
+    ] {
+        let run = node.run(&[&["backup", "restore", "safe", "--root", &cid][..], options].concat());
+        assert!(run.code == code && run.stderr.contains(words), "{options:?}: {}", run.stderr);
+        expected.extend(added.map(|name| json!([name, false])));
+        let pins = node.done(&["pin", "ls", "--long"]);
+        assert_eq!(
+            Vec::from_iter(pins.iter().rev().map(|pin| json!([pin["name"], pin["expires"].is_u64()]))),
+            expected
+        );
+    }
+}
+
+#[test]
+fn overdue_pins_can_be_listed_and_renewed_during_a_pause() {
+    let (node, http) = LoneNode::start_with_http();
+    let [renewed, dropped] = [&b"renewed"[..], b"dropped"].map(|bytes| node.put(bytes));
+    node.done(&["config", "set", "pin_expiry_paused", "true"]);
+    assert!(http.request("GET /metrics", None).text().contains("\nblockraft_pin_expiry_paused 1\n"));
+    for (owner, cid) in [("alice", &renewed), ("bob", &dropped)] {
+        node.done(&["owner", "set", owner]);
+        node.done(&["pin", "add", "--owner", owner, "--name", "lease", cid]);
+        node.done(&["pin", "expire", "1ms", "--owner", owner, "--name", "lease", cid]);
+    }
+    let missed = node.run(&["pin", "expire", "never", &renewed]);
+    assert!(missed.code == 3 && missed.stderr.contains("--owner alice --name 'lease'"), "{}", missed.stderr);
+    assert_eq!(node.done(&["pin", "expire", "1d", "--overdue", "--owner", "alice"]).len(), 1);
+    assert_eq!(node.run(&["pin", "ls", "--overdue", "--quiet"]).text().trim(), dropped);
+    node.done(&["config", "set", "pin_expiry_paused", "false"]);
+    wait_until("the expiry", PATIENCE, || pinned(&node) == [renewed.as_str()]);
+    assert!(!node.run(&["status"]).stderr.contains("paused"));
+}
+
+#[test]
+fn a_restore_and_a_recovery_pause_expiry_if_pins_expire() {
+    let mut trio = Trio::start();
+    let cid = trio.put(b"lease");
+    trio.done(&["config", "set", "pin_expiry_paused", "false"]);
+    for (expiry, is_paused) in [("never", false), ("1d", true)] {
+        trio.done(&["pin", "add", "--node", "1", "--name", expiry, "--expires", expiry, &cid]);
+        trio.done(&["backup", "create", "safe"]);
+        let restored = trio.done(&["backup", "restore", "safe", "--data", expiry, "--address", "127.0.0.1:0"]);
+        assert_eq!(restored[0]["pin_expiry_paused"], is_paused);
+    }
+    // A kill leaves the last entries out of the catalog on disk.
+    (1..=3).for_each(|node| trio.kill(node));
+    let recovered = trio.run(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);
+    assert!(recovered.code == 0 && recovered.stderr.contains("pin expiry is paused"), "{}", recovered.stderr);
+    trio.serve(1);
+    assert_eq!(trio.done(&["config", "get", "pin_expiry_paused", "--node", "1"])[0]["value"], "true");
+    assert_eq!(trio.done(&["status", "--node", "1"])[0]["pin_expiry_paused"], true);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use blockraft_backup::{Backup, BackupError, Repository};
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::{FOLDERS_REFERENCE, PinMode, PinRoot};
+use blockraft_catalog::{FOLDERS_REFERENCE, Owner, PinMode, PinRoot};
 use blockraft_files::BlockAccess;
 use blockraft_input::shown::escaped;
 use clap::Args;
@@ -30,9 +30,15 @@ pub(crate) struct Arguments {
     /// List the ids of the restore points in a cluster's bucket
     #[arg(long, conflicts_with = "id")]
     points: bool,
+    /// With --id: also show the owner of each pin, before its name
+    #[arg(short, long, requires = "id", conflicts_with = "points")]
+    long: bool,
 }
 
-pub(super) async fn run(Arguments { target, id, points }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(super) async fn run(
+    Arguments { target, id, points, long }: Arguments,
+    output: &mut Output,
+) -> Result<Exit, Failure> {
     let target = target.for_reading(output).await?;
     let (repository, _) = target.open(output)?;
     let failed = |error| target.failure(&error);
@@ -40,7 +46,18 @@ pub(super) async fn run(Arguments { target, id, points }: Arguments, output: &mu
         let backup = repository.find(Some(&id)).await.map_err(failed)?;
         let (mut pages, mut roots) = (repository.catalog(&backup), Roots { repository: &repository, blocks: None });
         while let Some(page) = pages.try_next().await.map_err(failed)? {
-            print_page(&page, &mut roots, output).await?;
+            for (cid, kind, owner, name) in entries(&page, &mut roots).await? {
+                let owner = owner.as_ref().map(Owner::as_str);
+                let column = if long { format!("{}  ", owner.unwrap_or("-")) } else { String::new() };
+                output.line(format!("{cid}  {kind}  {column}{}", escaped(&name)).trim_end(), || {
+                    let name = (!name.is_empty()).then_some(&name);
+                    let mut object = json!({ "cid": cid.to_string(), "type": kind, "name": name });
+                    if long {
+                        object["owner"] = json!(owner);
+                    }
+                    object
+                })?;
+            }
         }
         return Ok(Exit::Done);
     }
@@ -106,25 +123,24 @@ impl Roots<'_> {
     }
 }
 
-async fn print_page(page: &DumpPage, roots: &mut Roots<'_>, output: &mut Output) -> Result<(), Failure> {
+/// The CID, type, owner and name of each pin and reference.
+async fn entries(
+    page: &DumpPage,
+    roots: &mut Roots<'_>,
+) -> Result<Vec<(Cid, &'static str, Option<Owner>, String)>, Failure> {
     let unread = |error| Failure::failed("reading the catalog of the backup", &error);
     let mut pins = Vec::new();
     for pin in page.pins().map_err(unread)? {
         let kind = if pin.mode == PinMode::Direct { "direct" } else { "recursive" };
-        pins.push((roots.cid_of(pin.root).await?, kind, String::from(pin.name)));
+        pins.push((roots.cid_of(pin.root).await?, kind, pin.owner, String::from(pin.name)));
     }
     let references = page
         .references()
         .map_err(unread)?
         .into_iter()
         .filter(|(name, _)| !is_reserved(name) || name == FOLDERS_REFERENCE);
-    for (cid, kind, name) in
-        pins.into_iter().chain(references.map(|(name, reference)| (reference.target.0, "reference", name)))
-    {
-        let object = || json!({ "cid": cid.to_string(), "type": kind, "name": (!name.is_empty()).then_some(&name) });
-        output.line(format!("{cid}  {kind}  {}", escaped(&name)).trim_end(), object)?;
-    }
-    Ok(())
+    pins.extend(references.map(|(name, reference)| (reference.target.0, "reference", None, name)));
+    Ok(pins)
 }
 
 const AFTER_HELP: &str = "\
@@ -132,4 +148,4 @@ Prints one line per backup, oldest first. Each id begins with the time in UTC.
 JSON: {\"id\", \"cluster\", \"formation\", \"time\": Unix time in seconds, \"index\": the
   last log entry, \"blocks\", \"bytes\", \"lost_blocks\"}
 JSON with --points: {\"id\"}
-JSON with --id: {\"cid\", \"type\": recursive, direct or reference, \"name\"}";
+JSON with --id: {\"cid\", \"type\": recursive, direct or reference, \"name\"}; --long adds \"owner\"";

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft::address;
-use blockraft_backup::{BackupError, Depth, OnLack};
+use blockraft_backup::{BackupError, OnLack, Search};
 use blockraft_blocks::Cid;
 use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
 use blockraft_server::data_dir::DataDirError;
@@ -14,8 +14,9 @@ use clap::{ArgGroup, Args};
 use serde_json::json;
 
 use crate::commands::backup::target::{TargetArgument, parse_id, parse_time};
-use crate::commands::backup::{ls, restore_root};
+use crate::commands::backup::{ls, restore_root, state};
 use crate::commands::bucket::parse_target;
+use crate::commands::pin::expiry;
 use crate::connection::{ConnectionArguments, parse_cid};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -27,7 +28,7 @@ use crate::typed;
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: TargetArgument,
-    /// The backup to restore. Defaults to the newest backup or intact checkpoint; with --root, to the newest one that
+    /// The backup to restore. Defaults to the newest backup or intact restore point; with --root, to the newest one that
     /// pins the root
     #[arg(long, value_parser = parse_id)]
     id: Option<String>,
@@ -61,9 +62,8 @@ pub(crate) struct Arguments {
     /// Restore the DAG with this root, and its pins, into the running cluster
     #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]
     root: Option<Cid>,
-    /// With --root: restore and pin the whole DAG, even if the root had only direct pins
-    #[arg(long, conflicts_with = "data")]
-    recursive: bool,
+    #[command(flatten)]
+    pins: restore_root::RootArguments,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -76,9 +76,7 @@ pub(super) async fn run(mut arguments: Arguments, output: &mut Output) -> Result
     let Arguments { id, data, root, connection, .. } = &arguments;
     match (data, root) {
         (Some(folder), _) => new_node(&arguments, target, folder, output).await,
-        (_, Some(root)) => {
-            restore_root::run(target, id.as_deref(), root, arguments.recursive, connection, output).await
-        }
+        (_, Some(root)) => restore_root::run(target, id.as_deref(), root, &arguments.pins, connection, output).await,
         _ => Err(Failure::usage("specify --data or --root")),
     }
 }
@@ -90,27 +88,14 @@ async fn new_node(
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let (repository, progress) = target.open(output)?;
-    // A cluster goes on storing checkpoints that share a damaged pack, so the newest needn't be the best.
-    let whole_instead = async |error: Option<&BackupError>| {
-        let error = error.filter(|error| {
-            arguments.id.is_none()
-                && !arguments.take_over
-                && matches!(
-                    error,
-                    BackupError::Damaged { .. } | BackupError::Incomplete { .. } | BackupError::Lost { .. }
-                )
-        })?;
-        let whole = repository.whole_checkpoint(Depth::Blocks).await.ok()??;
-        output.warn(format_args!(
-            "{error}; restoring {}, the newest whole checkpoint, which lacks all later writes",
-            whole.id
-        ));
-        Some(whole)
-    };
-    let mut backup = match repository.find(arguments.id.as_deref()).await {
-        Ok(backup) => backup,
-        Err(error) => whole_instead(Some(&error)).await.ok_or_else(|| target.failure(&error))?,
-    };
+    let mut search = Search::default();
+    search.up_to.clone_from(&arguments.id);
+    search.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
+    let id = arguments.id.as_deref().filter(|_| arguments.at.is_none());
+    let mut backup = state::choose(&repository, id, &search, output).await.map_err(|error| match error {
+        BackupError::Incomplete { .. } | BackupError::Lost { .. } => target.failure(&error).hint(LACKS_BLOCKS),
+        _ => target.failure(&error),
+    })?;
     let mut options = RestoreOptions::default();
     options.address.clone_from(&arguments.address);
     options.bucket.clone_from(&arguments.bucket);
@@ -127,20 +112,22 @@ async fn new_node(
         options.bucket_opener = Some(s3_opener(target.settings()?.clone()));
     }
     options.with_tokens = arguments.with_tokens;
-    options.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
+    options.on_lack = search.on_lack;
     let mut restored = restore(&repository, &backup, folder, &options).await;
-    if let Some(whole) = whole_instead(restored.as_ref().err().and_then(|error| error.find_cause())).await {
-        backup = whole;
+    // Corrupted blocks show only when they are read.
+    search.reads_blocks = true;
+    if restored.as_ref().is_err_and(|error| error.find_cause().is_some_and(BackupError::is_damage))
+        && let Ok(intact) = state::choose(&repository, id, &search, output).await
+        && intact != backup
+    {
+        backup = intact;
         restored = restore(&repository, &backup, folder, &options).await;
     }
     progress.finish();
-    let Restored { lack, bucket_folder, abandoned_folder, .. } = restored.map_err(|error| {
+    let Restored { lack, bucket_folder, abandoned_folder, is_pin_expiry_paused, .. } = restored.map_err(|error| {
         let failure = Failure::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
         match (error.find_cause(), error.find_cause()) {
-            (Some(BackupError::Incomplete { .. } | BackupError::Lost { .. }), _) => failure.hint(
-                "`blockraft backup verify` shows which backups are intact; --accept-data-loss restores all \
-                 other blocks",
-            ),
+            (Some(BackupError::Incomplete { .. } | BackupError::Lost { .. }), _) => failure.hint(LACKS_BLOCKS),
             (Some(cause), _) => Failure { hint: target.failure(cause).hint, ..failure },
             (_, Some(InitError::Folder(DataDirError::Exists { .. }))) => {
                 failure.hint("a restore makes a new cluster: name an empty or missing folder")
@@ -156,8 +143,9 @@ async fn new_node(
     }
     // The original may have stored a point, and stopped, while the restore read the catalog.
     if arguments.take_over
-        && let Ok(newest) = repository.find(None).await
-        && newest.id != backup.id
+        && repository.find(None).await.is_ok_and(|newest| newest.id != backup.id)
+        && let Ok(Some(newest)) = repository.newest_intact(&Search::default()).await.map(|intact| intact.state)
+        && backup.id < newest.id
     {
         output.warn(format_args!(
             "the folder has a later state, which `bucket adopt` removes: to keep its writes, repeat the takeover into \
@@ -179,7 +167,7 @@ async fn new_node(
     let tokens = (!arguments.with_tokens).then_some(TOKENS);
     let (not_restored, remarks): (Vec<_>, Vec<_>) = NOT_RESTORED.into_iter().chain(tokens).unzip();
     output.line(text, || {
-        json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder, "not_restored": not_restored })
+        json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder, "not_restored": not_restored, "pin_expiry_paused": is_pin_expiry_paused })
     })?;
     if bucket_folder.is_some_and(|folder| folder.starts_with("s3:")) {
         let file = folder.join("bucket.env");
@@ -192,6 +180,9 @@ async fn new_node(
         "For `serve --members`, all members need the new secret: `blockraft secret --ca {data_dir}` prints it."
     ));
     remarks.into_iter().for_each(|remark| output.remark(remark));
+    if is_pin_expiry_paused {
+        output.warn(expiry::PAUSED);
+    }
     if arguments.take_over {
         output.remark(
             "All old objects are kept. Once the original cluster is permanently shut down, see \
@@ -208,12 +199,16 @@ const NOT_RESTORED: [(&str, &str); 3] = [
     ("certificates", "The old clients' certificates aren't valid for the new cluster; see `blockraft client --help`."),
 ];
 
+const LACKS_BLOCKS: &str =
+    "`blockraft backup verify` shows which backups are intact; --accept-data-loss restores all other blocks";
+
 const TOKENS: (&str, &str) = ("tokens", "The new cluster has no tokens; `blockraft token add` makes new ones.");
 
 const AFTER_HELP: &str = "\
 --data works without a running cluster. The new cluster has a new id and new
 keys. Add members to it with `blockraft members invite --ca DIR`. After a
 failure, run the command again: blocks that were already restored are kept.
+If any pins expire, the new cluster starts with pin_expiry_paused set to true.
 
 You can also use DIR as a volume for `serve --members`, without --address. Give
 all members the output of `blockraft secret --ca DIR`, start the other members
@@ -228,10 +223,12 @@ original cluster responds. Afterwards the original cluster can no longer use its
 prefix, so do not use this option to rehearse a restore.
 
 --root accepts any CID in a backup; `blockraft backup ls TARGET --id ID` lists
-the pinned ones. References are not changed.
+the pinned ones. Existing pins and references are not changed.
 
 JSON with --data: {\"backup\": as in `backup ls`, \"data_dir\", \"client_dir\",
   \"lost_blocks\", \"bucket_folder\", \"not_restored\": [\"ipns_keys\",
-  \"local_settings\", \"certificates\", \"tokens\"]}
-JSON with --root: {\"cid\", \"blocks\", \"created\", \"bytes\", \"pins\"}
-Exit code 3: with --root, a block of the DAG is missing from the backups.";
+  \"local_settings\", \"certificates\", \"tokens\"], \"pin_expiry_paused\"}
+JSON with --root: {\"cid\", \"blocks\", \"created\", \"bytes\", \"pins\",
+  \"pin_details\": [{\"type\", \"owner\", \"name\", \"set\": false if it existed}]}
+Exit code 3: with --root, a block of the DAG is missing from the backups, or
+the owner had no pin of the root.";

@@ -1,27 +1,49 @@
 //! `blockraft backup restore --root`: exports a graph from the backups, and imports the graph into a cluster.
 
+use std::time::UNIX_EPOCH;
+
 use blockraft_blocks::{Cid, Codec};
+use blockraft_catalog::Owner;
+use blockraft_client::PinOutcome;
 use blockraft_files::Written;
-use blockraft_server::backup::{RootRestore, RootRestoreError};
-use serde_json::json;
+use blockraft_server::backup::{RestoredPin, RootRestore, RootRestoreError};
+use clap::Args;
+use serde_json::{Value, json};
 
 use crate::commands::backup::target::TargetArgument;
 use crate::commands::export::NAMES_IN_MEMORY;
 use crate::commands::export::record::Record;
 use crate::commands::pin::failure;
+use crate::commands::pin::outcome::extent_name;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::file_failure::file_failure;
 use crate::interrupt::await_imports_of;
 use crate::output::Output;
 use crate::progress::Progress;
-use crate::size;
+use crate::{size, span, typed};
+
+#[derive(Debug, Args)]
+pub(super) struct RootArguments {
+    /// With --root: restore and pin the whole DAG, even if the root had only direct pins
+    #[arg(long, conflicts_with = "data")]
+    recursive: bool,
+    /// With --root: restore this owner's pins. Required, or --no-owner, if several owners have pinned the root
+    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>, conflicts_with = "data")]
+    owner: Option<Owner>,
+    /// With --root: restore the pins that have no owner
+    #[arg(long, conflicts_with_all = ["data", "owner"])]
+    no_owner: bool,
+    /// With --root: restore public/… pins under that name, which publishes the content. Otherwise they become hidden/…
+    #[arg(long, conflicts_with = "data")]
+    publish: bool,
+}
 
 pub(super) async fn run(
     target: &TargetArgument,
     id: Option<&str>,
     root: &Cid,
-    is_recursive: bool,
+    RootArguments { recursive, owner, no_owner, publish }: &RootArguments,
     connection: &ConnectionArguments,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
@@ -32,18 +54,28 @@ pub(super) async fn run(
         RootRestoreError::Import(error) => file_failure(&attempt, &error),
         RootRestoreError::Export(error) => file_failure(&attempt, &error)
             .hint("`blockraft backup ls TARGET --id ID` lists the roots of a backup; `backup verify` finds damage"),
-        RootRestoreError::Refused(..) => Failure::failed(&attempt, &error)
-            .hint("remove the cause and restore again; `blockraft pin rm` removes the plain pin"),
+        RootRestoreError::Refused(..) => Failure::failed(&attempt, &error).hint(
+            "remove the cause and restore again; if a plain pin was set above, `blockraft pin rm --nameless CID` \
+             then removes it",
+        ),
+        RootRestoreError::SeveralOwners(_) => {
+            Failure::usage(error.to_string()).hint("choose whose pins to restore, with --owner NAME or --no-owner")
+        }
+        RootRestoreError::NotPinnedBy(_) => Failure { exit: Exit::Absent, ..Failure::failed(&attempt, &error) }
+            .hint("choose a state with --at or --id; `blockraft backup ls TARGET --id ID --long` shows the owners"),
         error => Failure::failed(&attempt, &error),
     };
     let (repository, _) = target.open(output)?;
     let client = connection.connect().await?;
-    let plan = RootRestore::plan(&repository, id, root.clone()).await.map_err(failed)?;
-    let plan = if is_recursive { plan.recursive() } else { plan };
+    let plan = if owner.is_some() || *no_owner {
+        RootRestore::plan_for(&repository, id, root.clone(), owner.as_ref()).await
+    } else {
+        RootRestore::plan(&repository, id, root.clone()).await
+    };
+    let plan = plan.map_err(failed)?;
+    let plan = if *publish { plan.publishing() } else { plan };
+    let plan = if *recursive { plan.recursive() } else { plan };
     plan.skipped().iter().for_each(|error| output.warn(error));
-    if plan.pins().iter().any(|pin| pin.has_expired) {
-        output.warn("expired pins were restored without an expiry; set a new one with `blockraft pin expire`");
-    }
     if plan.is_direct() && root.codec() != Codec::RAW {
         output.warn(
             "the root had only direct pins, so only its own block is restored; --recursive restores the whole DAG",
@@ -52,10 +84,13 @@ pub(super) async fn run(
 
     await_imports_of(&client);
     let (mut record, progress) = (Record::new(NAMES_IN_MEMORY), Progress::new(None, output.format()));
-    let written = plan.run(&client, Some(&mut record), &|done| progress.show(done)).await;
+    let mut outcomes = Vec::new();
+    let mut note = |pin: &RestoredPin, outcome| outcomes.push((pin.clone(), outcome));
+    let written = plan.run_reporting(&client, Some(&mut record), &|done| progress.show(done), &mut note).await;
     progress.finish();
+    let pins = Vec::from_iter(outcomes.into_iter().map(|(pin, outcome)| report(&pin, outcome, output)));
     client.close().await;
-    let (Written { created, present, bytes }, pins) = (written.map_err(failed)?, plan.pins());
+    let Written { created, present, bytes } = written.map_err(failed)?;
     if !plan.was_pinned() {
         output.warn(format_args!(
             "the root has no pin in {}, and got a plain one; for its former names and owners, choose a state with --at or --id",
@@ -65,9 +100,34 @@ pub(super) async fn run(
     let blocks = created + present;
     output.line(
         format_args!("{root}  restored"),
-        || json!({ "cid": root.to_string(), "blocks": blocks, "created": created, "bytes": bytes, "pins": pins.len() }),
+        || json!({ "cid": root.to_string(), "blocks": blocks, "created": created, "bytes": bytes, "pins": pins.len(), "pin_details": pins }),
     )?;
     let bytes = size::human(bytes);
     output.remark(format_args!("{bytes} in {blocks} blocks: {created} created, {present} already present"));
     Ok(Exit::Done)
+}
+
+/// Prints a pin, and returns its JSON.
+fn report(pin: &RestoredPin, outcome: PinOutcome, output: &Output) -> Value {
+    let (owner, name, extent) =
+        (pin.owner.as_ref().map(Owner::as_str), &pin.options.name, extent_name(pin.options.extent));
+    let described = format!("{extent}, owner {}, name {name:?}", owner.unwrap_or("-"));
+    let is_set = outcome == PinOutcome::Pinned;
+    if is_set {
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let left = pin.expires.map(|end| format!(", expires in {}", span::human((end / 1_000).saturating_sub(now))));
+        output.remark(format_args!("pin set: {described}{}", left.unwrap_or_default()));
+    } else {
+        output.remark(format_args!("pin exists, left unchanged: {described}"));
+    }
+    if is_set && pin.has_expired {
+        output.warn("expired pins were restored without an expiry; set a new one with `blockraft pin expire`");
+    }
+    if pin.is_hidden {
+        output.warn(format_args!(
+            "a public pin was restored as {name:?}, which publishes nothing; to publish the content, repeat with \
+             --publish, and then remove this pin"
+        ));
+    }
+    json!({ "type": extent, "owner": owner, "name": (!name.is_empty()).then_some(name), "set": is_set })
 }

@@ -38,6 +38,11 @@ pub(crate) fn only_extended(cid: &Cid) -> String {
     )
 }
 
+/// What `status`, a restore and a forced recovery say while `pin_expiry_paused` is on.
+pub(crate) const PAUSED: &str = "pin expiry is paused. A restored or recovered cluster may lack the latest renewals: \
+    list overdue pins with `blockraft pin ls --overdue`, renew them with `blockraft pin expire 30d --overdue`, then \
+    resume with `blockraft config set pin_expiry_paused false`, which unpins all that are still overdue";
+
 const YEAR_10000: u64 = 253_402_300_800_000;
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use blockraft_client::status::furthest;
 use blockraft_client::{
     BucketPhase, BucketStatus, CatalogAudit, Client, Consistency, GraphError, NodeStatus, PutTimes,
 };
-use blockraft_server::cluster_settings::differences;
+use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused};
 use blockraft_types::NodeId;
 use blockraft_wire::client::Connection;
 use futures::future::join_all;
@@ -34,6 +34,7 @@ pub(crate) struct Heard {
     pub(crate) buckets: Buckets,
     /// The settings in which members differ, as sentences.
     pub(crate) differences: Vec<String>,
+    pub(crate) is_expiry_paused: bool,
     pub(crate) audits: BTreeMap<NodeId, CatalogAudit>,
     /// Too few voters responded to make a quorum, and a linearizable read failed too.
     pub(crate) is_quorum_lost: bool,
@@ -51,7 +52,12 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
     let (healths, buckets) = tokio::join!(healths(&client, &nodes), buckets(&client, &nodes));
     let audits = audits(&client, &nodes).await;
-    let differences = match timeout(COMPARISON_TIME_MAX, differences(&client, &nodes)).await {
+    let (compared, paused) = tokio::join!(
+        timeout(COMPARISON_TIME_MAX, differences(&client, &nodes)),
+        timeout(COMPARISON_TIME_MAX, is_pin_expiry_paused(&client))
+    );
+    let is_expiry_paused = matches!(paused, Ok(Ok(true)));
+    let differences = match compared {
         Ok(Ok(differences)) => differences,
         // Members without references have recorded nothing.
         Ok(Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) => Vec::new(),
@@ -59,7 +65,17 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     };
     let is_quorum_lost = is_quorum_lost(&client, &nodes).await;
     client.close().await;
-    Ok(Heard { nodes, certificate_days, put_times, healths, buckets, differences, audits, is_quorum_lost })
+    Ok(Heard {
+        nodes,
+        certificate_days,
+        put_times,
+        healths,
+        buckets,
+        differences,
+        is_expiry_paused,
+        audits,
+        is_quorum_lost,
+    })
 }
 
 /// Silent members may be down, or only out of this client's reach. The others take seconds to notice; a read tells.

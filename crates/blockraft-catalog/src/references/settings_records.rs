@@ -9,8 +9,9 @@
 //! A value consists of a few runs of parts, each of one generation. A change keeps the runs that the new value begins with.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::Target;
 use serde::{Deserialize, Serialize};
+
+use crate::references::reference::Target;
 
 /// The record of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +38,12 @@ impl Stored {
         format!("{PARTS}{key}/{:016x}/", self.generation)
     }
 
+    /// The name of one part.
+    #[must_use]
+    pub fn part_name(self, key: &str, number: usize) -> String {
+        format!("{}{number:08x}", self.prefix(key))
+    }
+
     /// The text; `None` if a part is missing, as after a later change.
     #[must_use]
     pub fn join(self, parts: impl IntoIterator<Item = Target>) -> Option<String> {
@@ -48,7 +55,8 @@ impl Stored {
 /// How many of the old runs stay for `value`, and the rest to write.
 ///
 /// Short runs are merged into the rest, so that lengths fall geometrically and a long run is seldom written again.
-pub(crate) fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
+#[must_use]
+pub fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
     let (mut kept, mut rest) = (0, value);
     for run in runs.iter().take(RUNS_MAX - 1) {
         let Some(behind) = rest.strip_prefix(run.as_str()).filter(|behind| 4 * behind.len() < run.len()) else { break };
@@ -69,7 +77,7 @@ pub fn cid_of(record: &impl Serialize) -> Cid {
 pub const VALUE_BYTES_MAX: usize = 4 << 20;
 
 /// So many fit into a head.
-pub(crate) const RUNS_MAX: usize = 8;
+pub const RUNS_MAX: usize = 8;
 
 /// With its length, a part fills a record.
 pub const PART_BYTES: usize = 125;
@@ -79,6 +87,9 @@ pub const PARTS: &str = "blockraft/config-part/";
 
 /// The beginning of the names of heads. The key follows.
 pub const SETTINGS: &str = "blockraft/config/";
+
+/// The key of the setting that pauses pin expiry. Every value except `false` pauses it.
+pub const PIN_EXPIRY_PAUSED: &str = "pin_expiry_paused";
 
 #[cfg(test)]
 mod tests {

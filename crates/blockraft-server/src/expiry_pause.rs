@@ -1,0 +1,114 @@
+//! Pauses pin expiry in a stopped node that goes back to an older state, which may lack renewals.
+//!
+//! The pause is an ordinary log entry that sets `pin_expiry_paused`. It precedes all entries of the next leader.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use anyhow::Context;
+use blockraft_catalog::batch::decode_any;
+use blockraft_catalog::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS, Stored, cid_of};
+use blockraft_catalog::{
+    AnyCommand, BatchBuilder, BatchLimits, Catalog, GraphCommand, Label, ReferenceChange, RequestCommand, Table, Target,
+};
+use blockraft_driver::forced_recovery::TERMS_AHEAD;
+use blockraft_log::{Anchor, Batch, LogStore};
+use blockraft_node::forced_recovery::Stopped;
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, PersistNumber, PersistTicket, Position};
+
+/// Pauses expiry in a restored catalog that has no log yet, if any pin expires.
+pub(crate) fn after_restore(catalog: &mut Catalog<Arc<dyn Table>>) -> Result<(), anyhow::Error> {
+    if let Some(entry) = Pause::of(catalog)?.entry()? {
+        catalog.apply_any(&[entry], |_| None)?;
+    }
+    Ok(())
+}
+
+/// Appends the pause to a log that ends with a forced recovery, if any pin may expire. Safe to repeat.
+pub(crate) fn after_recovery(stopped: &Stopped<'_>, log: &mut dyn LogStore) -> Result<(), anyhow::Error> {
+    let group = stopped.group;
+    let state = log.load(group)?.context("the log is empty")?;
+    let last = state.last.position;
+    let term_before = state.term_at(last.index.previous()).unwrap_or(state.anchor.position.term);
+    if last.term.0.saturating_sub(term_before.0) < TERMS_AHEAD {
+        return Ok(());
+    }
+    let genesis = ChainDigest::genesis(stopped.cluster, group, stopped.genesis);
+    let mut pause = Pause::of(&Catalog::open(Arc::clone(&stopped.table), group, genesis)?)?;
+    loop {
+        let entries = log.reader().entries(group, pause.after.position.index.next(), last.index, READ_BYTES)?;
+        if entries.is_empty() {
+            break;
+        }
+        entries.iter().try_for_each(|entry| pause.follow(entry))?;
+    }
+    if let Some(entry) = pause.entry()? {
+        log.persist(vec![Batch { entries: vec![entry], ..Batch::new(PersistTicket::new(group, PersistNumber(1))) }])?;
+    }
+    Ok(())
+}
+
+/// What the entry depends on, from the catalog and from the entries that it hasn't applied yet.
+struct Pause {
+    after: Anchor,
+    is_needed: bool,
+    /// The reference of the setting.
+    name: Label,
+    /// The targets that the reference may have. An unapplied change can fail, so the entry tries each of them.
+    heads: VecDeque<Option<Target>>,
+}
+
+impl Pause {
+    fn of(catalog: &Catalog<Arc<dyn Table>>) -> Result<Self, anyhow::Error> {
+        let (rows, state) = (catalog.reader(), catalog.state());
+        let name = Label::new(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?;
+        Ok(Self {
+            after: Anchor { position: state.position, chain: state.chain },
+            is_needed: !rows.expiring(0..=u64::MAX, 1)?.is_empty(),
+            heads: [rows.reference(&name)?.value.map(|head| head.target)].into(),
+            name,
+        })
+    }
+
+    fn follow(&mut self, entry: &Entry) -> Result<(), anyhow::Error> {
+        self.after = Anchor { position: entry.head.position, chain: entry.head.chain };
+        if entry.head.kind != EntryKind::Command {
+            return Ok(());
+        }
+        for request in decode_any(&entry.body)? {
+            let AnyCommand::Graph(GraphCommand::Request(command)) = request.command else { continue };
+            let (author, command) = command.split_author();
+            self.is_needed |= author.is_some_and(|author| author.expires.is_some());
+            if let RequestCommand::ChangeReference(change) = command
+                && change.name == self.name
+            {
+                self.heads.push_front(change.target);
+                self.heads.truncate(HEADS_MAX);
+            }
+        }
+        Ok(())
+    }
+
+    fn entry(self) -> Result<Option<Entry>, anyhow::Error> {
+        let Self { after, is_needed: true, name, heads } = self else { return Ok(None) };
+        let run = Stored { generation: after.position.index.0, bytes: VALUE.len() };
+        let head = cid_of(&Head { claimed: run.generation, value: Some(vec![run]) });
+        let part = (Label::new(run.part_name(PIN_EXPIRY_PAUSED, 0))?, None, cid_of(&VALUE));
+        let heads = heads.into_iter().map(|expected| (name.clone(), expected, head.clone()));
+        let mut batch = BatchBuilder::new(BatchLimits::default());
+        for (name, expected, target) in [part].into_iter().chain(heads) {
+            let change = ReferenceChange { name, expected, target: Some(Target(target)) };
+            batch.push_any(GraphCommand::Request(RequestCommand::ChangeReference(change)))?;
+        }
+        let (body, position) = (batch.finish(), Position { index: after.position.index.next(), ..after.position });
+        let length = u32::try_from(body.len())?;
+        let head = EntryHead::chained(after.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
+        Ok(Some(Entry { head, body }))
+    }
+}
+
+const VALUE: &[u8] = b"true";
+
+const HEADS_MAX: usize = 32;
+
+const READ_BYTES: u64 = 4 << 20;

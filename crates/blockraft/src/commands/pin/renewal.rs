@@ -1,0 +1,82 @@
+//! Finds the pins for `pin expire`.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::PinRoot;
+use blockraft_client::{GraphError, PinExtent, PinOptions, PinRow, PinSearch, PinSet};
+use blockraft_input::shown::escaped;
+use futures::{Stream, StreamExt, TryStreamExt, stream};
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::commands::pin::outcome::extent_name;
+use crate::exit::{Exit, Failure, of_graph};
+use crate::output::Output;
+
+/// Whether the pin's expiry has passed, by this machine's clock.
+pub(super) fn is_overdue(pin: &PinRow) -> bool {
+    pin.expires.is_some_and(|end| end <= UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
+}
+
+/// Gives each overdue pin the expiry of `pins`. A set without an owner renews the pins of all owners.
+pub(super) async fn renew_overdue(pins: &PinSet, output: &mut Output) -> Result<Exit, Failure> {
+    let failed = |error| Failure { exit: of_graph(&error), ..Failure::failed("renewing overdue pins", &error) };
+    let renewals = rows(pins).try_filter(|pin| std::future::ready(is_overdue(pin))).map_ok(|pin| async move {
+        let mut options = PinOptions::new(pin.extent).named(pin.name.as_str());
+        options.is_exact = true;
+        let owned = pin.owner.iter().map(String::as_str).fold(pins.clone(), PinSet::of_owner);
+        Ok((owned.set_expiry(&pin.cid, &options).await?, pin))
+    });
+    let (mut renewals, mut count, mut exit) = (Box::pin(renewals.try_buffered(REQUESTS_MAX)), 0_u64, Exit::Done);
+    while let Some((existed, pin)) = renewals.try_next().await.map_err(failed)? {
+        let (word, ended) = if existed { ("expiry set", Exit::Done) } else { ("not pinned", Exit::Absent) };
+        (count, exit) = (count + u64::from(existed), exit.max(ended));
+        output.line(format!("{}  {word}  {}", pin.cid, selector(&pin)).trim_end(), || {
+            let (cid, name) = (pin.cid.to_string(), Some(&pin.name).filter(|name| !name.is_empty()));
+            json!({ "cid": cid, "type": extent_name(pin.extent), "outcome": word, "owner": pin.owner, "name": name })
+        })?;
+    }
+    output.flush()?;
+    output.remark(format_args!("overdue pins renewed: {count}"));
+    Ok(exit)
+}
+
+/// Says which options select the pins of `roots`, after `pin expire` has missed one.
+pub(super) async fn suggest_options(pins: &PinSet, roots: &[Cid], output: &Output) {
+    output.remark("hint: `pin expire` needs the pin's own --owner, --name and --direct; `pin ls --long` shows them");
+    let [root] = roots else { return };
+    let vertex = PinRoot::for_cid(root).vertex();
+    let found = rows(pins).try_filter(|pin| std::future::ready(PinRoot::for_cid(&pin.cid).vertex() == vertex));
+    let mut found = Box::pin(found.take(SUGGESTIONS_MAX).take_until(sleep(SEARCH_TIME)));
+    while let Some(Ok(pin)) = found.next().await {
+        let options = selector(&pin);
+        output
+            .remark(format_args!("  it is pinned with {}", if options.is_empty() { "none of them" } else { &options }));
+    }
+}
+
+fn selector(pin: &PinRow) -> String {
+    let owner = pin.owner.as_ref().map(|owner| format!("--owner {}", owner.escape_debug()));
+    // Tenants choose the names, so they are quoted for the operator's shell.
+    let name =
+        (!pin.name.is_empty()).then(|| format!("--name '{}'", escaped(&pin.name).to_string().replace('\'', r"'\''")));
+    let direct = (pin.extent == PinExtent::Direct).then(|| "--direct".to_owned());
+    Vec::from_iter([owner, name, direct].into_iter().flatten()).join(" ")
+}
+
+fn rows(pins: &PinSet) -> impl Stream<Item = Result<PinRow, GraphError>> {
+    let pages = stream::try_unfold(Some(PinSearch::default()), move |search| async move {
+        let Some(mut search) = search else { return Ok::<_, GraphError>(None) };
+        let page = pins.search(&search).await?;
+        search.after = page.next;
+        Ok(Some((stream::iter(page.pins).map(Ok), search.after.is_some().then_some(search))))
+    });
+    pages.try_flatten()
+}
+
+const REQUESTS_MAX: usize = 16;
+
+const SUGGESTIONS_MAX: usize = 10;
+
+const SEARCH_TIME: Duration = Duration::from_secs(3);
