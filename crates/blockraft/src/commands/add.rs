@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf, absolute};
 
+use blockraft_client::Client;
+use blockraft_client::condition::healths;
 use blockraft_files::disk::{AddPathError, FileCache, ReadPathError, insert_changed, insert_path, measure};
 use blockraft_files::{
     AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
@@ -101,6 +103,12 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
         None => None,
     };
     let client = if arguments.only_hash { None } else { Some(arguments.connection.connect().await?) };
+    if let (Some(client), Some(_)) = (&client, &cache)
+        && has_lost_blocks(client).await
+    {
+        output.warn("a member has blocks without a good copy, so --cache is ignored and all files are read again");
+        cache = None;
+    }
     let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
     let keeping = match &client {
         Some(client) if arguments.pin_name.is_some() || arguments.expires.is_some() => {
@@ -162,6 +170,11 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
         }
     }
     Ok(exit)
+}
+
+/// A damaged block counts as present, so the cache would skip the file that can repair it.
+async fn has_lost_blocks(client: &Client) -> bool {
+    healths(client, &client.status_all().await).await.values().flatten().any(|health| 0 < health.unrepairable)
 }
 
 async fn open_cache(cache: &Path, paths: &[PathBuf], hidden: bool) -> Result<FileCache, Failure> {

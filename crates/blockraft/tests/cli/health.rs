@@ -108,6 +108,19 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
 }
 
 #[test]
+fn add_with_a_cache_repairs_a_lost_block() {
+    let node = LoneNode::start();
+    fs::write(node.folder().join("hit"), [7; LENGTH]).unwrap();
+    let add = ["add", "--cache", "cache", "hit"];
+    wait_until("a cached file", PATIENCE, || node.run(&add).stderr.contains("Unchanged files: 1"));
+    assert!(damage(node.folder(), 7));
+    assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
+    let added = node.run(&[&add[..], &["--quiet"]].concat());
+    assert_says(&added, 0, "--cache is ignored");
+    assert!(node.run(&["cat", added.text().trim()]).stdout == [7; LENGTH]);
+}
+
+#[test]
 fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
     let mut trio = Trio::start();
     let spares = |trio: &Trio, value: u8| {
