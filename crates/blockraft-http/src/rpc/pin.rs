@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{PinRoot, Vertex};
+use blockraft_catalog::{Label, PinRoot, Vertex};
 use blockraft_node::swarm::SHARED_PREFIX;
 use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
@@ -69,21 +69,56 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
     let extents =
         if call.query.flag("recursive", true)? { UnpinExtents::Both } else { UnpinExtents::DirectUnlessRecursive };
-    let mut removed = Vec::new();
+    let mut roots = Vec::new();
     for path in call.query.some_arguments()? {
-        let cid = block_at(&access, &path).await?;
-        let options = UnpinOptions::new(extents).exact_cid();
-        match set.remove_audited(None, PinRoot::for_cid(&cid), &options, &call.record).await.map(|answer| answer.value)
-        {
-            Ok(Some(_)) => removed.push(text.text(&cid)),
-            // IPFS Cluster and other programs compare the whole text.
-            Ok(None) => return Err(Failure::new("not pinned or pinned indirectly")),
-            Err(PinError::PinnedRecursively) => return Err(Failure::new(format!("{cid} is pinned recursively"))),
+        roots.push(block_at(&access, &path).await?);
+    }
+    // An error response can't name the pins that were removed before the error.
+    for cid in roots.iter().skip(1) {
+        check_removable(call.node(), &set, cid, extents).await?;
+    }
+    let (options, mut seen) = (UnpinOptions::new(extents).exact_cid(), BTreeSet::new());
+    for cid in &roots {
+        let is_repeated = !seen.insert(PinRoot::for_cid(cid).vertex());
+        match set.remove_audited(None, PinRoot::for_cid(cid), &options, &call.record).await.map(|answer| answer.value) {
+            Ok(Some(_)) => {}
+            Ok(None) | Err(PinError::Kept) if is_repeated => {}
+            Ok(None) => return Err(not_pinned()),
+            Err(PinError::PinnedRecursively) => return Err(pinned_recursively(cid)),
             Err(error) => return Err(error.into()),
         }
         call.record.end_object("done");
     }
-    Ok(json(&json!({ "Pins": removed })))
+    Ok(json(&json!({ "Pins": Vec::from_iter(roots.iter().map(|cid| text.text(cid))) })))
+}
+
+/// Fails if the catalog would now refuse to unpin `cid`.
+async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExtents) -> Result<(), Failure> {
+    let (pins, mut widest) = (set.of(cid).await?, None);
+    for pin in &pins {
+        if let Some(name) = pin.name.kept_reference().and_then(|name| Label::new(name).ok())
+            && let Some(retention) = node.retention(name).await?.value
+            && pin.id.is_some_and(|id| retention.pins.contains(&id))
+        {
+            continue;
+        }
+        widest = widest.max(Some(pin.extent));
+    }
+    match widest {
+        None if pins.is_empty() => Err(not_pinned()),
+        None => Err(PinError::Kept.into()),
+        Some(PinExtent::Recursive) if extents == UnpinExtents::DirectUnlessRecursive => Err(pinned_recursively(cid)),
+        Some(_) => Ok(()),
+    }
+}
+
+/// IPFS Cluster and other programs compare the whole text.
+fn not_pinned() -> Failure {
+    Failure::new("not pinned or pinned indirectly")
+}
+
+fn pinned_recursively(cid: &Cid) -> Failure {
+    Failure::new(format!("{cid} is pinned recursively"))
 }
 
 pub(crate) async fn update(call: Call) -> Result<Response, Failure> {

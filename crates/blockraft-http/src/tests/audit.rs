@@ -34,7 +34,8 @@ async fn each_removed_object_is_logged_with_its_token_and_outcome() {
         ("wrong", format!("pin/rm?arg={kept}"), 401),
         (&reader, format!("pin/rm/{kept}"), 403),
         (&admin, format!("block%2Frm/?arg={kept}&arg={loose}&quiet"), 200),
-        (&admin, format!("pin/rm/{kept}?arg={loose}"), 500),
+        (&admin, format!("pin/rm/{kept}"), 200),
+        (&admin, format!("pin/rm?arg={loose}"), 500),
     ] {
         assert_eq!(secure.post(token, &command, b"x").await.status, status, "{command}");
     }
