@@ -20,7 +20,8 @@ pub enum OwnerError {
     /// The owner has pins or uploads.
     #[error(
         "the owner still has pins or unpinned uploads: see `blockraft pin ls --owner`, and run `blockraft pin rm --owner` \
-         and `blockraft gc --remove`; a pin blockraft/ref/NAME is released by newer versions, or by `blockraft ref rm NAME`"
+         and `blockraft gc --remove`, which deletes everybody's unpinned blocks; a pin blockraft/ref/NAME is released by \
+         newer versions, or by `blockraft ref rm NAME`, which also unpins the current version, whoever owns it"
     )]
     InUse,
     /// The token with this name would act for a later owner of the same name.

@@ -133,11 +133,8 @@ async fn publish(
     output: &Output,
 ) -> Exit {
     let failure = match (roots, pinned) {
-        ([root], Exit::Done) => match reference::publish(client, import, name, staging, root).await {
-            Ok(_before) => {
-                output.remark(format_args!("The reference {} names {root}.", escaped(name)));
-                return Exit::Done;
-            }
+        ([root], Exit::Done) => match reference::publish(client, import, name, staging, root, output).await {
+            Ok(()) => return Exit::Done,
             Err(failure) => failure,
         },
         _ => {

@@ -20,6 +20,7 @@ mod output;
 mod panics;
 mod progress;
 mod reach;
+mod removals;
 mod size;
 mod span;
 mod stage_times;

@@ -1,29 +1,41 @@
 //! The pin that a command sets before it moves a reference, and the versions that references keep.
 
+use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Retention, VERSION_PINS, VERSIONS_MAX};
-use blockraft_client::{Client, GraphError, PinOptions, PinSet, UnpinOptions};
+use blockraft_client::{Client, Consistency, GraphError, PinOptions, PinSet, Reference, UnpinOptions};
 use blockraft_input::shown::escaped;
 use clap::builder::RangedI64ValueParser;
 
+use crate::commands::key::shell_word;
 use crate::output::Output;
+use crate::removals::{covering, is_same_root};
 
 /// A plain pin, or the pin that the move makes a version. That one expires if the move never comes.
 #[derive(Debug, Default)]
 pub(crate) struct Staging {
     version: Option<String>,
+    lower_keep: Option<u8>,
 }
 
 impl Staging {
-    /// Sets the number of versions, if one is given.
+    /// Raises the number of versions to `keep`. A lower number unpins versions, so it waits for [`finish`](Self::finish).
     pub(crate) async fn of(client: &Client, name: &str, keep: Option<u8>) -> Result<Self, GraphError> {
-        let versions = match keep {
-            Some(versions) => client.keep_versions(name, versions).await.map(|()| versions)?,
-            None => client.kept_versions(name).await?.asked,
-        };
-        Ok(Self { version: (0 < versions).then(|| format!("{VERSION_PINS}{name}")) })
+        let before = client.kept_versions(name).await?.asked;
+        let versions = keep.unwrap_or(before);
+        if before < versions {
+            client.keep_versions(name, versions).await?;
+        }
+        let version = (0 < versions).then(|| format!("{VERSION_PINS}{name}"));
+        Ok(Self { version, lower_keep: (versions < before).then_some(versions) })
+    }
+
+    /// Lowers the number of versions, once the reference names the new root.
+    pub(crate) async fn finish(&self, client: &Client, name: &str) -> Result<(), GraphError> {
+        let Some(versions) = self.lower_keep else { return Ok(()) };
+        client.keep_versions(name, versions).await
     }
 
     pub(crate) const fn is_version(&self) -> bool {
@@ -44,14 +56,29 @@ impl Staging {
     }
 }
 
-/// Names a reference that keeps a block, if the first page of the block's pins has one.
+/// Names a reference that keeps a block. The advised command never unpins a newer version than those with the block.
 pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output) {
-    let Ok(page) = client.pin_set().covering(cid, None).await else { return };
-    if let Some(name) = page.pins.iter().find_map(|found| found.pin.name.strip_prefix(VERSION_PINS)) {
-        output.remark(escaped(format_args!(
-            "hint: the reference {name} keeps {cid} until newer versions displace it, or `blockraft ref keep {name} 0`"
-        )));
-    }
+    let Some(pins) = covering(client, cid).await else { return };
+    let Some(name) = pins.iter().find_map(|pin| pin.name.strip_prefix(VERSION_PINS)) else { return };
+    let Ok(Some(Reference { current, history })) = client.reference(name, Consistency::Linearizable).await else {
+        return;
+    };
+    let has_block = |root: &Cid| {
+        pins.iter().any(|pin| pin.name.strip_prefix(VERSION_PINS) == Some(name) && is_same_root(&pin.root, root))
+    };
+    // After a rollback, the history has a version twice.
+    let mut seen = BTreeSet::new();
+    let targets = [current].into_iter().chain(history).map(|setting| setting.target);
+    let newer = targets.filter(|root| seen.insert(root.clone())).position(|root| has_block(&root));
+    let command = format!("blockraft ref keep {}", shell_word(name));
+    let advice = match newer {
+        Some(0) | None => format!("`{command}` shows how many versions it keeps"),
+        Some(newer) => format!("`{command} {newer}` unpins all versions but the newest {newer}, from now on"),
+    };
+    let place = if newer == Some(0) { " in its current version," } else { "" };
+    output.remark(escaped(format_args!(
+        "hint: the reference {name} keeps {cid}{place} until newer versions displace it; {advice}"
+    )));
 }
 
 /// Parses a number of versions, from `least` on.

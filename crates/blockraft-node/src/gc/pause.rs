@@ -47,11 +47,10 @@ impl Reader {
             ));
         }
         let direct = if pin.mode == PinMode::Direct { " --direct" } else { "" };
-        if pin.name.as_str().is_empty() {
-            return Some(format!("to end the pause now, remove all pins of that root: blockraft pin rm{direct} {cid}"));
-        }
+        let owner = pin.owner.as_ref().map(|owner| format!(" --owner={owner}")).unwrap_or_default();
         let name = pin.name.as_str().replace(char::is_control, "?").replace('\'', r"'\''");
-        Some(format!("to end the pause now, remove pin {id}: blockraft pin rm{direct} --name='{name}' {cid}"))
+        let name = if name.is_empty() { "--nameless".to_owned() } else { format!("--name='{name}'") };
+        Some(format!("to end the pause now, remove pin {id}: blockraft pin rm{direct}{owner} {name} {cid}"))
     }
 
     fn unfollowed(&self, error: &KeeperError) -> ReadError {

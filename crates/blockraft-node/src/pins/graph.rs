@@ -106,8 +106,8 @@ pub enum PinError {
     NoSuccessor,
     /// A reference keeps the pin as one of its versions.
     #[error(
-        "a reference keeps this version, as the pin blockraft/ref/NAME, until newer versions displace it or \
-         `blockraft ref keep NAME 0` releases it"
+        "a reference keeps this version, as the pin blockraft/ref/NAME, until newer versions displace it; \
+         `blockraft ref keep NAME` shows how many versions it keeps"
     )]
     Kept,
     /// The name or the metadata is too long, or uses a reserved key.

@@ -50,6 +50,7 @@ pub(crate) async fn explain(
             human(bucket.backlog_bytes)
         ));
     }
-    let hint = "enlarge the disk, or remove pins and run `blockraft gc --remove`; then repeat the command";
+    let hint = "enlarge the disk, or remove pins and run `blockraft gc --remove`, which deletes all unpinned blocks; \
+        then repeat the command";
     Err(Failure { exit, message, hint: Some(hint.to_owned()) })
 }

@@ -94,10 +94,12 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Sw
     loop {
         tally.show("removed", all.blocks, all.bytes);
         let page = client.sweep(all.next).await;
+        let removed =
+            (0 < all.blocks).then(|| format!("{} blocks were removed before, and perhaps some more", all.blocks));
         if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds == 0 {
             let nodes = client.status_all().await;
             if let Some(fault) = catalogs::fault(&nodes, &asked::audits(client, &nodes).await) {
-                return Err(Failure { exit: Exit::Failed, ..Failure::usage(fault) });
+                return Err(Failure { exit: Exit::Failed, hint: removed, ..Failure::usage(fault) });
             }
         }
         if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds < wait_seconds {
@@ -113,15 +115,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Sw
         waited_seconds = 0;
         let advice =
             if matches!(page, Err(GraphError::HeldByImport)) { Some(how_to_go_on(client).await) } else { None };
-        let page = page.map_err(|error| {
-            let mut failure = failure(&error);
-            if 0 < all.blocks {
-                failure.hint = Some(format!("{} blocks were removed before, and perhaps some more", all.blocks));
-            } else if advice.is_some() {
-                failure.hint = advice;
-            }
-            failure
-        })?;
+        let page = page.map_err(|error| Failure { hint: removed.or(advice), ..failure(&error) })?;
         all.blocks += page.blocks;
         all.bytes += page.bytes;
         all.spared_blocks += page.spared_blocks;
@@ -146,7 +140,8 @@ async fn how_to_go_on(client: &Client) -> String {
     let _listed_in_part = timeout(SEARCH_TIME, search).await;
     let found = if found.is_empty() { String::new() } else { format!(", such as {}", found.join(", ")) };
     format!(
-        "{ABOUT_IMPORTS} `blockraft pin ls` marks incomplete pins{found}; `blockraft pin rm [--name NAME] CID` removes them."
+        "{ABOUT_IMPORTS} `blockraft pin ls` marks incomplete pins{found}. Remove one with `blockraft pin rm --name NAME CID` \
+         or --nameless, and add --owner if `pin ls --long` shows an owner."
     )
 }
 
@@ -189,7 +184,8 @@ const ABOUT_SPACE: &str = "The space returns after a node compacts its log (with
     a full disk). A segment is rewritten once half of it is deleted data, or a tenth if space is low. \
     `blockraft status` shows the free space.";
 
-const ABOUT_IMPORTS: &str = "`blockraft imports ls` lists the imports, and `blockraft imports end ID` ends one.";
+const ABOUT_IMPORTS: &str = "`blockraft imports ls` lists the imports, and `blockraft imports end ID` ends one, which \
+    exposes its blocks to GC.";
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -4,7 +4,10 @@ pub(crate) mod expiry;
 mod fetch;
 mod long;
 pub(crate) mod outcome;
+mod renewal;
 mod root_list;
+
+use std::time::{Duration, UNIX_EPOCH};
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::Owner;
@@ -30,6 +33,8 @@ use crate::file_failure::file_failure;
 use crate::interrupt::{await_imports_of, interruptible};
 use crate::output::{Format, Output};
 use crate::reach::Reach;
+use crate::removals::{Removals, is_same_root};
+use crate::span;
 use crate::tally::Tally;
 use crate::typed;
 use crate::versions::remark_on_keeper;
@@ -55,6 +60,9 @@ pub(crate) enum PinCommand {
         /// A duration such as 30d, a date such as 2040-01-31T12:00:00Z, or never
         #[arg(value_name = "WHEN", value_parser = expiry::parse)]
         when: Expiry,
+        /// Renew all pins whose expiry has passed: those of --owner, or else everyone's
+        #[arg(long, conflicts_with_all = ["cids", "name", "direct"])]
+        overdue: bool,
         #[command(flatten)]
         pins: PinArguments,
     },
@@ -116,6 +124,9 @@ pub(crate) struct PinLsArguments {
     /// List only pins that cannot make progress, in the --long format and with the reason
     #[arg(long, conflicts_with = "cids")]
     stuck: bool,
+    /// List only pins whose expiry has passed, in the --long format
+    #[arg(long, conflicts_with = "cids")]
+    overdue: bool,
     /// List only pins whose name contains this text
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
@@ -160,7 +171,14 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             client.close().await;
             exit
         }
-        PinCommand::Expire { when: Expiry(time), pins } => {
+        PinCommand::Expire { when: Expiry(time), overdue: true, pins } => {
+            let client = pins.connection.connect().await?;
+            require_owner(&client, pins.owner.as_ref()).await?;
+            let exit = renewal::renew_overdue(&pins.pin_set(&client).expiring(time), output).await;
+            client.close().await;
+            exit
+        }
+        PinCommand::Expire { when: Expiry(time), overdue: false, pins } => {
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             change(pins, Change::Expire(options, time), output).await
         }
@@ -170,7 +188,7 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             let options = name.into_iter().fold(UnpinOptions::new(extents), UnpinOptions::named);
             change(pins, Change::Remove(options), output).await
         }
-        PinCommand::Ls(ls) if ls.long || ls.stuck || ls.search.is_some() || ls.owner.is_some() => {
+        PinCommand::Ls(ls) if ls.long || ls.stuck || ls.overdue || ls.search.is_some() || ls.owner.is_some() => {
             search(ls, output).await
         }
         PinCommand::Ls(arguments) if arguments.cids.is_empty() => list(arguments, output).await,
@@ -216,6 +234,10 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
         let changed = match &change {
             Change::Expire(options, time) => pins.clone().expiring(*time).set_expiry(cid, options).await.map(|found| {
                 exit = exit.max(if found { Exit::Done } else { Exit::Absent });
+                if let Some(time) = time.filter(|_| found) {
+                    let left = Duration::from_millis(time).saturating_sub(UNIX_EPOCH.elapsed().unwrap_or_default());
+                    output.remark(format_args!("The pin of {cid} expires in {}.", span::human(left.as_secs())));
+                }
                 if found { "expiry set" } else { "not pinned" }
             }),
             Change::Add(options, expires) => {
@@ -236,14 +258,7 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
                 }
                 pinned.map(word_of)
             }
-            Change::Remove(options) => pins.remove_own(cid, options).await.map(|removal| {
-                if !removal.spared.is_empty() {
-                    let owners = removal.spared.join(", ");
-                    output.warn(format_args!(
-                        "{cid} stays pinned for {owners}; `pin rm --owner` removes an owner's pins"
-                    ));
-                }
-                let widest = removal.widest;
+            Change::Remove(options) => remove(&client, &pins, cid, options, output).await.map(|widest| {
                 extent = widest.unwrap_or(extent);
                 if widest.is_some() { "unpinned" } else { "not pinned" }
             }),
@@ -257,6 +272,10 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
     if let (Change::Remove(_), [cid], Exit::Done | Exit::Failed) = (&change, &roots[..], exit) {
         remark_on_keeper(&client, cid, output).await;
     }
+    if exit == Exit::Absent && matches!(change, Change::Expire(..)) {
+        output.flush()?;
+        renewal::suggest_options(&pins, &roots, output).await;
+    }
     if is_incomplete {
         output.remark("hint: with --fetch, a member fetches missing blocks from the IPFS network");
     }
@@ -266,6 +285,26 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
     }
     client.close().await;
     Ok(exit)
+}
+
+/// Removes pins of one root, and names them. Returns their widest extent.
+async fn remove(
+    client: &Client,
+    pins: &PinSet,
+    cid: &Cid,
+    options: &UnpinOptions,
+    output: &Output,
+) -> Result<Option<PinExtent>, GraphError> {
+    let removals = Removals::of_root(client, cid, output).await;
+    let removal = pins.remove_own(cid, options).await?;
+    if removal.widest.is_some() {
+        removals.report(client, output).await;
+    }
+    if !removal.spared.is_empty() {
+        let owners = removal.spared.join(", ");
+        output.warn(format_args!("{cid} stays pinned for {owners}; `pin rm --owner` removes an owner's pins"));
+    }
+    Ok(removal.widest)
 }
 
 /// The CID at the end of a path. The block of a CID alone may be absent.
@@ -306,22 +345,30 @@ async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Fa
     Ok(Exit::Done)
 }
 
-async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let PinLsArguments { quiet, long, search: text, owner, stuck, name, connection, .. } = arguments;
-    let client = connection.connect().await?;
-    if let Some(owner) = &owner
-        && find_owner(&client, owner).await.map_err(|error| failure(&error))?.is_none()
+async fn require_owner(client: &Client, owner: Option<&Owner>) -> Result<(), Failure> {
+    if let Some(owner) = owner
+        && find_owner(client, owner).await.map_err(|error| failure(&error))?.is_none()
     {
         let absent = Failure { exit: Exit::Absent, message: format!("there is no owner {owner}"), hint: None };
         return Err(absent.hint("`blockraft owner ls` lists the owners"));
     }
+    Ok(())
+}
+
+async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let PinLsArguments { quiet, long, search: text, owner, stuck, overdue, name, connection, .. } = arguments;
+    let client = connection.connect().await?;
+    require_owner(&client, owner.as_ref()).await?;
     let pins = owner.iter().fold(client.pin_set(), |pins, owner| pins.of_owner(owner.as_str()));
     let (mut search, mut is_first) = (PinSearch::default(), true);
     (search.text, search.is_stuck) = (text.unwrap_or_default(), stuck);
     loop {
         let page = pins.search(&search).await.map_err(|error| failure(&error))?;
         for pin in page.pins.into_iter().filter(|pin| pin.name.contains(name.as_deref().unwrap_or_default())) {
-            if quiet || !(long || stuck) {
+            if overdue && !renewal::is_overdue(&pin) {
+                continue;
+            }
+            if quiet || !(long || stuck || overdue) {
                 let pin = NamedPin { root: pin.cid, extent: pin.extent, name: pin.name, is_complete: pin.is_complete };
                 print(&pin, quiet, output)?;
                 continue;
@@ -423,9 +470,7 @@ fn print_cover(
 ) -> Result<(), Failure> {
     let pin = found.map(|found| &found.pin);
     let (word, via) = match pin {
-        Some(pin) if pin.root.multihash() == cid.multihash() && pin.root.codec() == cid.codec() => {
-            (extent_name(pin.extent), None)
-        }
+        Some(pin) if is_same_root(&pin.root, cid) => (extent_name(pin.extent), None),
         _ => ("indirect", pin.map(|pin| pin.root.to_string())),
     };
     let name = pin.map(|pin| pin.name.as_str()).filter(|name| !name.is_empty());
@@ -500,7 +545,8 @@ Examples:
   blockraft pin rm bafybei…                  removes the named pins of this CID too
 
 `add` prints `CID  pinned` or `CID  already pinned`. `rm` prints `CID  unpinned` or
-`CID  not pinned`, and removes direct pins if the CID has no recursive pin.
+`CID  not pinned`, and removes direct pins if the CID has no recursive pin. Without --json, it
+lists the removed pins on standard error.
 `ls` prints `CID  recursive` or `CID  direct`, and the pin's name. A pin marked `incomplete` does
 not yet protect all of its blocks from garbage collection.
 `ls CID` prints `CID  indirect through ROOT` for a block inside a pinned DAG.

@@ -12,10 +12,11 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::commands::key::shell_word;
-use crate::commands::pin::{NAME_BYTES_MAX, failure, open_import, resolved};
+use crate::commands::pin::{NAME_BYTES_MAX, failure, is_kept_whole, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::{Format, Output};
+use crate::removals::Removals;
 use crate::tally::Tally;
 use crate::typed;
 use crate::versions::{self, Staging};
@@ -49,7 +50,7 @@ pub(crate) struct RefKeepArguments {
     /// The name
     #[arg(value_name = "NAME", value_parser = parse_stored_name)]
     name: String,
-    /// The number of versions, including the current one; 0 unpins all
+    /// The number of versions, including the current one; 0 unpins all, even the current one
     #[arg(value_name = "N", value_parser = versions::number(0))]
     versions: Option<u8>,
     #[command(flatten)]
@@ -230,6 +231,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
             ..failure(&error)
         })?;
     }
+    let removals = Removals::of_versions(&client, &name, output).await;
     // A change that ends an import depends on the pin, which somebody may have removed meanwhile.
     let import = if no_pin { None } else { Some(open_import(&client).await.map_err(|error| failed(&name, &error))?) };
     let before = change(&client, import.as_ref().map(|keeping| &**keeping.import()), &name, expected, Some(&cid)).await;
@@ -240,6 +242,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
         staging.undo(&client, &cid).await;
     }
     let before = before?;
+    removals.report(&client, output).await;
     if !no_pin {
         warn_of_redirects(&client, &cid, output).await;
     }
@@ -256,7 +259,8 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
     )?;
     if let Some(before) = before.filter(|before| *before != cid && !staging.is_version()) {
         output.remark(format_args!(
-            "The previous CID was {before}. If it was pinned, it stays pinned until `blockraft pin rm`."
+            "The previous CID was {before}. Its unnamed pin, if any, remains. If no other reference or upload needs \
+             that pin, remove it with `blockraft pin rm --nameless {before}`."
         ));
     }
     Ok(Exit::Done)
@@ -266,9 +270,19 @@ async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, 
     let RefKeepArguments { name, versions, connection } = arguments;
     typed::warn_of_label(&name, output);
     let (client, shown) = (connection.connect().await?, escaped(&name));
-    let exists = current(&client, &name).await?.is_some();
+    let target = current(&client, &name).await?;
     if let Some(versions) = versions {
+        let removals = Removals::of_versions(&client, &name, output).await;
         client.keep_versions(&name, versions).await.map_err(|error| failure(&error))?;
+        removals.report(&client, output).await;
+    }
+    if let (Some(0), Some(target)) = (versions, &target)
+        && !is_kept_whole(&client, target, |_| true).await
+    {
+        output.warn(format_args!(
+            "the current version of {shown} is not pinned, so garbage collection may delete it; to keep it, run \
+             `blockraft pin add {target}`"
+        ));
     }
     let kept = client.kept_versions(&name).await.map_err(|error| failure(&error))?;
     client.close().await;
@@ -276,12 +290,11 @@ async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, 
         format_args!("{shown}  keeps {}{}", kept.in_force, if kept.is_site { ", site" } else { "" }),
         || json!({ "name": name, "keep": kept.in_force, "site": kept.is_site }),
     )?;
-    if !exists {
+    if target.is_none() {
         output.warn(format_args!("there is no reference {shown} yet"));
     } else if versions == Some(0) && kept.is_site {
         output.warn(format_args!(
-            "a site keeps its current version: take {shown} out of http_sites and repeat the command, or run \
-             `blockraft ref rm {shown}`"
+            "a site keeps its current version; to unpin that too, take {shown} out of http_sites and repeat the command"
         ));
     }
     Ok(Exit::Done)
@@ -299,8 +312,10 @@ async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, 
     let (mut exit, mut deleted) = (Exit::Done, Vec::new());
     for name in &arguments.names {
         typed::warn_of_label(name, output);
+        let removals = Removals::of_versions(&client, name, output).await;
         match change(&client, None, name, Expected::Anything, None).await {
             Ok(before) => {
+                removals.report(&client, output).await;
                 deleted.extend(before.is_some().then_some(name));
                 let word = if before.is_some() { "deleted" } else { "absent" };
                 let before = before.as_ref().map(Cid::to_string);
@@ -353,19 +368,28 @@ enum Expected {
     Exactly(Option<Cid>),
 }
 
-/// Sets or moves a reference and ends an import, at the same moment. Returns the CID before.
+/// Sets or moves a reference and ends an import, at the same moment. Reports the move and the unpinned versions.
 pub(crate) async fn publish(
     client: &Client,
     import: &Import,
     name: &str,
     staging: &Staging,
     target: &Cid,
-) -> Result<Option<Cid>, Failure> {
+    output: &Output,
+) -> Result<(), Failure> {
+    let removals = Removals::of_versions(client, name, output).await;
     let before = change(client, Some(import), name, Expected::Anything, Some(target)).await;
     if !has_moved(&before, target) {
         staging.undo(client, target).await;
     }
-    before
+    before?;
+    output.remark(format_args!("The reference {} names {target}.", escaped(name)));
+    let finished = staging.finish(client, name).await;
+    removals.report(client, output).await;
+    finished.map_err(|error| Failure {
+        message: format!("{} was set, but applying --keep failed: {}", escaped(name), causes(&error)),
+        ..failure(&error)
+    })
 }
 
 fn has_moved(before: &Result<Option<Cid>, Failure>, target: &Cid) -> bool {
@@ -473,7 +497,8 @@ Examples:
 
 `set` pins the CID recursively unless you pass --no-pin. That pin remains when the reference is
 moved or deleted. After `keep`, the reference manages its own pins instead, named
-blockraft/ref/NAME; earlier pins remain until `pin rm`.
+blockraft/ref/NAME; earlier pins remain until `pin rm --nameless`. Without --json, `set`, `keep`
+and `rm` list the versions that they unpin on standard error.
 
 `log` shows the current CID and up to 8 previous ones. Times come from the clock of the node that
 handled each change. A time is `-` if that node ran a release before 0.4.0, or failed to record it.

@@ -66,7 +66,8 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
     }
     if let Some(cid) = held {
         output.remark(format_args!(
-            "hint: `blockraft pin ls {cid}` lists the pins that protect the block; remove them with `blockraft pin rm`"
+            "hint: `blockraft pin ls {cid}` lists the pins that protect the block; removing one with `blockraft pin rm` \
+             unpins its whole DAG, not only this block"
         ));
         remark_on_keeper(&client, cid, output).await;
     }

@@ -169,7 +169,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
 const CURE: &str = "Start the members that are down, and free up space on full disks: repairs then continue automatically. If no \
     member has a good copy, store the data again with `blockraft add`, `import` or `put`. To abandon a block, \
-    remove its pins and references, then use `blockraft rm CID`.";
+    remove its pins and references, then use `blockraft rm CID`. That also unpins the intact files of those pins, so pin \
+    them first with `blockraft pin add ROOT/PATH`.";
 
 const FOLDERS_CURE: &str = "MFS is affected. Remove the file with `ipfs files rm`. If that fails, replace the MFS root with \
     `blockraft files chroot --confirm [CID]`; without a CID, MFS is reset to an empty directory.";

@@ -47,7 +47,10 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("mount", "nothing can be mounted; `blockraft get CID/` writes a file or directory to the disk"),
     ("object", "use `blockraft dag get CID` or `blockraft dag put FILE`"),
     ("pin remote", "`blockraft pin add CID` pins on all members; to reach another pinning service, use ipfs"),
-    ("pin update", "use `blockraft pin add CID` with the new root, then `blockraft pin rm CID` with the old root"),
+    (
+        "pin update",
+        "use `blockraft pin add CID` with the new root, then `blockraft pin rm --nameless CID` with the old",
+    ),
     ("pin verify", "`blockraft pin ls` marks incomplete pins, and `blockraft export CID` verifies each block of a DAG"),
     ("refs", "`blockraft dag get CID` shows the links of a block; `blockraft ref ls` lists named references"),
     ("refs local, repo ls", "use `blockraft ls`"),

@@ -46,7 +46,7 @@ fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
     let mut said = BufReader::new(adding.stderr.take().unwrap()).lines().map(Result::unwrap);
     assert!(said.any(|line| line.contains(&format!("block {absent} is missing; asked "))));
     assert!(Command::new("kill").args(["-INT", &adding.id().to_string()]).status().unwrap().success());
-    assert!(said.any(|line| line.contains("continues") && line.contains("blockraft pin rm --name \"far\" CID")));
+    assert!(said.any(|line| line.contains("continues") && line.contains("blockraft pin rm --name=far CID")));
     assert!(!adding.wait().unwrap().success());
     let listed = node.run(&["pin", "ls", &absent]);
     assert!(listed.code == 3 && listed.stderr.contains("node 1 fetches"), "{}", listed.stderr);

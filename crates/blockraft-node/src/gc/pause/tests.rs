@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{GraphCommand, Label, Links, Notes, PinId, PinRoot, Vertex};
+use blockraft_catalog::{GraphCommand, Label, Links, Notes, Owner, OwnerUpdate, PinId, PinRoot, Vertex};
 use blockraft_keeper::{Guard, KeeperError, Replica, Rows};
 use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
 use blockraft_wire::client::PinOptions;
@@ -17,6 +17,7 @@ use crate::node::Node;
 use crate::pins::graph::tests::{block, file, is_there, leaf, root};
 use crate::pins::graph::{CollectError, PinError};
 use crate::pins::linking::LINK_READS_MAX;
+use crate::pins::pin_set::PinSet;
 use crate::pins::placing::tests::{cid, order, upgraded_node};
 use crate::read::read_error::ReadError;
 use crate::read::reader::SCANS_MAX;
@@ -84,11 +85,26 @@ async fn a_busy_node_reports_no_failure_of_its_storage() {
 
 /// Opens a pin whose root has 300 absent children, beside the garbage `leaf(1)`.
 async fn large_pin(node: &Node, name: Label) -> PinId {
+    large_pin_in(node, &node.pin_set(), name).await
+}
+
+async fn large_pin_in(node: &Node, pins: &PinSet, name: Label) -> PinId {
     let multihash = |number: u32| *Block::hash(HashCode::Blake3, number.to_string()).multihash();
     let children = (0..300).map(|number| Vertex { multihash: multihash(number), codec: Codec::DAG_JSON });
     node.put(block(1)).await.expect("put");
     node.link(root(), Links::new(children).expect("few")).await.expect("linked");
-    node.pin_set().order(PinRoot::for_cid(&cid(root())), name, Notes::default()).await.expect("opened").pin
+    pins.order(PinRoot::for_cid(&cid(root())), name, Notes::default()).await.expect("opened").pin
+}
+
+#[tokio::test]
+async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
+    let (node, alice) = (upgraded_node().await, "alice".parse::<Owner>().expect("a name"));
+    node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.expect("set");
+    large_pin_in(&node, &node.pin_set().of_owner(alice), Label::default()).await;
+    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
+    let advice = node.collection_pause().await.expect("paused");
+    assert!(advice.ends_with(&format!("blockraft pin rm --owner=alice --nameless {}", cid(root()))), "{advice}");
+    node.shutdown().await;
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use blockraft_backup::{Listing, Pruned, Retention};
+use blockraft_backup::{Listing, Pruned, Repository, Retention};
 use clap::{ArgGroup, Args, value_parser};
 use serde_json::json;
 
@@ -45,8 +45,20 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
     }
     let (repository, progress) = target.open(output)?;
     let repository = locks.apply(repository);
+    let before = if dry_run { None } else { ids(&repository).await };
     let pruned = if dry_run { repository.preview_prune(&retention).await } else { repository.prune(&retention).await };
     progress.finish();
+    // Backups are deleted before packs are rewritten, since the target may be full. So a failure can follow a removal.
+    if let (Err(_), Some(before)) = (&pruned, before) {
+        match ids(&repository).await {
+            Some(left) => {
+                before
+                    .difference(&left)
+                    .for_each(|id| output.warn(format_args!("{id} was removed before the failure")));
+            }
+            None => output.warn("backups may have been removed before the failure; check with `blockraft backup ls`"),
+        }
+    }
     let Pruned { removed, kept, freed_bytes, .. } = pruned.map_err(|error| target.failure(&error))?;
     let (verb, freed) = if dry_run { ("would be removed", None) } else { ("removed", Some(freed_bytes)) };
     let lines: String = removed.iter().map(|id| format!("{id}  {verb}\n")).collect();
@@ -65,6 +77,12 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
         }
     }
     Ok(Exit::Done)
+}
+
+/// The ids of all backups, including unreadable ones.
+async fn ids(repository: &Repository) -> Option<BTreeSet<String>> {
+    let Listing { backups, unreadable, .. } = repository.list().await.ok()?;
+    Some(backups.into_iter().map(|backup| backup.id).chain(unreadable.into_iter().map(|(id, _)| id)).collect())
 }
 
 const AFTER_HELP: &str = "\

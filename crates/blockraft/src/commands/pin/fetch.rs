@@ -13,6 +13,7 @@ use blockraft_input::value;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 
+use crate::commands::key::shell_word;
 use crate::commands::pin::outcome::{print_outcome, word_of};
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
@@ -123,7 +124,10 @@ impl Drop for Notice<'_> {
 
 fn advice(options: &PinOptions, owner: Option<&Owner>) -> String {
     let direct = if options.extent == PinExtent::Direct { " --direct" } else { "" };
-    let name = if options.name.is_empty() { String::new() } else { format!(" --name {:?}", options.name) };
+    let name = match options.name.as_str() {
+        "" => " --nameless".to_owned(),
+        name => format!(" --name={}", shell_word(name)),
+    };
     let list = if owner.is_some() { "--long" } else { "CID" };
     let owner = owner.map(|owner| format!(" --owner {owner}")).unwrap_or_default();
     format!(
@@ -180,7 +184,10 @@ mod tests {
 
     #[test]
     fn the_advised_removal_selects_the_pin_of_the_fetch() {
-        assert!(advice(&PinOptions::default(), None).contains("pin rm CID"));
-        assert!(advice(&PinOptions::default(), Some(&"bob".parse().unwrap())).contains("pin rm --owner bob CID"));
+        assert!(advice(&PinOptions::default(), None).contains("pin rm --nameless CID"));
+        assert!(advice(&PinOptions::default().named("a$b"), None).contains("pin rm --name='a$b' CID"));
+        assert!(
+            advice(&PinOptions::default(), Some(&"bob".parse().unwrap())).contains("pin rm --nameless --owner bob CID")
+        );
     }
 }
