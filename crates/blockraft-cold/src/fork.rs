@@ -12,7 +12,7 @@ use blockraft_packs::manifest::{self, Backup};
 use bytes::Bytes;
 
 use crate::error::ColdError;
-use crate::folder::Folder;
+use crate::folder::{Folder, epoch_of};
 
 impl Folder {
     /// The id of the newest state that an adoption would remove, and whose last writes this cluster never had.
@@ -22,13 +22,14 @@ impl Folder {
     /// # Errors
     /// A request to the bucket failed.
     pub async fn later_state(&self, tier: &Tier) -> Result<Option<String>, ColdError> {
-        let notes = self.list(FORKS, |name| manifest::parse_id(name).filter(|id| is_of(id, tier.epoch))).await?;
+        let notes =
+            self.list(FORKS, |name| manifest::parse_id(name).filter(|id| epoch_of(id) == Some(tier.epoch))).await?;
         // Until the leader has written the note, the catalog still has the time.
         let fork = notes.into_keys().next().unwrap_or_else(|| manifest::id(tier.checkpoint_time, tier.epoch.0));
         let later = self.states_after(&fork).await?;
         let chunks = self.list(CATALOGS, chunk::listed_key).await?;
         for ((id, key), length) in later.into_iter().rev() {
-            if tier.former.iter().any(|epoch| is_of(&id, *epoch))
+            if epoch_of(&id).is_some_and(|epoch| tier.former.contains(&epoch))
                 && let Some(bytes) = self.read(&key, 0..length).await?
                 && Backup::decode(&id, &bytes).is_ok_and(|state| state.missing_chunk(&chunks).is_none())
             {
@@ -41,7 +42,7 @@ impl Folder {
     /// Records that `epoch` continues the state that was saved at `time`, if other epochs have later states.
     pub(crate) async fn note_fork(&self, time: u64, epoch: Epoch) -> Result<(), ColdError> {
         let fork = manifest::id(time, epoch.0);
-        if self.states_after(&fork).await?.keys().all(|(id, _)| is_of(id, epoch)) {
+        if self.states_after(&fork).await?.keys().all(|(id, _)| epoch_of(id) == Some(epoch)) {
             return Ok(());
         }
         self.put(&format!("{FORKS}/{fork}"), Bytes::from_static(b"\n")).await
@@ -59,10 +60,6 @@ impl Folder {
         }
         Ok(states)
     }
-}
-
-fn is_of(id: &str, epoch: Epoch) -> bool {
-    id.ends_with(&format!("-{:08x}", epoch.0))
 }
 
 const FORKS: &str = "forks";

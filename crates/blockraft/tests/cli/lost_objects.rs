@@ -126,7 +126,8 @@ fn lose_each_object(node: &LoneNode, target: &str) -> Vec<Option<u64>> {
         fs::rename(&object, &away).unwrap();
         let restored = restore(node, target, &[]);
         let outcome = check(node, target, &states, &restored);
-        outcomes.push(outcome.unwrap_or_else(|why| panic!("without {}: {why}: {}", object.display(), restored.stderr)));
+        assert!(outcome.is_ok(), "without {}: {outcome:?}: {}", object.display(), restored.stderr);
+        outcomes.extend(outcome);
         fs::rename(&away, &object).unwrap();
     }
     outcomes.sort_unstable();
