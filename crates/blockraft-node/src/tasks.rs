@@ -80,6 +80,11 @@ impl Tasks {
         self.running.lock().push(tokio::spawn(self.watch.finite(name, task)));
     }
 
+    /// From now on, only a panic of a task stops the node.
+    pub(crate) fn allow_ends(&self) {
+        self.watch.may_end.cancel();
+    }
+
     pub(crate) fn abort(&self) {
         self.running.lock().drain(..).for_each(|task| task.abort());
     }
@@ -87,7 +92,7 @@ impl Tasks {
 
 impl Drop for Tasks {
     fn drop(&mut self) {
-        self.watch.may_end.cancel();
+        self.allow_ends();
     }
 }
 

@@ -19,11 +19,16 @@ impl Node {
     /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards. So do all
     /// members, for a while, if their quorum ends with this node.
     pub async fn save_to_bucket(&self, patience: Duration) -> bool {
+        // The shutdown begins here. Tasks exit when their writes are refused, and Raft has to outlive them.
+        self.shared.tasks.allow_ends();
         let has_points = self.shared.rows.cluster_version().is_ok_and(|it| ClusterVersion::Upkeep <= it.value);
         if !has_points || self.attached_tier().is_none() {
             return true;
         }
         let saving = async {
+            if self.is_replaced().await {
+                return false;
+            }
             // The node takes writes during the first point, which may have a long queue to pack.
             self.await_point().await;
             self.shared.writer.close_room();
@@ -31,8 +36,9 @@ impl Node {
             self.await_point().await;
             // For the writes that were under way.
             self.await_point().await;
+            true
         };
-        let is_saved = timeout(patience, saving).await.is_ok();
+        let is_saved = timeout(patience, saving).await.unwrap_or(false);
         if !is_saved {
             warn!(advice = ADVICE, "stopping_with_unsaved_writes");
         }

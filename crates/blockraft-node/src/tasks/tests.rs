@@ -39,6 +39,14 @@ async fn expected_ends_stop_nothing() {
 }
 
 #[tokio::test]
+async fn a_task_may_end_while_the_last_restore_point_is_saved() {
+    let node = started().await;
+    assert!(node.save_to_bucket(PATIENCE).await);
+    node.task_watch().endless("refused", async {}).await;
+    assert!(matches!(node.shutdown().await, StopReason::Shutdown));
+}
+
+#[tokio::test]
 async fn a_leader_raises_the_cluster_version_unasked() {
     let node = started().await;
     let driver = &node.shared.driver;
