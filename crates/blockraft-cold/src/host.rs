@@ -57,6 +57,15 @@ pub trait Member: Host {
     /// The members in force, learners included.
     fn members(&self) -> Vec<NodeId>;
 
+    /// Whether this member's catalog may be saved: there is no catalog alarm, or the alarm names only other members and
+    /// this one has passed the recount. This never permits a delete. The default trusts no catalog during an alarm.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    fn has_trusted_catalog(&self) -> Result<bool, RowError> {
+        Ok(!self.rows().is_suspect()?)
+    }
+
     /// Waits until the local catalog has every committed entry.
     async fn catch_up(&self) -> Result<(), ColdError>;
 

@@ -5,7 +5,7 @@
 
 mod control;
 pub(crate) mod reading;
-mod records;
+pub(crate) mod records;
 pub(crate) mod task;
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// All references of comparisons at one moment.
-pub(super) struct Records(BTreeMap<String, Reference>);
+pub(crate) struct Records(BTreeMap<String, Reference>);
 
 #[derive(Clone, Copy)]
 pub(super) struct Round {
@@ -23,7 +23,7 @@ pub(super) struct Round {
 }
 
 impl Records {
-    pub(super) fn read(rows: &CatalogReader<Arc<dyn Table>>) -> Result<AsOf<Self>, RowError> {
+    pub(crate) fn read(rows: &CatalogReader<Arc<dyn Table>>) -> Result<AsOf<Self>, RowError> {
         let AsOf { position, value } = rows.references(AUDIT_REFERENCES, None, LIST_LIMIT_MAX)?;
         let named = value.references.into_iter().map(|(name, reference)| (name.into(), reference));
         Ok(AsOf { position, value: Self(named.collect()) })
@@ -73,6 +73,16 @@ impl Records {
         let mut reporters =
             self.0.keys().filter_map(|name| name.strip_prefix(AUDIT_REFERENCES)?.parse().ok().map(NodeId));
         reporters.find(|node| !members.contains(node)).map(|node| self.change(&report_name(node), None::<()>))
+    }
+
+    /// Whether there is no alarm, or the alarm names only others and `node` has passed a recount since it was raised.
+    pub(crate) fn trusts(&self, node: NodeId) -> bool {
+        match (self.record::<(LogIndex, _)>(AUDIT_ALARM), self.record::<(LogIndex, _)>(&report_name(node))) {
+            (Some((raised, CatalogAlarm::Differs(named))), Some((round, AuditFinding::Read { faults, .. }))) => {
+                raised <= round && faults == Some(0) && !named.contains(&node)
+            }
+            _ => self.alarm().is_none(),
+        }
     }
 
     fn alarm(&self) -> Option<CatalogAlarm> {

@@ -4,7 +4,7 @@ use core::error::Error;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_types::Role;
+use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAudit};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, info};
@@ -23,7 +23,7 @@ pub(crate) fn audit(shared: &Arc<Shared>, work_token: WorkToken) -> impl Future<
     let (ended, shared) = (Arc::clone(&shared.readings.ended), Arc::downgrade(shared));
     async move {
         let (_hook, mut pause) = (hook, IDLE_PAUSE);
-        let mut auditor = Auditor { started: Instant::now(), underflows: 0, wants_recount: false };
+        let mut auditor = Auditor { started: Instant::now(), underflows: 0, wants_recount: false, transferred: None };
         loop {
             let _or_time_is_up = timeout(pause, ended.notified()).await;
             let Some(shared) = shared.upgrade() else { return };
@@ -40,6 +40,8 @@ struct Auditor {
     /// The underflows that were traced.
     underflows: u64,
     wants_recount: bool,
+    /// When this leader last tried to transfer its leadership.
+    transferred: Option<Instant>,
 }
 
 impl Auditor {
@@ -70,6 +72,16 @@ impl Auditor {
         if leads && let Some(leftover) = records.leftover(&members) {
             node.change_audit(leftover).await?;
         }
+        self.transferred = self.transferred.filter(|at| leads && at.elapsed() < TRANSFER_PAUSE);
+        if leads
+            && self.transferred.is_none()
+            && !records.trusts(own)
+            && let Some(to) = trusted_successor(node, &records)
+        {
+            info!(%to, "suspect_leader_began_transfer");
+            node.transfer_leadership(to);
+            self.transferred = Some(Instant::now());
+        }
         let (period, scope) = match self.wants_recount {
             true => (Some(Duration::ZERO), AuditScope::Holds),
             false => (node.scrub_status().policy.period.filter(|_| leads), AuditScope::Digests),
@@ -84,6 +96,15 @@ impl Auditor {
         }
         Ok(if is_awaited(&audit) && age < MINUTE { BUSY_PAUSE } else { IDLE_PAUSE })
     }
+}
+
+/// An up-to-date voter whose catalog is fit for snapshots and restore points, which only a leader makes.
+fn trusted_successor(node: &Node, records: &Records) -> Option<NodeId> {
+    let core = node.shared.driver.status().core;
+    let fit = core.progress.iter().filter(|(id, progress)| {
+        core.membership.is_voter(**id) && core.commit_index <= progress.match_index && records.trusts(**id)
+    });
+    fit.min_by_key(|(_, progress)| progress.silent_ticks).map(|(id, _)| *id)
 }
 
 /// Whether the round after `audit` is due.
@@ -105,6 +126,9 @@ pub(super) fn is_due(audit: &CatalogAudit, period: Duration, age: Duration, upti
 fn is_awaited(audit: &CatalogAudit) -> bool {
     audit.members.iter().any(|(_, finding)| *finding == AuditFinding::Awaited)
 }
+
+/// Writes wait during a leadership transfer, so a failed transfer isn't repeated at once.
+const TRANSFER_PAUSE: Duration = Duration::from_secs(10);
 
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
 const BUSY_PAUSE: Duration = Duration::from_millis(50);

@@ -9,7 +9,7 @@ use blockraft_log::MemoryDisk;
 use blockraft_member::config::{Identity, NodeConfig};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
-use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
+use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, DumpOperation};
 use futures::future::join_all;
 use tokio::time::{Instant, interval};
 
@@ -18,6 +18,7 @@ use crate::audit::task::is_due;
 use crate::gc::sweep::CollectError;
 use crate::node::Node;
 use crate::parts::Parts;
+use crate::read::read_error::ReadError;
 use crate::start::start;
 
 async fn until(holds: impl AsyncFn() -> bool) {
@@ -61,6 +62,33 @@ async fn compare(node: &Node, scope: AuditScope, away: usize) -> Option<CatalogA
     node.catalog_audit().await.unwrap().alarm
 }
 
+async fn serves_backups(node: &Node) -> bool {
+    match node.dump(DumpOperation::Page { dump: 1, number: 0 }).await {
+        Err(ReadError::Storage { .. }) => false,
+        page => page.and(node.dump(DumpOperation::Close { dump: 1 }).await).map(|_| true).unwrap(),
+    }
+}
+
+#[tokio::test]
+async fn a_named_member_neither_leads_nor_serves_backups() {
+    let (nodes, tables, [lose, restore]) = trio().await;
+    let leads = async || {
+        nodes.iter().filter(|node| node.is_leader()).for_each(|node| node.transfer_leadership(NodeId(3)));
+        nodes[2].is_leader()
+    };
+    until(leads).await;
+    tables[2].write(lose).unwrap();
+    assert!(compare(&nodes[0], AuditScope::Digests, 0).await.is_some());
+    assert!(!serves_backups(&nodes[0]).await, "the majority may be wrong until the recount");
+    assert!(compare(&nodes[0], AuditScope::Holds, 0).await.is_some());
+    until(async || nodes[..2].iter().any(Node::is_leader)).await;
+    assert_eq!(join_all(nodes.iter().map(serves_backups)).await, [true, true, false]);
+    tables[2].write(restore).unwrap();
+    assert_eq!(compare(&nodes[0], AuditScope::Holds, 0).await, None);
+    assert!(serves_backups(&nodes[2]).await);
+    join_all(nodes.iter().map(Node::shutdown)).await;
+}
+
 #[tokio::test]
 async fn a_differing_member_stops_the_collection_until_all_members_are_found_equal() {
     let (nodes, tables, [lose, restore]) = trio().await;
@@ -98,6 +126,7 @@ async fn equal_wrong_counts_stop_the_collection_until_they_are_accepted() {
     for scope in [AuditScope::Holds, AuditScope::Digests] {
         assert_eq!(compare(node, scope, 0).await, Some(CatalogAlarm::Miscounted));
     }
+    assert!(!serves_backups(node).await);
     assert!(matches!(node.collect(None, 10).await, Err(CollectError::Suspect)));
     assert_eq!(compare(node, AuditScope::AcceptCounts, 0).await, None);
     assert_eq!(node.collect(None, 10).await.unwrap().blocks, 1);

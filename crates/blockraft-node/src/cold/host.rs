@@ -26,6 +26,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{Instant, sleep};
 
+use crate::audit::records::Records;
 use crate::cold::bucket::now;
 use crate::plane::group_gate::Inputs;
 use crate::plane::log_holds::LogHolds;
@@ -150,6 +151,10 @@ impl Member for ColdHost {
         self.reader.driver.memberships().borrow().membership.members().map(|(node, _)| node).collect()
     }
 
+    fn has_trusted_catalog(&self) -> Result<bool, RowError> {
+        Ok(Records::read(self.rows())?.value.trusts(self.node()))
+    }
+
     async fn catch_up(&self) -> Result<(), ColdError> {
         self.reader.catch_up().await
     }
@@ -196,9 +201,11 @@ impl Member for ColdHost {
         // The scrub has more patience with the peers, but may have asked while one was away.
         self.reader.scrub.send_modify(|scrub| scrub.found_if_room(name));
         let is_listed = self.reader.scrub.borrow().kept.unrepairable.contains(&name);
-        is_listed
+        // With more losses than the scrub can list, asking the peers for each block would delay every restore point.
+        let has_overflowed = self.reader.scrub.borrow().kept.has_overflowed;
+        (is_listed || has_overflowed)
             && self.call(|exchange| exchange.can_repair_from_all()).await.unwrap_or(false)
-            && !self.ask_peers(name, length).await
+            && (has_overflowed || !self.ask_peers(name, length).await)
     }
 
     async fn keep(&self, block: Block) -> Result<(), ColdError> {

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::oneshot;
 
+use crate::audit::records::Records;
 use crate::dump::open::Call;
 use crate::node::Node;
 use crate::read::read_error::ReadError;
@@ -17,13 +18,20 @@ impl Node {
     /// For administrators only: pages have the records of tokens, and blocks may be deleted ones.
     ///
     /// # Errors
-    /// See [`ReadError`].
+    /// See [`ReadError`]. During a [catalog alarm](Self::catalog_audit), a member serves pages only if the alarm names
+    /// other members and its own catalog has passed the recount.
     pub async fn dump(&self, operation: DumpOperation) -> Result<DumpAnswer, ReadError> {
         let (dumps, reader) = (&self.shared.dumps, &self.shared.reader);
         match operation {
             DumpOperation::Page { dump, number } => {
                 if number == 0 {
                     reader.apply_read_index(reader.deadline()).await?;
+                }
+                if !reader.read_aside(Records::read).await?.value.trusts(self.shared.identity.node) {
+                    dumps.close(dump);
+                    return Err(ReadError::Storage { what: "its catalog may be wrong; see `blockraft status`".into() });
+                }
+                if number == 0 {
                     dumps.open(dump)?;
                 }
                 let (answer, page) = oneshot::channel();

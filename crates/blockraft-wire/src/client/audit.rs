@@ -98,7 +98,16 @@ impl fmt::Display for CatalogAlarm {
                  with `blockraft export`; then import it into a new cluster, or let collection go on with `blockraft \
                  scrub --accept-counts`",
             ),
-        }
+        }?;
+        f.write_str(match self {
+            Self::Differs(_) => {
+                ". Until then, nothing is deleted from a bucket, and only the other members make backups, checkpoints \
+                 and restore points, once they have passed `blockraft scrub --holds`"
+            }
+            Self::Undecided | Self::Miscounted => {
+                ". Until then, nothing is deleted from a bucket, and no backup, checkpoint or restore point is made"
+            }
+        })
     }
 }
 

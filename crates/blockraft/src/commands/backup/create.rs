@@ -1,7 +1,8 @@
 //! `blockraft backup create`.
 
-use blockraft_backup::{Created, OnLack};
+use blockraft_backup::{BackupError, Created, OnLack};
 use blockraft_blocks::{Cid, Codec};
+use blockraft_client::GraphError;
 use blockraft_server::backup::ClusterSource;
 use clap::Args;
 use serde_json::json;
@@ -35,7 +36,16 @@ pub(super) async fn run(
     let mut source = ClusterSource::new(client.clone(), connection.config()?.cluster);
     let created = locks.apply(repository).create_with(&mut source, OnLack::GoOn).await;
     progress.finish();
-    let Created { backup, new_blocks, written_bytes, lost, .. } = created.map_err(|error| target.failure(&error))?;
+    let nodes = client.status_all().await;
+    let fault = catalogs::fault(&nodes, &asked::audits(&client, &nodes).await);
+    let Created { backup, new_blocks, written_bytes, lost, .. } = created.map_err(|error| match (&error, &fault) {
+        (BackupError::Source(cause), Some(fault))
+            if matches!(cause.downcast_ref(), Some(GraphError::Unavailable(_))) =>
+        {
+            target.failure(&error).hint(format!("a member whose catalog may be wrong refuses backups; {fault}"))
+        }
+        _ => target.failure(&error),
+    })?;
     if let Err(error) = source.finish(&backup).await {
         output.warn(format_args!("the backup is complete, but metrics may not show it: {}", causes(&error)));
     }
@@ -45,9 +55,8 @@ pub(super) async fn run(
              write; see `blockraft status`",
         );
     }
-    let nodes = client.status_all().await;
-    if let Some(fault) = catalogs::fault(&nodes, &asked::audits(&client, &nodes).await) {
-        output.warn(format_args!("the backup may have a wrong catalog, so keep the earlier ones; {fault}"));
+    if let Some(fault) = fault {
+        output.warn(format_args!("keep the earlier backups until the catalogs agree; {fault}"));
     }
     client.close().await;
     let lost: Vec<String> = lost.into_iter().map(|name| Cid::v1(Codec::RAW, name).to_string()).collect();
