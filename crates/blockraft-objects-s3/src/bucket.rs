@@ -19,7 +19,8 @@ pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<O
     let Access { endpoint, identity, options, region, ca_bundle } = settings.check()?;
     let (url, endpoint) = (url(name, prefix), options.endpoint(endpoint, name)?);
     let base = endpoint.as_str().trim_end_matches('/');
-    let server = Server::new(base.to_owned());
+    let mut server = Server::new(base.to_owned());
+    server.uses_role = matches!(identity, Identity::Role(_));
     let credentials = match identity {
         Identity::Role(role) => role.provider(ca_bundle, RETRY)?,
         Identity::Keys(first) => {

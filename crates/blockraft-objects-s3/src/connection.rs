@@ -18,7 +18,7 @@ use reqwest::{Certificate, Client, ClientBuilder, StatusCode, Url};
 use tokio::time::{Instant, timeout};
 
 use crate::failure::{Server, element, refused, root_cause};
-use crate::{short_body, upload};
+use crate::{listing, short_body, upload};
 
 /// Two clients, since reqwest's limit on a pause in an answer also runs during an upload.
 #[derive(Clone, Debug)]
@@ -104,7 +104,9 @@ impl HttpService for Connection {
         for buffered in [length.min(BUFFERED_BYTES), length] {
             seconds = ANSWER_SECONDS_MAX + buffered / DRAIN_RATE_MIN;
             if let Some(answer) = self.send(request.clone(), Duration::from_secs(seconds)).await {
-                return with_usual_status(answer.inspect(|_| self.server.note_answer())?).await;
+                let response = with_usual_status(answer.inspect(|_| self.server.note_answer())?).await?;
+                let is_page = response.status().is_success() && listing::is_requested(&request);
+                return if is_page { listing::checked(response).await } else { Ok(response) };
             }
             if RETRY_TIME_MAX < start.elapsed() {
                 break;
@@ -124,9 +126,9 @@ async fn with_usual_status(response: HttpResponse) -> Result<HttpResponse, HttpE
     } else if !head.status.is_success() {
         let text = short_body::read(body.bytes_stream()).await?;
         if head.status == StatusCode::BAD_REQUEST
-            && element(&String::from_utf8_lossy(&text), "Code") == Some("RequestTimeout")
+            && element(&String::from_utf8_lossy(&text), "Code").is_some_and(|code| TRANSIENT_CODES.contains(&code))
         {
-            head.status = StatusCode::REQUEST_TIMEOUT;
+            head.status = StatusCode::SERVICE_UNAVAILABLE;
         }
         body = text.into();
     }
@@ -143,6 +145,10 @@ fn certificates(file: &Path) -> Result<Vec<Certificate>, ObjectError> {
         .filter(|certificates| !certificates.is_empty())
         .ok_or_else(|| refused(format!("{name} holds no certificates: name a PEM file in AWS_CA_BUNDLE")))
 }
+
+/// Errors with status 400 that a retry can fix: rate limits, and uploads that were delayed or damaged in transit.
+const TRANSIENT_CODES: [&str; 5] =
+    ["RequestTimeout", "ThrottlingException", "KMS.ThrottlingException", "IncompleteBody", "BadDigest"];
 
 const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);

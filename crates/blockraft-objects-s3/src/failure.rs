@@ -43,6 +43,10 @@ impl Site {
                     Refused,
                     format!("{text}; without s3:ListBucket on the whole bucket, a missing object is denied too"),
                 ),
+                (Refused, _) if server.has_expired_role(error) => {
+                    let text = "the role's credentials expired; if this persists, check the clock (ExpiredToken)";
+                    return ObjectError::outage(say(text));
+                }
                 (Unavailable, text) if server.is_out(error) => return ObjectError::outage(say(&text)),
                 other => other,
             },
@@ -56,11 +60,13 @@ impl Site {
 pub(crate) struct Server {
     endpoint: String,
     has_answered: Arc<AtomicBool>,
+    /// Whether requests are signed with the credentials of a role.
+    pub(crate) uses_role: bool,
 }
 
 impl Server {
     pub(crate) fn new(endpoint: String) -> Self {
-        Self { endpoint, has_answered: Arc::default() }
+        Self { endpoint, has_answered: Arc::default(), uses_role: false }
     }
 
     pub(crate) fn note_answer(&self) {
@@ -86,6 +92,12 @@ impl Server {
         };
         let is_busy = matches!(why.as_str(), "Throttling" | "IDPCommunicationError");
         if is_busy || self.is_out(error) { ObjectError::outage(say(&why)) } else { refused(say(&why)) }
+    }
+
+    /// The library retries with the credentials of its first attempt, but a new request gets fresh ones.
+    fn has_expired_role(&self, error: &(dyn Error + 'static)) -> bool {
+        let code = cause::<RetryError>(error).and_then(|response| element(response.body()?, "Code"));
+        self.uses_role && code == Some("ExpiredToken")
     }
 
     /// An address that has never answered is more likely mistyped.
@@ -199,9 +211,7 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
         (300..=399, _) => (Refused, "the bucket is elsewhere; check the endpoint and AWS_REGION"),
         (401 | 403, _) => (Refused, DENIED),
         (413, _) | (_, "EntityTooLarge") => (Refused, "the upload is too large; raise the limit of server or proxy"),
-        (408 | 409 | 429 | 500.., _) | (_, "RequestTimeout") => {
-            (Unavailable, "the server is busy or failing; try again later")
-        }
+        (408 | 409 | 429 | 500.., _) => (Unavailable, "the server is busy or failing; try again later"),
         _ => (Refused, "the server refuses the request; check that the endpoint is an S3 API, and the bucket's name"),
     };
     (kind, if code.is_empty() { format!("{text} (HTTP {status})") } else { format!("{text} ({code})") })

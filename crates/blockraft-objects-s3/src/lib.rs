@@ -19,6 +19,7 @@ mod connection;
 mod failure;
 mod folder;
 mod keys;
+mod listing;
 mod objects;
 mod options;
 mod role;

@@ -1,4 +1,4 @@
-//! Reads the bodies of errors and of answers to uploads.
+//! Reads the bodies of errors, listings and responses to uploads, up to a limit.
 
 use std::pin::pin;
 
@@ -7,13 +7,17 @@ use futures::{Stream, StreamExt};
 
 /// The beginning of a body, which has the code of an error. The rest stays unread.
 pub(crate) async fn read<E>(pieces: impl Stream<Item = Result<Bytes, E>>) -> Result<Bytes, E> {
+    read_up_to(pieces, BYTES_MAX).await
+}
+
+pub(crate) async fn read_up_to<E>(pieces: impl Stream<Item = Result<Bytes, E>>, limit: usize) -> Result<Bytes, E> {
     let (mut pieces, mut body) = (pin!(pieces), Vec::new());
-    while body.len() < BYTES_MAX
+    while body.len() < limit
         && let Some(piece) = pieces.next().await
     {
         body.extend_from_slice(&piece?);
     }
-    body.truncate(BYTES_MAX);
+    body.truncate(limit);
     Ok(body.into())
 }
 

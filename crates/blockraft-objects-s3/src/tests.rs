@@ -2,6 +2,7 @@
 
 mod mock;
 mod requests;
+mod responses;
 mod roles;
 
 use std::ffi::OsStr;

@@ -57,6 +57,17 @@ async fn a_failure_of_a_role_is_no_answer_of_the_bucket_and_shows_no_secret() {
 }
 
 #[tokio::test]
+async fn an_expired_token_is_an_outage_only_under_a_role() {
+    let (bucket, service) = (Mock::new().await, Mock::new().await);
+    let url = service.url();
+    let role = [("AWS_CREDENTIAL_SOURCE", "container"), ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &url)];
+    let (with_role, with_keys, keys) = (open(&bucket.settings(&role)), bucket.store(), JSON.replace("YEAR", "2200"));
+    let expired = || bucket.answer("400 Bad", "<Code>ExpiredToken</Code>");
+    assert!(tokio::join!(with_role.delete("x"), service.answer("200 OK", &keys), expired()).0.unwrap_err().is_outage());
+    assert!(!tokio::join!(with_keys.delete("x"), expired()).0.unwrap_err().is_outage());
+}
+
+#[tokio::test]
 async fn a_connection_reaches_only_its_own_server() {
     let (own, other) = (Mock::new().await, Mock::new().await);
     let connection = Connection::new(&own.url().parse().unwrap(), Route::Direct, None, Server::new(own.url())).unwrap();
