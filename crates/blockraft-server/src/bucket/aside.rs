@@ -1,6 +1,7 @@
 //! Runs the requests to a bucket on threads of their own: a signature hashes a whole pack on the calling task.
 
 use core::ops::Range;
+use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -16,7 +17,10 @@ use crate::side_threads::SideThreads;
 
 /// Threads that begin with the first work.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Aside(Arc<Mutex<State>>);
+pub(super) struct Aside {
+    state: Arc<Mutex<State>>,
+    was_refused: Arc<AtomicBool>,
+}
 
 #[derive(Debug, Default)]
 enum State {
@@ -42,7 +46,7 @@ impl Aside {
         let failed = |message: String| ObjectError::new(ErrorKind::Unavailable, message);
         let mut task = JoinSet::new();
         {
-            let mut state = self.0.lock();
+            let mut state = self.state.lock();
             if matches!(*state, State::Unused) {
                 let threads = SideThreads::start("bucket", WORKERS);
                 *state = State::Running(threads.map_err(|error| failed(format!("starting threads: {error}")))?);
@@ -52,15 +56,24 @@ impl Aside {
             }
         }
         match task.join_next().await {
-            Some(Ok(done)) => done,
+            Some(Ok(done)) => done.inspect_err(|error| self.note(error)),
             Some(Err(error)) if error.is_panic() => Err(failed(format!("a request to the bucket failed: {error}"))),
             Some(Err(_)) | None => Err(failed("the server is stopping".to_owned())),
         }
     }
 
+    /// Whether a request was refused since the last call.
+    pub(super) fn take_refusal(&self) -> bool {
+        self.was_refused.swap(false, Ordering::Relaxed)
+    }
+
+    fn note(&self, error: &ObjectError) {
+        self.was_refused.fetch_or(error.kind() == ErrorKind::Refused, Ordering::Relaxed);
+    }
+
     /// Ends the threads for good.
     pub(super) async fn stop(&self) {
-        let state = core::mem::replace(&mut *self.0.lock(), State::Stopped);
+        let state = core::mem::replace(&mut *self.state.lock(), State::Stopped);
         if let State::Running(threads) = state {
             threads.stop().await;
         }
@@ -106,7 +119,8 @@ impl ObjectStore for AsideStore {
             let aside = aside.clone();
             async move { aside.run(async move { Ok(pages.next().await.map(|page| (page, pages))) }).await }
         });
-        pages.map_ok(stream::iter).try_flatten().boxed()
+        let aside = self.aside.clone();
+        pages.map_ok(stream::iter).try_flatten().inspect_err(move |error| aside.note(error)).boxed()
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {

@@ -18,21 +18,24 @@ use crate::location;
 /// The file is missing or malformed.
 pub fn s3_settings(file: &Path) -> Result<S3Settings, ObjectError> {
     let found = file.metadata().map_err(|error| format!("{}: {error}", file.display()));
-    let settings = found.and_then(|_| settings(file, |name| std::env::var(name).ok()));
+    let read = found.and_then(|_| KeyFile::read(file));
+    let settings = read.map(|first| settings(file, first, |name| std::env::var(name).ok()));
     settings.map_err(|message| ObjectError::new(ErrorKind::Refused, message))
 }
 
+/// The settings in `first`, which was read from `path`.
 pub(crate) fn settings(
     path: &Path,
+    first: KeyFile,
     environment: impl Fn(&str) -> Option<String> + Send + Sync + RefUnwindSafe + 'static,
-) -> Result<S3Settings, String> {
+) -> S3Settings {
     let of = move |file: KeyFile| S3Settings::from_variables(|name| file.over(name, &environment));
-    let (first, path) = (of(KeyFile::read(path)?), path.to_owned());
-    Ok(first.renewing_keys(move || {
+    let (first, path) = (of(first), path.to_owned());
+    first.renewing_keys(move || {
         // A pipe can be read only once. A file that is empty for a moment mustn't bring in the environment's keys.
         let file = path.is_file().then(|| KeyFile::read(&path))?.ok()?;
         file.0.contains_key("AWS_ACCESS_KEY_ID").then(|| of(file))
-    }))
+    })
 }
 
 /// The variables of a file, which may be missing.
@@ -73,6 +76,11 @@ impl KeyFile {
     pub(crate) fn over(&self, name: &str, environment: impl Fn(&str) -> Option<String>) -> Option<String> {
         let group = GROUPS.iter().find(|group| group.contains(&name))?;
         if group.iter().any(|other| self.0.contains_key(other)) { self.0.get(name).cloned() } else { environment(name) }
+    }
+
+    /// The values of all variables, to detect a change.
+    pub(crate) fn values(&self, environment: impl Fn(&str) -> Option<String>) -> Vec<Option<String>> {
+        GROUPS.into_iter().flatten().map(|name| self.over(name, &environment)).collect()
     }
 
     fn parse(text: &str) -> Result<Self, String> {

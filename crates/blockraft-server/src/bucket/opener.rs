@@ -1,5 +1,6 @@
 //! Opens S3 buckets and folders, with the keys of a node.
 
+use std::fmt;
 use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
@@ -8,6 +9,7 @@ use async_trait::async_trait;
 use blockraft_node::BucketOpener;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_objects_s3::{S3Settings, Target};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::bucket::aside::{Aside, AsideStore};
@@ -19,11 +21,31 @@ pub(crate) struct DefaultOpener {
     data_dir: PathBuf,
     aside: Aside,
     warned: Arc<Once>,
+    last: Arc<Mutex<Option<OpenBucket>>>,
+}
+
+/// Reused until a variable changes or a request is refused. The store has the credentials of a role, whose service may
+/// be down for longer than the bucket.
+struct OpenBucket {
+    target: Target,
+    variables: Vec<Option<String>>,
+    store: Arc<dyn ObjectStore>,
+}
+
+impl fmt::Debug for OpenBucket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OpenBucket").field("target", &self.target).finish_non_exhaustive()
+    }
 }
 
 impl DefaultOpener {
     pub(crate) fn new(data_dir: &Path) -> Self {
-        Self { data_dir: data_dir.to_owned(), aside: Aside::default(), warned: Arc::new(Once::new()) }
+        Self {
+            data_dir: data_dir.to_owned(),
+            aside: Aside::default(),
+            warned: Arc::new(Once::new()),
+            last: Arc::default(),
+        }
     }
 
     /// Ends all requests and the threads.
@@ -48,7 +70,15 @@ impl DefaultOpener {
         if let Some(advice) = warning {
             self.warned.call_once(|| warn!(advice, "bucket_key_file_ignored"));
         }
-        match target.open(&key_file::settings(&path, environment).map_err(refused)?) {
+        let file = KeyFile::read(&path).map_err(refused)?;
+        let (variables, was_refused) = (file.values(&environment), self.aside.take_refusal());
+        let last =
+            self.last.lock().take().filter(|it| !was_refused && it.target == target && it.variables == variables);
+        match last.map_or_else(|| target.open(&key_file::settings(&path, file, environment)), |last| Ok(last.store)) {
+            Ok(store) if target.is_bucket() => {
+                *self.last.lock() = Some(OpenBucket { target, variables, store: Arc::clone(&store) });
+                Ok(store)
+            }
             Err(error) if target.is_bucket() => Err(ObjectError::new(
                 error.kind(),
                 format!("{error}, with all keys in the environment or in {}", path.display()),

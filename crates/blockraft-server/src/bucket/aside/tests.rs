@@ -13,7 +13,7 @@ use super::{Aside, AsideStore, PAGE_OBJECTS_MAX, State};
 #[tokio::test]
 async fn the_threads_begin_with_the_first_work_and_a_dropped_request_ends() {
     let aside = Aside::default();
-    assert!(matches!(*aside.0.lock(), State::Unused));
+    assert!(matches!(*aside.state.lock(), State::Unused));
     let ((begin, begun), (alive, ended)) = (oneshot::channel(), oneshot::channel::<()>());
     let endless = aside.run::<()>(async move {
         let _alive = alive;

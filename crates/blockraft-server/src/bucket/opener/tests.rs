@@ -1,8 +1,10 @@
 //! Tests of the default opener. None sends a request.
 
 use std::fs;
+use std::sync::Arc;
 
 use blockraft_node::BucketOpener;
+use blockraft_objects::{ErrorKind, ObjectError};
 
 use super::DefaultOpener;
 use crate::bucket::key_file::KEY_FILE;
@@ -39,4 +41,22 @@ fn each_opening_reads_the_file_and_missing_variables_name_both_places() {
     fs::write(&file, "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret").unwrap();
     assert!(opener.open_here("s3://bucket", environment).is_ok());
     assert!(opener.open_here("s3://bucket", |_| None).is_err());
+}
+
+#[tokio::test]
+async fn a_bucket_keeps_its_credentials_until_they_are_changed_or_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let opener = DefaultOpener::new(folder.path());
+    let open = |secret: &str| {
+        let text = format!("AWS_ENDPOINT_URL=http://127.0.0.1:1\nAWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY={secret}");
+        fs::write(folder.path().join(KEY_FILE), text).unwrap();
+        opener.open_here("s3://bucket", |_| None).unwrap()
+    };
+    for (kind, is_kept) in [(ErrorKind::Unavailable, true), (ErrorKind::Refused, false)] {
+        let before = open("hush");
+        opener.aside.run(async move { Err::<(), _>(ObjectError::new(kind, "failed")) }).await.unwrap_err();
+        assert_eq!(Arc::ptr_eq(&before, &open("hush")), is_kept);
+    }
+    assert!(!Arc::ptr_eq(&open("other"), &open("hush")));
+    assert!(!format!("{opener:?}").contains("hush"));
 }
