@@ -71,6 +71,7 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
 }
 
 /// A background error must remain an error (no silent resume), and data in memory and in table files carries checksums.
+/// The resume count doesn't apply to a full disk, from which RocksDB may recover by itself.
 ///
 /// `track_and_verify_wals` must stay off. That check compares the bytes written to a file with the file's length, which
 /// is greater for a file that release 0.1.0 recycled, and then drops all later files. The manifest, the

@@ -21,8 +21,11 @@ pub struct Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackgroundErrors {
     /// No write succeeds until the table is reopened, as after a failed sync.
+    ///
+    /// A full disk is an exception: RocksDB may resume by itself once there is free space. To make that error final
+    /// too, stop using the table after its first failed write.
     Final,
-    /// RocksDB retries when possible, for example after a full disk.
+    /// RocksDB also resumes after other I/O errors that it considers retryable.
     Resumed,
 }
 
