@@ -322,11 +322,7 @@ async fn a_cluster_that_was_restored_without_many_blocks_saves_its_later_writes(
     let new = Original { folder: status.folder.into(), ..original };
     let again = new.restore("again", RestoreOptions { bucket: None, ..lossy }).await.unwrap();
     assert_eq!(again.lack.blocks, lost);
-    // After a restore to a disk, the lost blocks enter the queue of a new bucket.
     let server = builder(&new.path("again")).start().await.unwrap();
-    hurry(&server);
-    attach(&server, &new.path("bucket")).await;
-    checkpoint(&server).await;
     assert_has(&server, blocks(40..42)).await;
     stop([server]).await;
 }
