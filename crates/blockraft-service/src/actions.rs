@@ -178,7 +178,7 @@ const fn bucket(operation: &BucketOperation) -> Action<'_> {
         BucketOperation::Detach => audited("bucket/detach", Object::None),
         BucketOperation::Checkpoint => audited("bucket/checkpoint", Object::None),
         BucketOperation::Purge => audited("bucket/purge", Object::None),
-        BucketOperation::Adopt => audited("bucket/adopt", Object::None),
+        BucketOperation::Adopt | BucketOperation::AdoptIfNewest => audited("bucket/adopt", Object::None),
         BucketOperation::Move(_) | BucketOperation::MoveAcceptingLoss(_) => audited("bucket/move", Object::None),
         BucketOperation::Status => plain("bucket/status"),
         _ => UNKNOWN,

@@ -78,6 +78,17 @@ pub enum BucketError {
         /// The bucket in use.
         address: String,
     },
+    /// An adoption would remove a state with writes that this cluster never had.
+    #[error(
+        "nothing was changed, because the old cluster saved a later state, which an adoption removes. To keep its writes, \
+         first run `blockraft backup restore {folder} --id {id} --data NEW`. To remove it, add --discard-later-state"
+    )]
+    LaterState {
+        /// The cluster's prefix.
+        folder: String,
+        /// The newest such checkpoint or restore point.
+        id: String,
+    },
 }
 
 impl Node {
@@ -129,6 +140,11 @@ impl Node {
             (BucketOperation::Checkpoint, _) => (attached?.id, ColdChange::WantCheckpoint),
             (BucketOperation::Purge, Some(tier)) if !tier.former.is_empty() => return Err(BucketError::AwaitsAdoption),
             (BucketOperation::Purge, _) => (attached?.id, ColdChange::WantPurge),
+            (BucketOperation::AdoptIfNewest, _) => {
+                let tier = attached?;
+                self.refuse_later_state(tier).await?;
+                (tier.id, ColdChange::Adopt)
+            }
             (BucketOperation::Adopt, _) => (attached?.id, ColdChange::Adopt),
             (operation, _) => return Err(unavailable(format!("this node doesn't know the request {operation:?}"))),
         };
@@ -137,6 +153,22 @@ impl Node {
             self.update_move_notice().await;
         }
         Ok(self.bucket_status())
+    }
+
+    fn refuse_later_state<'a>(&'a self, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            if tier.former.is_empty() {
+                return Ok(());
+            }
+            let later = async { self.shared.reader.bucket.folder(tier).await?.later_state(tier).await };
+            match later.await {
+                Ok(None) => Ok(()),
+                Ok(Some(id)) => Err(BucketError::LaterState { folder: self.bucket_status().folder, id }),
+                Err(error) => {
+                    Err(BucketError::Unusable { node: self.shared.identity.node, trouble: error.to_string() })
+                }
+            }
+        })
     }
 
     fn attach(&self, address: String, in_use: Option<Tier>) -> BoxFuture<'_, Result<(), BucketError>> {

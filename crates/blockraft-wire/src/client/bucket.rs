@@ -29,6 +29,9 @@ pub enum BucketOperation {
     /// As [`Move`](Self::Move), after the loss of the bucket: the destination may be empty, or lack any object that can't
     /// be read from the old bucket. Missing packs are marked as damaged. Also cancels a detachment.
     MoveAcceptingLoss(String),
+    /// As [`Adopt`](Self::Adopt), but fails if the old cluster saved a later state than the one that this cluster began
+    /// with.
+    AdoptIfNewest,
 }
 
 /// Whether a cluster uses a bucket.

@@ -7,7 +7,7 @@ mod work;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::Cid;
-use blockraft_client::{BucketOperation, Client, Consistency};
+use blockraft_client::{BucketError, BucketOperation, Client, Consistency};
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -79,6 +79,9 @@ pub(crate) struct AdoptArguments {
     /// Confirm that the lost members will never run again, and that blocks known only to them may be deleted
     #[arg(long)]
     accept_data_loss: bool,
+    /// Adopt even if the old cluster saved a later state than the one that this cluster began with. That state is deleted
+    #[arg(long)]
+    discard_later_state: bool,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -123,10 +126,18 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
             Work::Purge.run(client, &work, output).await
         }
         BucketCommand::Detach(arguments) => Work::Detach.run(client, &arguments, output).await,
-        BucketCommand::Adopt(_) => {
+        BucketCommand::Adopt(AdoptArguments { discard_later_state, .. }) => {
             let attempt = "adopting the bucket's objects";
             let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
-            let (_, status) = ask(client, attempt, &BucketOperation::Adopt).await?;
+            let operation = if discard_later_state { BucketOperation::Adopt } else { BucketOperation::AdoptIfNewest };
+            let (_, status) = match client.bucket(&operation).await {
+                Err(BucketError::OldRelease { node }) => {
+                    output
+                        .warn(format_args!("node {node} runs an older release, which doesn't check for later states"));
+                    ask(client, attempt, &BucketOperation::Adopt).await?
+                }
+                adopted => adopted.map_err(|error| request::failure(attempt, &error))?,
+            };
             let outcome = if before.awaits_adoption { "adopted" } else { "nothing to adopt" };
             output.line(outcome, || json!({ "outcome": outcome, "folder": status.folder }))
         }
@@ -145,9 +156,9 @@ async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output)
     let (_, status) = ask(client, attempt, &operation(target)).await?;
     if accept_data_loss {
         output.warn(format_args!(
-            "packs found missing or damaged so far: {} of {}. The leader uploads the blocks that members still have; \
+            "packs found missing or damaged so far: {}. The leader uploads the blocks that members still have; \
              follow it with `blockraft bucket status`. `blockraft scrub` lists the lost blocks and their pins",
-            status.damaged_packs, before.packs
+            status.damaged_packs
         ));
     } else if status.folder == before.folder {
         output.warn(

@@ -157,6 +157,7 @@ fn a_promotion_says_that_it_waits_for_the_bucket() {
 fn an_adoption_needs_a_confirmation() {
     let mut trio = Trio::start();
     trio.done(&["bucket", "attach", &new_bucket(trio.folder())]);
+    trio.done(&["bucket", "checkpoint"]);
     trio.done(&["bucket", "status", "--node", "1"]);
     (1..=3).for_each(|node| trio.kill(node));
     trio.done(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);

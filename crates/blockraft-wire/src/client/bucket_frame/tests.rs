@@ -68,6 +68,7 @@ fn requests_have_golden_bytes() {
         (BucketOperation::Adopt, &[5]),
         (BucketOperation::Move("/b".to_owned()), &[6, 2, b'/', b'b']),
         (BucketOperation::MoveAcceptingLoss("/b".to_owned()), &[7, 2, b'/', b'b']),
+        (BucketOperation::AdoptIfNewest, &[8]),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [&[0, 0, 15], golden].concat());

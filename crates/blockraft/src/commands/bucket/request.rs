@@ -20,18 +20,19 @@ pub(super) async fn ask(
             .bucket(&BucketOperation::Status)
             .await
             .is_ok_and(|(_, status)| matches!(status.phase, BucketPhase::Attached | BucketPhase::Detaching));
-    asked.map_err(|error| {
-        let (exit, hint) = match &error {
-            BucketError::Unavailable(unavailable) => (of_unavailable(unavailable), None),
-            BucketError::Unknown { .. } => (Exit::Unknown, Some("it is safe to run the command again")),
-            BucketError::Refused { reason: GiveUpReason::Forbidden, .. } => (
-                Exit::Failed,
-                Some("only the client `admin` may do this; pass its credentials directory with --client"),
-            ),
-            _ => (Exit::Failed, may_be_lost.then_some(LOST_BUCKET)),
-        };
-        Failure { exit, message: format!("{attempt}: {}", escaped(&error)), hint: hint.map(str::to_owned) }
-    })
+    asked.map_err(|error| failure(attempt, &error)).map_err(|it| if may_be_lost { it.hint(LOST_BUCKET) } else { it })
+}
+
+pub(super) fn failure(attempt: &str, error: &BucketError) -> Failure {
+    let (exit, hint) = match error {
+        BucketError::Unavailable(unavailable) => (of_unavailable(unavailable), None),
+        BucketError::Unknown { .. } => (Exit::Unknown, Some("it is safe to run the command again")),
+        BucketError::Refused { reason: GiveUpReason::Forbidden, .. } => {
+            (Exit::Failed, Some("only the client `admin` may do this; pass its credentials directory with --client"))
+        }
+        _ => (Exit::Failed, None),
+    };
+    Failure { exit, message: format!("{attempt}: {}", escaped(error)), hint: hint.map(str::to_owned) }
 }
 
 pub(super) const LOST_BUCKET: &str = "only if the current bucket is permanently lost: `blockraft bucket move TARGET \
