@@ -72,7 +72,7 @@ impl Owners {
     /// Makes the pins that nobody renews due again, after the operator has extended them.
     pub(super) fn end_grace_period(&self, site: &Site) -> Result<()> {
         for Pin { owner, name, cid } in self.pins.iter().filter(|pin| pin.name == LAPSED) {
-            site.run(&format!("blockraft pin expire 3s {cid} --owner {owner} --name {name}"))?;
+            site.run(&format!("blockraft pin expire 5s {cid} --owner {owner} --name {name}"))?;
         }
         Ok(())
     }
