@@ -78,11 +78,18 @@ pub(crate) async fn unused_chunks(tier: &Tier, folder: &Folder) -> Result<Vec<St
     let old = |name: &str| Some((own_id(tier, name).filter(|id| *id < base)?, format!("{CATALOGS}/{name}")));
     let mut chunks = folder.list(CATALOGS, old).await?;
     let manifests = folder.list(MANIFESTS, manifest::parse_id).await?;
-    for checkpoint in &tier.checkpoints {
-        if chunks.is_empty() || checkpoint.epoch != tier.epoch || checkpoint.state == CheckpointState::Dropped {
-            continue;
+    // A manifest without a record waits for the removal delay, and keeps its chunks until then.
+    let mut kept: BTreeSet<String> = manifests.keys().filter_map(|name| own_id(tier, name)).collect();
+    for checkpoint in tier.checkpoints.iter().filter(|it| it.epoch == tier.epoch) {
+        match checkpoint.state {
+            CheckpointState::Dropped => kept.remove(&checkpoint_id(checkpoint)),
+            _ => kept.insert(checkpoint_id(checkpoint)),
+        };
+    }
+    for own in kept {
+        if chunks.is_empty() {
+            break;
         }
-        let own = checkpoint_id(checkpoint);
         let backup = read_manifest(folder, MANIFESTS, &own, manifests.get(&own).copied().unwrap_or(0)).await?;
         let layers: Option<BTreeSet<String>> = backup.map(|it| it.layers().into_iter().map(|it| it.id).collect());
         // Without the manifest, any earlier chunk may be a layer.

@@ -134,14 +134,17 @@ async fn remove_orphans(
         orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
     }
     let delay = if cause == Cause::Purge { Duration::ZERO } else { round.policy.removal_delay };
-    let Some(due) = round.work.orphans.lock().due(orphans, round.host.now(), delay) else { return Ok(()) };
-    let (orphans, mut refusals) = ([unused_chunks(&round.tier, folder).await?, due].concat(), Refusals::default());
+    let Some(orphans) = round.work.orphans.lock().due(orphans, round.host.now(), delay) else { return Ok(()) };
+    let mut refusals = Refusals::default();
     // Manifests go first, and one that stays keeps the rest.
     for key in orphans.iter().rev() {
         let delete = guard.delete(key);
         if key.starts_with(MANIFESTS) { delete.await } else { refusals.attempt(delete).await }?;
     }
     round.work.orphans.lock().cleared_epochs = round.tier.adopted.len();
+    for key in unused_chunks(&round.tier, folder).await? {
+        refusals.attempt(guard.delete(&key)).await?;
+    }
     refusals.end()?;
     if !orphans.is_empty() {
         info!(objects = orphans.len(), "removed_orphans");
