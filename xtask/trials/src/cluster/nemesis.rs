@@ -195,7 +195,8 @@ impl Nemesis {
             // Beside other faults, failed writes aren't the cost of a step.
             Fault::Members => operator::step(course, stage, &mut Chronicle::default())?,
             Fault::OldDisk => {
-                world().and_then(|_| operator::perform(Step::ReplaceWiped, course, stage, &mut Chronicle::default()))?
+                world()?;
+                operator::perform(Step::ReplaceWiped, course, stage, &mut Chronicle::default())?;
             }
             Fault::OldCluster => disasters::run_old_cluster(world()?, &mut stage.members, outcome)?,
             Fault::LostObject => disasters::lose_objects(world()?)?,
