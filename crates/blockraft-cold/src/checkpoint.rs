@@ -1,20 +1,22 @@
 //! The leader stores checkpoints, and removes old ones. A checkpoint is a backup that shares the cluster's packs.
 
-use std::collections::BTreeMap;
+mod survey;
 
 use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, HistoryChange, Phase, Stamp};
 use blockraft_objects::ErrorKind;
 use blockraft_packs::chunk;
-use blockraft_packs::layout::{CATALOGS, MANIFESTS};
+use blockraft_packs::layout::CATALOGS;
 use blockraft_packs::manifest::{self, Backup};
 use bytes::Bytes;
 use tracing::{info, warn};
 
+use crate::checkpoint::survey::Survey;
 use crate::draft::Draft;
 use crate::error::{ColdError, Refusals};
 use crate::folder::checkpoint_id;
-use crate::parents::{Parents, find_manifest};
+use crate::guard::DeleteGuard;
+use crate::parents::Parents;
 use crate::point::{self, PointTimer};
 use crate::work::{IDLE, Pause, Round};
 
@@ -22,25 +24,21 @@ use crate::work::{IDLE, Pause, Round};
 pub(crate) struct Checkpointer {
     /// The newest checkpoint, and its time, or the earlier time at which this leader saw it: clocks may differ.
     newest: Option<(Stamp, u64)>,
-    /// Whether published checkpoints lack lost blocks, as far as their manifests are known.
-    has_gaps: BTreeMap<Stamp, bool>,
+    survey: Survey,
+    /// Periodic checkpoints pause while none can be removed, or they would use up the catalog's limit.
+    is_removal_blocked: bool,
     parents: Parents,
     points: PointTimer,
 }
 
 impl Checkpointer {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
-        // Copies of a wrong catalog mustn't displace the sound ones.
-        round.trust_catalog()?;
+        trust_own_catalog(round)?;
         if round.tier.history.is_none() && ClusterVersion::Upkeep <= round.host.rows().cluster_version()?.value {
             return point::change(round, HistoryChange::Keep).await.map(|_| 0);
         }
-        let mut refusals = Refusals::default();
-        for old in round.tier.checkpoints.iter().filter(|checkpoint| is_dispensable(round, checkpoint)) {
-            if !self.is_last_without_gaps(round, old).await? {
-                refusals.attempt(remove(round, old)).await?;
-            }
-        }
+        self.survey.refresh(round, &mut self.parents.chunks).await?;
+        let refusals = self.remove_old(round).await?;
         let now = round.host.seconds();
         self.newest = round.tier.published().next_back().map(|newest| {
             let known = self.newest.filter(|(begun, _)| *begun == newest.begun);
@@ -50,16 +48,46 @@ impl Checkpointer {
         refusals.end().and(stored)
     }
 
+    async fn remove_old(&mut self, round: &Round<'_>) -> Result<Refusals, ColdError> {
+        let mut refusals = Refusals::default();
+        let is_old = |it: &&Checkpoint| is_dispensable(round, it) && !self.survey.keeps(round, it.begun);
+        let old: Vec<_> = round.tier.checkpoints.iter().filter(is_old).collect();
+        // Other tasks report an alarm and a shared prefix. The backoff after an error here would delay restore points.
+        self.is_removal_blocked = round.host.rows().is_suspect()?;
+        if old.is_empty() || self.is_removal_blocked {
+            return Ok(refusals);
+        }
+        let guard = round.delete_guard().await;
+        self.is_removal_blocked = guard.is_err();
+        let guard = match guard {
+            Err(ColdError::Shared { .. }) => return Ok(refusals),
+            guard => guard?,
+        };
+        for checkpoint in old {
+            refusals.attempt(remove(round, &guard, checkpoint)).await?;
+        }
+        Ok(refusals)
+    }
+
     /// Stores a checkpoint or a restore point, if one is due. `age` has the seconds since the newest checkpoint.
     async fn store(&mut self, round: &Round<'_>, age: u64) -> Result<Pause, ColdError> {
         if round.tier.backfill != Backfill::Done || round.tier.is_in_doubt {
             return Ok(IDLE);
         }
-        if !is_due(round, age) && self.keep_points_up(round).await? {
+        if let Some(key) = &self.survey.damage {
+            // The successor of a replaced cluster may have removed the state.
+            round.allow_saving().await?;
+            let trouble = format!("{key} is missing or damaged, so the newest saved state is being replaced");
+            round.work.gauge.note(CHORE, Some(trouble));
+            // The request shows in every member's status until a checkpoint succeeds.
+            if round.tier.published().any(|it| round.tier.checkpoint_wanted <= it.begun) {
+                round.change(ColdChange::WantCheckpoint).await?;
+            }
+        }
+        if !self.is_due(round, age) && self.keep_points_up(round).await? {
             return Ok(IDLE);
         }
         let (begun, backup) = self.create(round).await?;
-        self.has_gaps.insert(begun, 0 < backup.lost_blocks);
         if round.tier.history.is_some() {
             point::share(round, begun, self.parents.checkpoint.insert(backup)).await?;
         }
@@ -69,7 +97,7 @@ impl Checkpointer {
     /// Stores a restore point, if one is due. False if the point has nothing to build on.
     async fn keep_points_up(&mut self, round: &Round<'_>) -> Result<bool, ColdError> {
         if self.points.is_due(round) {
-            round.trust_catalog()?;
+            trust_own_catalog(round)?;
             let Some(parent) = self.parents.of_point(round).await? else { return Ok(false) };
             self.parents.point = Some(point::create(round, &parent).await?);
         }
@@ -78,7 +106,9 @@ impl Checkpointer {
 
     async fn create(&mut self, round: &Round<'_>) -> Result<(Stamp, Backup), ColdError> {
         let mut folder = round.folder().await?;
-        let parent = self.parents.of_checkpoint(round).await?;
+        let is_full = self.survey.lacks_dump(round) || self.survey.has_old_spare(round);
+        let parent = if is_full { None } else { self.parents.of_checkpoint(round).await? };
+        round.allow_saving().await?;
         let turn = round.work.queue_turn.lock().await;
         let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
         let (tier, _) = round.tier_now()?;
@@ -119,33 +149,30 @@ impl Checkpointer {
         }
         let now = round.work.round(&[Phase::Attached])?.ok_or(ColdError::Outdated)?;
         let failure = self.keep_points_up(&now).await.err();
-        round.work.gauge.note(CHORE, failure.map(|error| error.to_string()));
+        if failure.is_some() || self.survey.damage.is_none() {
+            round.work.gauge.note(CHORE, failure.map(|error| error.to_string()));
+        }
         Ok(())
     }
 
-    /// Whether `old` is the last state from before a loss of blocks. Only a purge removes that checkpoint.
-    async fn is_last_without_gaps(&mut self, round: &Round<'_>, old: &Checkpoint) -> Result<bool, ColdError> {
+    /// `age` has the seconds since the newest checkpoint.
+    fn is_due(&self, round: &Round<'_>, age: u64) -> bool {
         let tier = &round.tier;
-        self.has_gaps.retain(|begun, _| tier.published().any(|other| other.begun == *begun));
-        if old.state != CheckpointState::Published || tier.purged < tier.purge_wanted {
-            return Ok(false);
-        }
-        for checkpoint in tier.published().rev() {
-            let has_gaps = match self.has_gaps.get(&checkpoint.begun) {
-                Some(known) => *known,
-                None => read_manifest(round, checkpoint).await?.is_some_and(|backup| 0 < backup.lost_blocks),
-            };
-            self.has_gaps.insert(checkpoint.begun, has_gaps);
-            if !has_gaps {
-                return Ok(checkpoint.begun == old.begun);
-            }
-        }
-        Ok(false)
+        let Some(newest) = tier.published().next_back() else {
+            // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
+            let is_short = tier.queued.bytes <= FIRST_PACKS_MAX * round.policy.full_pack_bytes();
+            return Stamp::ZERO < tier.checkpoint_wanted || is_short;
+        };
+        let is_periodic = round.policy.checkpoint_interval.as_secs() <= age
+            && self.survey.has_outdated(round)
+            && !self.is_removal_blocked;
+        is_periodic || newest.begun < tier.checkpoint_wanted || self.survey.lacks_dump(round)
     }
 }
 
-async fn read_manifest(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<Option<Backup>, ColdError> {
-    find_manifest(&round.folder().await?, MANIFESTS, &checkpoint_id(checkpoint)).await
+/// Fails unless this member's catalog may be saved: a copy of a wrong catalog must not become the newest state.
+fn trust_own_catalog(round: &Round<'_>) -> Result<(), ColdError> {
+    if round.member.has_trusted_catalog()? { Ok(()) } else { round.trust_catalog() }
 }
 
 /// Whether the checkpoint was given up, or has enough successors.
@@ -158,32 +185,18 @@ fn is_dispensable(round: &Round<'_>, checkpoint: &Checkpoint) -> bool {
     }
 }
 
-/// `age` has the seconds since the newest checkpoint.
-fn is_due(round: &Round<'_>, age: u64) -> bool {
-    let tier = &round.tier;
-    let Some((oldest, newest)) = tier.published().next().zip(tier.published().next_back()) else {
-        // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
-        return Stamp::ZERO < tier.checkpoint_wanted
-            || tier.queued.bytes <= FIRST_PACKS_MAX * round.policy.full_pack_bytes();
-    };
-    // An old checkpoint holds deleted blocks, so a cluster at rest goes on until all checkpoints are alike.
-    let is_outdated = oldest.begun < tier.changed;
-    let interval = round.policy.checkpoint_interval.as_secs();
-    newest.begun < tier.checkpoint_wanted || is_outdated && interval <= age
-}
-
-async fn remove(round: &Round<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
+async fn remove(round: &Round<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
     round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
     if round.tier.owns(checkpoint.epoch) {
         let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
-        folder.delete(&manifest::key(&id)).await?;
+        guard.delete(&manifest::key(&id)).await?;
         let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
         // Later states may build on a checkpoint that was ever complete.
         let (tier, _) = round.tier_now()?;
         let was_open = |other: &Checkpoint| other.begun == checkpoint.begun && other.through == Stamp(u64::MAX);
         if tier.history.is_none() || tier.checkpoints.iter().any(was_open) {
             for number in folder.list(CATALOGS, number).await?.into_keys() {
-                folder.delete(&chunk::key(&id, number)).await?;
+                guard.delete(&chunk::key(&id, number)).await?;
             }
         }
     }

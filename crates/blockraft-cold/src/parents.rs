@@ -3,9 +3,13 @@
 //! A checkpoint builds on the last checkpoint, and a point on the last point, so chains stay short. Each falls back on the
 //! other kind: the journal of a member that took a snapshot may not reach the last checkpoint.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_objects::ErrorKind;
 use blockraft_packs::chunk;
 use blockraft_packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use blockraft_packs::manifest::{self, Backup, Layer};
+use tracing::warn;
 
 use crate::error::ColdError;
 use crate::folder::{Folder, checkpoint_id};
@@ -15,6 +19,7 @@ use crate::work::Round;
 #[derive(Debug, Default)]
 pub(crate) struct Parents {
     pub(crate) checkpoint: Option<Backup>,
+    pub(crate) chunks: Chunks,
     pub(crate) point: Option<Backup>,
 }
 
@@ -23,14 +28,17 @@ impl Parents {
     pub(crate) async fn of_checkpoint(&mut self, round: &Round<'_>) -> Result<Option<Backup>, ColdError> {
         let candidates = self.candidates(round).await?.map(|parent| parent.filter(|it| !is_outgrown(round, it)));
         let Some(parent) = first_in_journal(round, candidates).await? else { return Ok(None) };
-        Ok(is_sound(round, &parent).await?.then_some(parent))
+        self.chunks.hash_sample(round, &[&parent]).await?;
+        self.chunks.if_intact(round, parent).await
     }
 
     /// `None` if a checkpoint has to come first.
     pub(crate) async fn of_point(&mut self, round: &Round<'_>) -> Result<Option<Backup>, ColdError> {
         let [checkpoint, point] = self.candidates(round).await?;
         let layers_max = checkpoint.map_or(0, |it| it.layers().len()) + POINT_LAYERS_MAX;
-        first_in_journal(round, [point.filter(|it| it.layers().len() < layers_max), checkpoint]).await
+        let candidates = [point.filter(|it| it.layers().len() < layers_max), checkpoint];
+        let Some(below) = first_in_journal(round, candidates).await? else { return Ok(None) };
+        self.chunks.if_intact(round, below).await
     }
 
     /// The newest checkpoint of this epoch, and a later point with the same base.
@@ -63,29 +71,55 @@ async fn first_in_journal(round: &Round<'_>, candidates: [Option<&Backup>; 2]) -
     Ok(None)
 }
 
-/// Whether all chunks are there, and a sample has the right bytes. All later states would share a damaged chunk.
-async fn is_sound(round: &Round<'_>, parent: &Backup) -> Result<bool, ColdError> {
-    let (folder, mut all) = (round.folder().await?, Vec::new());
-    for Layer { id, chunks, .. } in parent.layers() {
-        all.extend((0..chunks.len()).map(|number| chunk::key(&id, number)).zip(chunks));
+/// Checks catalog chunks, and remembers the keys of those with wrong bytes.
+#[derive(Debug, Default)]
+pub(crate) struct Chunks(BTreeSet<String>);
+
+impl Chunks {
+    /// The lengths of the stored chunks by key, without those that are known to be damaged.
+    pub(crate) async fn list(&mut self, folder: &Folder) -> Result<BTreeMap<String, u64>, ColdError> {
+        let mut listing = folder.list(CATALOGS, chunk::listed_key).await?;
+        self.0.retain(|key| listing.remove(key).is_some());
+        Ok(listing)
     }
-    let stored = folder.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
-    if all.iter().any(|(key, (length, _))| stored.get(key) != Some(length)) {
-        return Ok(false);
-    }
-    let (first, mut sampled) = (round.host.random() as usize % all.len().max(1), 0);
-    all.rotate_left(first);
-    for (key, (length, digest)) in all {
-        let bytes = folder.read(&key, 0..length).await?.unwrap_or_default();
-        if round.host.aside(move || manifest::digest(&bytes)).await? != digest {
-            return Ok(false);
+
+    /// Hashes a random sample of the chunks that `states` need.
+    pub(crate) async fn hash_sample(&mut self, round: &Round<'_>, states: &[&Backup]) -> Result<(), ColdError> {
+        let distinct: BTreeSet<_> = states.iter().flat_map(|state| state.needed_chunks()).collect();
+        let (folder, mut all) = (round.folder().await?, Vec::from_iter(distinct));
+        let (first, mut sampled) = (round.host.random() as usize % all.len().max(1), 0);
+        all.rotate_left(first);
+        for (key, length, digest) in all {
+            let bytes = unless_refused(folder.read(&key, 0..length).await.map_err(ColdError::from))?;
+            if round.host.aside(move || manifest::digest(&bytes.unwrap_or_default())).await? == digest {
+                self.0.remove(&key);
+            } else {
+                self.0.insert(key);
+            }
+            sampled += length;
+            if SAMPLE_BYTES <= sampled {
+                break;
+            }
         }
-        sampled += length;
-        if SAMPLE_BYTES <= sampled {
-            break;
-        }
+        Ok(())
     }
-    Ok(true)
+
+    /// `None` if `parent` has lost a chunk, which all later states would lack too.
+    async fn if_intact(&mut self, round: &Round<'_>, parent: Backup) -> Result<Option<Backup>, ColdError> {
+        let folder = round.folder().await?;
+        let Some(lost) = parent.missing_chunk(&self.list(&folder).await?) else { return Ok(Some(parent)) };
+        folder.check_marker().await?;
+        warn!(state = parent.id, key = folder.path(&lost), "saved_state_damaged");
+        Ok(None)
+    }
+}
+
+/// Treats an object that the bucket refuses to return as lost, so that it can't block new checkpoints.
+pub(crate) fn unless_refused<T>(read: Result<Option<T>, ColdError>) -> Result<Option<T>, ColdError> {
+    match read {
+        Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => Ok(None),
+        read => read,
+    }
 }
 
 fn is_outgrown(round: &Round<'_>, parent: &Backup) -> bool {
@@ -96,6 +130,8 @@ fn is_outgrown(round: &Round<'_>, parent: &Backup) -> bool {
         || CHECKPOINT_LAYERS_MAX <= layers.len()
         // The dump has the names of the purged blocks.
         || dump.position.index < round.tier.purge_wanted.index()
+        // A purge drops the earlier checkpoints, so its own must be independent of each other.
+        || 1 < round.policy.checkpoints_kept && round.tier.purged < round.tier.purge_wanted
 }
 
 /// `None` if the manifest is missing or damaged.

@@ -33,6 +33,7 @@ pub(crate) async fn create(round: &Round<'_>, parent: &Backup) -> Result<Backup,
     let folder = round.folder().await?;
     // An outage mustn't use up times: they would run ahead of the clock.
     folder.check_marker().await?;
+    round.allow_saving().await?;
     let turn = round.work.queue_turn.lock().await;
     let begun = change(round, HistoryChange::Begin(round.host.seconds(), parent.base())).await?;
     let history = round.tier_now()?.0.history.filter(|it| it.begun.stamp == begun).ok_or(ColdError::Outdated)?;

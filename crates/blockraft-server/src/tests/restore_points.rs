@@ -1,11 +1,12 @@
 //! Increments and restore points of real clusters.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use blockraft_backup::{BackupError, Depth, Repository};
-use blockraft_node::{BucketOperation, ColdPolicy};
+use blockraft_backup::{Backup, BackupError, Depth, Repository};
+use blockraft_node::{AuditScope, BucketOperation, ColdPolicy};
 use blockraft_objects_s3::{S3Settings, Target};
 use futures::future::join_all;
 use tokio::time::timeout;
@@ -121,6 +122,51 @@ async fn no_checkpoint_builds_on_a_damaged_chunk() {
     files(&folder.join("catalogs")).iter().for_each(|chunk| damage(chunk));
     checkpoint(&server).await;
     assert!(before.time < repository(&server).find(None).await.unwrap().base());
+    stop([server]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_restore_point_builds_on_a_missing_layer() {
+    let home = tempfile::tempdir().unwrap();
+    let (server, folder) = with_increment(home.path()).await;
+    // The leader checks a new checkpoint before it removes the old one.
+    until(|| server.node().bucket_status().checkpoints == 1).await;
+    let repository = repository(&server);
+    fs::remove_file(files(&folder.join("catalogs")).into_iter().max().unwrap()).unwrap();
+    put(&server, blocks(21..22)).await;
+    stop([server]).await;
+    let last = repository.find(None).await.unwrap();
+    assert!(last.blocks == 22 && last.needed_chunks().all(|(key, ..)| folder.join(key).exists()));
+}
+
+/// The number of different dumps below the checkpoints that have all their chunks.
+fn intact_dumps(folder: &Path) -> usize {
+    let read = |path: PathBuf| Backup::decode(path.file_name()?.to_str()?, &fs::read(&path).ok()?).ok();
+    let all = fs::read_dir(folder.join("manifests")).unwrap().filter_map(|entry| read(entry.ok()?.path()));
+    let intact = all.filter(|state| state.needed_chunks().all(|(key, ..)| folder.join(key).exists()));
+    intact.map(|state| state.base()).collect::<BTreeSet<_>>().len()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_independent_dumps_outlast_increments_a_purge_and_the_loss_of_all_chunks() {
+    let home = tempfile::tempdir().unwrap();
+    let (server, folder) = with_increment(home.path()).await;
+    let (node, mut policy) = (server.node(), ColdPolicy::default());
+    (policy.beat, policy.small_catalog_bytes) = (Duration::from_millis(5), 0);
+    node.set_cold_policy(policy);
+    until(|| 2 <= intact_dumps(&folder)).await;
+    for _ in 0..3 {
+        checkpoint(&server).await;
+        until(|| 2 <= intact_dumps(&folder)).await;
+    }
+
+    node.delete_once(*blocks(0..1)[0].multihash()).await.unwrap();
+    let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
+    until(|| wanted <= node.bucket_status().purge_done && 2 <= intact_dumps(&folder)).await;
+
+    fs::rename(folder.join("catalogs"), home.path().join("lost")).unwrap();
+    node.begin_catalog_audit(AuditScope::Digests).await.unwrap();
+    until(|| 2 <= intact_dumps(&folder)).await;
     stop([server]).await;
 }
 

@@ -100,7 +100,7 @@ impl Objects {
         self.misread.insert(key.to_owned())
     }
 
-    /// Lets a pack rot or vanish.
+    /// Lets a pack rot or vanish. The newest catalog chunk of its folder vanishes with it.
     pub(crate) fn damage(&mut self, chance: &mut Chance) {
         let packs = self.stored.keys().filter(|key| is_pack(key)).count() as u64;
         let drawn = self.stored.iter_mut().filter(|(key, _)| is_pack(key)).nth(chance.below(packs) as usize);
@@ -108,6 +108,13 @@ impl Objects {
         let rot = Damage::Rot(chance.below(object.bytes.len() as u64) as usize);
         object.damage = chance.pick(&[rot, Damage::Loss]);
         self.damaged.insert(key.clone());
+        if let Some((folder, _)) = key.split_once("/packs/").filter(|_| object.is_lost()) {
+            let chunks = format!("{folder}/catalogs/");
+            let newest = self.sent.keys().rfind(|key| key.starts_with(&chunks));
+            if let Some(chunk) = newest.and_then(|key| self.stored.get_mut(key)) {
+                chunk.damage = Some(Damage::Loss);
+            }
+        }
     }
 
     /// Whether the world ever damaged a pack with this key in its folder.

@@ -26,6 +26,8 @@ pub(crate) fn checkpoint(rig: &Rig, blocks: u64, rows: &mut Vec<Row>) -> Result<
     // After the import, so that the first checkpoint has all blocks.
     tenant.attach()?;
     rig::checkpoint(&rig.lone)?;
+    // The second full dump must be stored before the measurement.
+    rig::checkpoint(&rig.lone)?;
     let (before, mut layers) = (rig.settled()?, BTreeMap::<String, u64>::new());
     for (key, chunk) in list(rig, "catalogs")? {
         *layers.entry(key.rsplit_once('.').context("a chunk has no number")?.0.to_owned()).or_default() += chunk.bytes;
