@@ -210,6 +210,16 @@ groups:
           summary: The cluster stores data but has never been backed up.
           action: Run `blockraft backup create`, and schedule a nightly backup.
 
+      - alert: BlockraftPinExpiryPaused
+        expr: max by (job) (blockraft_pin_expiry_paused) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: Pin expiry is paused, so overdue pins keep their content and quota.
+          action: >-
+            List them with `blockraft pin ls --overdue`, renew them with `blockraft pin expire 30d --overdue`, then run
+            `blockraft config set pin_expiry_paused false`.
+
       - alert: BlockraftBlocksFell
         # The maximum over the members ignores a member that starts empty.
         expr: >-
@@ -274,16 +284,26 @@ groups:
           action: Restore the objects, or list their blocks with `blockraft scrub` and store them again. Disable any bucket lifecycle rule that expires objects.
 
       - alert: BlockraftBucketCheckpointOld
-        # Assumes the default `bucket_checkpoint_interval_seconds` of one hour.
+        # Assumes the default `bucket_checkpoint_interval_seconds` of one hour. A timestamp in the future counts as recent
+        # only while it keeps changing.
         expr: >-
           max by (job) (blockraft_bucket_checkpoint_outdated) == 1
           and on (job) blockraft_bucket_phase{phase="attached"} == 1
-          unless on (job) time() - blockraft_bucket_checkpoint_timestamp_seconds < 2 * 3600
+          unless on (job) abs(time() - blockraft_bucket_checkpoint_timestamp_seconds) < 2 * 3600
+          unless on (job) changes(blockraft_bucket_checkpoint_timestamp_seconds[2h]) > 0
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: The cluster's data has changed, but the bucket has no recent checkpoint.
           action: Run `blockraft bucket checkpoint`, and check `blockraft bucket status` for an error on the leader.
+
+      - alert: BlockraftBucketTimeInFuture
+        expr: max by (job) (blockraft_bucket_point_timestamp_seconds or blockraft_bucket_checkpoint_timestamp_seconds) - time() > 300
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The newest state in the bucket is dated {{ $value | humanizeDuration }} in the future.
+          action: Correct the members' clocks. Until that time has passed, select restore points by id instead of by time.
 
       - alert: BlockraftBucketAwaitsAdoption
         expr: max by (job) (blockraft_bucket_awaits_adoption) == 1

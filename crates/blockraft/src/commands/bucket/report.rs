@@ -26,6 +26,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
         row("packs", &format!("{} ({}), {} damaged", status.packs, human(status.pack_bytes), status.damaged_packs)),
         row("checkpoints", &checkpoints(status)),
     ];
+    lines.extend(status.last_checkpoint.max(status.last_point).and_then(ahead).map(|_| row("clock", CLOCK)));
     lines.extend(is_purging(status).then(|| row("purge", "under way")));
     lines.extend(status.awaits_adoption.then(|| row("adoption", ADOPTION)));
     lines.extend(status.members.iter().map(|member| row(&format!("node {}", member.node), &readiness(status, member))));
@@ -124,8 +125,13 @@ const fn is_purging(status: &BucketStatus) -> bool {
 }
 
 fn checkpoints(status: &BucketStatus) -> String {
-    let since = if status.has_changed { "with changes since" } else { "up to date" };
-    let newest = status.last_checkpoint.map(|at| format!("{}, the newest {}, {since}", status.checkpoints, ago(at)));
+    let since = match (status.has_changed, is_checkpointing(status)) {
+        (true, _) => ", with changes since",
+        // The leader also requests a checkpoint when it finds the newest one damaged.
+        (false, true) => "",
+        (false, false) => ", up to date",
+    };
+    let newest = status.last_checkpoint.map(|at| format!("{}, the newest {}{since}", status.checkpoints, ago(at)));
     let next = if is_checkpointing(status) { "; one is under way" } else { "" };
     let point = status.last_point.filter(|at| status.last_checkpoint < Some(*at));
     let point = point.map(|at| format!("; a restore point {}", ago(at))).unwrap_or_default();
@@ -133,8 +139,19 @@ fn checkpoints(status: &BucketStatus) -> String {
 }
 
 fn ago(time: u64) -> String {
-    let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-    format!("{} ago", span::human(now.saturating_sub(time)))
+    match ahead(time) {
+        Some(seconds) => format!("dated {} in the future", span::human(seconds)),
+        None => format!("{} ago", span::human(now().saturating_sub(time))),
+    }
+}
+
+/// The seconds by which `time` is in the future, unless clock skew explains them.
+fn ahead(time: u64) -> Option<u64> {
+    time.checked_sub(now()).filter(|seconds| SKEW_SECONDS_MAX < *seconds)
+}
+
+fn now() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
 
 fn readiness(status: &BucketStatus, member: &BucketMember) -> String {
@@ -182,5 +199,30 @@ fn requests(traffic: &BucketTraffic) -> String {
 pub(super) const DAMAGE_CURE: &str = "restore the objects that the log events `pack_damaged` and `pack_missing` name, or store \
 the blocks again that `blockraft scrub` lists";
 
+/// The same limit as in the alert `BlockraftBucketTimeInFuture`.
+const SKEW_SECONDS_MAX: u64 = 300;
+
+const CLOCK: &str = "saved states are dated in the future: check the clocks of the members and of this machine, and \
+restore with --id instead of --at";
+
 const ADOPTION: &str =
     "the bucket keeps all objects from before a forced recovery or a takeover; see `blockraft bucket adopt --help`";
+
+#[cfg(test)]
+mod tests {
+    use blockraft_client::{BucketPhase, BucketStatus};
+    use blockraft_types::NodeId;
+
+    use super::{CLOCK, now, text};
+
+    #[test]
+    fn the_status_shows_a_future_time_and_does_not_vouch_for_a_checkpoint_that_is_being_replaced() {
+        let mut status = BucketStatus::default();
+        (status.phase, status.last_checkpoint) = (BucketPhase::Attached, Some(now() + 5));
+        let shown = text(NodeId(1), &status);
+        assert!(shown.contains("ago, up to date") && !shown.contains("future"), "{shown}");
+        (status.checkpoint_wanted, status.last_checkpoint) = (1, Some(now() + 86_400));
+        let shown = text(NodeId(1), &status);
+        assert!(shown.contains("in the future; one is under way") && shown.contains(CLOCK), "{shown}");
+    }
+}
