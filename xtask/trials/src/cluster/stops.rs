@@ -47,6 +47,9 @@ pub(crate) fn stop(
         terminate(members, places, control, outcome).map(|()| marker.ok().flatten())
     })?;
     let has_warned = members.output(place).contains("stopping_with_unsaved_writes");
+    if has_warned {
+        println!("{:>9}  node {} timed out waiting for its last restore point", "", place + 1);
+    }
     let is_excused = health == Health::Degraded && has_warned;
     if let Some(marker) = marker.filter(|_| !is_excused && violations == outcome.violations.len()) {
         outcome.checked_points += 1;
