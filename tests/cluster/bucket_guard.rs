@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_node::{BucketOperation, Node};
+use blockraft_node::{BucketError, BucketOperation, Node};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{Fault, block, put_all, read_all, until};
 use blockraft_tests::{Cluster, PATIENCE, eventually};
@@ -109,8 +109,12 @@ async fn a_majority_that_returns_after_a_forced_recovery_deletes_nothing_and_the
         until_reported(cluster.node(id), "a second cluster").await;
     }
     delete_all(old, 0..8).await;
+    checkpoint(old).await;
     old.bucket(BucketOperation::Purge).await.unwrap();
 
+    checkpoint(cluster.node(survivor)).await;
+    let refused = cluster.node(survivor).bucket(BucketOperation::AdoptIfNewest).await;
+    assert!(matches!(refused, Err(BucketError::LaterState { .. })), "{refused:?}");
     cluster.node(survivor).bucket(BucketOperation::Adopt).await.unwrap();
     until_reported(old, "a newer state").await;
     assert_refuses_writes(old).await;

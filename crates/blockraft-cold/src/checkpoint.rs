@@ -27,6 +27,8 @@ pub(crate) struct Checkpointer {
     survey: Survey,
     /// Periodic checkpoints pause while none can be removed, or they would use up the catalog's limit.
     is_removal_blocked: bool,
+    /// The consecutive checkpoints that each replaced a damaged one.
+    repairs: u32,
     parents: Parents,
     points: PointTimer,
 }
@@ -37,15 +39,22 @@ impl Checkpointer {
         if round.tier.history.is_none() && ClusterVersion::Upkeep <= round.host.rows().cluster_version()?.value {
             return point::change(round, HistoryChange::Keep).await.map(|_| 0);
         }
-        self.survey.refresh(round, &mut self.parents.chunks).await?;
-        let refusals = self.remove_old(round).await?;
+        let removed = match self.survey.refresh(round, &mut self.parents.chunks).await {
+            Ok(()) => self.remove_old(round).await?.end(),
+            // An old object whose reads keep failing must not stop new restore points.
+            Err(error @ ColdError::Bucket(_)) => {
+                self.survey = Survey::default();
+                Err(error)
+            }
+            Err(error) => return Err(error),
+        };
         let now = round.host.seconds();
         self.newest = round.tier.published().next_back().map(|newest| {
             let known = self.newest.filter(|(begun, _)| *begun == newest.begun);
             (newest.begun, known.map_or(newest.time, |(_, time)| time).min(now))
         });
         let stored = self.store(round, self.newest.map_or(0, |(_, time)| now - time)).await;
-        refusals.end().and(stored)
+        removed.and(stored)
     }
 
     async fn remove_old(&mut self, round: &Round<'_>) -> Result<Refusals, ColdError> {
@@ -74,6 +83,7 @@ impl Checkpointer {
         if round.tier.backfill != Backfill::Done || round.tier.is_in_doubt {
             return Ok(IDLE);
         }
+        self.repairs = if self.survey.damage.is_some() { self.repairs } else { 0 };
         if let Some(key) = &self.survey.damage {
             // The successor of a replaced cluster may have removed the state.
             round.allow_saving().await?;
@@ -91,7 +101,10 @@ impl Checkpointer {
         if round.tier.history.is_some() {
             point::share(round, begun, self.parents.checkpoint.insert(backup)).await?;
         }
-        Ok(0)
+        // If new checkpoints look damaged too, as with delayed listings, full dumps must not run back to back.
+        let pause = IDLE * ((1 << self.repairs) - 1);
+        self.repairs = (self.repairs + 1).min(REPAIR_DOUBLINGS);
+        Ok(pause)
     }
 
     /// Stores a restore point, if one is due. False if the point has nothing to build on.
@@ -216,6 +229,9 @@ pub(crate) const CHORE: &str = "storing a checkpoint";
 
 /// How long a checkpoint keeps its view of the catalog in an outage; an hour by default.
 const OUTAGE_BEATS: u32 = 36_000;
+
+/// The longest pause between repairs is about a minute by default.
+const REPAIR_DOUBLINGS: u32 = 6;
 
 const FIRST_PACKS_MAX: u64 = 32;
 

@@ -78,7 +78,7 @@ impl Chores {
         if !has_bucket() {
             self.0.gauge.ownership.end_startup();
         }
-        self.repeat("checking the prefix", phases, |(): &mut (), round| guard::watch(round).boxed()).await;
+        self.repeat("checking the prefix", phases, |seen, round| guard::watch(seen, round).boxed()).await;
     }
 
     /// The chores of the leader. Never ends.

@@ -75,8 +75,8 @@ pub enum ColdError {
     /// The prefix has a state that this cluster's log doesn't know: the members were started from old copies of their
     /// disks, or a forced recovery has replaced them.
     #[error(
-        "the bucket has a newer state than this cluster, {id}: stop these nodes. If no newer cluster exists, create one \
-         with `blockraft backup restore --take-over`"
+        "the bucket has a newer state than this cluster, {id}: stop these nodes, and keep their disks. If no newer \
+         cluster exists, create one with `blockraft backup restore --take-over`"
     )]
     NewerHistory {
         /// The id of the checkpoint or restore point.

@@ -1,7 +1,6 @@
-//! Remembers where a forced recovery or a takeover left the old history, so that an adoption can name later states.
+//! Notices in the prefix that say where an epoch left the old history, and whether it has adopted that history.
 //!
-//! The catalog soon forgets that time. If the old history saved later states, the name of an object in `forks/` keeps
-//! it, with the new epoch.
+//! The catalog soon forgets the first, and the old cluster can't see the second.
 
 use std::collections::BTreeMap;
 
@@ -22,15 +21,19 @@ impl Folder {
     /// # Errors
     /// A request to the bucket failed.
     pub async fn later_state(&self, tier: &Tier) -> Result<Option<String>, ColdError> {
-        let notes =
-            self.list(FORKS, |name| manifest::parse_id(name).filter(|id| epoch_of(id) == Some(tier.epoch))).await?;
-        // Until the leader has written the note, the catalog still has the time.
-        let fork = notes.into_keys().next().unwrap_or_else(|| manifest::id(tier.checkpoint_time, tier.epoch.0));
-        let later = self.states_after(&fork).await?;
+        let forks = self.forks(tier).await?;
+        let is_later = |id: &String| {
+            let fork = forks.iter().find(|fork| epoch_of(fork) == epoch_of(id)).or(forks.first());
+            epoch_of(id).is_some_and(|epoch| tier.former.contains(&epoch)) && fork.is_some_and(|fork| fork < id)
+        };
+        let mut later = BTreeMap::new();
+        for directory in [MANIFESTS, POINTS] {
+            let parse = |name: &str| Some((manifest::parse_id(name).filter(is_later)?, format!("{directory}/{name}")));
+            later.extend(self.list(directory, parse).await?);
+        }
         let chunks = self.list(CATALOGS, chunk::listed_key).await?;
         for ((id, key), length) in later.into_iter().rev() {
-            if epoch_of(&id).is_some_and(|epoch| tier.former.contains(&epoch))
-                && let Some(bytes) = self.read(&key, 0..length).await?
+            if let Some(bytes) = self.read(&key, 0..length).await?
                 && Backup::decode(&id, &bytes).is_ok_and(|state| state.missing_chunk(&chunks).is_none())
             {
                 return Ok(Some(id));
@@ -39,27 +42,54 @@ impl Folder {
         Ok(None)
     }
 
-    /// Records that `epoch` continues the state that was saved at `time`, if other epochs have later states.
-    pub(crate) async fn note_fork(&self, time: u64, epoch: Epoch) -> Result<(), ColdError> {
-        let fork = manifest::id(time, epoch.0);
-        if self.states_after(&fork).await?.keys().all(|(id, _)| epoch_of(id) == Some(epoch)) {
-            return Ok(());
-        }
-        self.put(&format!("{FORKS}/{fork}"), Bytes::from_static(b"\n")).await
+    /// Records that `epoch` continues the state `id`.
+    pub(crate) async fn note_fork(&self, id: &str, epoch: Epoch) -> Result<(), ColdError> {
+        self.put(&format!("{FORKS}/{id}-{:08x}", epoch.0), Bytes::from_static(NOTICE)).await
     }
 
-    /// Id, key and length of each manifest with a later time than the id `fork`.
-    async fn states_after(&self, fork: &str) -> Result<BTreeMap<(String, String), u64>, ColdError> {
-        let mut states = BTreeMap::new();
-        for directory in [MANIFESTS, POINTS] {
-            let later = |name: &str| {
-                let id = manifest::parse_id(name).filter(|id| fork.split('-').next() < id.split('-').next())?;
-                Some((id, format!("{directory}/{name}")))
-            };
-            states.extend(self.list(directory, later).await?);
+    /// Records a forced recovery or an adoption that `tier` has applied.
+    pub(crate) async fn update_notices(&self, tier: &Tier) -> Result<(), ColdError> {
+        if let Some(id) = recovered_state(tier).filter(|_| tier.is_in_doubt) {
+            self.note_fork(&id, tier.epoch).await?;
         }
-        Ok(states)
+        if !tier.adopted.is_empty() && !self.has_adopted(tier.epoch).await? {
+            self.put(&adoption_key(tier.epoch), Bytes::from_static(NOTICE)).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn has_adopted(&self, epoch: Epoch) -> Result<bool, ColdError> {
+        Ok(self.read(&adoption_key(epoch), 0..1).await?.is_some())
+    }
+
+    /// The state that the current epoch continues, then the one that its predecessor continued, and so on back to the
+    /// last adoption.
+    async fn forks(&self, tier: &Tier) -> Result<Vec<String>, ColdError> {
+        let parse = |name: &str| Some((epoch_of(name)?, manifest::parse_id(name.rsplit_once('-')?.0)?));
+        // A move before the adoption adds a second notice. The earliest one counts.
+        let mut notices = BTreeMap::new();
+        notices.extend(self.list(FORKS, parse).await?.into_keys().rev());
+        let mut forks = Vec::from_iter(notices.remove(&tier.epoch).or_else(|| recovered_state(tier)));
+        while let Some(epoch) = forks.last().map(String::as_str).and_then(epoch_of)
+            && let Some(earlier) = notices.remove(&epoch)
+            && !self.has_adopted(epoch).await?
+        {
+            forks.push(earlier);
+        }
+        Ok(forks)
     }
 }
 
+/// The last state that was begun before a forced recovery, as long as the new epoch has begun none.
+fn recovered_state(tier: &Tier) -> Option<String> {
+    Some(manifest::id(tier.checkpoint_time, tier.former.last()?.0))
+}
+
+fn adoption_key(epoch: Epoch) -> String {
+    format!("adoptions/{:08x}", epoch.0)
+}
+
 const FORKS: &str = "forks";
+
+/// The key of a notice says everything.
+const NOTICE: &[u8] = b"\n";

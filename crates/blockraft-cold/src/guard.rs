@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use blockraft_catalog::Label;
 use blockraft_catalog::cold::{Epoch, Tier};
 use blockraft_packs::layout::{MANIFESTS, POINTS};
 use blockraft_packs::manifest;
-use bytes::Bytes;
 use futures::future::try_join4;
 
 use crate::error::ColdError;
@@ -55,7 +55,12 @@ impl Round<'_> {
     async fn ownership(&self, age_max: u32) -> Result<Ownership, ColdError> {
         let (_turn, known) = (self.work.check_turn.lock().await, &self.work.gauge.ownership);
         if let Some((time, ownership)) = known.get(self.tier.id) {
-            let age_max = if matches!(ownership, Ownership::Sole) { age_max } else { RECHECK_BEATS };
+            let age_max = match ownership {
+                Ownership::Sole => age_max,
+                // This check ends at the missing marker, so it is cheap.
+                Ownership::Replaced(ColdError::TakenOver { .. }) => 0,
+                Ownership::Shared(_) | Ownership::Replaced(_) => age_max.min(PROOF_BEATS),
+            };
             if !self.has_passed(Some(time), self.policy.beat * age_max) {
                 return Ok(ownership);
             }
@@ -71,25 +76,19 @@ impl Round<'_> {
     }
 }
 
-/// Every member checks the prefix for itself: at startup, while any member reports a failure, and otherwise rarely.
-pub(crate) async fn watch(round: &Round<'_>) -> Result<Pause, ColdError> {
-    let has_failures = round.tier.reports.iter().any(|report| report.trouble.is_some());
-    let ownership = round.ownership(if has_failures { FAILURE_BEATS } else { WATCH_BEATS }).await;
+/// Every member checks the prefix for itself: at startup, when the members' failures differ from those `seen` at the last
+/// check, and otherwise rarely. So the others soon learn what one member has found.
+pub(crate) async fn watch(seen: &mut Vec<Label>, round: &Round<'_>) -> Result<Pause, ColdError> {
+    let failures: Vec<Label> = round.tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
+    let ownership = round.ownership(if failures == *seen { WATCH_BEATS } else { 0 }).await;
     match ownership {
         // The check has found an unknown state, and needs a leader to tell whose it is.
         Err(ColdError::Cluster(_) | ColdError::Outdated) => return Ok(1),
         Ok(_) | Err(_) => round.work.gauge.ownership.end_startup(),
     }
-    ownership?.require_sole().map(|()| IDLE)
-}
-
-/// Tells the members that were left behind by a forced recovery that they have been replaced.
-pub(crate) async fn announce_adoption(tier: &Tier, folder: &Folder) -> Result<(), ColdError> {
-    let key = adoption_key(tier.epoch);
-    if !tier.adopted.is_empty() && folder.read(&key, 0..1).await?.is_none() {
-        folder.put(&key, Bytes::from_static(ADOPTION.as_bytes())).await?;
-    }
-    Ok(())
+    let ownership = ownership?;
+    *seen = failures;
+    ownership.require_sole().map(|()| IDLE)
 }
 
 async fn check(round: &Round<'_>) -> Result<Ownership, ColdError> {
@@ -140,7 +139,7 @@ async fn recovered_elsewhere(
         let state = folder.read(&manifest::key(id), 0..*length).await?.unwrap_or_default();
         let Ok(state) = manifest::Backup::decode(id, &state) else { continue };
         if state.is_checkpoint && state.cluster == round.member.cluster().to_string() {
-            if folder.read(&adoption_key(epoch), 0..1).await?.is_some() {
+            if folder.has_adopted(epoch).await? {
                 return Ok(Ownership::Replaced(ColdError::NewerHistory { id: id.clone() }));
             }
             ownership = Ownership::Shared(ColdError::Shared { key: format!("{MANIFESTS}/*-{:08x}", epoch.0) });
@@ -149,20 +148,8 @@ async fn recovered_elsewhere(
     Ok(ownership)
 }
 
-fn adoption_key(epoch: Epoch) -> String {
-    format!("adoptions/{:08x}", epoch.0)
-}
-
-const ADOPTION: &str = "The cluster with this epoch has run `blockraft bucket adopt`, and replaces its predecessors.\n";
-
 /// How long a check counts as proof; half a minute by default.
 const PROOF_BEATS: u32 = 300;
 
 /// Ten minutes by default, because listings are the most expensive requests.
 const WATCH_BEATS: u32 = 6_000;
-
-/// The time between checks while a member reports a failure; ten seconds by default.
-const FAILURE_BEATS: u32 = 100;
-
-/// The time between checks while another owner is known; five seconds by default.
-const RECHECK_BEATS: u32 = 50;

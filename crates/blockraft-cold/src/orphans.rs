@@ -20,7 +20,7 @@ impl Orphans {
         let first_seen = |key: &String| (key.clone(), self.first_seen.get(key).map_or(now, |time| now.min(*time)));
         self.first_seen = keys.iter().map(first_seen).collect();
         let waits = |key: &String| self.first_seen.get(key).is_none_or(|time| now.saturating_sub(*time) < delay);
-        if keys.iter().any(|key| (key.starts_with(MANIFESTS) || key.starts_with(POINTS)) && waits(key)) {
+        if keys.iter().any(|key| is_manifest(key) && waits(key)) {
             return None;
         }
         keys.retain(|key| !waits(key));
@@ -30,6 +30,10 @@ impl Orphans {
     pub(crate) fn is_empty(&self) -> bool {
         self.first_seen.is_empty()
     }
+}
+
+pub(crate) fn is_manifest(key: &str) -> bool {
+    key.starts_with(MANIFESTS) || key.starts_with(POINTS)
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::error::{ColdError, Refusals};
 use crate::expiry::unused_chunks;
 use crate::folder::{Folder, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
 use crate::gather::{Batches, spans};
-use crate::guard::announce_adoption;
+use crate::orphans::is_manifest;
 use crate::upload::Filling;
 use crate::work::{IDLE, Pause, Round};
 
@@ -67,7 +67,7 @@ pub(crate) fn may_have_unplaced_blocks(tier: &Tier, pack: &Pack) -> bool {
 pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdError> {
     let folder = round.folder().await?;
     folder.check_marker().await?;
-    announce_adoption(&round.tier, &folder).await?;
+    folder.update_notices(&round.tier).await?;
     let mut packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
     let mut indexes = folder.list(INDEXES, PackId::parse).await?;
     // The records are read after the listing, and no earlier than the state of the round.
@@ -100,10 +100,9 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
         rescue(round, &folder, &indexes).await?;
     }
     if round.tier.is_in_doubt {
-        folder.note_fork(round.tier.checkpoint_time, round.tier.epoch).await?;
         round.change(ColdChange::Surveyed(round.tier.epoch)).await?;
     }
-    if is_recovering || cause == Cause::Time && 0 < round.tier_now()?.0.damaged_packs {
+    if is_recovering {
         return Ok(());
     }
     let is_orphan = |object: &PackId| {
@@ -127,12 +126,18 @@ async fn remove_orphans(
     mut orphans: Vec<String>,
     cause: Cause,
 ) -> Result<(), ColdError> {
-    let guard = round.delete_guard().await?;
     for subfolder in [CATALOGS, POINTS, MANIFESTS] {
         let names =
             folder.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
         orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
     }
+    if cause == Cause::Time && 0 < round.tier_now()?.0.damaged_packs {
+        if !orphans.iter().any(|key| is_manifest(key)) {
+            round.work.orphans.lock().cleared_epochs = round.tier.adopted.len();
+        }
+        return Ok(());
+    }
+    let guard = round.delete_guard().await?;
     let delay = if cause == Cause::Purge { Duration::ZERO } else { round.policy.removal_delay };
     let Some(orphans) = round.work.orphans.lock().due(orphans, round.host.now(), delay) else { return Ok(()) };
     let mut refusals = Refusals::default();

@@ -51,7 +51,7 @@ impl Folder {
         // A manifest goes before its packs. So no DELETE that is still under way takes a block's last copy.
         self.check_manifest(id).await?;
         self.check_marker().await?;
-        self.note_fork(time_of(id), epoch).await?;
+        self.note_fork(id, epoch).await?;
         self.succession(epoch).await
     }
 

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::VERSION_PINS;
-use blockraft_client::{Client, NamedPin};
+use blockraft_catalog::reference::HISTORY_MAX;
+use blockraft_client::{Client, Consistency, NamedPin};
 use blockraft_input::shown::escaped;
 use blockraft_wire::client::PinSearch;
 
@@ -68,6 +69,21 @@ impl Removals {
         let most = usize::from(client.kept_versions(name).await.ok()?.in_force);
         let mut search = PinSearch::default();
         search.text = format!("{VERSION_PINS}{name}");
+        // Usually the reference's own history has all versions, and no search through all pins is needed.
+        let reference = if most == 0 { None } else { client.reference(name, Consistency::Linearizable).await.ok()? };
+        let Some(reference) = reference else { return Some(()) };
+        for setting in [&reference.current].into_iter().chain(&reference.history) {
+            let mut pins = pins_of(client, &setting.target).await?;
+            pins.retain(|pin| pin.is_complete && pin.name == search.text);
+            self.before.extend(pins.first().map(|pin| pin.root.clone()).zip(Some(pins)));
+            if most <= self.before.len() {
+                return Some(());
+            }
+        }
+        if reference.history.len() < HISTORY_MAX {
+            return Some(());
+        }
+        self.before.clear();
         for _ in 0..PAGES_MAX {
             if most <= self.before.len() {
                 return Some(());

@@ -40,13 +40,15 @@ pub(crate) fn bucket(workspace: &Workspace) -> Result<()> {
     trial(workspace, "cluster --bucket --local-mib 256 --data-mib 1024 --part-mib 128 --outage-seconds 15")
 }
 
-/// One disaster recovery procedure, and a negative control.
 pub(crate) fn drill(workspace: &Workspace) -> Result<()> {
-    ["drill backup", "drill --control no-renewal"].into_iter().try_for_each(|arguments| trial(workspace, arguments))
+    trial(workspace, "drill backup")
 }
 
 pub(crate) fn drills(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "drill")
+    trial(workspace, "drill")?;
+    ["no-renewal", "no-restore", "wrong-owner", "lost-pack"]
+        .into_iter()
+        .try_for_each(|control| trial(workspace, &format!("drill --control {control}")))
 }
 
 /// A busy machine needs a minute for the planned changes of members. After the run with files, the imports of killed

@@ -150,7 +150,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "drills",
         about: "every disaster recovery procedure of the manual preserves every owner's data",
-        when: When::Rotating { percent: 20, paths: &["drill", "recover", "restore", "takeover"] },
+        when: When::Rotating { percent: 25, paths: &["drill", "recover", "restore", "takeover"] },
         run: runs::drills,
     },
 ];

@@ -106,9 +106,10 @@ impl Survey {
     /// from before a loss of blocks. A purge drops these too.
     pub(super) fn keeps(&self, round: &Round<'_>, begun: Stamp) -> bool {
         let intact = self.found.iter().find(|found| found.base.is_some());
-        let complete = self.found.iter().find(|found| !found.has_gaps);
-        let complete = complete.filter(|_| round.tier.purge_wanted <= round.tier.purged);
-        [intact, self.spare(round), complete].into_iter().flatten().any(|found| found.checkpoint.begun == begun)
+        // An unreadable checkpoint may or may not lack blocks, so it neither is dropped nor displaces a readable one.
+        let mut gapless = self.found.iter().filter(|it| !it.has_gaps && round.tier.purge_wanted <= round.tier.purged);
+        let (newest, complete) = (gapless.clone().next(), gapless.find(|found| found.base.is_some()));
+        [intact, self.spare(round), newest, complete].into_iter().flatten().any(|found| found.checkpoint.begun == begun)
     }
 
     /// The newest intact checkpoint of this epoch that shares no chunk with the newest intact one.

@@ -201,11 +201,10 @@ impl Member for ColdHost {
         // The scrub has more patience with the peers, but may have asked while one was away.
         self.reader.scrub.send_modify(|scrub| scrub.found_if_room(name));
         let is_listed = self.reader.scrub.borrow().kept.unrepairable.contains(&name);
-        // With more losses than the scrub can list, asking the peers for each block would delay every restore point.
         let has_overflowed = self.reader.scrub.borrow().kept.has_overflowed;
         (is_listed || has_overflowed)
             && self.call(|exchange| exchange.can_repair_from_all()).await.unwrap_or(false)
-            && (has_overflowed || !self.ask_peers(name, length).await)
+            && !self.ask_peers(name, length).await
     }
 
     async fn keep(&self, block: Block) -> Result<(), ColdError> {

@@ -29,8 +29,9 @@ impl Node {
             if self.is_replaced().await {
                 return false;
             }
-            // The node takes writes during the first point, which may have a long queue to pack.
-            self.await_point().await;
+            // The node takes writes during the first point, which may have a long queue to pack. But those writes
+            // need most of the time for a point of their own.
+            drop(timeout(patience / 5, self.await_point()).await);
             self.shared.writer.close_room();
             record_stop(&self.shared.writer, &self.shared.reader).await;
             self.await_point().await;

@@ -224,7 +224,7 @@ impl<'a> RootRestore<'a> {
             let mut pin = pin.clone();
             if let Some(rest) = pin.options.name.strip_prefix(SHARED_PREFIX)
                 && !self.publishes
-                && !pin.exists(client).await?
+                && pin.existing(client).await?.is_none()
             {
                 (pin.options.name, pin.is_hidden) = (format!("{HIDDEN_PREFIX}{rest}"), true);
             }
@@ -244,7 +244,7 @@ impl<'a> RootRestore<'a> {
                 first.get_or_insert(RootRestoreError::Pin(error));
             } else {
                 // Without the name, which might share the content.
-                let plain = RestoredPin::nameless(pin.root, pin.options.extent, None);
+                let mut plain = RestoredPin::nameless(pin.root, pin.options.extent, None);
                 let outcome = plain.set(client).await?;
                 report(&plain, outcome);
                 first.get_or_insert(RootRestoreError::Refused(pin.owner, error));
@@ -261,15 +261,18 @@ impl RestoredPin {
         Self { root, options: PinOptions::new(extent), owner, expires: None, has_expired: false, is_hidden: false }
     }
 
-    /// Leaves an existing pin alone, since pinning again could extend its lifetime.
-    async fn set(&self, client: &Client) -> Result<PinOutcome, GraphError> {
-        if self.exists(client).await? {
-            return Ok(PinOutcome::AlreadyPinned);
+    /// An existing pin keeps its expiry, which replaces the one in `self`. It is completed if necessary.
+    async fn set(&mut self, client: &Client) -> Result<PinOutcome, GraphError> {
+        if let Some(row) = self.existing(client).await? {
+            (self.expires, self.has_expired) = (row.expires.map(|seconds| seconds.saturating_mul(1_000)), false);
+            if row.is_complete {
+                return Ok(PinOutcome::AlreadyPinned);
+            }
         }
         self.pin_set(client).expiring(self.expires).add(&self.root, &self.options).await
     }
 
-    async fn exists(&self, client: &Client) -> Result<bool, GraphError> {
+    async fn existing(&self, client: &Client) -> Result<Option<PinRow>, GraphError> {
         let root = PinRoot::for_cid(&self.root);
         let root = if self.options.is_exact { root } else { PinRoot::any(root.vertex()) };
         let is_same = |row: &PinRow| {
@@ -282,12 +285,12 @@ impl RestoredPin {
         loop {
             let page = match pins.search(&search).await {
                 // Such a cluster has no expiries, so pinning again changes nothing.
-                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => return Ok(false),
+                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => return Ok(None),
                 page => page?,
             };
-            let exists = page.pins.iter().any(is_same);
-            if exists || page.next.is_none() {
-                return Ok(exists);
+            let found = page.pins.into_iter().find(is_same);
+            if found.is_some() || page.next.is_none() {
+                return Ok(found);
             }
             search.after = page.next;
         }

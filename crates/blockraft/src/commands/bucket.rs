@@ -138,6 +138,11 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
                 }
                 adopted => adopted.map_err(|error| request::failure(attempt, &error))?,
             };
+            if before.awaits_adoption {
+                output.remark(
+                    "The old cluster's checkpoints, restore points and unused packs will be deleted after the deletion delay.",
+                );
+            }
             let outcome = if before.awaits_adoption { "adopted" } else { "nothing to adopt" };
             output.line(outcome, || json!({ "outcome": outcome, "folder": status.folder }))
         }

@@ -65,13 +65,16 @@ fn a_restore_that_ignores_restore_points_is_noticed() {
 }
 
 #[test]
-fn a_takeover_falls_back_and_its_adoption_names_the_later_state() {
+fn a_takeover_names_the_intact_state_and_an_adoption_the_later_one_even_after_a_second_takeover() {
     let mut saved = Saved::new();
     let newest = states(&saved.node, &saved.prefix).pop_last().unwrap().0;
     saved.lose_newest("packs");
     let Saved { node, prefix } = &mut saved;
-    let taken = restore(node, prefix, &["--take-over", "--wait", "0"]);
-    assert!(taken.code == 0 && taken.stderr.contains(&newest), "{}", taken.stderr);
+    let refused = restore(node, prefix, &["--take-over", "--wait", "0"]);
+    assert!(refused.code == 1 && refused.stderr.contains(&newest), "{}", refused.stderr);
+    assert!(Path::new(prefix).join("cluster").exists());
+    let intact = refused.stderr.split("--id ").nth(1).unwrap().lines().next().unwrap();
+    let taken = restore(node, prefix, &["--take-over", "--wait", "0", "--id", intact]);
     assert_eq!(taken.objects()[0]["backup"]["blocks"], 2);
 
     node.start_again_in("new");
@@ -79,7 +82,22 @@ fn a_takeover_falls_back_and_its_adoption_names_the_later_state() {
     let adopt = ["bucket", "adopt", "--accept-data-loss", "--client", "new/client"];
     let refused = node.run(&adopt);
     assert!(refused.code == 1 && refused.stderr.contains(&newest), "{}", refused.stderr);
+
+    assert!(node.terminate().success());
+    assert_eq!(restore(node, prefix, &["--take-over", "--wait", "0"]).code, 0);
+    node.start_again_in("new");
+    let refused = node.run(&adopt);
+    assert!(refused.code == 1 && refused.stderr.contains(&newest), "{}", refused.stderr);
     assert_eq!(node.done(&[&adopt[..], &["--discard-later-state"]].concat())[0]["outcome"], "adopted");
+}
+
+#[test]
+fn a_takeover_skips_a_state_whose_catalog_is_lost() {
+    let saved = Saved::new();
+    saved.lose_newest("catalogs");
+    let taken = restore(&saved.node, &saved.prefix, &["--take-over", "--wait", "0"]);
+    assert!(taken.code == 0 && taken.stderr.contains("skipped damaged states"), "{}", taken.stderr);
+    assert_eq!(taken.objects()[0]["backup"]["blocks"], 2);
 }
 
 #[test]

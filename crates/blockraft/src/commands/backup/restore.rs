@@ -92,10 +92,11 @@ async fn new_node(
     search.up_to.clone_from(&arguments.id);
     search.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
     let id = arguments.id.as_deref().filter(|_| arguments.at.is_none());
-    let mut backup = state::choose(&repository, id, &search, output).await.map_err(|error| match error {
-        BackupError::Incomplete { .. } | BackupError::Lost { .. } => target.failure(&error).hint(LACKS_BLOCKS),
-        _ => target.failure(&error),
-    })?;
+    let mut backup =
+        state::choose(&repository, id, (&search, arguments.take_over), output).await.map_err(|error| match error {
+            BackupError::Incomplete { .. } | BackupError::Lost { .. } => target.failure(&error).hint(LACKS_BLOCKS),
+            _ => target.failure(&error),
+        })?;
     let mut options = RestoreOptions::default();
     options.address.clone_from(&arguments.address);
     options.bucket.clone_from(&arguments.bucket);
@@ -117,7 +118,7 @@ async fn new_node(
     // Corrupted blocks show only when they are read.
     search.reads_blocks = true;
     if restored.as_ref().is_err_and(|error| error.find_cause().is_some_and(BackupError::is_damage))
-        && let Ok(intact) = state::choose(&repository, id, &search, output).await
+        && let Ok(intact) = state::choose(&repository, id, (&search, arguments.take_over), output).await
         && intact != backup
     {
         backup = intact;
@@ -180,6 +181,9 @@ async fn new_node(
         "For `serve --members`, all members need the new secret: `blockraft secret --ca {data_dir}` prints it."
     ));
     remarks.into_iter().for_each(|remark| output.remark(remark));
+    output.remark(
+        "Public pins, sites and the denylist are as in the backup: repeat later takedowns before you let users in.",
+    );
     if is_pin_expiry_paused {
         output.warn(expiry::PAUSED);
     }

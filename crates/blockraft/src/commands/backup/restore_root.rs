@@ -93,7 +93,8 @@ pub(super) async fn run(
     let Written { created, present, bytes } = written.map_err(failed)?;
     if !plan.was_pinned() {
         output.warn(format_args!(
-            "the root has no pin in {}, and got a plain one; for its former names and owners, choose a state with --at or --id",
+            "the root has no{} pin in {}, and got a plain one; for its former names and owners, choose a state with --at or --id",
+            if *no_owner { " unowned" } else { "" },
             id.unwrap_or("the backups and checkpoints")
         ));
     }
@@ -113,10 +114,12 @@ fn report(pin: &RestoredPin, outcome: PinOutcome, output: &Output) -> Value {
         (pin.owner.as_ref().map(Owner::as_str), &pin.options.name, extent_name(pin.options.extent));
     let described = format!("{extent}, owner {}, name {name:?}", owner.unwrap_or("-"));
     let is_set = outcome == PinOutcome::Pinned;
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let left = pin.expires.map(|end| format!(", expires in {}", span::human((end / 1_000).saturating_sub(now))));
     if is_set {
-        let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        let left = pin.expires.map(|end| format!(", expires in {}", span::human((end / 1_000).saturating_sub(now))));
         output.remark(format_args!("pin set: {described}{}", left.unwrap_or_default()));
+    } else if let Some(left) = left {
+        output.warn(format_args!("pin exists, left unchanged: {described}{left}; `blockraft pin expire` renews it"));
     } else {
         output.remark(format_args!("pin exists, left unchanged: {described}"));
     }

@@ -5,10 +5,12 @@ use blockraft_backup::{Backup, BackupError, Intact, Repository, Search};
 use crate::output::Output;
 
 /// The backup `id`. Without an id: the newest backup, or the newest intact state in a cluster's prefix.
+///
+/// One lost block can rule out months of states. A takeover changes the prefix, so it leaves that choice to the operator.
 pub(super) async fn choose(
     repository: &Repository,
     id: Option<&str>,
-    search: &Search,
+    (search, is_takeover): (&Search, bool),
     output: &Output,
 ) -> Result<Backup, BackupError> {
     let newest = repository.find(id.or(search.up_to.as_deref())).await;
@@ -17,9 +19,19 @@ pub(super) async fn choose(
     }
     let Intact { state, skipped, .. } = repository.newest_intact(search).await?;
     let count = skipped.len();
+    let lacks_blocks =
+        skipped.iter().any(|(_, it)| matches!(it, BackupError::Incomplete { .. } | BackupError::Lost { .. }));
     match (state, skipped.into_iter().next()) {
         (Some(state), Some((id, error))) => {
-            let alternative = if matches!(error, BackupError::Incomplete { .. } | BackupError::Lost { .. }) {
+            if lacks_blocks && is_takeover {
+                output.warn(format_args!(
+                    "damaged states: {count}, up to {id}. To use the newest intact state, which \
+                     lacks all later writes, repeat with --id {}",
+                    state.id
+                ));
+                return Err(error);
+            }
+            let alternative = if lacks_blocks {
                 "; --accept-data-loss restores the newest state without its missing blocks instead"
             } else {
                 ""
