@@ -54,7 +54,7 @@ pub enum ColdError {
     /// Another cluster has marked the folder as its own.
     #[error(
         "another cluster has taken over the prefix: stop one permanently. To keep this one, unless the other ran \
-         `bucket adopt`, delete {key} and run `bucket attach`"
+         `bucket adopt`, delete {key} and run `bucket attach TARGET`"
     )]
     TakenOver {
         /// The key of the other cluster's marker.
@@ -84,8 +84,8 @@ pub enum ColdError {
     },
     /// A second cluster uses the prefix too, and neither has replaced the other.
     #[error(
-        "a second cluster uses the prefix, so nothing is deleted there: stop one permanently. To keep this one, delete \
-         {key} from the prefix"
+        "a second cluster uses the prefix since a forced recovery or takeover, so nothing is deleted there. Stop one \
+         permanently. Only to give up the other and its writes, delete {key}"
     )]
     Shared {
         /// The other cluster's marker, or the pattern of its manifests.

@@ -114,7 +114,7 @@ pub enum RecoveryRefusal {
         /// The member.
         node: NodeId,
     },
-    /// The survivor can't be lost.
+    /// The survivor can't be lost, unless it is the only member.
     #[error("node {node} is the survivor: it can't be lost")]
     SurvivorLost {
         /// The survivor.
@@ -219,7 +219,8 @@ impl Remnant {
 
     /// Plans to go on with this member alone, after an operator declared the members `lost` gone for ever.
     ///
-    /// The set may contain members unknown to the survivor, added during its absence.
+    /// The set may contain members unknown to the survivor, added during its absence. A group's only member may name
+    /// itself, if it continues from an old copy of its data.
     ///
     /// # Errors
     ///
@@ -234,7 +235,7 @@ impl Remnant {
             Some(_) => {}
         }
         let removed_before = !lost.is_empty() && lost.iter().all(|node| in_force.is_removed(*node));
-        if removed_before && self.lost_tail.is_none() && in_force.members().map(|(node, _)| node).eq([self.node]) {
+        if removed_before && self.lost_tail.is_none() && self.is_alone() {
             return Ok(Plan::AlreadySo);
         }
         self.check_lost(lost)?;
@@ -252,10 +253,14 @@ impl Remnant {
         })))
     }
 
+    fn is_alone(&self) -> bool {
+        self.membership().members().map(|(node, _)| node).eq([self.node])
+    }
+
     fn check_lost(&self, lost: &BTreeSet<NodeId>) -> Result<(), RecoveryRefusal> {
         let next = self.memberships().map(Membership::next_id).max().unwrap_or(NodeId(1));
         for &node in lost {
-            if node == self.node {
+            if node == self.node && !self.is_alone() {
                 return Err(RecoveryRefusal::SurvivorLost { node });
             }
             let is_known = self.memberships().any(|membership| membership.incarnation(node).is_some());
@@ -294,7 +299,7 @@ impl Remnant {
         // Members of uncommitted configurations are removed as well: their ids were assigned, so no other node may get
         // them.
         let members = self.memberships().flat_map(Membership::members).map(|(node, _)| node);
-        let removed: BTreeSet<NodeId> = members.filter(|node| *node != self.node).chain(lost.iter().copied()).collect();
+        let removed: BTreeSet<NodeId> = members.chain(lost.iter().copied()).filter(|node| *node != self.node).collect();
         let removed_before = self.memberships().filter_map(|membership| membership.removed_through).max();
         let in_force = self.membership();
         let addresses = in_force.addresses.iter().filter(|(node, _)| **node == self.node);

@@ -80,8 +80,8 @@ pub enum BucketError {
     },
     /// An adoption would remove a state with writes that this cluster never had.
     #[error(
-        "nothing was changed, because the old cluster saved a later state, which an adoption removes. To keep its writes, \
-         first run `blockraft backup restore {folder} --id {id} --data NEW`. To remove it, add --discard-later-state"
+        "nothing was changed, because the old cluster saved a later state, which an adoption removes. First copy what you \
+         need with `blockraft backup restore {folder} --id {id}` and --root CID or --data NEW. Then add --discard-later-state"
     )]
     LaterState {
         /// The cluster's prefix.

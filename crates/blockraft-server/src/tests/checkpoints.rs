@@ -344,6 +344,7 @@ async fn a_lost_bucket_is_replaced_by_an_outdated_mirror_or_an_empty_bucket() {
     let server = start().await;
     put(&server, blocks(40..42)).await;
     checkpoint(&server).await;
+    let before = state(&server, &original.root).await;
     let refused = server.node().bucket(move_to("mirror")).await.unwrap_err().to_string();
     assert!(refused.contains("the old bucket still has"), "{refused}");
     stop([server]).await;
@@ -354,7 +355,10 @@ async fn a_lost_bucket_is_replaced_by_an_outdated_mirror_or_an_empty_bucket() {
     let folder = server.node().bucket(move_to("mirror")).await.unwrap().folder;
     checkpoint(&server).await;
     until(|| server.node().bucket_status().damaged_packs == 0).await;
-    original.assert_is_in(&server).await;
+    assert_eq!(state(&server, &original.root).await, before);
+    assert_has(&server, blocks(0..42)).await;
+    server.restore(&original.root, &original.path("read")).await.unwrap();
+    assert!(fs::read(original.path("read")).unwrap() == content().as_bytes());
     stop([server]).await;
 
     fs::remove_dir_all(&folder).unwrap();

@@ -177,13 +177,13 @@ async fn go_on(path: &Path, lost: &[IdOrName], output: &mut Output) -> Result<Ex
             lost.index
         ));
     }
+    name_later_state(path, remnant.reach(), output).await;
     output.remark(format_args!(
         "next: blockraft serve --data {}; then invite new nodes. Never start the removed ones again, and \
          restart running clients",
         path.display()
     ));
     output.remark("a member with a secret starts with its usual command; `blockraft members admit` adds the others");
-    name_later_state(path, remnant.reach(), output).await;
     Ok(Exit::Done)
 }
 
@@ -201,7 +201,7 @@ async fn name_later_state(path: &Path, reach: Position, output: &Output) {
         Ok(None) => {}
         Ok(Some((state, folder))) => output.warn(format_args!(
             "the bucket has a later state: it reaches entry {}, and {} only entry {}. To keep the later writes, use \
-             `blockraft backup restore {folder} --id {} --data NEW` instead of this node",
+             `blockraft backup restore {folder} --id {} --data NEW --take-over --with-tokens` instead of this node",
             state.position.index,
             path.display(),
             reach.index,
@@ -264,6 +264,8 @@ Damaged nodes:
   damaged log as log.damaged-1 in the data directory.
 - A node that discarded its log to rebuild its catalog falls back to the files
   in catalog/damaged, if they are readable.
+- To continue from an old disk snapshot of a single node, list that node itself
+  in --lost.
 
 The command refuses a running node. Repeating it is safe, and prints
 `already so`.

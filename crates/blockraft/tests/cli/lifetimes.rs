@@ -79,7 +79,7 @@ fn a_root_restore_sets_only_one_owners_missing_pins_and_publishes_on_request() {
     for (options, code, words, added) in [
         (&[][..], 2, "(no owner), alice, bob", None),
         (&["--owner", "carol"], 3, "carol has no pin", None),
-        (&["--owner", "bob"], 0, "left unchanged", None),
+        (&["--owner", "bob"], 0, "left unchanged: recursive, owner bob, name \"bob\", expires in", None),
         (&["--owner", "alice"], 0, "pin set: recursive, owner alice", Some("alice")),
         (&["--no-owner"], 0, "--publish", Some("hidden/page")),
         (&["--no-owner", "--publish"], 0, "public/page", Some("public/page")),
@@ -93,6 +93,21 @@ fn a_root_restore_sets_only_one_owners_missing_pins_and_publishes_on_request() {
             expected
         );
     }
+}
+
+#[test]
+fn a_root_restore_does_not_take_a_stuck_pin_for_a_restored_one() {
+    let (node, http) = LoneNode::start_with_http();
+    let token = node.run(&["token", "add", "laptop", "--owner", "alice"]);
+    let (cid, alice) = (node.put(&[7; 5_000]), HttpClient::at(http.address).with_token(token.text().trim()));
+    node.done(&["pin", "add", "--owner", "alice", "--name", "file", &cid]);
+    node.done(&["backup", "create", "safe"]);
+    node.done(&["pin", "rm", "--owner", "alice", &cid]);
+    node.done(&["rm", &cid]);
+    node.done(&["owner", "set", "alice", "--quota", "2KiB"]);
+    alice.request("POST /pins", Some(&json!({ "cid": cid, "name": "file" }))).done();
+    let restored = node.run(&["backup", "restore", "safe", "--root", &cid]);
+    assert!(restored.code == 1 && restored.stderr.contains("a plain pin keeps the blocks"), "{}", restored.stderr);
 }
 
 #[test]
@@ -131,6 +146,7 @@ fn a_restore_and_a_recovery_pause_expiry_if_pins_expire() {
     let recovered = trio.run(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);
     assert!(recovered.code == 0 && recovered.stderr.contains("pin expiry is paused"), "{}", recovered.stderr);
     trio.serve(1);
+    trio.done(&["status", "--wait", "60", "--node", "1"]);
     assert_eq!(trio.done(&["config", "get", "pin_expiry_paused", "--node", "1"])[0]["value"], "true");
     assert_eq!(trio.done(&["status", "--node", "1"])[0]["pin_expiry_paused"], true);
 }

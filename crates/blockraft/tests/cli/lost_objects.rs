@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::harness::{LoneNode, Run};
+use crate::harness::{LoneNode, PATIENCE, Run, shell, wait_until};
 use crate::trio::Trio;
 
 /// A stopped node that has saved one block in a checkpoint, and then one more in each of two restore points.
@@ -122,6 +122,31 @@ fn a_recovery_and_its_adoption_name_a_later_restore_point() {
     trio.done(&["bucket", "checkpoint"]);
     let refused = trio.run(&["bucket", "adopt", "--accept-data-loss"]);
     assert!(refused.code == 1 && refused.stderr.contains(&hint), "{}", refused.stderr);
+}
+
+#[test]
+fn an_old_disk_of_a_single_node_is_fenced_until_a_recovery_pauses_expiry() {
+    let Saved { mut node, prefix } = Saved::new();
+    node.start_again();
+    node.done(&["pin", "add", "--expires", "1d", &node.put(b"lease")]);
+    assert!(node.terminate().success());
+    assert!(shell(node.folder()).args(["-c", "cp -a blockraft-data/node-1 old"]).status().unwrap().success());
+    node.start_again();
+    node.put(b"later");
+    assert!(node.terminate().success());
+    let saved = states(&node, &prefix);
+
+    node.start_again_in("old");
+    wait_until("the verdict", PATIENCE, || node.run(&["status"]).stderr.contains("this cluster was replaced"));
+    assert!(node.terminate().success());
+    assert_eq!(states(&node, &prefix), saved);
+
+    let Run { code, stderr, .. } = node.run(&["recover", "--data", "old", "--lost", "1", "--accept-data-loss"]);
+    assert!(code == 0 && stderr.contains("a later state") && stderr.contains("expiry is paused"), "{stderr}");
+    node.start_again_in("old");
+    node.put(b"accepted");
+    assert_eq!(node.done(&["config", "get", "pin_expiry_paused"])[0]["value"], "true");
+    assert!(node.run(&["bucket", "adopt", "--accept-data-loss"]).stderr.contains("saved a later state"));
 }
 
 #[test]

@@ -81,6 +81,11 @@ fn without_quorum(nodes: &[Asked]) -> String {
 fn problems(heard: &Heard, view: &GroupStatus) -> Vec<(String, &'static str)> {
     let Heard { nodes, healths, buckets, audits, .. } = heard;
     let mut found = Vec::new();
+    let troubles = newest_bucket(nodes, buckets).map(report::troubles).unwrap_or_default();
+    let is_replaced = troubles.iter().any(|trouble| REPLACED.iter().any(|words| trouble.contains(words)));
+    if is_replaced {
+        found.push(("this cluster was replaced, and accepts no writes".to_owned(), "Run `blockraft bucket status`"));
+    }
     if catalogs::fault(nodes, audits).is_some() {
         found.push(("the members' catalogs are inconsistent".to_owned(), "Run `blockraft scrub --holds`"));
     }
@@ -110,10 +115,13 @@ fn problems(heard: &Heard, view: &GroupStatus) -> Vec<(String, &'static str)> {
     if let Some((one, other)) = cut_off(nodes).into_iter().find(|(one, other)| is_member(*one) && is_member(*other)) {
         found.push((format!("node {one} is not connected to node {other}"), CHECK_NETWORK));
     }
-    if newest_bucket(nodes, buckets).is_some_and(|bucket| !report::troubles(bucket).is_empty()) {
+    if !is_replaced && !troubles.is_empty() {
         found.push(("the bucket needs attention".to_owned(), "Run `blockraft bucket status`"));
     }
     found
 }
+
+/// Members report their bucket failures only as text.
+const REPLACED: [&str; 2] = ["has taken over the prefix", "has a newer state than this cluster"];
 
 const CHECK_NETWORK: &str = "If this lasts, check the network between the members";
