@@ -115,9 +115,16 @@ pub(crate) fn raise_alarm(world: &World, stage: &mut Stage, place: usize, outcom
     eventually(|| {
         let has_failed = at.run("scrub --holds", &[]).is_err();
         ensure!(has_failed && members.output(place).contains("holds_miscounted"), "the scrub misses the damage");
-        ensure!(unless(ALARM, at.rpc("repo/gc"))?.is_none(), "garbage collection continues during the alarm");
         Ok(())
     })?;
+    // Without the feature `collection`, the model expects unpinned blocks to stay.
+    let collectors = if world.collects() { world.endpoints() } else { Vec::new() };
+    for at in &collectors {
+        eventually(|| {
+            ensure!(unless(ALARM, at.rpc("repo/gc"))?.is_none(), "garbage collection continues during the alarm");
+            Ok(())
+        })?;
+    }
     world.records().excuses = ALARM;
     drop(paused);
     let_clients_work(world)?;
@@ -125,7 +132,7 @@ pub(crate) fn raise_alarm(world: &World, stage: &mut Stage, place: usize, outcom
     stops::stop(Some(world), members, &[place], Health::Degraded, outcome)?;
     operator::rebuild(stage, place)?;
     eventually(|| at.run("scrub", &[]))?;
-    for at in world.endpoints() {
+    for at in &collectors {
         eventually(|| unless(judge::PAUSED, at.rpc("repo/gc"))).context("the alarm stays after the rebuild")?;
     }
     world.records().excuses = &[];
