@@ -81,8 +81,11 @@ fn without_quorum(nodes: &[Asked]) -> String {
 fn problems(heard: &Heard, view: &GroupStatus) -> Vec<(String, &'static str)> {
     let Heard { nodes, healths, buckets, audits, .. } = heard;
     let mut found = Vec::new();
-    let troubles = newest_bucket(nodes, buckets).map(report::troubles).unwrap_or_default();
-    let is_replaced = troubles.iter().any(|trouble| REPLACED.iter().any(|words| trouble.contains(words)));
+    let bucket = newest_bucket(nodes, buckets);
+    // The report of a member that is down may be outdated.
+    let reports = bucket.iter().flat_map(|it| &it.members).filter(|it| of_node(nodes, it.node).is_some());
+    let is_replaced =
+        reports.filter_map(|it| it.trouble.as_ref()).any(|it| REPLACED.iter().any(|words| it.contains(words)));
     if is_replaced {
         found.push(("this cluster was replaced, and accepts no writes".to_owned(), "Run `blockraft bucket status`"));
     }
@@ -115,7 +118,7 @@ fn problems(heard: &Heard, view: &GroupStatus) -> Vec<(String, &'static str)> {
     if let Some((one, other)) = cut_off(nodes).into_iter().find(|(one, other)| is_member(*one) && is_member(*other)) {
         found.push((format!("node {one} is not connected to node {other}"), CHECK_NETWORK));
     }
-    if !is_replaced && !troubles.is_empty() {
+    if !is_replaced && bucket.is_some_and(|bucket| !report::troubles(bucket).is_empty()) {
         found.push(("the bucket needs attention".to_owned(), "Run `blockraft bucket status`"));
     }
     found
