@@ -265,7 +265,7 @@ Damaged nodes:
 - A node that discarded its log to rebuild its catalog falls back to the files
   in catalog/damaged, if they are readable.
 - To continue from an old disk snapshot of a single node, list that node itself
-  in --lost.
+  in --lost. Each such run starts a new recovery.
 
 The command refuses a running node. Repeating it is safe, and prints
 `already so`.
