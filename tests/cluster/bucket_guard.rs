@@ -99,7 +99,11 @@ async fn a_majority_that_returns_after_a_forced_recovery_deletes_nothing_and_the
     }
     cluster.recover_alone(survivor).await;
     cluster.restart(survivor).await;
-    cluster.isolate(survivor);
+    // A restart undoes an isolation, but no cut.
+    for id in [second, third] {
+        cluster.network().cut(survivor, id);
+        cluster.network().cut(id, survivor);
+    }
     checkpoint(cluster.node(survivor)).await;
     cluster.restart(second).await;
     cluster.restart(third).await;

@@ -1,4 +1,4 @@
-//! The chores that concern quotas and expiry, on a catalog in memory.
+//! The background tasks that concern quotas and expiry, on a catalog in memory.
 
 use core::time::Duration;
 use std::sync::Arc;

@@ -45,6 +45,7 @@ async fn metrics_and_overview_follow_packs_reads_and_an_outage() {
     cold.evict_all().await;
     cold.node().bucket(BucketOperation::Checkpoint).await.unwrap();
     cold.await_status(|status| !status.has_changed && status.checkpoint_wanted <= status.checkpoint_done).await;
+    cold.await_status(|status| 2 <= status.checkpoints).await;
     for _ in 0..3 {
         assert_eq!(cold.rpc(&format!("block/get?arg={block}")).await.status, 200);
     }

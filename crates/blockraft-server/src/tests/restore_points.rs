@@ -33,7 +33,7 @@ fn repository(server: &Server) -> Repository {
 #[tokio::test(flavor = "multi_thread")]
 async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments() {
     let (cluster, bucket) = (StoredCluster::formed(3), tempfile::tempdir().unwrap());
-    let settings = [("log_seconds_max", 600)];
+    let settings = [("log_seconds_max", 600), ("bucket_checkpoints", 1)];
     let servers = cluster.serve_all(&[1, 2, 3], &settings).await;
     put(&servers[0], blocks(0..20)).await;
     for server in &servers {

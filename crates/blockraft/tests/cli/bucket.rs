@@ -158,6 +158,8 @@ fn an_adoption_needs_a_confirmation() {
     let mut trio = Trio::start();
     trio.done(&["bucket", "attach", &new_bucket(trio.folder())]);
     trio.done(&["bucket", "checkpoint"]);
+    // A spare checkpoint follows the first one. This waits for it.
+    trio.done(&["bucket", "checkpoint"]);
     trio.done(&["bucket", "status", "--node", "1"]);
     (1..=3).for_each(|node| trio.kill(node));
     trio.done(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);

@@ -21,6 +21,8 @@ impl Saved {
         node.put(b"first");
         let attached = node.done(&["bucket", "attach", bucket.to_str().unwrap()]);
         node.done(&["bucket", "checkpoint"]);
+        // A spare checkpoint follows the first one. This waits for it.
+        node.done(&["bucket", "checkpoint"]);
         node.put(b"second");
         assert!(node.terminate().success());
         node.start_again();
@@ -106,6 +108,8 @@ fn a_recovery_and_its_adoption_name_a_later_restore_point() {
     let bucket = trio.folder().join("bucket").display().to_string();
     fs::create_dir(&bucket).unwrap();
     trio.done(&["bucket", "attach", &bucket]);
+    trio.done(&["bucket", "checkpoint"]);
+    // A spare checkpoint follows the first one. This waits for it.
     trio.done(&["bucket", "checkpoint"]);
     let points = |trio: &Trio| trio.run(&["backup", "ls", &bucket, "--points", "--json"]).objects();
     trio.wait_until("the first restore point", |trio| !points(trio).is_empty());
