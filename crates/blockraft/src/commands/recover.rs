@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, recover, survey};
-use blockraft_driver::forced_recovery::Plan;
+use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
 use blockraft_server::MemberNames;
+use blockraft_server::data_dir::NodeFile;
 use blockraft_server::recover::data_dir_in;
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
@@ -28,17 +29,20 @@ pub(crate) struct RecoverArguments {
     /// The ids or names of the permanently lost nodes, such as 2,3 or db-2,db-3
     #[arg(long, value_name = "MEMBERS", value_delimiter = ',', requires = "accept_data_loss")]
     lost: Vec<IdOrName>,
+    /// Continue from an old disk snapshot of a single node, which has no other members to list in --lost
+    #[arg(long, requires = "accept_data_loss", conflicts_with = "lost")]
+    from_snapshot: bool,
     /// Perform the recovery, and accept the loss of all data that only the lost nodes had
     #[arg(long)]
     accept_data_loss: bool,
 }
 
 pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let RecoverArguments { data, lost, accept_data_loss } = arguments;
+    let RecoverArguments { data, lost, from_snapshot, accept_data_loss } = arguments;
     let data = data.iter().map(|path| data_dir_in(path).map_err(|error| unreadable(path, &error)));
     let data = data.collect::<Result<Vec<_>, _>>()?;
     match data.as_slice() {
-        [survivor] if *accept_data_loss => go_on(survivor, lost, output).await,
+        [survivor] if *accept_data_loss => go_on(survivor, lost, *from_snapshot, output).await,
         _ if *accept_data_loss => {
             Err(Failure::usage("give --data only once: after a recovery, one node goes on alone"))
         }
@@ -113,7 +117,7 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
     Ok(Exit::Done)
 }
 
-async fn go_on(path: &Path, lost: &[IdOrName], output: &mut Output) -> Result<Exit, Failure> {
+async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut Output) -> Result<Exit, Failure> {
     let mut names = MemberNames::default();
     if lost.iter().any(|member| matches!(member, IdOrName::Name(_))) {
         let Survey { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
@@ -129,10 +133,21 @@ async fn go_on(path: &Path, lost: &[IdOrName], output: &mut Output) -> Result<Ex
             return already_so(remnant.node, output);
         }
     }
-    let lost = lost.iter().map(|member| member.among(&names)).collect::<Result<BTreeSet<_>, _>>()?;
-    let recovered = recover(path, &lost)
-        .await
-        .map_err(|error| Failure::failed(format_args!("recovering {}", path.display()), error.as_ref()))?;
+    let mut lost = lost.iter().map(|member| member.among(&names)).collect::<Result<BTreeSet<_>, _>>()?;
+    let failed = |error: anyhow::Error| Failure::failed(format_args!("recovering {}", path.display()), error.as_ref());
+    if is_snapshot {
+        let Survey { remnant, .. } = survey(path).map_err(failed)?;
+        if 1 < remnant.membership().members().count() {
+            return Err(Failure::usage(
+                "this snapshot has other members: list them in --lost, without --from-snapshot",
+            ));
+        }
+        lost.insert(remnant.node);
+    } else if let Some(node) = NodeFile::read(path).ok().map(|file| file.node).filter(|node| lost.contains(node)) {
+        let refusal = failed(RecoveryRefusal::SurvivorLost { node }.into());
+        return Err(refusal.hint("for an old disk snapshot of a single node, use --from-snapshot"));
+    }
+    let recovered = recover(path, &lost).await.map_err(failed)?;
     let Recovered { before: remnant, plan } = recovered;
     let node = remnant.node;
     let succession = match plan {
@@ -264,11 +279,9 @@ Damaged nodes:
   damaged log as log.damaged-1 in the data directory.
 - A node that discarded its log to rebuild its catalog falls back to the files
   in catalog/damaged, if they are readable.
-- To continue from an old disk snapshot of a single node, list that node itself
-  in --lost. Each such run starts a new recovery.
 
 The command refuses a running node. Repeating it is safe, and prints
-`already so`.
+`already so`. With --from-snapshot, each run starts a new recovery.
 
 JSON of a comparison: {\"data_dir\", \"cluster\", \"node\", \"term\", \"last_index\",
   \"last_term\", \"committed\", \"lost_tail\", \"reach_index\", \"reach_term\",

@@ -145,7 +145,7 @@ fn an_old_disk_of_a_single_node_is_fenced_until_a_recovery_pauses_expiry() {
     assert!(node.terminate().success());
     assert_eq!(states(&node, &prefix), saved);
 
-    let Run { code, stderr, .. } = node.run(&["recover", "--data", "old", "--lost", "1", "--accept-data-loss"]);
+    let Run { code, stderr, .. } = node.run(&["recover", "--data", "old", "--from-snapshot", "--accept-data-loss"]);
     assert!(code == 0 && stderr.contains("a later state") && stderr.contains("expiry is paused"), "{stderr}");
     node.start_again_in("old");
     node.put(b"accepted");
