@@ -10,8 +10,7 @@ use blockraft_transport::stream::{carry_frames, read_frame, write_frame};
 use blockraft_transport::{Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, SendError, Transport};
 use blockraft_transport::{bulk_inbox::BulkInbox, limits::BULK_BODY_BYTES_MAX};
 use blockraft_types::{BootNonce, Incarnation, NodeId};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::{net::TcpListener, net::TcpStream, time::sleep, time::timeout};
+use tokio::{io::AsyncReadExt, io::AsyncWriteExt, net::TcpListener, net::TcpStream, time::sleep, time::timeout};
 
 /// A TCP transport, which runs until closed.
 #[derive(Debug)]
@@ -90,6 +89,7 @@ impl Tcp {
     }
 
     async fn say_hello(&self, stream: &mut TcpStream, lane: u8) -> io::Result<()> {
+        stream.set_nodelay(true)?;
         let Peer { node, incarnation, boot } = self.me;
         let (node, boot, port) = (node.0.to_be_bytes(), boot.0.to_be_bytes(), self.address.port().to_be_bytes());
         write_frame(stream, &[&[lane], &node[..], incarnation.as_bytes(), &boot, &port].concat()).await

@@ -19,7 +19,8 @@ use crate::policy::IdentityPolicy;
 /// A network inside the process, shared by all clones.
 ///
 /// Two endpoints are connected while both exist, at least one of them has the other as a peer
-/// ([`Transport::set_peer`](crate::Transport::set_peer), whatever the address), and the pair isn't disconnected.
+/// ([`Transport::set_peer`](crate::Transport::set_peer), whatever the address), and the pair isn't disconnected. The
+/// network has no clock, so an endpoint whose connection was closed or refused dials again when it next sends.
 #[derive(Clone, Debug, Default)]
 pub struct Network {
     wiring: Wiring,

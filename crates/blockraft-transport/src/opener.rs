@@ -66,8 +66,7 @@ impl Binding {
     }
 }
 
-/// The policy is asked inside the calls that connect two endpoints. Since the network has no clock, the endpoint dials
-/// again whenever it sends to a peer with an address and no connection.
+/// The policy is asked inside the calls that connect two endpoints.
 impl TransportOpener for Network {
     fn open(self, binding: Binding) -> impl Future<Output = io::Result<Arc<dyn Transport>>> + Send {
         let endpoint: Arc<dyn Transport> = Arc::new(self.endpoint_with_policy(binding.peer, binding.policy));

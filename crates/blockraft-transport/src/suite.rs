@@ -56,6 +56,8 @@ macro_rules! transport_suite {
             bulk::a_dropped_transfer_arrives_whole_or_never_and_gives_its_credit_back,
             connection::events_alternate_and_name_the_peer,
             connection::a_restarted_peer_is_found_again_under_its_new_boot,
+            connection::a_connection_that_the_peer_closes_is_dialled_again,
+            connection::a_peer_that_restarts_at_the_same_address_is_dialled_again,
             connection::a_new_connection_replaces_the_old_one_at_once,
             connection::peers_that_dial_each_other_settle_on_one_connection,
             connection::a_forgotten_peer_is_disconnected,

@@ -165,7 +165,7 @@ impl Switchboard {
             Ok(()) => port.frames_sent += 1,
             Err(_) => port.frames_dropped += 1,
         }
-        if port.link.is_none() && port.address.is_some() && plug.policy.is_some() {
+        if port.link.is_none() && port.address.is_some() {
             self.connect(node, target);
         }
         sent

@@ -38,6 +38,35 @@ pub async fn a_restarted_peer_is_found_again_under_its_new_boot(fixture: &impl F
     exchange(fixture, &one, &two, peer(2, 2)).await;
 }
 
+/// The accepting end closes the connection, twice. The dialling end reconnects without another `set_peer`.
+pub async fn a_connection_that_the_peer_closes_is_dialled_again(fixture: &impl Fixture) {
+    let (one, two) = connected_pair(fixture).await;
+    for _ in 0..2 {
+        one.transport.set_peer(NodeId(2), None);
+        while next(fixture, &one).await != Incoming::Disconnected(NodeId(2)) {}
+        expect(fixture, &two, Incoming::Disconnected(NodeId(1))).await;
+        expect_redial(fixture, &one, &two, peer(1, 1)).await;
+    }
+}
+
+/// A node is down long enough for dials to fail, and returns at its address. It dials nobody itself.
+///
+/// Skipped unless the fixture implements [`Fixture::start_at_fixed_address`].
+pub async fn a_peer_that_restarts_at_the_same_address_is_dialled_again(fixture: &impl Fixture) {
+    let Some(Started { transport, address }) = fixture.start_at_fixed_address(peer(1, 1)).await else { return };
+    let two = fixture.start(peer(2, 1)).await;
+    two.transport.set_peer(NodeId(1), Some(address.clone()));
+    expect(fixture, &two, Incoming::Connected(peer(1, 1))).await;
+    within(fixture, "a close", transport.close()).await;
+    drop(transport);
+    expect(fixture, &two, Incoming::Disconnected(NodeId(1))).await;
+    fixture.sleep(Duration::from_millis(500)).await;
+
+    let one = fixture.start_at_fixed_address(peer(1, 2)).await.filter(|one| one.address == address);
+    let one = one.expect("`start_at_fixed_address` uses the same address in every call");
+    expect_redial(fixture, &one, &two, peer(1, 2)).await;
+}
+
 /// A second process of a node connects while the first process's connection still looks alive.
 pub async fn a_new_connection_replaces_the_old_one_at_once(fixture: &impl Fixture) {
     let one = fixture.start(peer(1, 1)).await;
@@ -128,6 +157,22 @@ pub async fn closing_is_prompt_and_final(fixture: &impl Fixture) {
     assert_eq!(one.transport.peers(), []);
     one.transport.set_peer(NodeId(2), Some(two.address.clone()));
     expect(fixture, &two, Incoming::Disconnected(NodeId(1))).await;
+}
+
+/// Waits until `two` has a working connection to `one` again. It keeps sending, since a transport may dial on demand.
+async fn expect_redial(fixture: &impl Fixture, one: &Started, two: &Started, expected: Peer) {
+    let sending = async {
+        loop {
+            let _maybe = two.transport.send(NodeId(1), "again?".into());
+            fixture.sleep(Duration::from_millis(20)).await;
+        }
+    };
+    let connected = async {
+        let event = within(fixture, "the transport dials again by itself", two.transport.receive()).await;
+        assert_eq!(event, Some(Incoming::Connected(expected)));
+        while next(fixture, one).await != (Incoming::Message { from: peer(2, 1), frame: "again?".into() }) {}
+    };
+    race(connected, sending).await;
 }
 
 /// Sends from `two` to `one` until a frame arrives. Earlier events may only concern the node in `expected`.

@@ -17,6 +17,13 @@ pub trait Fixture: Send + Sync {
     /// The node may have a first transport already, closed or still running.
     async fn start(&self, peer: Peer) -> Started;
 
+    /// Starts the transport of `peer` at the same address in every call. The previous one is closed by then.
+    ///
+    /// Only one check calls this method, to verify that failed dials are retried. The default skips that check.
+    async fn start_at_fixed_address(&self, _peer: Peer) -> Option<Started> {
+        None
+    }
+
     /// Waits; the suite has no clock.
     async fn sleep(&self, time: Duration);
 
