@@ -15,6 +15,7 @@ use crate::message::{Answer, Message};
 
 pub(crate) struct Formation<'a> {
     pub(crate) own: Peer,
+    pub(crate) app_version: u32,
     pub(crate) listed: &'a BTreeMap<NodeId, PeerAddress>,
     pub(crate) transport: &'a dyn Transport,
 }
@@ -62,7 +63,7 @@ impl Formation<'_> {
     async fn ask_all(&self, number: u64) -> Result<Round, Error> {
         let peers = self.transport.peers().into_iter();
         let mut awaited: BTreeSet<NodeId> = peers.filter_map(|peer| Some(peer.connected?.node)).collect();
-        awaited.iter().for_each(|node| Message::Inquiry { round: number }.send(*node, self.transport));
+        awaited.iter().for_each(|node| self.ask(*node, number));
         let (began, mut answers) = (Instant::now(), Round::new());
         loop {
             let elapsed = began.elapsed();
@@ -70,7 +71,7 @@ impl Formation<'_> {
                 return Ok(answers);
             }
             let Ok(incoming) = timeout_at(next_look(began, elapsed), self.transport.receive()).await else {
-                awaited.iter().for_each(|node| Message::Inquiry { round: number }.send(*node, self.transport));
+                awaited.iter().for_each(|node| self.ask(*node, number));
                 continue;
             };
             let Incoming::Message { from, frame } = incoming.ok_or_else(closed)? else { continue };
@@ -93,6 +94,13 @@ impl Formation<'_> {
                 _ => {}
             }
         }
+    }
+
+    fn ask(&self, node: NodeId, round: u64) {
+        if self.app_version != 0 {
+            Message::Waiting { app_version: self.app_version }.send(node, self.transport);
+        }
+        Message::Inquiry { round }.send(node, self.transport);
     }
 
     fn found(&self, (incarnation, answer): &(Incarnation, Answer)) -> Option<Found> {

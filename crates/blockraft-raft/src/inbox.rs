@@ -32,8 +32,12 @@ impl<A: App> Inbox<A> {
     pub(crate) async fn run(mut self, transport: Arc<Guarded>) {
         while let Some(incoming) = transport.next().await {
             let sender = if let Incoming::Message { from, .. } = &incoming { Some(from.node) } else { None };
+            match sender {
+                Some(sender) => self.running.health.heard(sender),
+                None => self.running.health.news.notify_one(),
+            }
             let work = self.running.requests.take(incoming, |_, _, _| {});
-            if let (Some(sender), Some(_)) = (sender, &work) {
+            if let (Some(sender), Some(Work::Serve(_) | Work::Forward(_))) = (sender, &work) {
                 self.running.outbox.asked_by(sender);
             }
             match work {
@@ -45,11 +49,11 @@ impl<A: App> Inbox<A> {
                         forwarded.answer(result);
                     });
                 }
-                Some(Work::Other { from, frame }) => match Message::decode(frame) {
-                    Some(Message::Inquiry { round }) => self.answer(from, round),
-                    Some(Message::Fetch(fetch)) => self.export(from.node, fetch),
-                    Some(Message::Answer { .. } | Message::Chunk { .. }) | None => {}
-                },
+                Some(Work::Other { from, frame }) => {
+                    if let Some(message) = Message::decode(frame) {
+                        self.take(from, message);
+                    }
+                }
                 None => {}
             }
             // A flood of frames must not keep the driver from its turn.
@@ -57,10 +61,32 @@ impl<A: App> Inbox<A> {
         }
     }
 
+    fn take(&mut self, from: Peer, message: Message) {
+        match message {
+            Message::Inquiry { round } => self.answer(from, round),
+            Message::Waiting { app_version } => drop(self.running.newcomers.send((from, app_version))),
+            Message::Fetch(fetch) => self.export(from.node, fetch),
+            _ if !self.running.is_member(from) => {}
+            Message::Status(status) => self.running.take_status(from, status),
+            Message::HandOver { term, to } => self.running.hand_over(term, to),
+            Message::Compare { token } => {
+                let (progress, work) = self.running.machine.digests.request(from.node, token);
+                if let Some(work) = work {
+                    self.tasks.spawn(work);
+                }
+                Message::Compared { token, progress }.send(from.node, self.running.transport.as_ref());
+            }
+            Message::Compared { token, progress } => {
+                self.running.machine.digests.responses.lock().insert(from.node, (token, progress));
+            }
+            Message::Answer { .. } | Message::Chunk { .. } => {}
+        }
+    }
+
     fn answer(&self, asker: Peer, round: u64) {
         let answer = answer_of_member(asker, &self.genesis, &self.running.driver.memberships().borrow());
         Message::Answer { round, answer }.send(asker.node, self.running.transport.as_ref());
-        let _nobody_is_adding = self.running.newcomers.send(asker);
+        let _nobody_is_adding = self.running.newcomers.send((asker, 0));
     }
 
     fn export(&mut self, peer: NodeId, fetch: Fetch) {

@@ -1,11 +1,13 @@
-//! The messages of formation and of snapshots. Later releases may only append variants.
+//! The messages beside those of consensus. Later releases may only append variants, which earlier ones ignore.
 
 use blockraft_frames::{Frame, Kind, frame};
 use blockraft_transport::Transport;
-use blockraft_types::NodeId;
+use blockraft_types::{LogIndex, NodeId, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
+
+use crate::digest::Progress;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
@@ -22,6 +24,24 @@ pub(crate) enum Message {
     Chunk {
         fetch: Fetch,
         total: u64,
+    },
+    Status(Status),
+    /// Accompanies each inquiry of a program that has a version.
+    Waiting {
+        app_version: u32,
+    },
+    /// Asks the leader of `term` to transfer its leadership.
+    HandOver {
+        term: Term,
+        to: NodeId,
+    },
+    /// Asks for the progress of a replica comparison.
+    Compare {
+        token: u64,
+    },
+    Compared {
+        token: u64,
+        progress: Progress,
     },
 }
 
@@ -43,6 +63,31 @@ pub(crate) struct Fetch {
     /// A new number asks for a new snapshot.
     pub(crate) transfer: u64,
     pub(crate) offset: u64,
+}
+
+/// What a running member regularly tells its peers.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Status {
+    pub(crate) applied: LogIndex,
+    pub(crate) app_version: u32,
+    pub(crate) group_version: u32,
+    pub(crate) failures: Vec<Failure>,
+}
+
+/// A failed snapshot transfer, from or to the member that reports it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Failure {
+    pub(crate) receiver: NodeId,
+    /// Tells a new failure from an earlier one with the same text.
+    pub(crate) number: u64,
+    pub(crate) text: String,
+}
+
+impl Failure {
+    pub(crate) fn describe(&self, at: NodeId) -> String {
+        let action = if at == self.receiver { "store" } else { "write" };
+        format!("member {at} can't {action} the snapshot: {}", self.text)
+    }
 }
 
 impl Message {

@@ -13,7 +13,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::machine::Machine;
+use crate::health::Health;
+use crate::machine::{Machine, MachineHandle};
+use crate::message::Failure;
 use crate::outbox::SparingOutbox;
 use crate::state::State;
 use crate::transfer::gate::{Gate, Transfers};
@@ -27,8 +29,10 @@ pub(crate) struct Running<A: App> {
     pub(crate) state: Arc<State<A>>,
     pub(crate) transfers: Arc<Transfers>,
     pub(crate) read_indexes: mpsc::Sender<ReadIndexAsker>,
-    /// The senders of inquiries, which have no group yet.
-    pub(crate) newcomers: broadcast::Sender<Peer>,
+    /// The senders of inquiries, which have no group yet, with an application version that they have at least.
+    pub(crate) newcomers: broadcast::Sender<(Peer, u32)>,
+    pub(crate) machine: MachineHandle<A>,
+    pub(crate) health: Health,
     pub(crate) request_timeout: Duration,
 }
 
@@ -39,6 +43,10 @@ impl<A: App> Running<A> {
 
     pub(crate) fn membership(&self) -> Membership {
         self.driver.memberships().borrow().membership.clone()
+    }
+
+    pub(crate) fn is_member(&self, peer: Peer) -> bool {
+        self.driver.memberships().borrow().membership.incarnation(peer.node) == Some(peer.incarnation)
     }
 
     /// Waits, without a limit, until this member has applied all entries that were committed before the call.
@@ -57,11 +65,46 @@ impl<A: App> Running<A> {
 
     /// Adds `node` as a learner, and promotes it once it has caught up.
     pub(crate) async fn add_member(&self, node: NodeId, address: PeerAddress) -> Result<(), Error> {
-        let incarnation = self.incarnation_of(node, &address).await?;
+        let earlier = self.transfer_failures(node);
+        self.admit(node, &address).await?;
+        tokio::select! {
+            biased;
+            promoted = self.promote(node) => promoted?,
+            error = self.next_transfer_failure(node, &earlier) => return Err(error),
+        }
+        self.until_connected(node, &address).await
+    }
+
+    pub(crate) async fn add_learner(&self, node: NodeId, address: PeerAddress) -> Result<(), Error> {
+        if self.membership().is_voter(node) {
+            let text = format!("member {node} is a voter: remove it, and add a learner with a new id");
+            return Err(ErrorKind::Invalid.saying(text));
+        }
+        self.admit(node, &address).await?;
+        self.until_connected(node, &address).await
+    }
+
+    /// Records the address of `node`, and makes it a learner unless it is a member.
+    async fn admit(&self, node: NodeId, address: &PeerAddress) -> Result<(), Error> {
+        let incarnation = self.incarnation_of(node, address).await?;
         let learner = MembershipChange::AddLearner { node, incarnation, address: Some(address.to_string()) };
-        self.change(&learner).await.map_err(change_error)?;
+        self.change(&learner).await.map_err(change_error)
+    }
+
+    async fn next_transfer_failure(&self, node: NodeId, earlier: &[(NodeId, Failure)]) -> Error {
+        loop {
+            if let Some((at, failure)) = self.transfer_failures(node).iter().find(|found| !earlier.contains(found)) {
+                return ErrorKind::Unavailable.saying(format_args!(
+                    "{}; fix the cause and repeat the call, or remove member {node}",
+                    failure.describe(*at)
+                ));
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn promote(&self, node: NodeId) -> Result<(), Error> {
         let voter = MembershipChange::Reconfigure { promote: [node].into(), remove: BTreeSet::new() };
-        let is_connected = || self.transport.peers().iter().any(|peer| peer.node == node && peer.connected.is_some());
         // The time of a request may end just after the member has caught up, so another obstacle gets a second request.
         let mut was_behind = true;
         loop {
@@ -69,14 +112,21 @@ impl<A: App> Running<A> {
                 Err(MembersError::NotYet {
                     reason: MembersObstacle::Leader(ChangeRefusal::NotCaughtUp { .. }),
                     ..
-                }) if is_connected() => was_behind = true,
-                Err(MembersError::NotYet { .. }) if was_behind && is_connected() => was_behind = false,
-                promoted => break promoted.map_err(change_error)?,
+                }) if self.is_connected(node) => was_behind = true,
+                Err(MembersError::NotYet { .. }) if was_behind && self.is_connected(node) => was_behind = false,
+                promoted => return promoted.map_err(change_error),
             }
         }
-        // A wiped voter is still in the configuration, so neither change has asked it.
+    }
+
+    fn is_connected(&self, node: NodeId) -> bool {
+        node == self.driver.node() || self.peers().iter().any(|peer| peer.id == node && peer.connected)
+    }
+
+    /// A wiped member is still in the configuration, so no change has asked it.
+    async fn until_connected(&self, node: NodeId, address: &PeerAddress) -> Result<(), Error> {
         let answer = async {
-            while node != self.driver.node() && !is_connected() {
+            while !self.is_connected(node) {
                 sleep(RETRY_PAUSE).await;
             }
         };
@@ -110,17 +160,30 @@ impl<A: App> Running<A> {
         // No configuration would bring back an address from the list of members.
         let earlier = self.transport.peers().into_iter().find(|peer| peer.node == node).and_then(|peer| peer.address);
         self.transport.set_peer(node, Some(address.clone()));
+        // The group version may be just about to rise.
+        let (needed, mut too_old) = (|| self.health.versions.group().max(self.common_version()), None);
         let inquiry = async {
-            loop {
-                if let Some(peer) = newcomers.recv().await.ok().filter(|peer| peer.node == node) {
-                    return peer.incarnation;
+            let mut refusals = 0;
+            while refusals < OLD_INQUIRIES_MAX {
+                if let Some((peer, version)) = newcomers.recv().await.ok().filter(|(peer, _)| peer.node == node) {
+                    if needed() <= version {
+                        return Some(peer.incarnation);
+                    }
+                    (too_old, refusals) = (too_old.max(Some(version)), refusals + 1);
                 }
             }
+            None
         };
-        let heard = timeout(self.request_timeout, inquiry).await.ok();
+        let heard = timeout(self.request_timeout, inquiry).await.ok().flatten();
         // Another caller may have added the node meanwhile.
         heard.or_else(|| self.membership().incarnation(node)).ok_or_else(|| {
             self.transport.set_peer(node, earlier);
+            if let Some(version) = too_old {
+                return ErrorKind::Unsupported.saying(format_args!(
+                    "member {node} runs application version {version}, but the group has reached version {}: upgrade it",
+needed()
+                ));
+            }
             ErrorKind::Unavailable.saying(format_args!(
                 "no member {node} waits at {address}: start it on an empty storage, with a list that also names this member"
             ))
@@ -136,6 +199,9 @@ fn change_error(error: MembersError) -> Error {
     };
     kind.saying(error)
 }
+
+/// A newcomer is refused only after so many messages, because those with its version may be lost.
+const OLD_INQUIRIES_MAX: u32 = 20;
 
 /// The time before a refused request is repeated.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(20);

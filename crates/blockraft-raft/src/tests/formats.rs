@@ -3,14 +3,15 @@
 use core::fmt::Write;
 use std::io;
 
-use blockraft_types::{BootNonce, Incarnation, Membership, NodeId, Sequence};
+use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Sequence, Term};
 
 use crate::app::App;
 use crate::applied::Applied;
 use crate::batch::{self, BatchId};
+use crate::digest::{Digest, Progress};
 use crate::error::ErrorKind;
 use crate::machine::load;
-use crate::message::{Answer, Fetch, Message};
+use crate::message::{Answer, Failure, Fetch, Message, Status};
 use crate::node::RaftNode;
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::checked_file;
@@ -18,6 +19,7 @@ use crate::storage::identity::Identity;
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::{COMPACTION, Group, assert_error, pass, soon};
 use crate::tests::list::{Command, List};
+use crate::versions;
 
 #[test]
 fn all_formats_have_their_golden_bytes() {
@@ -32,6 +34,10 @@ fn all_formats_have_their_golden_bytes() {
     checked_file::write(files.as_ref(), "snapshot", &applied, Snapshot::of_items([1_u64, 300])).unwrap();
     let fetch = Fetch { transfer: 5, offset: 300 };
     let answer = |answer| Message::Answer { round: 9, answer }.encode();
+    let failures = vec![Failure { receiver: node, number: 6, text: "full".to_owned() }];
+    let status = Status { applied: LogIndex(9), app_version: 4, group_version: 3, failures };
+    let compared = |progress| Message::Compared { token: 5, progress }.encode();
+    versions::store(files.as_ref(), 300).unwrap();
     let mut text = String::new();
     for (name, bytes) in [
         ("identity", files.read("identity").unwrap().into()),
@@ -45,6 +51,16 @@ fn all_formats_have_their_golden_bytes() {
         ("id-used", answer(Answer::IdUsed { next: node })),
         ("fetch", Message::Fetch(fetch).encode()),
         ("chunk", Message::Chunk { fetch, total: 400 }.encode()),
+        ("group-version", files.read("group-version").unwrap().into()),
+        ("status", Message::Status(status).encode()),
+        ("waiting", Message::Waiting { app_version: 4 }.encode()),
+        ("hand-over", Message::HandOver { term: Term(4), to: node }.encode()),
+        ("marker", batch::marker(node, 5)),
+        ("compare", Message::Compare { token: 5 }.encode()),
+        ("compared-ready", compared(Progress::Ready)),
+        ("compared-hashing", compared(Progress::Hashing)),
+        ("compared-done", compared(Progress::Done(LogIndex(9), Digest { bytes: 300, items: 7 }))),
+        ("compared-failed", compared(Progress::Failed("full".to_owned()))),
     ] {
         writeln!(text, "{name} {bytes:x}").unwrap();
     }

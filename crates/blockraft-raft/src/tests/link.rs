@@ -28,7 +28,10 @@ pub(super) struct Traffic {
     /// The next message that fits is lost.
     pub(super) loses: Option<fn(&NodeMessage) -> bool>,
     pub(super) doubles_requests: bool,
+    /// All messages that fit are lost.
+    pub(super) drops: Option<fn(&Message) -> bool>,
     pub(super) damages_next_chunk: bool,
+    pub(super) damages_all_chunks: bool,
     /// Only for tests with `start_paused`.
     pub(super) chunk_time: Duration,
     pub(super) transfers: BTreeSet<u64>,
@@ -57,6 +60,7 @@ impl Transport for Link {
         let copies = match node::decode(frame.clone()) {
             Ok(message) if traffic.loses.take_if(|fits| fits(&message)).is_some() => 0,
             Ok(_) if traffic.doubles_requests => 2,
+            Err(_) if traffic.drops.is_some_and(|fits| Message::decode(frame.clone()).as_ref().is_some_and(fits)) => 0,
             _ => 1,
         };
         for _ in 0..copies {
@@ -69,7 +73,8 @@ impl Transport for Link {
         if let Some(Message::Chunk { fetch, .. }) = Message::decode(transfer.header.clone()) {
             self.traffic.lock().transfers.insert(fetch.transfer);
         }
-        if core::mem::take(&mut self.traffic.lock().damages_next_chunk) {
+        let damages_this = core::mem::take(&mut self.traffic.lock().damages_next_chunk);
+        if damages_this || self.traffic.lock().damages_all_chunks {
             transfer.body = transfer.body.iter().map(|byte| byte ^ 1).collect();
         }
         let time = self.traffic.lock().chunk_time;

@@ -21,6 +21,7 @@ pub(super) struct Host {
     pub(super) has_database: bool,
     pub(super) committed: Rows,
     pub(super) synced: Rows,
+    pub(super) app_version: u32,
     pub(super) restores: u32,
     /// The method whose next call fails.
     pub(super) failing: Option<&'static str>,
@@ -33,6 +34,8 @@ pub(super) type Rows = (Vec<u64>, Option<Vec<u8>>);
 pub(super) enum Command {
     Push(u64),
     Ignore(String),
+    /// Needs this application version.
+    Since(u32),
     #[serde(skip_deserializing)]
     Unreadable,
 }
@@ -63,7 +66,10 @@ impl App for List {
     }
 
     fn snapshot(&self) -> Snapshot {
-        Snapshot::of_items(self.numbers.clone())
+        match self.host.lock().call("snapshot") {
+            Ok(()) => Snapshot::of_items(self.numbers.clone()),
+            Err(error) => Snapshot::of_bytes(|_| Err(error)),
+        }
     }
 
     fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
@@ -74,6 +80,14 @@ impl App for List {
         host.call("restore")?;
         self.numbers = snapshot.items().collect::<io::Result<_>>()?;
         Ok(())
+    }
+
+    fn app_version(&self) -> u32 {
+        self.host.lock().app_version
+    }
+
+    fn command_version(command: &Command) -> u32 {
+        if let Command::Since(version) = command { *version } else { 0 }
     }
 
     fn database(&mut self) -> Option<&mut dyn Database> {

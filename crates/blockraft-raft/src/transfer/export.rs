@@ -32,6 +32,7 @@ impl<A: App> Export<A> {
         let name = self.name();
         if let Err(error) = served.and(with_files(&self.files, move |files| files.remove(&name)).await) {
             warn!(peer = self.peer.0, %error, "snapshot_transfer_failed");
+            self.running.health.transfer_failed(self.peer, &error);
             sleep(FAILURE_PAUSE).await;
         }
     }
@@ -43,6 +44,7 @@ impl<A: App> Export<A> {
             return Ok(());
         }
         let (index, total) = self.write().await?;
+        self.running.health.transfer_succeeded(self.peer);
         info!(peer = self.peer.0, index = index.0, bytes = total, "sending_snapshot");
         let (mut matched, mut goal, mut heard) = (index.previous(), None, Instant::now());
         self.requests.mark_changed();

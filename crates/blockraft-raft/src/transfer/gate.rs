@@ -19,6 +19,8 @@ pub(crate) struct Transfers {
     pub(crate) judged: Notify,
     /// By receiver: the entry after which the log must stay.
     pub(crate) holds: Mutex<BTreeMap<NodeId, LogIndex>>,
+    /// The last entry of the newest snapshot that a caller asked for.
+    pub(crate) compaction_wanted: Mutex<Option<LogIndex>>,
 }
 
 #[derive(Debug)]
@@ -46,7 +48,12 @@ impl AppendGate for Gate {
     fn observe(&mut self, event: LogEvent<'_>) {
         match event {
             LogEvent::SnapshotWanted(offer) => _ = self.0.offer.send_replace(Some(offer)),
-            LogEvent::SnapshotInstalled(_) | LogEvent::SnapshotUnneeded(_) => self.0.judged.notify_one(),
+            LogEvent::Compacted { through } => _ = self.0.compaction_wanted.lock().take_if(|wanted| *wanted <= through),
+            LogEvent::SnapshotInstalled(_) => {
+                *self.0.compaction_wanted.lock() = None;
+                self.0.judged.notify_one();
+            }
+            LogEvent::SnapshotUnneeded(_) => self.0.judged.notify_one(),
             _ => {}
         }
     }
@@ -56,7 +63,7 @@ impl AppendGate for Gate {
     }
 
     fn compaction_wanted(&self) -> Option<LogIndex> {
-        None
+        *self.0.compaction_wanted.lock()
     }
 
     fn snapshot_support(&self) -> SnapshotSupport {

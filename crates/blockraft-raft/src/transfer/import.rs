@@ -27,14 +27,20 @@ impl<A: App> Import<A> {
     /// Imports one snapshot at a time. The numbers of the transfers follow the random number `transfer`.
     pub(crate) async fn run(self, mut transfer: u64) {
         let offer = &self.running.transfers.offer;
-        let mut offers = offer.subscribe();
+        let (mut offers, mut pause) = (offer.subscribe(), FAILURE_PAUSE);
+        let (health, own) = (&self.running.health, self.running.driver.node());
         while let Some(SnapshotOffer { from, .. }) =
             offers.wait_for(Option::is_some).await.ok().and_then(|offer| *offer)
         {
             transfer = transfer.wrapping_add(1);
             if let Err(error) = self.import(from, transfer).await.and(self.clear().await) {
                 warn!(peer = from.0, %error, "snapshot_transfer_failed");
-                sleep(FAILURE_PAUSE).await;
+                health.transfer_failed(own, &error);
+                sleep(pause).await;
+                pause = FAILURE_PAUSE_MAX.min(2 * pause);
+            } else {
+                health.transfer_succeeded(own);
+                pause = FAILURE_PAUSE;
             }
             // A leader repeats its offer with every heartbeat.
             offer.send_replace(None);
@@ -109,4 +115,6 @@ const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
 /// Unanswered requests after which a former leader is given up.
 const SILENCES_MAX: u64 = 6;
 
+/// The pause doubles with each failure in a row, because every attempt makes the leader write a snapshot.
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
+const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(120);

@@ -1,0 +1,103 @@
+//! What a member knows about the health of its peers.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_transport::Peer;
+use blockraft_types::{LogIndex, NodeId};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::error::Error;
+use crate::message::{Failure, Status};
+use crate::storage::files::Files;
+use crate::versions::Versions;
+
+/// Another member, as this member sees it. See [`RaftNode::peers`](crate::RaftNode::peers).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PeerHealth {
+    /// The peer's id.
+    pub id: NodeId,
+    /// The address that this member dials.
+    pub address: Option<String>,
+    /// Whether the peer votes. Otherwise it is a learner.
+    pub is_voter: bool,
+    /// Whether the peer has a connection to this member, and has responded within the last three seconds.
+    pub connected: bool,
+    /// The time since the peer's last message; `None` if this member has received none since its own start.
+    pub last_contact: Option<Duration>,
+    /// The last log entry that the peer has reported as applied.
+    pub last_applied: Option<LogIndex>,
+    /// The number of committed log entries that the peer hasn't applied. For a connected peer, as of its last report.
+    pub lag: Option<u64>,
+    /// The last log entry that the peer has stored. Only the leader knows it.
+    pub match_index: Option<LogIndex>,
+    /// The [`app_version`](crate::App::app_version) that the peer has reported.
+    pub app_version: Option<u32>,
+    /// Why the last snapshot transfer to the peer failed, until one succeeds or five minutes pass.
+    pub snapshot_error: Option<String>,
+}
+
+pub(crate) struct Health {
+    pub(crate) versions: Versions,
+    /// Makes this member send its status at once.
+    pub(crate) news: Notify,
+    pub(crate) table: Mutex<Table>,
+}
+
+#[derive(Default)]
+pub(crate) struct Table {
+    /// Has only members.
+    pub(crate) contacts: BTreeMap<NodeId, Contact>,
+    /// The snapshot transfers that failed at this end, by receiver.
+    pub(crate) failures: BTreeMap<NodeId, (Instant, Failure)>,
+    failure_count: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct Contact {
+    pub(crate) heard: Option<Instant>,
+    pub(crate) report: Option<Report>,
+}
+
+pub(crate) struct Report {
+    pub(crate) process: Peer,
+    pub(crate) status: Status,
+    /// The commit index on arrival. Against a later one, every peer of a busy group would seem to lag.
+    pub(crate) committed: LogIndex,
+}
+
+impl Health {
+    /// Fails if the stored group version is above `app_version`.
+    pub(crate) async fn open(app_version: u32, files: &Arc<dyn Files>) -> Result<Self, Error> {
+        Ok(Self { versions: Versions::open(app_version, files).await?, news: Notify::new(), table: Mutex::default() })
+    }
+
+    pub(crate) fn heard(&self, from: NodeId) {
+        if let Some(contact) = self.table.lock().contacts.get_mut(&from) {
+            contact.heard = Some(Instant::now());
+        }
+    }
+
+    pub(crate) fn transfer_failed(&self, receiver: NodeId, error: &io::Error) {
+        let mut table = self.table.lock();
+        table.failure_count += 1;
+        let text = error.to_string().chars().take(FAILURE_CHARS_MAX).collect();
+        let failure = Failure { receiver, number: table.failure_count, text };
+        table.failures.insert(receiver, (Instant::now(), failure));
+        self.news.notify_one();
+    }
+
+    pub(crate) fn transfer_succeeded(&self, receiver: NodeId) {
+        if self.table.lock().failures.remove(&receiver).is_some() {
+            self.news.notify_one();
+        }
+    }
+}
+
+const FAILURE_CHARS_MAX: usize = 200;

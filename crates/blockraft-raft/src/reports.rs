@@ -1,0 +1,150 @@
+//! Sends this member's [`Status`] to its peers twice a second, and derives their health from theirs.
+//!
+//! Release 0.3.0 sends no status, and its followers send each other nothing at all. So a process that has never sent
+//! a status counts as reachable while it is connected.
+
+use core::convert::Infallible;
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use blockraft_transport::Peer;
+use blockraft_types::{LogIndex, NodeId};
+use tokio::time::{Instant, timeout};
+use tracing::{info, warn};
+
+use crate::app::App;
+use crate::error::Error;
+use crate::health::{Contact, PeerHealth, Report};
+use crate::message::{Failure, Message, Status};
+use crate::running::Running;
+
+impl<A: App> Running<A> {
+    /// Exchanges statuses and maintains the group version. Returns if this program is too old for the group.
+    pub(crate) async fn monitor(&self) -> Error {
+        tokio::select! {
+            biased;
+            outdated = self.keep_group_version() => outdated,
+            never = self.keep_reporting() => match never {},
+        }
+    }
+
+    pub(crate) fn peers(&self) -> Vec<PeerHealth> {
+        let (membership, links) = (self.membership(), self.transport.peers());
+        let (progress, committed) = (self.driver.status().core.progress, self.committed());
+        let describe = |id: NodeId| {
+            let snapshot_error = self.transfer_failures(id).first().map(|(at, failure)| failure.describe(*at));
+            let link = links.iter().find(|link| link.node == id);
+            let process = link.and_then(|link| link.connected);
+            let table = self.health.table.lock();
+            let contact = table.contacts.get(&id);
+            let last_contact = contact.and_then(|contact| Some(contact.heard?.elapsed()));
+            let report = contact.and_then(|contact| contact.report.as_ref());
+            let report = report.filter(|report| process.is_none_or(|process| process == report.process));
+            let is_silent = report.is_some() && last_contact.is_some_and(|silence| SILENCE_MAX < silence);
+            let connected = process.is_some() && !is_silent;
+            let goal = report.filter(|_| connected).map_or(committed, |report| report.committed);
+            let last_applied = report.map(|report| report.status.applied);
+            PeerHealth {
+                id,
+                address: link.and_then(|link| link.address.as_ref()).map(ToString::to_string),
+                is_voter: membership.is_voter(id),
+                connected,
+                last_contact,
+                last_applied,
+                lag: last_applied.map(|applied| goal.0.saturating_sub(applied.0)),
+                match_index: progress.get(&id).map(|progress| progress.match_index),
+                app_version: report.map(|report| report.status.app_version),
+                snapshot_error,
+            }
+        };
+        membership.members().map(|(id, _)| id).filter(|id| *id != self.driver.node()).map(describe).collect()
+    }
+
+    /// The recent failures of snapshot transfers to `receiver`, each with the member at which it happened.
+    pub(crate) fn transfer_failures(&self, receiver: NodeId) -> Vec<(NodeId, Failure)> {
+        let table = self.health.table.lock();
+        let mut found: Vec<_> = table.failures.values().map(|(_, failure)| (self.driver.node(), failure)).collect();
+        for (id, contact) in &table.contacts {
+            if let (Some(report), Some(heard)) = (&contact.report, contact.heard)
+                && heard.elapsed() < FAILURE_AGE_MAX
+            {
+                found.extend(report.status.failures.iter().map(|failure| (*id, failure)));
+            }
+        }
+        found.retain(|(_, failure)| failure.receiver == receiver);
+        found.into_iter().map(|(at, failure)| (at, failure.clone())).collect()
+    }
+
+    pub(crate) fn take_status(&self, process: Peer, status: Status) {
+        self.health.versions.hear(status.group_version);
+        let report = Some(Report { process, status, committed: self.committed() });
+        let contact = Contact { heard: Some(Instant::now()), report };
+        let earlier = self.health.table.lock().contacts.insert(process.node, contact);
+        // A process drops the statuses that arrive while it starts.
+        if earlier.and_then(|contact| contact.report).is_none_or(|report| report.process != process) {
+            self.health.news.notify_one();
+        }
+    }
+
+    fn committed(&self) -> LogIndex {
+        self.driver.status().commit_index().max(self.driver.applied_index())
+    }
+
+    async fn keep_reporting(&self) -> Infallible {
+        let mut outages = BTreeMap::new();
+        loop {
+            // Not only to members: a new member may not know the current membership yet.
+            let status = Message::Status(self.own_status());
+            for peer in self.transport.peers().into_iter().filter_map(|link| link.connected) {
+                status.send(peer.node, self.transport.as_ref());
+            }
+            outages = self.peers().iter().filter_map(|peer| log_outage(peer, outages.remove(&peer.id))).collect();
+            let _news_or_due = timeout(STATUS_INTERVAL, self.health.news.notified()).await;
+        }
+    }
+
+    /// Also brings the table in line with the membership.
+    fn own_status(&self) -> Status {
+        let (membership, applied) = (self.membership(), self.driver.applied_index());
+        let (versions, mut table) = (&self.health.versions, self.health.table.lock());
+        table.contacts =
+            membership.members().map(|(id, _)| (id, table.contacts.remove(&id).unwrap_or_default())).collect();
+        table.failures.retain(|_, (at, _)| at.elapsed() < FAILURE_AGE_MAX);
+        let failures = table.failures.values().map(|(_, failure)| failure.clone()).collect();
+        Status { applied, app_version: versions.own, group_version: versions.group(), failures }
+    }
+}
+
+struct Outage {
+    since: Instant,
+    next_warning: Duration,
+}
+
+/// Logs a long outage and its end. Returns the outage while it lasts.
+fn log_outage(peer: &PeerHealth, outage: Option<Outage>) -> Option<(NodeId, Outage)> {
+    let mut outage = outage.unwrap_or_else(|| Outage { since: Instant::now(), next_warning: FIRST_WARNING });
+    let elapsed = outage.since.elapsed();
+    if peer.connected {
+        if outage.next_warning != FIRST_WARNING {
+            info!(peer = peer.id.0, seconds = elapsed.as_secs(), "member_reachable_again");
+        }
+        return None;
+    }
+    if outage.next_warning <= elapsed {
+        warn!(peer = peer.id.0, address = peer.address.as_deref(), seconds = elapsed.as_secs(), "member_unreachable");
+        outage.next_warning = elapsed + WARNING_INTERVAL;
+    }
+    Some((peer.id, outage))
+}
+
+const STATUS_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A transport may take much longer to close the connection of a dead or frozen process.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+
+/// An ordinary restart takes less time.
+const FIRST_WARNING: Duration = Duration::from_secs(10);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A failed transfer is never repeated if another leader takes over.
+const FAILURE_AGE_MAX: Duration = Duration::from_secs(300);

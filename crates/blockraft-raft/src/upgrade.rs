@@ -1,0 +1,106 @@
+//! Raises the group version during a rolling upgrade, and refuses commands that need a higher one.
+
+use core::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+use tracing::info;
+
+use crate::app::App;
+use crate::error::{Error, ErrorKind, unavailable};
+use crate::health::PeerHealth;
+use crate::node::RaftNode;
+use crate::running::{RETRY_PAUSE, Running};
+
+impl<A: App> RaftNode<A> {
+    /// The highest [`App::app_version`] that all members, including learners, have run at the same time.
+    ///
+    /// Commands up to this [version](App::command_version) are accepted, and older programs can no longer be members.
+    /// The result is 0 before this member has a group, and after it has stopped.
+    #[must_use]
+    #[doc(alias = "cluster_version")]
+    pub fn group_version(&self) -> u32 {
+        self.if_running().map_or(0, |running| running.health.versions.group())
+    }
+}
+
+impl<A: App> Running<A> {
+    /// Succeeds once the group has reached `version`. Waits only while the outcome is unclear.
+    pub(crate) async fn require_version(&self, version: u32) -> Result<(), Error> {
+        let (versions, mut began) = (&self.health.versions, None);
+        while versions.group() < version {
+            let waited = began.get_or_insert_with(Instant::now).elapsed();
+            let mut behind = self.peers();
+            behind.retain(|peer| running_version(peer).unwrap_or(0) < version);
+            let is_certain = versions.own < version || behind.iter().any(|peer| running_version(peer).is_some());
+            let is_late = REPORT_TIME.min(self.request_timeout / 2) <= waited && self.role().leader.is_some();
+            if is_certain || is_late && !behind.is_empty() {
+                let own = (versions.own < version).then(|| format!("this member runs version {}", versions.own));
+                let members = own.into_iter().chain(behind.iter().map(obstacle)).collect::<Vec<_>>().join(", ");
+                return Err(ErrorKind::Unsupported.saying(format_args!(
+                    "the command needs application version {version} on all members, but {members}: upgrade and start \
+                     these members, or remove them"
+                )));
+            }
+            if self.request_timeout <= waited {
+                return Err(unavailable());
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Returns if this program is too old for the group.
+    pub(crate) async fn keep_group_version(&self) -> Error {
+        let (versions, mut retry_at) = (&self.health.versions, None);
+        loop {
+            let newest = match versions.newest() {
+                Ok(newest) => newest,
+                Err(outdated) => return outdated,
+            };
+            if versions.group() < newest || retry_at.is_some_and(|at| at <= Instant::now()) {
+                retry_at = versions.adopt(newest).await.map(|pause| Instant::now() + pause);
+                info!(version = newest, "reached_group_version");
+                self.health.news.notify_one();
+            }
+            if newest == versions.own || self.common_version() <= newest {
+                let _reported_or_due = timeout(LOOK_INTERVAL, versions.reported.notified()).await;
+                continue;
+            }
+            let heard_more = async {
+                while versions.newest().is_ok_and(|heard| heard == newest) {
+                    versions.reported.notified().await;
+                }
+            };
+            // An outdated membership may lack a member with an older program.
+            tokio::select! {
+                biased;
+                () = heard_more => {}
+                () = self.catch_up() => versions.hear(self.common_version()),
+            }
+        }
+    }
+
+    /// The version that all members run now.
+    pub(crate) fn common_version(&self) -> u32 {
+        self.peers().iter().map(|peer| running_version(peer).unwrap_or(0)).fold(self.health.versions.own, u32::min)
+    }
+}
+
+/// A member that is down may come back with an older program, so its last report doesn't count.
+fn running_version(peer: &PeerHealth) -> Option<u32> {
+    peer.app_version.filter(|_| peer.connected)
+}
+
+fn obstacle(peer: &PeerHealth) -> String {
+    if peer.connected {
+        format!("member {} runs version {}", peer.id, peer.app_version.unwrap_or(0))
+    } else {
+        format!("member {} is unreachable", peer.id)
+    }
+}
+
+/// How long a command waits for the first statuses of members that have just started.
+const REPORT_TIME: Duration = Duration::from_secs(2);
+
+/// The removal of a member may raise the version without any status.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
