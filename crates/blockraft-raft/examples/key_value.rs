@@ -34,7 +34,7 @@ async fn main() -> Result<()> {
     let [_, id, directory, members] = &env::args().collect::<Vec<_>>()[..] else { bail!(USAGE) };
     let quic = Quic::from_secret(env::var("SECRET").context(USAGE)?)?;
     let builder = RaftNode::builder(NodeId(id.parse().context(USAGE)?), Store(BTreeMap::new())).members(members);
-    let node = builder.on_disk(directory, RocksLog::opener()).transport(quic).start().await?;
+    let node = builder.bootstrap().on_disk(directory, RocksLog::opener()).transport(quic).start().await?;
 
     let (sender, mut lines) = tokio::sync::mpsc::channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|line| sender.blocking_send(line)));

@@ -14,7 +14,7 @@ use blockraft_transport::{Binding, Peer, Transport, TransportOpener};
 use blockraft_types::{BootNonce, Incarnation, NodeId};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
 use crate::app::App;
@@ -22,14 +22,13 @@ use crate::error::{Error, ErrorKind, failed};
 use crate::member::{Member, WIRE_VERSION};
 use crate::member_list;
 use crate::node::RaftNode;
-use crate::opened::Opened;
-use crate::policy::LatePolicy;
-use crate::shared::{Phase, Shared, StopNotice};
+use crate::opened::{Opened, Origin};
+use crate::policy::{LatePolicy, Policy};
+use crate::shared::{Shared, StopNotice};
 use crate::storage::directory::Directory;
 use crate::storage::identity::Identity;
 use crate::storage::memory::MemoryStorage;
 use crate::tasks::Tasks;
-use crate::writes::Writes;
 
 /// The options of a [`RaftNode`]. The members, a storage and a transport are required.
 #[must_use]
@@ -38,6 +37,7 @@ pub struct Builder<A> {
     app: A,
     members: String,
     config: RaftConfig,
+    origin: Origin,
     storage: Option<Storage>,
     transport: Option<OpenTransport>,
 }
@@ -55,22 +55,63 @@ impl<A: App> RaftNode<A> {
     /// Begins the options of the member `id`. `app` has the state before the first command, or an opened database.
     #[doc(alias = "new")]
     pub fn builder(id: NodeId, app: A) -> Builder<A> {
-        Builder { id, app, members: String::new(), config: RaftConfig::default(), storage: None, transport: None }
+        let (members, config, origin) = Default::default();
+        Builder { id, app, members, config, origin, storage: None, transport: None }
     }
 }
 
 impl<A: App> Builder<A> {
     /// Lists members, this one included: `"1=a:7000,2=b:7000,3=c:7000"`. Further calls extend the list.
     ///
-    /// Members on empty storages found a group once all of them are up and list the same ids. If a listed member has a
+    /// Members on empty storages bootstrap a group once all of them are up and list the same ids. If a listed member has a
     /// group already, this member waits for [`RaftNode::add_member`]. Afterwards the list only gives addresses.
     ///
-    /// **Keep the list current.** A member that lists only itself can't tell a new directory from a wiped one. Its first
-    /// start waits five seconds for former peers. If none is in reach, it founds a second group, which takes commands
-    /// until a former peer objects.
+    /// **Keep the list current.** A member that lists only itself can't tell a new directory from a wiped one: see
+    /// [`bootstrap`](Self::bootstrap).
     #[doc(alias = "peers")]
     pub fn members(mut self, list: impl AsRef<str>) -> Self {
         self.members.extend([list.as_ref(), ","]);
+        self
+    }
+
+    /// Lets this member create a group alone, if its storage is empty and it lists only itself.
+    ///
+    /// A member that has a group restarts as usual, and members with a longer list bootstrap only together. Without this
+    /// option, a single node on disk bootstraps too, but logs a warning.
+    ///
+    /// An empty directory may be a wiped one, so a member on disk first waits five seconds for former peers to object.
+    /// If they are all down, it creates a second group. To rule that out, list all members once the group has grown, or
+    /// use [`bootstrap_if`](Self::bootstrap_if).
+    #[doc(alias = "initialize", alias = "BootstrapCluster")]
+    pub const fn bootstrap(self) -> Self {
+        self.bootstrap_if(true)
+    }
+
+    /// As [`bootstrap`](Self::bootstrap), for a command-line flag. With `false`, a member that lists only itself
+    /// refuses to start on an empty storage, unless it [has a backup](Self::bootstrap_from).
+    pub const fn bootstrap_if(mut self, is_allowed: bool) -> Self {
+        self.origin.bootstraps = Some(is_allowed);
+        self
+    }
+
+    /// As [`bootstrap`](Self::bootstrap), with the state in a file from [`RaftNode::backup`].
+    ///
+    /// The storage and any database must be empty, and the member must list only itself. The group is a new one, so
+    /// stop the old members first. Later starts with this option log a warning, and don't read the file.
+    #[doc(alias = "restore", alias = "import_snapshot")]
+    pub fn bootstrap_from(mut self, backup: impl Into<PathBuf>) -> Self {
+        self.origin.backup = Some(backup.into());
+        self
+    }
+
+    /// Makes this member the only member of its group, after permanent quorum loss. `lost` names all other members.
+    ///
+    /// Every entry in this member's log is committed. **Acknowledged commands that only the others stored are lost**,
+    /// and if a majority of the old members runs again, it is a second group. Later starts with the same ids only log
+    /// a warning, even after members were added.
+    #[doc(alias = "RecoverCluster", alias = "force_new_cluster")]
+    pub fn force_recovery(mut self, lost: impl IntoIterator<Item = NodeId>) -> Self {
+        self.origin.lost.get_or_insert_default().extend(lost);
         self
     }
 
@@ -106,11 +147,12 @@ impl<A: App> Builder<A> {
 
     /// Loads the stored state, and starts the member as a task of the current runtime.
     ///
-    /// A member on an empty storage finds its group afterwards, and requests wait meanwhile. A lone member on disk
-    /// founds its group before the return, which takes five seconds. Watch [`RaftNode::stopped`] for later failures.
+    /// A member on an empty storage finds its group afterwards, and requests wait meanwhile. A single node on disk
+    /// creates its group before the return, which takes five seconds. Watch [`RaftNode::stopped`] for later failures.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`], [`ErrorKind::DataLost`] or [`ErrorKind::Removed`].
+    /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`], [`ErrorKind::DataLost`] or [`ErrorKind::Removed`];
+    /// [`ErrorKind::Unsupported`] if the program is older than the [group version](RaftNode::group_version).
     ///
     /// # Panics
     /// Outside of a tokio runtime with time enabled.
@@ -121,7 +163,7 @@ impl<A: App> Builder<A> {
     /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.
     #[doc(hidden)]
     pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(Boxed<()>)) -> Result<RaftNode<A>, Error> {
-        let Self { id, app, members, config, storage, transport } = self;
+        let Self { id, app, members, config, mut origin, storage, transport } = self;
         let missing = |advice: &str| ErrorKind::Invalid.saying(advice);
         let storage = storage.ok_or_else(|| missing("choose a storage with `on_disk` or `in_memory`"))?;
         let open_transport = transport.ok_or_else(|| missing("choose a transport with `transport`"))?;
@@ -132,22 +174,26 @@ impl<A: App> Builder<A> {
 
         let new = Identity { node: id, incarnation: Incarnation::from_bytes(chance.random()), genesis: None };
         let (in_use, directory_is_free) = oneshot::channel();
-        let opened = storage.open(app, new, in_use).await?;
+        origin.lists_only_itself = listed.len() == 1;
+        let has_backup = origin.backup.is_some();
+        let opened = storage.open(app, new, origin, in_use).await?;
         let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(chance.random()) };
-        let known = Arc::new(KnownMembers::new(opened.membership()));
-        let policy = Arc::new(LatePolicy::new(Arc::clone(&known)));
-        let transport = open_transport(Binding::new(own, address.clone(), policy)).await;
+        let known = Arc::new(KnownMembers::new(opened.membership.clone()));
+        let policy = Arc::new(Policy::new(Arc::clone(&known)));
+        let late_policy = Arc::new(LatePolicy::new(Arc::clone(&policy)));
+        let transport = open_transport(Binding::new(own, address.clone(), late_policy)).await;
         let transport = transport.map_err(failed("opening the transport"))?;
-        let transport = Arc::new(Guarded::new(transport, Arc::<KnownMembers>::clone(&known), WIRE_VERSION));
+        let transport = Arc::new(Guarded::new(transport, Arc::<Policy>::clone(&policy), WIRE_VERSION));
 
-        let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own)));
-        let shared = Arc::new(Shared { phase, writes, shutdown: Notify::new(), request_timeout });
+        let shared = Arc::new(Shared::new(own, request_timeout));
         let node = RaftNode::new(Arc::clone(&shared));
-        let needs_no_peer = opened.identity.genesis.is_some() || listed.len() == 1 && opened.files.blocks();
+        let needs_no_peer =
+            opened.identity.genesis.is_some() || has_backup || listed.len() == 1 && opened.files.blocks();
         let reason = ErrorKind::Failed.saying("this member's task has panicked, or its runtime has ended");
         let (mut notice, files) = (StopNotice { shared: Arc::clone(&shared), reason }, Arc::clone(&opened.files));
         spawn(Box::pin(async move {
-            let run = |tasks| Member { own, listed, config, shared, files, transport, known, tasks }.run(opened);
+            let run =
+                |tasks| Member { own, listed, config, shared, files, transport, known, policy, tasks }.run(opened);
             notice.reason = Tasks::run(run).await;
             let _dropped = directory_is_free.await;
             drop(notice);
@@ -160,11 +206,17 @@ impl<A: App> Builder<A> {
 }
 
 impl Storage {
-    async fn open<A: App>(self, app: A, new: Identity, in_use: oneshot::Sender<()>) -> Result<Opened<A>, Error> {
+    async fn open<A: App>(
+        self,
+        app: A,
+        new: Identity,
+        origin: Origin,
+        in_use: oneshot::Sender<()>,
+    ) -> Result<Opened<A>, Error> {
         match self {
             Self::Memory(storage) => {
                 let (files, log) = storage.open();
-                Opened::new(app, files, Box::new(log), new)
+                Opened::new(app, files, Box::new(log), new, &origin)
             }
             Self::Disk(path, open_log) => {
                 let open = move || {
@@ -172,7 +224,7 @@ impl Storage {
                     let directory = Directory::open(&path, in_use).map_err(failed(&what))?;
                     let log =
                         open_log(&directory.log_path()).map_err(|error| ErrorKind::Failed.because(what, &*error))?;
-                    Opened::new(app, Arc::new(directory), log, new)
+                    Opened::new(app, Arc::new(directory), log, new, &origin)
                 };
                 spawn_blocking(open).await.map_err(failed("loading the state"))?
             }

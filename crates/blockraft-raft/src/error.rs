@@ -3,6 +3,9 @@
 use core::fmt;
 use std::sync::Arc;
 
+use blockraft_driver::RestoreFailure;
+use blockraft_log::ReadError;
+
 /// Why a request failed, or a member stopped. The text includes all causes.
 ///
 /// A failed command has no effect, now or later, unless the kind is [`ErrorKind::Unknown`].
@@ -26,13 +29,19 @@ pub enum ErrorKind {
     Invalid,
     /// The member was shut down.
     Stopped,
-    /// The member's storage, transport or application failed. Mend the cause, and start the member again.
+    /// The member's storage, transport or application failed. Fix the cause, and start the member again.
     /// If its log is damaged, replace it by a member with a new id.
+    ///
+    /// `snapshot`, `backup` and `compare_replicas` also return this kind for a failure that leaves the member running.
     Failed,
     /// The member's data is lost, damaged, older than its promises, or in use twice. Replace it by a member with a new id.
     DataLost,
     /// The member was removed from its group.
     Removed,
+    /// A member runs a version of the program that doesn't know this request. Repeat it once all members are upgraded.
+    ///
+    /// A member whose program is too old for its group also stops with this kind.
+    Unsupported,
 }
 
 impl Error {
@@ -89,5 +98,20 @@ pub(crate) fn lost(place: impl fmt::Display, what: impl fmt::Display) -> Error {
     ErrorKind::DataLost.saying(format_args!("{place}: {what}; {REPLACE}"))
 }
 
-const REPLACE: &str = "if the member's newest data is gone, start it in an empty directory under a new id; then, \
-    at another member, call `add_member` with the new id and `remove_member` with the old one";
+/// The error of a start from a log that is unreadable, or doesn't match the stored state.
+pub(crate) fn unrestorable(place: impl fmt::Display, failure: &RestoreFailure) -> Error {
+    match failure {
+        RestoreFailure::Gap { applied, .. }
+        | RestoreFailure::AppliedBeyondLog { applied, .. }
+        | RestoreFailure::Conflict { applied } => {
+            lost(place, format_args!("the stored state, at entry {}, doesn't fit the log", applied.index))
+        }
+        RestoreFailure::Inconsistent { .. } | RestoreFailure::Unreadable { source: ReadError::Damaged { .. }, .. } => {
+            lost(place, failure)
+        }
+        _ => ErrorKind::Failed.because(place, failure),
+    }
+}
+
+const REPLACE: &str = "if the member's newest data is gone, call `remove_member` with its id at another member; \
+    then start it in an empty directory under a new id, and call `add_member` with that id";

@@ -1,6 +1,5 @@
 //! The task of a member, from its formation to its stop.
 
-use core::future::pending;
 use core::pin::Pin;
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -9,10 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_driver::rollback_check::RolledBack;
-use blockraft_driver::{
-    Driver, DriverConfig, DriverHandle, DriverParts, LogThread, RestoreFailure, Standing, StartError, StopReason,
-};
-use blockraft_log::ReadError;
+use blockraft_driver::{Driver, DriverConfig, DriverHandle, DriverParts, LogThread, Standing, StartError, StopReason};
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
@@ -25,13 +21,16 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::warn;
 
 use crate::app::App;
-use crate::error::{Error, ErrorKind, failed, lost, removed};
+use crate::committed;
+use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
 use crate::formation::{Formation, closed};
+use crate::health::Health;
 use crate::inbox::Inbox;
 use crate::machine::Machine;
+use crate::monitor::monitor;
 use crate::opened::{Joined, Opened};
 use crate::outbox::SparingOutbox;
-use crate::policy::REDIAL_TIME;
+use crate::policy::{Policy, REDIAL_TIME};
 use crate::proposer::{BATCHES_MAX, propose_batches};
 use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
@@ -50,6 +49,7 @@ pub(crate) struct Member<A: App> {
     pub(crate) files: Arc<dyn Files>,
     pub(crate) transport: Arc<Guarded>,
     pub(crate) known: Arc<KnownMembers>,
+    pub(crate) policy: Arc<Policy>,
     pub(crate) tasks: Tasks,
 }
 
@@ -76,7 +76,7 @@ impl<A: App> Member<A> {
     async fn join_and_take_part(&self, opened: Opened<A>) -> Result<Error, Error> {
         let genesis = match opened.identity.genesis.clone() {
             Some(genesis) => genesis,
-            None => self.find_group().await?,
+            None => self.find_group(opened.app.app_version()).await?,
         };
         let first = genesis.clone();
         let Joined { replica, log, log_state, in_force, marks } = self.blocking(move || opened.join(first)).await??;
@@ -84,7 +84,8 @@ impl<A: App> Member<A> {
             warn!(node = self.own.node.0, "list_names_no_other_member");
         }
         set_addresses(self.own.node, &in_force, self.transport.as_ref(), &self.listed_ids());
-        let guard = Arc::new(RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &in_force, marks));
+        let guard = RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &in_force, marks);
+        let guard = Arc::new(guard.with_parts_since(PARTS_SINCE));
         self.known.judge_starts_by(guard.starts());
         let state = Arc::new(State::new(self.files.blocks()));
         let reason = self.take_part(replica, &state, log.clone(), guard, genesis).await;
@@ -92,14 +93,15 @@ impl<A: App> Member<A> {
         reason
     }
 
-    async fn find_group(&self) -> Result<Membership, Error> {
-        let formation = Formation { own: self.own, listed: &self.listed, transport: self.transport.as_ref() };
+    async fn find_group(&self, app_version: u32) -> Result<Membership, Error> {
+        let formation =
+            Formation { own: self.own, listed: &self.listed, transport: self.transport.as_ref(), app_version };
         // A lone member may have lost its directory after its group grew. Its former peers get the time to say so.
         let delay = if self.listed.len() == 1 && self.files.blocks() { REDIAL_TIME } else { Duration::ZERO };
         tokio::select! {
             biased;
             () = self.shared.shutdown.notified() => Err(shut_down()),
-            by = self.known.taken_for_another() => Err(self.taken_for_another(by)),
+            by = self.known.taken_for_another() => Err(self.wiped(by, self.listed.len() == 1).await),
             by = self.known.refused_as(IdentityRefusal::Removed) => Err(of_disowned(Disowned::Removed { by })),
             by = self.known.refused_as(IdentityRefusal::Superseded) => Err(of_disowned(Disowned::Superseded { by })),
             genesis = formation.genesis(delay) => genesis,
@@ -114,6 +116,7 @@ impl<A: App> Member<A> {
         guard: Arc<RollbackGuard>,
         genesis: Membership,
     ) -> Result<Error, Error> {
+        let health = Health::open(replica.app.app_version(), &self.files).await?;
         let election = self.config.tick * self.config.replica.core.options().election_ticks_max;
         if let Err(found) = guard.ask_all(election).await {
             return Err(self.rolled_back(&found).await);
@@ -138,12 +141,15 @@ impl<A: App> Member<A> {
             gate: Gate(Arc::clone(&transfers)),
         };
         let is_stopping = Arc::clone(&parts.state_machine.is_stopping);
+        let machine = parts.state_machine.handle();
         let driver = self.start_driver(parts).await?;
         let (request_timeout, (read_indexes, askers)) = (self.shared.request_timeout, mpsc::channel(READ_ASKERS_MAX));
         let running = Arc::new(Running {
             roles: driver.roles(),
-            requests: Requests::new(driver.clone(), Arc::clone(&guard), request_timeout, WIRE_VERSION),
+            requests: Requests::new(driver.clone(), Arc::clone(&guard), request_timeout, ASKER_STATE_SINCE),
             driver,
+            machine,
+            health,
             transport: self.transport(),
             state: Arc::clone(state),
             outbox,
@@ -153,7 +159,7 @@ impl<A: App> Member<A> {
             request_timeout,
         });
         self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));
-        let receiving = self.spawn_tasks(&running, genesis);
+        let receiving = self.spawn_tasks(&running, genesis.clone());
         let write_witness = self.keep_witness(guard);
         self.shared.phase.send_replace(Phase::Running(Arc::clone(&running)));
         let reason = tokio::select! {
@@ -165,21 +171,29 @@ impl<A: App> Member<A> {
             }
             () = self.until_removed(&running, election) => removed(),
             disowned = self.known.disowned(running.roles.clone()) => of_disowned(disowned),
-            by = self.founded_by_mistake(&running) => self.taken_for_another(by),
+            by = self.bootstrapped_by_mistake(&running, &genesis) => self.wiped(by, true).await,
             _ = receiving => closed(),
+            outdated = running.monitor() => outdated,
         };
         is_stopping.store(true, Ordering::Relaxed);
         running.driver.shutdown().await;
         if let Err(error) = with_files(&self.files, write_witness).await {
             warn!(%error, "witness_not_kept");
         }
+        if reason.kind() == ErrorKind::Stopped {
+            let state = Arc::clone(state);
+            let _only_a_hint = with_files(&self.files, move |files| committed::record(&state, files)).await;
+        }
         Ok(reason)
     }
 
     async fn start_driver(
         &self,
-        parts: DriverParts<Machine<A>, Gate>,
+        mut parts: DriverParts<Machine<A>, Gate>,
     ) -> Result<DriverHandle<Machine<A>, Gate>, Error> {
+        let files = Arc::clone(&self.files);
+        let replay = move || committed::replay(&mut parts.state_machine, &*parts.log.reader(), &*files).map(|()| parts);
+        let parts = self.blocking(replay).await??;
         let (mut config, blocks) = (self.config, self.files.blocks());
         (config.replica.recent_bytes_max, config.replica.apply_bytes_max) = (RECENT_BYTES_MAX, APPLY_BYTES_MAX);
         let start = move || -> Result<Started<A>, StartError> {
@@ -193,17 +207,7 @@ impl<A: App> Member<A> {
             Ok((driver, Box::pin(turns)))
         };
         let (driver, turns) = self.blocking(start).await?.map_err(|error| match &error {
-            StartError::Restore {
-                source:
-                    RestoreFailure::Gap { applied, .. }
-                    | RestoreFailure::AppliedBeyondLog { applied, .. }
-                    | RestoreFailure::Conflict { applied },
-            } => lost(&self.files, format_args!("the stored state, at entry {}, doesn't fit the log", applied.index)),
-            StartError::Restore {
-                source:
-                    source @ (RestoreFailure::Inconsistent { .. }
-                    | RestoreFailure::Unreadable { source: ReadError::Damaged { .. }, .. }),
-            } => lost(&self.files, source),
+            StartError::Restore { source } => unrestorable(&self.files, source),
             _ => failed(&self.files)(error),
         })?;
         self.tasks.spawn(turns);
@@ -229,6 +233,7 @@ impl<A: App> Member<A> {
             .for_each(|_| tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(&self.shared.writes))));
         tasks.spawn(Import { running: Arc::clone(running), files: files() }.run(self.own.boot.0));
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
+        tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         receiving
     }
 
@@ -266,14 +271,24 @@ impl<A: App> Member<A> {
         }
     }
 
-    /// A wiped member that lists only itself founds a group while its former peers are away. They object on their return.
-    async fn founded_by_mistake(&self, running: &Running<A>) -> NodeId {
-        let by = self.known.taken_for_another().await;
-        if running.membership().members().count() == 1 { by } else { pending().await }
+    /// A wiped member that lists only itself bootstraps while its former peers are down. They object on their return.
+    ///
+    /// The second group objects to the real members in the same way. So once a group has grown, only the member that
+    /// bootstrapped it gives way, only while it lists nobody else, and only to two peers: fewer are no quorum without it.
+    async fn bootstrapped_by_mistake(&self, running: &Running<A>, genesis: &Membership) -> NodeId {
+        let began_alone = genesis.voters.keys().eq([&self.own.node]);
+        let has_grown = || running.membership().next_id() != genesis.next_id();
+        self.policy.objection(|peers| began_alone && (!has_grown() || self.listed.len() == 1 && 2 <= peers)).await
     }
 
-    fn taken_for_another(&self, by: NodeId) -> Error {
-        lost(&self.files, format_args!("member {by} knows member {} with other data", self.own.node))
+    /// A member that can't run alone needs no record of its loss, since every start asks its peers.
+    async fn wiped(&self, by: NodeId, can_run_alone: bool) -> Error {
+        let report = format!("member {by} knows member {} with other data", self.own.node);
+        if !can_run_alone {
+            return lost(&self.files, report);
+        }
+        self.record_loss(format!("{report} (if it belongs to another group, stop it, and delete `{ROLLED_BACK}` here)"))
+            .await
     }
 
     async fn of_driver(&self, reason: &StopReason) -> Error {
@@ -286,11 +301,16 @@ impl<A: App> Member<A> {
     }
 
     async fn rolled_back(&self, found: &RolledBack) -> Error {
-        let report = found.to_string();
+        self.record_loss(found.to_string()).await
+    }
+
+    async fn record_loss(&self, report: String) -> Error {
+        let reason = lost(&self.files, &report);
+        self.shared.writes.refuse(&reason);
         if let Err(error) = with_files(&self.files, move |files| files.replace(ROLLED_BACK, report.as_bytes())).await {
             warn!(%error, "rollback_not_written_down");
         }
-        lost(&self.files, found)
+        reason
     }
 
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Error> {
@@ -318,7 +338,13 @@ fn of_disowned(disowned: Disowned) -> Error {
 }
 
 /// The version of the messages between members.
-pub(crate) const WIRE_VERSION: u16 = 1;
+pub(crate) const WIRE_VERSION: u16 = 2;
+
+/// Every version states its term with a request for a read index.
+const ASKER_STATE_SINCE: u16 = 1;
+
+/// Since this version, large appends and forwards may be sent in parts.
+const PARTS_SINCE: u16 = 2;
 
 /// How often the deadlines of commands are checked. A timer for each command would cost more than the command.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,27 +1,45 @@
 //! A member's storage, with the application at its stored state.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{LogThread, reconcile};
 use blockraft_log::{LogState, LogStore};
 use blockraft_peers::witness_file::marks_of;
-use blockraft_types::Membership;
+use blockraft_types::{Membership, NodeId};
+use tracing::warn;
 
 use crate::app::App;
 use crate::applied::Applied;
-use crate::error::{Error, failed, lost};
+use crate::error::{Error, ErrorKind, failed, lost};
 use crate::machine::load;
 use crate::state::Replica;
 use crate::storage::checked_file::unreadable;
-use crate::storage::files::{Files, WITNESS};
+use crate::storage::files::{FROM_BACKUP, Files, RESTORING, SNAPSHOT, WITNESS, if_found};
 use crate::storage::identity::{GROUP, Identity};
+use crate::{backup, recovery};
+
+/// How a member may come to have a group of its own.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Origin {
+    /// Whether a member that lists only itself may bootstrap; `None` if the program doesn't say.
+    pub(crate) bootstraps: Option<bool>,
+    pub(crate) backup: Option<PathBuf>,
+    /// The members that a forced recovery removes.
+    pub(crate) lost: Option<BTreeSet<NodeId>>,
+    pub(crate) lists_only_itself: bool,
+}
 
 /// A storage that may have no group yet. All methods block.
 pub(crate) struct Opened<A> {
-    app: A,
+    pub(crate) app: A,
     applied: Option<Applied>,
     log: Box<dyn LogStore>,
+    has_imported_backup: bool,
+    /// A committed configuration; empty without a group.
+    pub(crate) membership: Membership,
     pub(crate) identity: Identity,
     pub(crate) files: Arc<dyn Files>,
 }
@@ -37,36 +55,124 @@ pub(crate) struct Joined<A> {
 
 impl<A: App> Opened<A> {
     /// An empty storage gets the identity `new`.
-    pub(crate) fn new(mut app: A, files: Arc<dyn Files>, log: Box<dyn LogStore>, new: Identity) -> Result<Self, Error> {
-        let identity = Identity::open(files.as_ref(), log.as_ref(), new)?;
-        let applied = load(&mut app, files.as_ref()).map_err(|error| unreadable(files.as_ref(), error))?;
-        if identity.genesis.is_none() && applied.is_some() {
+    pub(crate) fn new(
+        app: A,
+        files: Arc<dyn Files>,
+        log: Box<dyn LogStore>,
+        new: Identity,
+        origin: &Origin,
+    ) -> Result<Self, Error> {
+        let (identity, membership) = (Identity::open(files.as_ref(), log.as_ref(), new)?, Membership::default());
+        let mut opened = Self { app, applied: None, log, has_imported_backup: false, membership, identity, files };
+        opened.load()?;
+        match opened.identity.genesis.clone() {
+            Some(genesis) => opened.resume(genesis, origin)?,
+            None => opened.prepare(origin)?,
+        }
+        Ok(opened)
+    }
+
+    /// Loads the state, and brings the log in line with it.
+    fn load(&mut self) -> Result<(), Error> {
+        let (files, has_group) = (self.files.as_ref(), self.identity.genesis.is_some());
+        if has_group && self.has(RESTORING)? {
+            let named = files.replace(FROM_BACKUP, &[]).and_then(|()| files.rename(RESTORING, SNAPSHOT));
+            named.map_err(self.unwritable())?;
+        }
+        self.applied = load(&mut self.app, files).map_err(|error| unreadable(files, error))?;
+        let Some(applied) = &self.applied else { return Ok(()) };
+        if !has_group {
             return Err(lost(files, "the storage is empty, but the application's database isn't"));
         }
-        Ok(Self { app, applied, log, identity, files })
-    }
-
-    /// A committed configuration; empty without a group.
-    pub(crate) fn membership(&self) -> Membership {
-        let applied = self.applied.as_ref().map(|applied| &applied.membership);
-        applied.or(self.identity.genesis.as_ref()).cloned().unwrap_or_default()
-    }
-
-    /// Records the group if it is new, and brings the log in line with the state.
-    pub(crate) fn join(self, genesis: Membership) -> Result<Joined<A>, Error> {
-        let Self { app, applied, mut log, identity, files } = self;
-        let what = format!("opening the log in {files}");
-        if identity.genesis.is_none() {
-            identity.join(genesis.clone(), files.as_ref(), log.as_mut()).map_err(failed(&what))?;
-        }
-        let applied = applied.unwrap_or_else(|| Applied::new(genesis));
         if applied.is_installed {
-            reconcile(log.as_mut(), GROUP, applied.anchor()).map_err(failed(&what))?;
+            reconcile(self.log.as_mut(), GROUP, applied.anchor()).map_err(self.unwritable())?;
         }
-        let log_state = log.load(GROUP).map_err(failed(&what))?.ok_or_else(|| lost(&files, "the log is missing"))?;
+        Ok(())
+    }
+
+    /// Applies the options to a storage without a group.
+    fn prepare(&mut self, origin: &Origin) -> Result<(), Error> {
+        let files = self.files.as_ref();
+        let invalid = |advice| Err(ErrorKind::Invalid.saying(format_args!("{files} has no group: {advice}")));
+        if self.has(RESTORING)? {
+            files.remove(RESTORING).map_err(self.unwritable())?;
+        }
+        match origin {
+            Origin { lost: Some(_), .. } => {
+                return Err(recovery::refused(format_args!("{files} has no group; use the survivor's storage")));
+            }
+            Origin { backup: Some(_), lists_only_itself: false, .. } => {
+                return invalid("with `bootstrap_from`, list only this member, and add the others with `add_member`");
+            }
+            Origin { backup: Some(path), .. } => {
+                backup::import(path, files)?;
+                self.has_imported_backup = true;
+            }
+            Origin { bootstraps: Some(false), lists_only_itself: true, .. } => {
+                return invalid("check the directory, list the members of the group to join, or bootstrap a new group");
+            }
+            Origin { bootstraps: None, lists_only_itself: true, .. } if files.blocks() => {
+                warn!(node = self.identity.node.0, advice = "call `Builder::bootstrap`", "implicit_bootstrap");
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Applies the options to a storage with a group.
+    fn resume(&mut self, genesis: Membership, origin: &Origin) -> Result<(), Error> {
+        let (files, node) = (self.files.as_ref(), self.identity.node);
+        if origin.backup.is_some() {
+            if !self.has(FROM_BACKUP)? {
+                let text = format!("{files} already has a group: `bootstrap_from` needs an empty storage");
+                return Err(ErrorKind::Invalid.saying(text));
+            }
+            warn!(node = node.0, option = "bootstrap_from", "start_option_already_applied");
+        }
+        let applied = self.applied.clone().unwrap_or_else(|| Applied::new(genesis));
+        if let Some(lost) = &origin.lost {
+            let log_state = self.log_state()?;
+            recovery::force(lost, &self.identity, &applied, (self.log.as_mut(), log_state), files)?;
+        }
+        // Nobody can undo a configuration of this member alone, so lost members are refused from the first moment.
+        let mut memberships = self.log_state()?.memberships.into_iter();
+        let alone = memberships.rfind(|(at, membership)| {
+            applied.membership_index < at.index && membership.members().map(|(member, _)| member).eq([node])
+        });
+        self.membership = alone.map_or(applied.membership, |(_, alone)| alone);
+        Ok(())
+    }
+
+    /// Records the group if it is new, and starts the log.
+    pub(crate) fn join(mut self, genesis: Membership) -> Result<Joined<A>, Error> {
+        if self.has_imported_backup {
+            backup::adopt(&self.files, genesis.clone()).map_err(self.unwritable())?;
+        }
+        if self.identity.genesis.is_none() {
+            self.identity.join(genesis.clone(), self.files.as_ref(), self.log.as_mut()).map_err(self.unwritable())?;
+        }
+        if self.has_imported_backup {
+            self.load()?;
+        }
+        let log_state = self.log_state()?;
+        let Self { app, applied, log, files, .. } = self;
+        let applied = applied.unwrap_or_else(|| Applied::new(genesis));
         let in_force = log_state.memberships.last().map_or(&applied.membership, |(_, newest)| newest).clone();
         let log = if files.blocks() { LogThread::start(log) } else { LogThread::start_in_loop(log) };
-        let (log, marks) = (log.map_err(failed(&what))?, marks_of(files.read(WITNESS)));
-        Ok(Joined { replica: Replica { app, applied }, log, log_state, in_force, marks })
+        let log = log.map_err(failed(format!("opening the log in {files}")))?;
+        Ok(Joined { replica: Replica { app, applied }, log, log_state, in_force, marks: marks_of(files.read(WITNESS)) })
+    }
+
+    fn log_state(&self) -> Result<LogState, Error> {
+        let state = self.log.load(GROUP).map_err(failed(format!("opening the log in {}", self.files)))?;
+        state.ok_or_else(|| lost(&self.files, "the log is missing"))
+    }
+
+    fn has(&self, name: &str) -> Result<bool, Error> {
+        Ok(if_found(self.files.length(name)).map_err(|error| unreadable(self.files.as_ref(), error))?.is_some())
+    }
+
+    fn unwritable<E: core::error::Error>(&self) -> impl FnOnce(E) -> Error {
+        failed(format!("writing to {}", self.files))
     }
 }

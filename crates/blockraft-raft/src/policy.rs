@@ -1,14 +1,64 @@
 //! The policy that a member gives to its transport.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_peers::known_members::KnownMembers;
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::time::Instant;
+
+/// Admits peers by the membership, and weighs their refusals of this member.
+#[derive(Debug)]
+pub(crate) struct Policy {
+    known: Arc<KnownMembers>,
+    /// The ids whose last process was wiped or removed. It may belong to another group, whose removals don't count.
+    outsiders: Mutex<BTreeSet<NodeId>>,
+    /// The peers that know this member's id with other data.
+    objectors: watch::Sender<BTreeSet<NodeId>>,
+}
+
+impl Policy {
+    pub(crate) fn new(known: Arc<KnownMembers>) -> Self {
+        Self { known, outsiders: Mutex::default(), objectors: watch::Sender::default() }
+    }
+
+    /// Waits until the number of peers that know this member's id with other data is `enough`, and returns one of them.
+    pub(crate) async fn objection(&self, enough: impl Fn(usize) -> bool) -> NodeId {
+        let mut changes = self.objectors.subscribe();
+        loop {
+            let objectors = changes.borrow_and_update().clone();
+            if let Some(by) = objectors.first().filter(|_| enough(objectors.len())) {
+                return *by;
+            }
+            let _never_closed = changes.changed().await;
+        }
+    }
+}
+
+impl IdentityPolicy for Policy {
+    fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
+        let (verdict, mut outsiders) = (self.known.admit(peer), self.outsiders.lock());
+        if verdict.is_ok() {
+            outsiders.remove(&peer.node);
+        } else if verdict != Err(IdentityRefusal::Superseded) && outsiders.len() < IDS_MAX {
+            outsiders.insert(peer.node);
+        }
+        verdict
+    }
+
+    fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
+        if reason == IdentityRefusal::OtherIncarnation {
+            self.objectors.send_if_modified(|objectors| objectors.len() < IDS_MAX && objectors.insert(node));
+        }
+        if reason != IdentityRefusal::Removed || !self.outsiders.lock().contains(&node) {
+            self.known.refused_by(node, reason);
+        }
+    }
+}
 
 /// Lets a process with a member's id and other data connect for a while, so that the greeting can refuse it.
 ///
@@ -16,20 +66,20 @@ use tokio::time::Instant;
 /// Later connections are refused at once, since each would displace a connection of the real member.
 #[derive(Debug)]
 pub(crate) struct LatePolicy {
-    known: Arc<KnownMembers>,
+    policy: Arc<Policy>,
     /// By member: the last such process, and its first connection.
     met: Mutex<BTreeMap<NodeId, (Peer, Instant)>>,
 }
 
 impl LatePolicy {
-    pub(crate) fn new(known: Arc<KnownMembers>) -> Self {
-        Self { known, met: Mutex::default() }
+    pub(crate) fn new(policy: Arc<Policy>) -> Self {
+        Self { policy, met: Mutex::default() }
     }
 }
 
 impl IdentityPolicy for LatePolicy {
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
-        let verdict = self.known.admit(peer);
+        let verdict = self.policy.admit(peer);
         if verdict != Err(IdentityRefusal::OtherIncarnation) {
             return verdict;
         }
@@ -41,9 +91,12 @@ impl IdentityPolicy for LatePolicy {
     }
 
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
-        self.known.refused_by(node, reason);
+        self.policy.refused_by(node, reason);
     }
 }
+
+/// Further ids aren't remembered.
+const IDS_MAX: usize = 256;
 
 /// Running members reach a restarted peer within this time.
 pub(crate) const REDIAL_TIME: Duration = Duration::from_secs(5);

@@ -1,4 +1,4 @@
-//! The format of identities and snapshots: [`MAGIC`], a header as an item, a body, and XXH3-128 of all earlier bytes.
+//! The format of identities, snapshots and backups: [`MAGIC`], a header as an item, a body, and XXH3-128 of all these.
 
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 
@@ -19,18 +19,27 @@ pub(crate) fn write(
 ) -> io::Result<u64> {
     let unfinished = temporary(name);
     files.remove(&unfinished)?;
-    let write = || {
-        let mut out = BufWriter::with_capacity(WRITE_BYTES, Sink { files, name: &unfinished, hash: Xxh3::new() });
-        out.write_all(&MAGIC)?;
-        write_item(&mut out, header)?;
-        body.write_to(&mut out)?;
-        files.append(&unfinished, &out.into_inner()?.hash.digest128().to_le_bytes())
-    };
+    let written = encode(&|bytes| files.append(&unfinished, bytes), header, body);
     // The log needs the room if the disk is full.
-    write().inspect_err(|_| drop(files.remove(&unfinished)))?;
+    written.inspect_err(|_| drop(files.remove(&unfinished)))?;
     files.rename(&unfinished, name)?;
     files.length(name)
 }
+
+/// Passes the bytes of a file to `append`, in large pieces.
+pub(crate) fn encode(
+    append: Append<'_>,
+    header: &(impl Serialize + DeserializeOwned),
+    body: Snapshot,
+) -> io::Result<()> {
+    let mut out = BufWriter::with_capacity(WRITE_BYTES, Sink { append, hash: Xxh3::new() });
+    out.write_all(&MAGIC)?;
+    write_item(&mut out, header)?;
+    body.write_to(&mut out)?;
+    append(&out.into_inner()?.hash.digest128().to_le_bytes())
+}
+
+type Append<'a> = &'a dyn Fn(&[u8]) -> io::Result<()>;
 
 /// Reads the whole file, and compares its checksum.
 pub(crate) fn verify(files: &dyn Files, name: &str) -> io::Result<()> {
@@ -67,8 +76,7 @@ fn damaged(name: &str) -> io::Error {
 struct Damaged(String);
 
 struct Sink<'a> {
-    files: &'a dyn Files,
-    name: &'a str,
+    append: Append<'a>,
     hash: Xxh3,
 }
 
@@ -76,7 +84,7 @@ impl Write for Sink<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let bytes = bytes.get(..WRITE_BYTES).unwrap_or(bytes);
         self.hash.update(bytes);
-        self.files.append(self.name, bytes).map(|()| bytes.len())
+        (self.append)(bytes).map(|()| bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -112,5 +120,5 @@ impl Read for Source<'_> {
 const MAGIC: [u8; 8] = *b"blkraft\x01";
 
 const CHECKSUM_BYTES: usize = 16;
-const WRITE_BYTES: usize = 2 << 20;
+pub(crate) const WRITE_BYTES: usize = 2 << 20;
 const READ_BYTES: u64 = 256 << 10;

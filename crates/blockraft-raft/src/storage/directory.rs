@@ -61,10 +61,7 @@ impl Files for Directory {
     }
 
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        let mut file = File::options().append(true).create(true).open(self.path.join(name))?;
-        file.write_all(bytes)?;
-        // A single sync at the end of a large snapshot would hold up the syncs of the log.
-        file.sync_data()
+        append_synced(&File::options().append(true).create(true).open(self.path.join(name))?, bytes)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -79,5 +76,45 @@ impl Files for Directory {
 impl fmt::Display for Directory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.path.display().fmt(f)
+    }
+}
+
+/// Writes and syncs `bytes`. A large write leaves some free space, because a failed write to the log stops the member.
+pub(crate) fn append_synced(mut file: &File, bytes: &[u8]) -> io::Result<()> {
+    #[cfg(unix)]
+    if let Ok(disk) = rustix::fs::fstatvfs(file) {
+        let [available, size] = [disk.f_bavail, disk.f_blocks].map(|blocks| blocks.saturating_mul(disk.f_frsize));
+        check_reserve(bytes.len() as u64, available, size)?;
+    }
+    file.write_all(bytes)?;
+    // A single sync at the end of a large snapshot would hold up the syncs of the log.
+    file.sync_data()
+}
+
+/// File systems that don't know their size report zero, and have no reserve.
+#[cfg(unix)]
+fn check_reserve(bytes: u64, available: u64, size: u64) -> io::Result<()> {
+    const LARGE_BYTES_MIN: u64 = 64 << 10;
+    const RESERVE_BYTES_MAX: u64 = 64 << 20;
+    let reserve = RESERVE_BYTES_MAX.min(size / 10);
+    if bytes < LARGE_BYTES_MIN || reserve <= available.saturating_sub(bytes) {
+        return Ok(());
+    }
+    let text =
+        format!("the disk is almost full, and its last {reserve} bytes are reserved for the log: free some space");
+    Err(io::Error::new(io::ErrorKind::StorageFull, text))
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use super::check_reserve;
+
+    #[test]
+    fn only_small_writes_use_the_reserve() {
+        let fits = |bytes, available: u64, size: u64| check_reserve(bytes, available << 20, size << 20).is_ok();
+        assert!(fits(2 << 20, 66, 10_000) && !fits(2 << 20, 65, 10_000));
+        assert!(fits(2 << 20, 4, 20) && !fits(2 << 20, 3, 20));
+        assert!(fits(100, 1, 10_000) && fits(2 << 20, 0, 0));
     }
 }

@@ -67,13 +67,19 @@ pub(crate) const TEMPORARY: &str = ".raft-tmp";
 /// The newest snapshot. With a database, the file exists only during an installation.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
-/// A snapshot of another member, before its installation.
+/// A backup or a snapshot of another member, before its installation.
 pub(crate) const RECEIVED: &str = "received.raft-tmp";
+
+/// The first snapshot of a group that starts from a backup. It becomes [`SNAPSHOT`] once the group is recorded.
+pub(crate) const RESTORING: &str = "restoring";
+
+/// An empty file, which records that this member bootstrapped its group from a backup.
+pub(crate) const FROM_BACKUP: &str = "from-backup";
 
 /// The high-water marks of the peers.
 pub(crate) const WITNESS: &str = "witness";
 
-/// The report that this data is older than the member's promises. The peer who knows may be away at the next start.
+/// The report that this member was rolled back or wiped. The peer that knows may be down at the next start.
 pub(crate) const ROLLED_BACK: &str = "rolled-back";
 
 const SMALL_BYTES_MAX: u64 = 64 << 10;

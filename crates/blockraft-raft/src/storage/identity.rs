@@ -46,7 +46,7 @@ impl Identity {
     }
 
     /// Creates the log of the group, and only then records the group: a recorded group without a log means a loss.
-    pub(crate) fn join(mut self, genesis: Membership, files: &dyn Files, log: &mut dyn LogStore) -> io::Result<()> {
+    pub(crate) fn join(&mut self, genesis: Membership, files: &dyn Files, log: &mut dyn LogStore) -> io::Result<()> {
         if log.groups().contains(&GROUP) {
             log.reset(GROUP, birth(&genesis)).map_err(io::Error::other)?;
         } else {

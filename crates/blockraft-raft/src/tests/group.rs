@@ -81,8 +81,16 @@ impl Group {
     }
 
     pub(super) async fn start(&mut self, id: u64) -> Result<(), Error> {
+        self.start_with(id, |builder| builder).await
+    }
+
+    pub(super) async fn start_with(
+        &mut self,
+        id: u64,
+        options: impl FnOnce(Builder<List>) -> Builder<List>,
+    ) -> Result<(), Error> {
         self.starts += 1;
-        let (builder, chance) = (self.builder(id), StdRng::seed_from_u64(self.starts));
+        let (builder, chance) = (options(self.builder(id)), StdRng::seed_from_u64(self.starts));
         let node = builder.start_with(chance, |member| drop(self.tasks.insert(id, tokio::spawn(member)))).await?;
         self.nodes.insert(id, node);
         Ok(())
@@ -99,6 +107,14 @@ impl Group {
         self.stopped(id).await;
         let mut host = self.host(id).lock();
         host.committed = host.synced.clone();
+    }
+
+    /// Crashes a member, and deletes its storage and its rows.
+    pub(super) async fn wipe(&mut self, id: u64) {
+        self.crash(id).await;
+        self.storages.remove(&id);
+        let mut host = self.host(id).lock();
+        (host.committed, host.synced) = Default::default();
     }
 
     pub(super) async fn shut_down(&mut self, id: u64) {

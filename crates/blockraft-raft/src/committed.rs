@@ -1,0 +1,44 @@
+//! The file `committed`, which names the last entry applied before a shutdown.
+//!
+//! The next start applies the log up to that entry without waiting for a leader. The file is only a hint: it is ignored
+//! if it is damaged, or if the log lacks that very entry.
+
+use std::io;
+
+use blockraft_driver::StateMachine;
+use blockraft_log::{Anchor, LogReader};
+use blockraft_types::{ChainDigest, Position};
+
+use crate::app::App;
+use crate::error::{Error, failed};
+use crate::snapshot::{decode, encode};
+use crate::state::{Replica, State};
+use crate::storage::files::Files;
+use crate::storage::identity::GROUP;
+
+/// Records the last applied entry, unless a database has stored it.
+pub(crate) fn record<A: App>(state: &State<A>, files: &dyn Files) -> io::Result<()> {
+    let anchor = state.change(|Replica { app, applied }| Ok(app.database().is_none().then(|| applied.anchor())))?;
+    anchor.map_or(Ok(()), |Anchor { position, chain }| files.replace(NAME, &encode(&(position, chain))?))
+}
+
+/// Applies the log up to the recorded entry. The driver reports an unreadable or mismatched log afterwards.
+pub(crate) fn replay(machine: &mut impl StateMachine, log: &dyn LogReader, files: &dyn Files) -> Result<(), Error> {
+    let recorded = files.read(NAME).and_then(|bytes| decode::<(Position, ChainDigest)>(&bytes));
+    let Ok((Position { index: last, .. }, chain)) = recorded else { return Ok(()) };
+    let read = |first| log.entries(GROUP, first, last, READ_BYTES).unwrap_or_default();
+    if last <= machine.applied().position.index || read(last).first().is_none_or(|entry| entry.head.chain != chain) {
+        return Ok(());
+    }
+    while let applied = machine.applied()
+        && applied.position.index < last
+        && let entries @ [first, ..] = &read(applied.position.index.next())[..]
+        && first.head.follows(applied.chain)
+    {
+        machine.apply(entries).map_err(failed(format!("replaying the log in {files}")))?;
+    }
+    Ok(())
+}
+
+const NAME: &str = "committed";
+const READ_BYTES: u64 = 4 << 20;

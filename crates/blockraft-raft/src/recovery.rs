@@ -1,0 +1,52 @@
+//! Forced recovery: a survivor becomes the only member of its group after permanent quorum loss.
+
+use core::fmt;
+use std::collections::BTreeSet;
+
+use blockraft_driver::forced_recovery::{self, Plan, Remnant};
+use blockraft_driver::{Remains, restore};
+use blockraft_log::{LogState, LogStore};
+use blockraft_types::NodeId;
+use tracing::warn;
+
+use crate::applied::Applied;
+use crate::error::{Error, ErrorKind, failed, unrestorable};
+use crate::storage::files::Files;
+use crate::storage::identity::{GROUP, Identity};
+
+/// Removes the `lost` members with one atomic write to the log, unless they are removed already.
+pub(crate) fn force(
+    lost: &BTreeSet<NodeId>,
+    identity: &Identity,
+    applied: &Applied,
+    (store, log): (&mut dyn LogStore, LogState),
+    files: &dyn Files,
+) -> Result<(), Error> {
+    let (node, membership, membership_index) = (identity.node, applied.membership.clone(), applied.membership_index);
+    if lost.is_empty() || lost.contains(&node) {
+        return Err(refused(format_args!("name the lost members, and not the survivor, member {node}")));
+    }
+    let own = (node, identity.incarnation);
+    let remnant = Remnant::new(own, &log, applied.position.index, (membership_index, membership.clone()));
+    // Ids are never reused, so this stays true however the group changes after its recovery.
+    if lost.iter().all(|other| remnant.membership().is_removed(*other)) {
+        warn!(node = node.0, option = "force_recovery", "start_option_already_applied");
+        return Ok(());
+    }
+    let Plan::Append(succession) = remnant.plan(lost).map_err(refused)? else { return Ok(()) };
+    // Otherwise, two survivors that are started with the same option would become two groups.
+    let mut others = remnant.membership().members().map(|(other, _)| other).filter(|other| *other != node);
+    if let Some(other) = others.find(|other| !lost.contains(other)) {
+        return Err(refused(format_args!("only one member can remain: stop member {other}, and name it as lost too")));
+    }
+    let (reader, applied) = (store.reader(), applied.anchor());
+    restore(Remains { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader })
+        .map_err(|failure| unrestorable(files, &failure))?;
+    forced_recovery::append(store, GROUP, *succession).map_err(failed(format!("writing the log in {files}")))?;
+    warn!(node = node.0, ?lost, last_index = remnant.last.index.0, "group_recovered_by_force");
+    Ok(())
+}
+
+pub(crate) fn refused(reason: impl fmt::Display) -> Error {
+    ErrorKind::Invalid.saying(format_args!("`force_recovery` changed nothing: {reason}"))
+}

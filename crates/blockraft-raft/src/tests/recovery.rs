@@ -1,0 +1,135 @@
+//! The survivor of a permanent quorum loss.
+
+use blockraft_types::NodeId;
+
+use crate::error::{Error, ErrorKind};
+use crate::tests::group::{COMPACTION, Group, MANY, assert_error, pass};
+use crate::tests::list::Command;
+
+/// A group whose members have all crashed, with entries after their stored states.
+async fn crashed(planned: Group) -> Group {
+    let mut group = planned.started().await;
+    group.write(1, MANY).await;
+    pass(COMPACTION).await;
+    group.write(1, 3).await;
+    for id in group.listed.clone() {
+        group.crash(id).await;
+    }
+    group
+}
+
+async fn recover(group: &mut Group, id: u64, lost: &[u64]) -> Result<(), Error> {
+    group.start_with(id, |builder| builder.force_recovery(lost.iter().copied().map(NodeId))).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_survivor_keeps_its_log_and_the_option_is_harmless_later() {
+    for planned in [Group::planned(3), Group::planned(3).with_databases()] {
+        let mut group = crashed(planned).await;
+        for newcomer in [4, 5, 6] {
+            recover(&mut group, 1, &[2, 3]).await.unwrap();
+            group.add(1, newcomer).await;
+            group.write(newcomer, 1).await;
+            group.check().await;
+            group.crash(1).await;
+        }
+        assert!(group[4].members().await.unwrap().voters.into_keys().eq([1, 4, 5, 6].map(NodeId)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_recovery_survives_a_power_cut_at_every_change() {
+    let mut group = crashed(Group::planned(3)).await;
+    let storage = group.storages[&1].clone();
+    for changes in 0.. {
+        group.storages.insert(1, storage.copy());
+        group.storages[&1].cut_power_after(Some(changes));
+        if recover(&mut group, 1, &[2, 3]).await.is_ok() {
+            pass(1_500).await;
+            group.nodes.remove(&1).unwrap().shutdown().await;
+        }
+        if group.storages[&1].awaits_power_cut() {
+            return assert!(6 <= changes, "only {changes} changes");
+        }
+        recover(&mut group, 1, &[2, 3]).await.unwrap();
+        group.check().await;
+        group.crash(1).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_list_changes_nothing() {
+    let mut group = crashed(Group::planned(5)).await;
+    for (id, lost, words) in [
+        (1, &[][..], "name the lost members"),
+        (1, &[1, 2, 3, 4, 5], "not the survivor"),
+        (1, &[4, 5], "a quorum still"),
+        (1, &[3, 4, 5], "stop member 2"),
+        (1, &[2, 3, 4, 5, 7_000], "can't be a member"),
+        (6, &[1, 2, 3, 4, 5], "has no group"),
+    ] {
+        assert_error(&recover(&mut group, id, lost).await.unwrap_err(), ErrorKind::Invalid, words);
+    }
+    group.started().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_members_that_return_do_not_harm_the_survivor() {
+    for returning in [&[2][..], &[2, 3]] {
+        let mut group = crashed(Group::planned(3)).await;
+        for id in returning {
+            group.start(*id).await.unwrap();
+        }
+        recover(&mut group, 1, &[2, 3]).await.unwrap();
+        // An old majority is a group of its own, and even removes the survivor.
+        assert_eq!(group[2].append_entry(Command::Push(0)).await.is_ok(), returning.len() == 2);
+        assert_eq!(group[2].remove_member(NodeId(1)).await.is_ok(), returning.len() == 2);
+        let _still_running: Vec<_> = returning.iter().map(|id| group.nodes.remove(id)).collect();
+        group.crash(1).await;
+        group.start(1).await.unwrap();
+        pass(20_000).await;
+        group.write(1, 1).await;
+        group.check().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_survivor_shows_committed_entries_after_a_shutdown_and_all_after_a_recovery() {
+    let mut group = Group::of(3).await;
+    let [leader, second, third] = group.roles();
+    group.write(leader, 2).await;
+    group.crash(second).await;
+    group.crash(third).await;
+    assert_eq!(group[leader].append_entry(Command::Push(4)).await.unwrap_err().kind(), ErrorKind::Unknown);
+    group.shut_down(leader).await;
+    for _ in 0..2 {
+        group.start(leader).await.unwrap();
+        assert_eq!(group[leader].read_stale(|list| list.numbers.clone()).await.unwrap(), [1, 2, 3]);
+        assert_eq!(group[leader].stats().last_applied.0, group[leader].stats().log_size - 1);
+        group.crash(leader).await;
+    }
+    let hint = group.storages[&leader].open().0.read("committed").unwrap();
+    for at in 1..hint.len() {
+        let mut damaged = hint.clone();
+        damaged[at] ^= 1;
+        group.storages[&leader].open().0.replace("committed", &damaged).unwrap();
+        group.start(leader).await.unwrap();
+        assert!(group[leader].read_stale(|list| list.numbers.is_empty()).await.unwrap());
+        group.crash(leader).await;
+    }
+    recover(&mut group, leader, &[second, third]).await.unwrap();
+    assert_eq!(group[leader].read(|list| list.numbers.clone()).await.unwrap(), [1, 2, 3, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn replayed_entries_stay_in_the_log_until_a_snapshot_has_them() {
+    let mut group = Group::of(1).await;
+    group.write(1, MANY).await;
+    group.shut_down(1).await;
+    for _ in 0..2 {
+        group.start(1).await.unwrap();
+        pass(COMPACTION).await;
+        group.check().await;
+        group.crash(1).await;
+    }
+}
