@@ -66,7 +66,7 @@ pub enum OpenError {
         path: PathBuf,
     },
     /// The version record is damaged, or doesn't belong to a log.
-    #[error("{path} isn't a log of blockraft, or its version record is damaged")]
+    #[error("{path} isn't a RocksDB log of blockraft: another log engine created it, or its version record is damaged")]
     NotALog {
         /// The directory.
         path: PathBuf,

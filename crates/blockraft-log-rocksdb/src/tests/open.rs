@@ -187,3 +187,13 @@ fn the_opener_refuses_a_log_that_lost_its_end_or_its_version_record() {
     assert!(refusal.to_string().contains("a new id"), "{refusal}");
     assert!(scribe::files(folder.path()) == before, "the files were changed");
 }
+
+#[test]
+fn a_redb_log_is_refused_unchanged() {
+    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../blockraft-log-redb/golden/directory.v1");
+    let folder = scribe::copy(golden.as_ref());
+    let before = scribe::files(folder.path());
+    let error = RocksLog::opener()(folder.path()).expect_err("it is another engine's log");
+    assert!(error.to_string().contains("another log engine"), "{error}");
+    assert!(scribe::files(folder.path()) == before);
+}

@@ -1,0 +1,72 @@
+//! Keeps pages that are damaged under an open database away from redb.
+//!
+//! redb verifies all pages when it opens a file, and trusts them afterwards. A damaged page can then make it panic
+//! twice, which aborts the process.
+
+use std::collections::HashMap;
+use std::{fmt, io};
+
+use blockraft_types::BodyDigest;
+use parking_lot::Mutex;
+use redb::{BackendError, StorageBackend};
+
+/// A file whose pages must read as they were last written, or first read.
+pub(crate) struct Checked<F> {
+    file: F,
+    /// By page number.
+    digests: Mutex<HashMap<u64, BodyDigest>>,
+}
+
+impl<F> Checked<F> {
+    pub(crate) fn new(file: F) -> Self {
+        Self { file, digests: Mutex::default() }
+    }
+}
+
+impl<F: StorageBackend> StorageBackend for Checked<F> {
+    fn len(&self) -> Result<u64, BackendError> {
+        self.file.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        self.file.read(offset, out)?;
+        for (page, digest) in pages(offset, out) {
+            if *self.digests.lock().entry(page).or_insert(digest) != digest {
+                let text = format!("page {page} of the log is damaged: check the disk, and replace this member");
+                return Err(io::Error::new(io::ErrorKind::InvalidData, text).into());
+            }
+        }
+        Ok(())
+    }
+
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
+        self.digests.lock().retain(|page, _| *page < length / PAGE_BYTES);
+        self.file.set_len(length)
+    }
+
+    fn sync_data(&self) -> Result<(), BackendError> {
+        self.file.sync_data()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        self.digests.lock().extend(pages(offset, data));
+        self.file.write(offset, data)
+    }
+
+    fn close(&self) -> Result<(), BackendError> {
+        self.file.close()
+    }
+}
+
+impl<F> fmt::Debug for Checked<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Checked").finish_non_exhaustive()
+    }
+}
+
+/// redb reads and writes whole pages, except for its header in page 0.
+fn pages(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (u64, BodyDigest)> {
+    (offset / PAGE_BYTES..).zip(bytes.chunks(PAGE_BYTES as usize).map(BodyDigest::of)).filter(|(page, _)| *page != 0)
+}
+
+const PAGE_BYTES: u64 = 4096;

@@ -1,0 +1,48 @@
+//! Why a log wasn't opened.
+
+use std::io;
+
+use blockraft_log::Cause;
+use thiserror::Error;
+
+/// Why a log wasn't opened.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum OpenError {
+    /// The log is open already.
+    #[error("another process is using the log: give each member its own directory")]
+    Locked,
+    /// The directory holds something else, or its version record is lost or damaged. No file was changed.
+    #[error(
+        "the directory has files, but no version record of a redb log: if another log engine such as `RocksLog` \
+         created it, open it with that engine"
+    )]
+    Foreign,
+    /// A later version of this crate wrote the log. No file was changed.
+    #[error("the log has format {found}: run a later version of the program")]
+    Newer {
+        /// The log's format version.
+        found: u32,
+    },
+    /// The log is corrupt, or has lost acknowledged writes.
+    #[error(
+        "the log is damaged: check the disk, remove this member from its cluster, and add one with a new id and an \
+         empty directory"
+    )]
+    Damaged(#[source] Cause),
+    /// The file system refused.
+    #[error("can't read or write the log")]
+    Io(#[from] io::Error),
+}
+
+impl OpenError {
+    /// Tells trouble that may pass, such as a full disk, from a file that is missing, short or wrong.
+    pub(crate) fn of(error: impl Into<redb::Error>) -> Self {
+        use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
+        match error.into() {
+            redb::Error::DatabaseAlreadyOpen => Self::Locked,
+            redb::Error::Io(error) if !matches!(error.kind(), InvalidData | NotFound | UnexpectedEof) => error.into(),
+            error => Self::Damaged(error.into()),
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! The rows of the database: a postcard value, its digest, and for an entry its body.
+
+use blockraft_log::{Anchor, LogState};
+use blockraft_types::{BodyDigest, Entry, GroupId, HardState, LogIndex};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// The data of a group besides its entries; written with every change of the group.
+pub(crate) struct GroupRecord {
+    /// The number of the transaction that wrote the record.
+    pub(crate) transaction: u64,
+    pub(crate) hard_state: HardState,
+    pub(crate) anchor: Anchor,
+    pub(crate) last: LogIndex,
+}
+
+impl GroupRecord {
+    pub(crate) fn encode(group: GroupId, transaction: u64, state: &LogState) -> Vec<u8> {
+        let LogState { hard_state, anchor, last, .. } = state;
+        seal(&(group, transaction, hard_state, anchor.position, anchor.chain, last.position.index), &[])
+    }
+
+    pub(crate) fn decode(group: GroupId, row: &[u8]) -> Option<Self> {
+        let ((owner, transaction, hard_state, position, chain, last), _): ((GroupId, _, _, _, _, _), _) = unseal(row)?;
+        (owner == group).then_some(Self { transaction, hard_state, anchor: Anchor { position, chain }, last })
+    }
+}
+
+pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
+    seal(&entry.head, &entry.body)
+}
+
+/// Verifies the head, the index and the body. The caller has to check the digest chain.
+pub(crate) fn decode_entry(index: LogIndex, row: &[u8]) -> Option<Entry> {
+    let entry = unseal(row).map(|(head, body)| Entry { head, body: body.to_vec().into() })?;
+    (entry.head.position.index == index && entry.body_matches_head()).then_some(entry)
+}
+
+pub(crate) fn seal(value: &impl Serialize, body: &[u8]) -> Vec<u8> {
+    let mut row = postcard::to_extend(value, Vec::with_capacity(80 + body.len())).expect("a vector never fills up");
+    row.extend_from_slice(BodyDigest::of(&row).as_bytes());
+    row.extend_from_slice(body);
+    row
+}
+
+pub(crate) fn unseal<T: DeserializeOwned>(row: &[u8]) -> Option<(T, &[u8])> {
+    let (value, rest) = postcard::take_from_bytes(row).ok()?;
+    let digest = BodyDigest::of(row.get(..row.len() - rest.len())?);
+    Some((value, rest.strip_prefix(digest.as_bytes())?))
+}

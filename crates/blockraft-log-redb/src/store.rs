@@ -1,0 +1,206 @@
+//! The writer of the log.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::sync::Arc;
+
+use blockraft_log::{
+    Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    PersistError, ReadError, ResetError, WriteTotals,
+};
+use blockraft_types::{GroupId, HardState, LogIndex, PersistReceipt};
+use redb::StorageBackend;
+use redb::backends::FileBackend;
+
+use crate::directory::{DATABASE, Directory, Watermark};
+use crate::engine::{Engine, RECORD, Rows};
+use crate::error::OpenError;
+use crate::record::{GroupRecord, encode_entry};
+
+/// A [`LogStore`] in a redb database.
+#[derive(Debug)]
+#[doc(alias = "BoltStore", alias = "FileLog")]
+pub struct RedbLog {
+    engine: Arc<Engine>,
+    groups: BTreeMap<GroupId, LogState>,
+    transactions: u64,
+    watermark: Watermark,
+    totals: WriteTotals,
+}
+
+impl RedbLog {
+    /// [`open`](Self::open) as the function that `on_disk` of a `RaftNode`'s builder takes.
+    pub fn opener() -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
+        |path| Ok(Self::open(path)?)
+    }
+
+    /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. Blocks.
+    ///
+    /// A wiped directory gives an empty log, with which an existing member must not vote. `RaftNode` refuses that; other
+    /// callers have to check that the log has their group.
+    ///
+    /// # Errors
+    /// See [`OpenError`].
+    pub fn open(directory: impl AsRef<Path>) -> Result<Self, OpenError> {
+        let file = || File::options().read(true).write(true).open(directory.as_ref().join(DATABASE));
+        Self::open_with(directory.as_ref(), || file().map(FileBackend::new), CACHE_BYTES)
+    }
+
+    pub(crate) fn open_with<F: StorageBackend>(
+        path: &Path,
+        file: impl FnOnce() -> io::Result<F>,
+        cache_bytes: usize,
+    ) -> Result<Self, OpenError> {
+        let directory = Directory::open(path, Engine::create)?;
+        let (mut watermark, acknowledged) = Watermark::open(path)?;
+        let engine = Arc::new(Engine::open(directory, file().map_err(OpenError::of)?, cache_bytes)?);
+        let (groups, transactions) = engine.load().map_err(OpenError::of)?;
+        if transactions < acknowledged {
+            let loss = format!("{acknowledged} transactions were acknowledged, but only {transactions} are left");
+            return Err(OpenError::Damaged(loss.into()));
+        }
+        // The member will rely on all that it finds, acknowledged or not.
+        watermark.raise(transactions)?;
+        watermark.sync()?;
+        Ok(Self { engine, groups, transactions, watermark, totals: WriteTotals::default() })
+    }
+
+    /// Stores the new `states` together with a `change` of their entries. An error poisons the store.
+    fn write(
+        &mut self,
+        states: Vec<(GroupId, LogState)>,
+        change: impl FnOnce(&mut Rows<'_>) -> redb::Result,
+    ) -> Result<(), Cause> {
+        self.transactions += 1;
+        let written = self.engine.write(|rows| {
+            change(rows)?;
+            states.iter().try_for_each(|(group, state)| {
+                let row = GroupRecord::encode(*group, self.transactions, state);
+                self.totals.bytes_written += row.len() as u64;
+                rows.insert((group.0, RECORD), row.as_slice()).map(drop)
+            })
+        });
+        written.map_err(|error| self.fail(error))?;
+        self.totals.syncs += 1;
+        self.watermark.raise(self.transactions).map_err(|error| self.fail(error))?;
+        let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
+        let has_new_vote = states.iter().any(|(group, new)| old_vote(group) != Some(new.hard_state));
+        if has_new_vote || self.transactions.is_multiple_of(WATERMARK_LAG_MAX) {
+            self.watermark.sync().map_err(|error| self.fail(error))?;
+            self.totals.syncs += 1;
+        }
+        self.groups.extend(states);
+        Ok(())
+    }
+
+    fn fail(&self, error: impl Into<Cause>) -> Cause {
+        self.engine.poison();
+        error.into()
+    }
+
+    /// The state of each group after `batches`.
+    fn admit(&self, batches: &[Batch]) -> Result<Vec<(GroupId, LogState)>, PersistError> {
+        let mut admissions = BTreeMap::new();
+        for batch in batches {
+            let group = batch.group();
+            let state = self.groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
+            let admission = admissions.entry(group).or_insert_with(|| Admission::new(state.clone()));
+            admission
+                .admit(batch, |index| self.engine.anchor_at(group, state, index))
+                .map_err(|error| PersistError::Failed { source: self.fail(error) })?
+                .map_err(|source| PersistError::Misfit { group, source })?;
+        }
+        Ok(admissions.into_iter().map(|(group, admission)| (group, admission.into_state())).collect())
+    }
+}
+
+impl LogStore for RedbLog {
+    fn groups(&self) -> Vec<GroupId> {
+        self.groups.keys().copied().collect()
+    }
+
+    fn create_group(&mut self, group: GroupId, anchor: Anchor) -> Result<(), CreateGroupError> {
+        if self.load(group).map_err(|_| CreateGroupError::Poisoned)?.is_some() {
+            return Err(CreateGroupError::Exists { group });
+        }
+        self.write(vec![(group, LogState::empty(HardState::default(), anchor))], |_| Ok(()))
+            .map_err(|source| CreateGroupError::Failed { group, source })
+    }
+
+    fn load(&self, group: GroupId) -> Result<Option<LogState>, LoadError> {
+        if self.engine.is_poisoned() { Err(LoadError::Poisoned) } else { Ok(self.groups.get(&group).cloned()) }
+    }
+
+    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+        if self.engine.is_poisoned() {
+            return Err(PersistError::Poisoned);
+        }
+        if batches.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut bytes = 0;
+        let written = self.write(self.admit(&batches)?, |rows| {
+            for batch in &batches {
+                if let Some(from) = batch.truncate_from {
+                    remove(rows, batch.group(), from.0..=u64::MAX)?;
+                }
+                for entry in &batch.entries {
+                    let row = encode_entry(entry);
+                    bytes += row.len() as u64;
+                    rows.insert((batch.group().0, entry.head.position.index.0), row.as_slice())?;
+                }
+            }
+            Ok(())
+        });
+        written.map_err(|source| PersistError::Failed { source })?;
+        self.totals.bytes_written += bytes;
+        Ok(batches.into_iter().map(|batch| batch.ticket.redeem()).collect())
+    }
+
+    fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
+        let state = self.load(group).map_err(|_| CompactError::Poisoned)?;
+        let mut state = state.ok_or(CompactError::UnknownGroup { group })?;
+        if state.last.position.index < through {
+            return Err(CompactError::BeyondEnd { group, through, last: state.last.position });
+        }
+        if through <= state.anchor.position.index {
+            return Ok(state.anchor);
+        }
+        let anchor = self.engine.anchor_at(group, &state, through).map_err(|error| match error {
+            ReadError::Damaged { group, index, what } => CompactError::Damaged { group, index, what },
+            error => CompactError::Failed { group, source: self.fail(error) },
+        })?;
+        state.compact(anchor);
+        self.write(vec![(group, state)], |rows| remove(rows, group, 1..=through.0))
+            .map_err(|source| CompactError::Failed { group, source })?;
+        Ok(anchor)
+    }
+
+    fn reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), ResetError> {
+        let state = self.load(group).map_err(|_| ResetError::Poisoned)?;
+        let mut state = state.ok_or(ResetError::UnknownGroup { group })?;
+        state.reset(anchor);
+        self.write(vec![(group, state)], |rows| remove(rows, group, 1..=u64::MAX))
+            .map_err(|source| ResetError::Failed { group, source })
+    }
+
+    fn reader(&self) -> Arc<dyn LogReader> {
+        Arc::<Engine>::clone(&self.engine)
+    }
+
+    fn totals(&self) -> WriteTotals {
+        self.totals
+    }
+}
+
+fn remove(rows: &mut Rows<'_>, group: GroupId, indexes: RangeInclusive<u64>) -> redb::Result {
+    rows.retain_in((group.0, *indexes.start())..=(group.0, *indexes.end()), |_, _| false)
+}
+
+const CACHE_BYTES: usize = 16 << 20;
+
+/// The watermark is synced at least once in so many transactions.
+const WATERMARK_LAG_MAX: u64 = 32;

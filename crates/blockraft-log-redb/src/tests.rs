@@ -1,0 +1,5 @@
+mod crashes;
+mod damage;
+mod directories;
+mod disk;
+mod sample;
