@@ -20,6 +20,7 @@ mod reads;
 mod restarts;
 mod sessions;
 mod setbacks;
+mod slow_links;
 mod snapshots;
 mod stops;
 mod stores;

@@ -14,7 +14,7 @@ use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, No
 
 use crate::aged_transport::{AgedTransport, Versions};
 use crate::bucket::TestBucket;
-use crate::distant_transport::DistantTransport;
+use crate::distant_transport::{Delays, DistantTransport};
 use crate::settle::eventually;
 use crate::troubled_store::{Trouble, TroubledStore};
 use crate::tuning::calm;
@@ -25,8 +25,7 @@ pub struct Cluster {
     network: Network,
     genesis: Membership,
     tune: fn(&mut NodeConfig),
-    /// How long messages take in a single direction.
-    one_way: Duration,
+    delays: Delays,
     members: Vec<Member>,
     /// The releases that nodes find at each other, for tests of upgrades.
     pub versions: Versions,
@@ -76,7 +75,16 @@ impl Cluster {
     /// # Panics
     /// If no leader is elected in time.
     pub async fn start_apart(size: u64, one_way: Duration, tune: fn(&mut NodeConfig)) -> Self {
-        Self::start_with(size, one_way, tune, Versions::default()).await
+        Self::start_with(size, Delays { one_way, ..Delays::default() }, tune, Versions::default()).await
+    }
+
+    /// Like [`start_tuned`](Self::start_tuned), with members that receive control frames at `mbit` Mbit/s.
+    ///
+    /// # Panics
+    /// If no leader is elected in time.
+    pub async fn start_slow(size: u64, mbit: u32, tune: fn(&mut NodeConfig)) -> Self {
+        let delays = Delays { per_byte: Duration::from_micros(8) / mbit, ..Delays::default() };
+        Self::start_with(size, delays, tune, Versions::default()).await
     }
 
     /// Three members, of which the leader takes one follower for a release with this wire version from the start.
@@ -88,18 +96,18 @@ impl Cluster {
         let (versions, ids) = (Versions::default(), [1, 2, 3].map(NodeId));
         let pairs = || ids.into_iter().flat_map(|node| ids.map(|peer| (node, peer)));
         pairs().for_each(|(node, peer)| versions.set(node, peer, Some(version)));
-        let cluster = Self::start_with(3, Duration::ZERO, calm, versions).await;
+        let cluster = Self::start_with(3, Delays::default(), calm, versions).await;
         let (leader, old) = (cluster.leader().await, cluster.follower().await);
         let new = cluster.ids().find(|id| ![leader, old].contains(id)).expect("there are three");
         pairs().filter(|pair| *pair != (leader, old)).for_each(|(node, peer)| cluster.versions.set(node, peer, None));
         (cluster, [leader, old, new])
     }
 
-    async fn start_with(size: u64, one_way: Duration, tune: fn(&mut NodeConfig), versions: Versions) -> Self {
+    async fn start_with(size: u64, delays: Delays, tune: fn(&mut NodeConfig), versions: Versions) -> Self {
         let genesis = Membership::of_voters((1..=size).map(|id| (NodeId(id), incarnation(NodeId(id)))));
         let members = (1..=size).map(|id| Member::formatted(NodeId(id), Origin::Founder)).collect();
         let network = Network::new();
-        let mut cluster = Self { network, genesis, tune, one_way, members, versions, bucket: TestBucket::default() };
+        let mut cluster = Self { network, genesis, tune, delays, members, versions, bucket: TestBucket::default() };
         // All at once, since each node asks the others about its own past.
         let prepared: Vec<_> = (1..=size).map(|id| (NodeId(id), cluster.prepare(NodeId(id)))).collect();
         let starting = prepared.into_iter().map(|(id, (config, parts))| (id, tokio::spawn(start(config, parts))));
@@ -275,7 +283,7 @@ impl Cluster {
     /// The configuration and parts to start a member with, connected to the others.
     fn prepare(&mut self, id: NodeId) -> (NodeConfig, Parts) {
         let (network, genesis, tune) = (self.network.clone(), self.genesis.clone(), self.tune);
-        let (versions, one_way) = (self.versions.clone(), self.one_way);
+        let (versions, delays) = (self.versions.clone(), self.delays);
         let others: Vec<NodeId> = self.ids().filter(|other| *other != id).collect();
         let member = self.member_mut(id);
         assert!(member.node.is_none(), "member {id} runs already");
@@ -286,10 +294,10 @@ impl Cluster {
         let incarnation = member.incarnation;
         let identity = Identity { cluster: cluster_id(), node: id, incarnation, boot };
         let inner = network.endpoint(Peer { node: id, incarnation, boot });
-        let transport: Arc<dyn Transport> = if one_way.is_zero() {
+        let transport: Arc<dyn Transport> = if delays == Delays::default() {
             Arc::new(AgedTransport { node: id, versions, inner })
         } else {
-            Arc::new(AgedTransport { node: id, versions, inner: DistantTransport::new(inner, one_way) })
+            Arc::new(AgedTransport { node: id, versions, inner: DistantTransport::new(inner, delays) })
         };
         for other in others {
             network.reconnect(id, other);

@@ -19,6 +19,13 @@ pub(crate) struct DistantTransport<T> {
     arriving: Mutex<Arriving>,
 }
 
+/// The delays of the link on which a member receives.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Delays {
+    pub(crate) one_way: Duration,
+    pub(crate) per_byte: Duration,
+}
+
 #[derive(Debug)]
 struct Arriving {
     queue: UnboundedReceiver<(Instant, Incoming)>,
@@ -28,13 +35,16 @@ struct Arriving {
 
 impl<T: Transport + 'static> DistantTransport<T> {
     /// Has to be called inside a tokio runtime.
-    pub(crate) fn new(inner: T, one_way: Duration) -> Self {
+    pub(crate) fn new(inner: T, Delays { one_way, per_byte }: Delays) -> Self {
         let inner = Arc::new(inner);
         let (sender, queue) = unbounded_channel();
         let receiving = Arc::clone(&inner);
         tokio::spawn(async move {
+            let mut free = Instant::now();
             while let Some(incoming) = receiving.receive().await {
-                if sender.send((Instant::now() + one_way, incoming)).is_err() {
+                let bytes = if let Incoming::Message { frame, .. } = &incoming { frame.len() as u32 } else { 0 };
+                free = free.max(Instant::now()) + per_byte * bytes;
+                if sender.send((free + one_way, incoming)).is_err() {
                     break;
                 }
             }

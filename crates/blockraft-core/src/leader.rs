@@ -26,6 +26,7 @@ use crate::ready::{
 };
 use crate::reconfiguration::{self, Planned};
 use crate::status::ProgressStatus;
+use crate::transit::Transit;
 use crate::transition::Transition;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -155,7 +156,12 @@ impl Leader {
         let commit_index = member.commit_index();
         let moved = self.commit_index_seen < commit_index || commit_index == member.log.last_index();
         self.commit_index_seen = commit_index;
-        self.commit_still_ticks = if moved { 0 } else { self.commit_still_ticks.saturating_add(1).min(patience) };
+        // Another leader would not make a slow link faster.
+        let waits_for_link = self.progress.iter().any(|(peer, progress)| {
+            progress.waits_for_link(member.election_ticks_max()) && member.membership().is_voter(*peer)
+        });
+        let still_ticks = self.commit_still_ticks.saturating_add(u32::from(!waits_for_link));
+        self.commit_still_ticks = if moved { 0 } else { still_ticks.min(patience) };
     }
 
     /// Whether the other members could elect a leader without this member's vote, which no candidate with a shorter log
@@ -317,6 +323,12 @@ impl Leader {
     pub(crate) fn unreachable(&mut self, peer: NodeId) {
         if let Some(progress) = self.progress.get_mut(&peer) {
             progress.unreachable();
+        }
+    }
+
+    pub(crate) fn in_transit(&mut self, peer: NodeId, transit: Transit) {
+        if let Some(progress) = self.progress.get_mut(&peer) {
+            progress.in_transit(transit);
         }
     }
 

@@ -295,6 +295,7 @@ mod candidate;
 mod follower;
 mod leader;
 pub mod raft;
+mod transit;
 mod transition;
 
 mod departures;
@@ -333,6 +334,7 @@ pub use restored::{RestoreError, Restored};
 pub use sealed::Sealed;
 pub use snapshot::{Snapshot, SnapshotOffer};
 pub use status::Status;
+pub use transit::Transit;
 
 #[cfg(test)]
 mod tests;

@@ -26,6 +26,7 @@ use crate::log_view::LogView;
 use crate::measure::Measure;
 use crate::spare::SpareTerms;
 use crate::status::{ProgressState, ProgressStatus};
+use crate::transit::Transit;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Progress {
@@ -44,6 +45,10 @@ pub(crate) struct Progress {
     answered_round: ReadRound,
     /// The last round begun.
     begun_round: ReadRound,
+    /// Heartbeats up to this round were queued behind a slow append, so their replies don't show that anything is lost.
+    delayed_round: ReadRound,
+    /// Whether a large message has progressed since the last reply to a heartbeat.
+    is_link_busy: bool,
     wait: Acknowledgement,
     /// How long the slowest acknowledgements took lately.
     acknowledged: Measure,
@@ -163,6 +168,8 @@ impl Progress {
             order: Order::None,
             answered_round: ReadRound(0),
             begun_round: ReadRound(0),
+            delayed_round: ReadRound(0),
+            is_link_busy: false,
             wait: Acknowledgement::default(),
             acknowledged: answer,
             is_fading: false,
@@ -210,6 +217,20 @@ impl Progress {
         self.silent_ticks < ticks && !self.is_fenced()
     }
 
+    /// Whether heartbeats or their replies wait behind a large message that has progressed within `ticks`.
+    pub(crate) const fn waits_for_link(&self, ticks: u32) -> bool {
+        self.is_link_busy && self.is_heard_within(ticks)
+    }
+
+    /// A large message to or from the follower has progressed.
+    pub(crate) fn in_transit(&mut self, transit: Transit) {
+        (self.silent_ticks, self.is_link_busy) = (0, true);
+        if transit == Transit::Confirmed {
+            self.delayed_round = self.begun_round;
+            self.await_acknowledgement();
+        }
+    }
+
     /// Counts a tick; durations are measured up to `measured_max`. Reports, once, a follower that answers but has stood
     /// still for `patience` ticks.
     pub(crate) fn tick(&mut self, last: LogIndex, patience: u32, measured_max: u32) -> Finding {
@@ -227,7 +248,7 @@ impl Progress {
             (self.frozen_ticks, self.freeze) = (0, Freeze::Untold);
             return Finding::Nothing;
         }
-        self.frozen_ticks = self.frozen_ticks.saturating_add(1);
+        self.frozen_ticks = self.frozen_ticks.saturating_add(u32::from(!self.is_link_busy));
         if self.freeze == Freeze::Told || self.frozen_ticks < patience || patience <= self.silent_ticks {
             return Finding::Nothing;
         }
@@ -433,6 +454,7 @@ impl Progress {
     /// An answer to a heartbeat of this term; `log` is the leader's.
     pub(crate) fn heartbeat_answered(&mut self, reply: HeartbeatReply, log: &LogView) -> Finding {
         self.silent_ticks = 0;
+        self.is_link_busy = false;
         self.waiting_for = reply.waiting_for;
         if self.is_fenced() || reply.round <= self.answered_round {
             return Finding::Nothing;
@@ -453,7 +475,7 @@ impl Progress {
             self.probe();
             return Finding::Nothing;
         }
-        if self.state == State::Probe(Wait::ForSignOfLife) {
+        if self.state == State::Probe(Wait::ForSignOfLife) && self.delayed_round < reply.round {
             self.probe();
             return Finding::Nothing;
         }

@@ -31,6 +31,7 @@ use crate::recovery::Recovery;
 use crate::restored::{RestoreError, Restored};
 use crate::snapshot::Snapshot;
 use crate::status::Status;
+use crate::transit::Transit;
 use crate::transition::Transition;
 
 /// One member of one group.
@@ -144,6 +145,18 @@ impl Raft {
         match &mut self.role {
             RoleState::Leader(leader) => leader.propose(&mut self.member, ticket, bodies),
             RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_proposal(ticket),
+        }
+    }
+
+    /// Takes a report that a large message of `term`, to or from `peer`, is progressing. Other terms are ignored.
+    pub fn in_transit(&mut self, peer: NodeId, term: Term, transit: Transit) {
+        if term != self.member.term() || peer == self.member.id {
+            return;
+        }
+        if transit == Transit::AppendArriving {
+            self.follow(peer, term);
+        } else if let RoleState::Leader(leader) = &mut self.role {
+            leader.in_transit(peer, transit);
         }
     }
 

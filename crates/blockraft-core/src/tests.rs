@@ -21,6 +21,7 @@ mod recovery;
 mod scripts;
 mod simulation;
 mod size;
+mod slow_links;
 mod slow_syncs;
 mod snapshots;
 mod solo;

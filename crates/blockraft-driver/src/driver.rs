@@ -385,6 +385,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
                 self.changes.insert(ticket, promise);
                 Event::ChangeMembership { ticket, change }
             }
+            Item::InTransit { peer, term, transit } => return self.replica.in_transit(peer, term, transit),
             Item::Gate(event) => Event::Gate(event),
             Item::Transfer { to } => Event::TransferLeadership { to },
             Item::PeerConnected(peer) => Event::PeerConnected(peer),

@@ -6,6 +6,7 @@ use core::panic::RefUnwindSafe;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
+use blockraft_core::Transit;
 use blockraft_core::ready::{ChangeOutcome, InForce};
 use blockraft_frames::raft::{self, RaftMessage};
 use blockraft_transport::{Incoming, Peer};
@@ -270,6 +271,15 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
             return Dispatch::Dropped;
         }
         if self.shared.inbox.push_message(from, message, bodies) { Dispatch::Queued } else { Dispatch::Dropped }
+    }
+
+    /// Reports that a large message of `term`, to or from `peer`, is progressing, which postpones election timeouts.
+    ///
+    /// Never waits: the report is dropped when too many messages are queued.
+    pub fn in_transit(&self, peer: Peer, term: Term, transit: Transit) {
+        if self.shared.admits(peer) {
+            self.shared.inbox.push_from_peer(Item::InTransit { peer: peer.node, term, transit }, 0);
+        }
     }
 
     /// Reports that the transport has a connection to `peer`.

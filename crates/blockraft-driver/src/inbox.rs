@@ -5,6 +5,7 @@ use core::task::Waker;
 use std::collections::VecDeque;
 use std::time::Instant;
 
+use blockraft_core::Transit;
 use blockraft_log::Anchor;
 use blockraft_types::{LogIndex, MembershipChange, Message, NodeId, PersistReceipt, Term};
 use bytes::Bytes;
@@ -56,6 +57,7 @@ struct Load {
 #[derive(Debug)]
 pub(crate) enum Item<O, E> {
     Message { from: NodeId, message: Message, bodies: Vec<Bytes> },
+    InTransit { peer: NodeId, term: Term, transit: Transit },
     Propose { term: Option<Term>, body: Bytes, promise: Promise<O> },
     Read(Option<Following>, oneshot::Sender<Result<LogIndex, ReadError>>),
     Change { change: MembershipChange, promise: ChangePromise },
@@ -101,6 +103,11 @@ impl<O, E> Inbox<O, E> {
     /// Queues a peer's message if there is room.
     pub(crate) fn push_message(&self, from: NodeId, message: Message, bodies: Vec<Bytes>) -> bool {
         let bytes: usize = bodies.iter().map(Bytes::len).sum();
+        self.push_from_peer(Item::Message { from, message, bodies }, bytes)
+    }
+
+    /// Queues an item within the limits for peers' messages.
+    pub(crate) fn push_from_peer(&self, item: Item<O, E>, bytes: usize) -> bool {
         let mut waiting = self.waiting.lock();
         if waiting.ended {
             return false;
@@ -109,7 +116,7 @@ impl<O, E> Inbox<O, E> {
             waiting.messages_dropped += 1;
             return false;
         }
-        self.append(waiting, Item::Message { from, message, bodies });
+        self.append(waiting, item);
         true
     }
 

@@ -197,7 +197,7 @@ mod stuck;
 mod writes;
 
 pub use blockraft_core::ready::{ChangeAnswer, ChangeOutcome, InForce, Standing};
-pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer};
+pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer, Transit};
 
 pub use change::ChangeError;
 pub use config::{CompactionPolicy, DriverConfig, ReplicaOptions};

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::vec::Drain;
 
 use blockraft_core::ready::Outgoing;
-use blockraft_core::{BodyHead, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed};
+use blockraft_core::{BodyHead, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed, Transit};
 use blockraft_log::Anchor;
 use blockraft_types::message::AppendEntries;
 use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
@@ -179,6 +179,10 @@ impl<G: AppendGate> Replica<G> {
                 self.take_changes(changes);
             }
         }
+    }
+
+    pub(crate) fn in_transit(&mut self, peer: NodeId, term: Term, transit: Transit) {
+        self.raft.in_transit(peer, term, transit);
     }
 
     /// Takes all effects that are due, in the order in which to perform them.

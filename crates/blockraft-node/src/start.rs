@@ -55,7 +55,7 @@ use crate::pins::linking::LINK_READS_MAX;
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
-use crate::plane::exchange_frame::{ASKER_STATE_SINCE, WIRE_VERSIONS};
+use crate::plane::exchange_frame::{ASKER_STATE_SINCE, PARTS_SINCE, WIRE_VERSIONS};
 use crate::plane::gauges::Gauges;
 use crate::plane::group_gate::{GroupGate, Inputs};
 use crate::plane::log_holds::LogHolds;
@@ -202,6 +202,7 @@ fn guard_against_rollback(
     let Identity { node, incarnation, boot, .. } = identity;
     set_addresses(node, in_force, transport.as_ref(), &BTreeSet::new());
     RollbackGuard::new(Peer { node, incarnation, boot }, group, Arc::clone(transport), &assembly.log, in_force, marks)
+        .with_parts_since(PARTS_SINCE)
 }
 
 /// Parts used by most tasks.

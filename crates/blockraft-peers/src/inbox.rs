@@ -10,6 +10,7 @@ use blockraft_types::{Message, NodeId};
 use bytes::Bytes;
 use tracing::{debug, info, warn};
 
+use crate::parts::{self, Arrival};
 use crate::requests::Requests;
 use crate::serving::Work;
 
@@ -28,12 +29,13 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             Incoming::Disconnected(peer) => {
                 info!(peer = peer.0, "peer_disconnected");
                 let _ = self.shared.driver.peer_disconnected(peer);
+                self.shared.rollback_guard.parts.disconnected(peer);
                 self.give_up_on(peer);
             }
             Incoming::Message { from, frame } if self.knows_otherwise(from) => {
                 warn!(peer = from.node.0, incarnation = %from.incarnation, bytes = frame.len(), "refused_incarnation");
             }
-            Incoming::Message { from, frame } => return self.message(from, frame, before_raft),
+            Incoming::Message { from, frame } => return self.message(from, self.reassemble(from, frame)?, before_raft),
         }
         None
     }
@@ -50,6 +52,20 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         self.shared.forwards.settle_where(|(_, asked)| *asked == peer, &ForwardResult::Unknown);
         self.shared.read_indexes.settle_where(|(_, asked)| *asked == peer, &ReadIndexResult::NoQuorum);
         self.shared.changes.settle_where(|(_, asked)| *asked == peer, &ChangeMembersResult::Unknown);
+    }
+
+    /// Returns a whole frame unchanged, and a frame in parts once its last part has arrived.
+    fn reassemble(&self, from: Peer, bytes: Bytes) -> Option<Bytes> {
+        let Some(part) = bytes.strip_prefix(parts::MAGIC) else { return Some(bytes) };
+        let guard = &self.shared.rollback_guard;
+        let Some(Arrival { progress, frame }) = guard.parts.receive(from.node, part) else {
+            debug!(peer = from.node.0, "ignored_part");
+            return None;
+        };
+        if let Some((term, transit)) = progress.filter(|_| guard.may_talk(from.node)) {
+            self.shared.driver.in_transit(from, term, transit);
+        }
+        frame
     }
 
     fn message(&self, from: Peer, bytes: Bytes, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<Work> {

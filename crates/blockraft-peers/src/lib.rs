@@ -25,6 +25,7 @@ mod desk;
 mod inbox;
 mod index_rounds;
 mod member_changes;
+mod parts;
 mod requests;
 mod rollback_guard;
 mod serving;

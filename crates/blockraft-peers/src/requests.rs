@@ -28,6 +28,7 @@ use tracing::debug;
 
 use crate::answer_time::AnswerTime;
 use crate::desk::Desk;
+use crate::parts::PartKind;
 use crate::rollback_guard::RollbackGuard;
 
 /// Sends requests to the leader, and [answers](Self::take) those of other nodes.
@@ -124,7 +125,9 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let ticket = self.ticket();
         let mut asked = shared.forwards.wait((ticket.counter, leader));
         let question = NodeMessage::Forward(Forward { group: shared.group, ticket, term, commands });
-        if !self.send(leader, &question) {
+        let parts = &shared.rollback_guard.parts;
+        if !node::encode(&question).is_ok_and(|frame| parts.send(leader, PartKind::Forward, term, frame).is_ok()) {
+            debug!(peer = leader.0, "node_message_dropped");
             return Ok(ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: Some(leader) });
         }
         let answered = tokio::select! {
@@ -143,6 +146,24 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         }
     }
 
+    /// Waits for a `response` from `peer`, or returns `None` after `time`.
+    ///
+    /// The time restarts whenever a large frame progresses on a slow link to or from the peer, since the request or the
+    /// response may be queued behind it. The total wait is limited to `time` plus the request timeout.
+    pub async fn response_within<T>(
+        &self,
+        peer: NodeId,
+        time: Duration,
+        response: impl Future<Output = T>,
+    ) -> Option<T> {
+        let idle = self.shared.rollback_guard.parts.idle_for(peer, time);
+        tokio::select! {
+            biased;
+            response = response => Some(response),
+            _ = timeout(time.saturating_add(self.shared.request_timeout), idle) => None,
+        }
+    }
+
     /// Takes a new read index, here or at the leader.
     ///
     /// # Errors
@@ -155,15 +176,16 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             (_, Some(leader)) if leader != shared.own.node => leader,
             _ => return Err(ReadIndexFailure::NoLeader),
         };
+        let time = self.read_index_time_max(leader);
         let answered = tokio::select! {
             biased;
-            answered = timeout(self.read_index_time_max(leader), self.ask_for_read_index(leader)) => answered,
+            answered = self.response_within(leader, time, self.ask_for_read_index(leader)) => answered,
             () = self.superseded(term) => return Err(ReadIndexFailure::NotConfirmed),
         };
         match answered {
-            Ok(Some(ReadIndexResult::Index { position })) => Ok(position.index),
-            Ok(Some(ReadIndexResult::NotLeader { .. }) | None) => Err(ReadIndexFailure::NoLeader),
-            Ok(Some(ReadIndexResult::NoQuorum | ReadIndexResult::Overloaded)) | Err(_) => {
+            Some(Some(ReadIndexResult::Index { position })) => Ok(position.index),
+            Some(Some(ReadIndexResult::NotLeader { .. }) | None) => Err(ReadIndexFailure::NoLeader),
+            Some(Some(ReadIndexResult::NoQuorum | ReadIndexResult::Overloaded)) | None => {
                 Err(ReadIndexFailure::NotConfirmed)
             }
         }
@@ -195,7 +217,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         if !self.send(leader, &NodeMessage::ChangeMembers(question)) {
             return None;
         }
-        timeout(CHANGE_TIMEOUT + 2 * self.round_trip(leader), place.answer()).await.ok().flatten()
+        self.response_within(leader, CHANGE_TIMEOUT + 2 * self.round_trip(leader), place.answer()).await.flatten()
     }
 
     /// The answer of `leader`, whether or not it leads; `None` if the node can't be asked.

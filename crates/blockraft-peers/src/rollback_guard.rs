@@ -13,6 +13,7 @@ use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
 use blockraft_driver::{Dispatch, Outbox, TransportOutbox};
 use blockraft_frames::node::{self, NodeMessage, Recall, RecallReply};
+use blockraft_frames::raft::{self, RaftMessage};
 use blockraft_frames::{Kind, frame};
 use blockraft_log::LogState;
 use blockraft_transport::{Incoming, Peer, Transport};
@@ -24,6 +25,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
 use crate::heard_starts::HeardStarts;
+use crate::parts::{PART_BYTES, PartKind, Parts};
 
 /// Asks other members for their marks of this node, and answers their questions.
 #[derive(Debug)]
@@ -31,6 +33,7 @@ pub struct RollbackGuard {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) own: Peer,
     pub(crate) group: GroupId,
+    pub(crate) parts: Parts,
     check: Mutex<RollbackCheck>,
     marks: Mutex<HighWaterMarks>,
     starts: Arc<HeardStarts>,
@@ -51,7 +54,16 @@ impl RollbackGuard {
     ) -> Self {
         let others = in_force.members().map(|(node, _)| node).filter(|node| *node != own.node).collect();
         let check = Mutex::new(RollbackCheck::new(own.node, HighWaterMark::of_log(log), others));
-        Self { transport, own, group, check, marks: Mutex::new(marks), starts: Arc::default() }
+        let parts = Parts::new(Arc::clone(&transport), group);
+        Self { transport, own, group, parts, check, marks: Mutex::new(marks), starts: Arc::default() }
+    }
+
+    /// Sends large appends and forwards in parts to peers with at least this wire version, so that they cause no
+    /// election on a slow link.
+    #[must_use]
+    pub const fn with_parts_since(mut self, wire_version: u16) -> Self {
+        self.parts.since = Some(wire_version);
+        self
     }
 
     /// Asks all awaited members, for `patience` at most, and then lets the node take part.
@@ -205,7 +217,18 @@ impl GuardedOutbox {
 
 impl Outbox for GuardedOutbox {
     fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
-        if self.rollback_guard.may_talk(to) { self.outbox.send(to, group, message, bodies) } else { Dispatch::Dropped }
+        if !self.rollback_guard.may_talk(to) {
+            return Dispatch::Dropped;
+        }
+        let whole = RaftMessage { group, message, bodies };
+        // Only appends have bodies. The inner outbox shortens an append that fits no frame.
+        if PART_BYTES < whole.bodies.iter().map(Bytes::len).sum()
+            && let Ok(frame) = raft::encode(core::slice::from_ref(&whole))
+        {
+            let sent = self.rollback_guard.parts.send(to, PartKind::Append, whole.message.term(), frame);
+            return sent.map_or(Dispatch::Dropped, |()| Dispatch::Queued);
+        }
+        self.outbox.send(to, group, whole.message, whole.bodies)
     }
 
     fn body_bytes_max(&self) -> u32 {

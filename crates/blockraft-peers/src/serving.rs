@@ -13,7 +13,6 @@ use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, NodeId, Position, RemoteTicket, Term};
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout;
 
 use crate::requests::{READ_INDEX_TIMEOUT, Requests, begin_change, send_frame};
 
@@ -85,14 +84,15 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let following = state.map(|AskerState { term, applied }| Following { node: from, term, applied });
         let requests = self.clone();
         Some(Work::Serve(Box::pin(async move {
-            let result = match timeout(READ_INDEX_TIMEOUT, requests.driver().read_index_for(following)).await {
-                Ok(Ok(index)) => {
+            let confirmed = requests.driver().read_index_for(following);
+            let result = match requests.response_within(from, READ_INDEX_TIMEOUT, confirmed).await {
+                Some(Ok(index)) => {
                     let term = requests.driver().roles().borrow().term;
                     ReadIndexResult::Index { position: Position { term, index } }
                 }
-                Ok(Err(ReadError::NotLeader { leader })) => ReadIndexResult::NotLeader { leader },
-                Ok(Err(ReadError::Full)) => ReadIndexResult::Overloaded,
-                Ok(Err(ReadError::Stopped)) | Err(_) => ReadIndexResult::NoQuorum,
+                Some(Err(ReadError::NotLeader { leader })) => ReadIndexResult::NotLeader { leader },
+                Some(Err(ReadError::Full)) => ReadIndexResult::Overloaded,
+                Some(Err(ReadError::Stopped)) | None => ReadIndexResult::NoQuorum,
             };
             requests.send(from, &reply(result));
             drop(permit);

@@ -8,7 +8,7 @@ use blockraft_frames::node::ForwardResult;
 use blockraft_peers::Repeat;
 use blockraft_types::Term;
 use bytes::Bytes;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::app::App;
 use crate::running::{RETRY_PAUSE, Running};
@@ -43,15 +43,18 @@ pub(crate) async fn propose_batches<A: App>(running: Arc<Running<A>>, writes: Ar
 }
 
 /// Returns only if no log will ever execute the batch.
-async fn send_until_refused<A: App>(running: &Running<A>, body: &Bytes) {
+pub(crate) async fn send_until_refused<A: App>(running: &Running<A>, body: &Bytes) {
     let (mut is_in_doubt, mut patience) = (false, FIRST_PATIENCE);
     loop {
         let result = match Route::of(running.driver.node(), running.role()) {
             Route::Here { term } => Some(propose(running, term, body.clone()).await),
             Route::To { leader, term } => {
                 let forward = running.requests.forward(leader, term, body.clone(), Repeat::Safe, ());
-                let answer = timeout(patience, forward).await.inspect_err(|_| patience *= 2);
-                Some(answer.ok().and_then(Result::ok).unwrap_or(ForwardResult::Unknown))
+                let answer = running.requests.response_within(leader, patience, forward).await;
+                if answer.is_none() {
+                    patience *= 2;
+                }
+                Some(answer.and_then(Result::ok).unwrap_or(ForwardResult::Unknown))
             }
             Route::Nowhere => None,
         };

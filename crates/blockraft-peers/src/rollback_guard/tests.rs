@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::{GuardedOutbox, RollbackGuard};
+use crate::parts::Parts;
 
 fn peer(node: u64) -> Peer {
     Peer { node: NodeId(node), incarnation: Incarnation::from_bytes([node as u8; 16]), boot: BootNonce(node) }
@@ -29,7 +30,8 @@ fn starting<const N: usize>(transport: Arc<dyn Transport>, node: u64, others: [u
     let own = peer(node);
     let check = Mutex::new(RollbackCheck::new(own.node, past(5, 50), others.map(NodeId).into()));
     let marks = Mutex::new(HighWaterMarks::default());
-    RollbackGuard { transport, own, group: GroupId(0), check, marks, starts: Arc::default() }
+    let parts = Parts::new(Arc::clone(&transport), GroupId(0));
+    RollbackGuard { transport, own, group: GroupId(0), parts, check, marks, starts: Arc::default() }
 }
 
 /// Node 2 answers with `remembered`, but loses the first question.

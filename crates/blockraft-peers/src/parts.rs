@@ -1,0 +1,202 @@
+//! Sends large appends and forwards in parts, so that both ends of a slow link can see them progress.
+//!
+//! The control lane keeps its order, so heartbeats wait behind a large frame, possibly for many election timeouts.
+//! While a frame arrives slowly, the receiver reports that to its own driver, and sends receipts to the sender. The
+//! sender never waits for a receipt, and a frame that arrives quickly causes none.
+//!
+//! ```text
+//! "bP" | kind: u8 | group: u32 | term: u64 | frame number: u32 | offset: u32 | frame length: u32 | bytes
+//! ```
+//!
+//! Numbers are little-endian. A receipt repeats the header of a part with its own kind, and has no bytes.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_driver::Transit;
+use blockraft_frames::kind::CONTROL_FRAME_BYTES_MAX;
+use blockraft_transport::{SendError, Transport};
+use blockraft_types::{GroupId, NodeId, Term};
+use bytes::{Buf, BufMut, Bytes};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+#[derive(Debug)]
+pub(crate) struct Parts {
+    transport: Arc<dyn Transport>,
+    group: GroupId,
+    /// The first wire version that reads parts. `None` sends all frames whole.
+    pub(crate) since: Option<u16>,
+    /// The number of the last frame. Locked while a frame is queued, so that the parts of two frames don't interleave.
+    number: Mutex<u32>,
+    links: Mutex<BTreeMap<NodeId, Link>>,
+}
+
+#[derive(Debug, Default)]
+struct Link {
+    arriving: Option<Arriving>,
+    /// When a slow frame last progressed, in either direction.
+    progressed: Option<Instant>,
+    /// When the peer's last receipt arrived.
+    confirmed: Option<Instant>,
+    /// Whether the transport refused a part of the last frame.
+    overflowed: bool,
+}
+
+#[derive(Debug)]
+struct Arriving {
+    /// The header of the next part.
+    next: Header,
+    bytes: Vec<u8>,
+    reported: Instant,
+}
+
+/// The result of a part or a receipt.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Arrival {
+    pub(crate) progress: Option<(Term, Transit)>,
+    pub(crate) frame: Option<Bytes>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PartKind {
+    Append = 1,
+    Forward = 2,
+    Receipt = 3,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Header {
+    kind: PartKind,
+    group: GroupId,
+    term: Term,
+    number: u32,
+    offset: u32,
+    length: u32,
+}
+
+impl Parts {
+    pub(crate) fn new(transport: Arc<dyn Transport>, group: GroupId) -> Self {
+        Self { transport, group, since: None, number: Mutex::default(), links: Mutex::default() }
+    }
+
+    /// Queues a frame, in parts if it is large and the peer reads them. After an error the frame never arrives.
+    pub(crate) fn send(&self, to: NodeId, kind: PartKind, term: Term, frame: Bytes) -> Result<(), SendError> {
+        if frame.len() <= PART_BYTES || self.since.is_none_or(|since| self.transport.wire_version(to) < since) {
+            return self.transport.send(to, frame);
+        }
+        SendError::check_size(&frame)?;
+        // Otherwise retries could keep the queue full of incomplete frames.
+        if self.links.lock().get(&to).is_some_and(Link::is_draining) {
+            return Err(SendError::QueueFull { peer: to });
+        }
+        let mut number = self.number.lock();
+        *number = number.wrapping_add(1);
+        let header = Header { kind, group: self.group, term, number: *number, offset: 0, length: frame.len() as u32 };
+        let mut parts = (0..).step_by(PART_BYTES).zip(frame.chunks(PART_BYTES));
+        let sent =
+            parts.try_for_each(|(offset, part)| self.transport.send(to, Header { offset, ..header }.encode(part)));
+        self.links.lock().entry(to).or_default().overflowed = sent.is_err();
+        sent
+    }
+
+    /// Takes a part or a receipt, without its [`MAGIC`]. `None` if it is malformed or doesn't continue a frame.
+    pub(crate) fn receive(&self, from: NodeId, mut part: &[u8]) -> Option<Arrival> {
+        let header = Header::decode(&mut part).filter(|header| header.group == self.group)?;
+        let (now, mut links) = (Instant::now(), self.links.lock());
+        let link = links.entry(from).or_default();
+        let transit = match header.kind {
+            PartKind::Append => Transit::AppendArriving,
+            PartKind::Forward => Transit::RequestArriving,
+            PartKind::Receipt => {
+                (link.progressed, link.confirmed) = (Some(now), Some(now));
+                return Some(Arrival { progress: Some((header.term, Transit::Confirmed)), frame: None });
+            }
+        };
+        let end = header.offset.checked_add(part.len().try_into().ok()?).filter(|end| *end <= header.length)?;
+        if header.offset == 0 {
+            let bytes = Vec::with_capacity(header.length as usize);
+            link.arriving = Some(Arriving { next: header, bytes, reported: now });
+        }
+        let arriving = link.arriving.as_mut().filter(|arriving| arriving.next == header)?;
+        arriving.bytes.extend_from_slice(part);
+        arriving.next.offset = end;
+        let is_slow = REPORT_INTERVAL <= now.duration_since(arriving.reported);
+        if is_slow {
+            (arriving.reported, link.progressed) = (now, Some(now));
+        }
+        let frame = link.arriving.take_if(|_| end == header.length).map(|complete| complete.bytes.into());
+        drop(links);
+        if is_slow {
+            let _more_follow = self.transport.send(from, Header { kind: PartKind::Receipt, ..header }.encode(&[]));
+        }
+        Some(Arrival { progress: is_slow.then_some((header.term, transit)), frame })
+    }
+
+    pub(crate) fn disconnected(&self, peer: NodeId) {
+        self.links.lock().remove(&peer);
+    }
+
+    /// Waits until `time` has passed without progress of a slow frame to or from `peer`.
+    pub(crate) async fn idle_for(&self, peer: NodeId, time: Duration) {
+        let mut left = time;
+        while !left.is_zero() {
+            sleep(left).await;
+            let progressed = self.links.lock().get(&peer).and_then(|link| link.progressed);
+            left = progressed.map_or(Duration::ZERO, |at| time.saturating_sub(at.elapsed()));
+        }
+    }
+}
+
+impl Link {
+    fn is_draining(&self) -> bool {
+        self.overflowed && self.confirmed.is_some_and(|at| at.elapsed() < DRAINED_AFTER)
+    }
+}
+
+impl Header {
+    fn encode(self, part: &[u8]) -> Bytes {
+        let mut bytes = Vec::with_capacity(HEADER_BYTES + part.len());
+        bytes.put_slice(MAGIC);
+        bytes.put_u8(self.kind as u8);
+        bytes.put_u32_le(self.group.0);
+        bytes.put_u64_le(self.term.0);
+        bytes.put_u32_le(self.number);
+        bytes.put_u32_le(self.offset);
+        bytes.put_u32_le(self.length);
+        bytes.put_slice(part);
+        bytes.into()
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Option<Self> {
+        let code = bytes.try_get_u8().ok()?;
+        Some(Self {
+            kind: [PartKind::Append, PartKind::Forward, PartKind::Receipt]
+                .into_iter()
+                .find(|kind| *kind as u8 == code)?,
+            group: GroupId(bytes.try_get_u32_le().ok()?),
+            term: Term(bytes.try_get_u64_le().ok()?),
+            number: bytes.try_get_u32_le().ok()?,
+            offset: bytes.try_get_u32_le().ok()?,
+            length: bytes.try_get_u32_le().ok().filter(|length| *length <= CONTROL_FRAME_BYTES_MAX)?,
+        })
+    }
+}
+
+/// Whole frames begin with `bR`, and greetings with `bS`.
+pub(crate) const MAGIC: &[u8] = b"bP";
+
+const HEADER_BYTES: usize = 27;
+
+/// A part takes 13 ms at 10 Mbit/s. Two parts and a heartbeat interval must fit into the shortest election timeout.
+pub(crate) const PART_BYTES: usize = 16 << 10;
+
+/// The minimum time before the first report on a frame, and between two reports.
+const REPORT_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A queue counts as empty after this time without a receipt.
+const DRAINED_AFTER: Duration = Duration::from_millis(100);
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,101 @@
+//! Splitting, reassembly and receipts.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_driver::Transit;
+use blockraft_transport::{Incoming, Network, Peer, SendError, Transport};
+use blockraft_types::{BootNonce, GroupId, Incarnation, NodeId, Term};
+use bytes::Bytes;
+use tokio::time::{advance, timeout};
+
+use super::{Arrival, DRAINED_AFTER, Header, MAGIC, PART_BYTES, PartKind, Parts, REPORT_INTERVAL};
+
+fn pair() -> [Parts; 2] {
+    let network = Network::new();
+    [(SENDER, RECEIVER), (RECEIVER, SENDER)].map(|(node, other)| {
+        let end = network.endpoint(Peer { node, incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) });
+        end.set_peer(other, Some(network.address()));
+        Parts { since: Some(2), ..Parts::new(Arc::new(end), HEADER.group) }
+    })
+}
+
+async fn queued(at: &Parts) -> Vec<Bytes> {
+    let mut frames = Vec::new();
+    while let Ok(Some(incoming)) = timeout(Duration::from_millis(1), at.transport.receive()).await {
+        if let Incoming::Message { frame, .. } = incoming {
+            frames.push(frame);
+        }
+    }
+    frames
+}
+
+fn take(at: &Parts, from: NodeId, part: &[u8]) -> Option<Arrival> {
+    at.receive(from, part.strip_prefix(MAGIC)?)
+}
+
+#[test]
+fn parts_keep_their_golden_bytes() {
+    for (kind, code) in [(PartKind::Append, 1), (PartKind::Forward, 2), (PartKind::Receipt, 3)] {
+        let golden = [b'b', b'P', code, 7, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 2, 0, 0, 0, 3, 0, 0, 0, b'x'];
+        assert_eq!(Header { kind, offset: 2, ..HEADER }.encode(b"x"), golden.as_slice());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_frame_that_arrives_slowly_is_reported_at_both_ends() {
+    let [sender, receiver] = pair();
+    let frame: Bytes = (0..251).cycle().take(PART_BYTES + 1).collect();
+    for pause in [Duration::ZERO, REPORT_INTERVAL] {
+        let report = |transit| (!pause.is_zero()).then_some((Term(5), transit));
+        sender.send(RECEIVER, PartKind::Forward, Term(5), frame.clone()).unwrap();
+        let [first, last] = queued(&receiver).await.try_into().unwrap();
+        assert_eq!(take(&receiver, SENDER, &first), Some(Arrival::default()));
+        advance(pause).await;
+        let complete = Arrival { progress: report(Transit::RequestArriving), frame: Some(frame.clone()) };
+        assert_eq!(take(&receiver, SENDER, &last), Some(complete));
+        let receipt = queued(&sender).await.pop();
+        assert_eq!(receipt.and_then(|receipt| take(&sender, RECEIVER, &receipt)?.progress), report(Transit::Confirmed));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn parts_that_do_not_continue_the_frame_are_ignored() {
+    let [_sender, receiver] = pair();
+    let (first, rest) = (HEADER.encode(b"a"), Header { offset: 1, ..HEADER });
+    take(&receiver, SENDER, &first).unwrap();
+    let wrong = [
+        Header { offset: 2, ..HEADER }.encode(b"c"),
+        Header { number: 10, ..rest }.encode(b"bc"),
+        Header { offset: u32::MAX, ..HEADER }.encode(b"c"),
+        Header { length: u32::MAX, ..HEADER }.encode(b"a"),
+        Header { group: GroupId(8), ..HEADER }.encode(b"abc"),
+        rest.encode(b"bcd"),
+    ];
+    for part in wrong.into_iter().chain((0..first.len() - 1).map(|length| first.slice(..length))) {
+        assert_eq!(take(&receiver, SENDER, &part), None, "{part:?}");
+    }
+    assert_eq!(take(&receiver, SENDER, &rest.encode(b"bc")).unwrap().frame.unwrap(), "abc");
+    assert_eq!(take(&receiver, SENDER, &rest.encode(b"bc")), None);
+    take(&receiver, SENDER, &first).unwrap();
+    receiver.disconnected(SENDER);
+    assert_eq!(take(&receiver, SENDER, &rest.encode(b"bc")), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_queue_that_overflowed_takes_no_large_frame_until_it_has_drained() {
+    let [sender, receiver] = pair();
+    let send = |bytes| sender.send(RECEIVER, PartKind::Append, Term(5), vec![0; bytes].into());
+    while send(1 << 20).is_ok() {}
+    queued(&receiver).await;
+    take(&sender, RECEIVER, &Header { kind: PartKind::Receipt, ..HEADER }.encode(&[])).unwrap();
+    assert_eq!(send(1 << 20), Err(SendError::QueueFull { peer: RECEIVER }));
+    assert_eq!(send(100), Ok(()));
+    advance(DRAINED_AFTER).await;
+    assert_eq!(send(1 << 20), Ok(()));
+}
+
+const SENDER: NodeId = NodeId(1);
+const RECEIVER: NodeId = NodeId(2);
+const HEADER: Header =
+    Header { kind: PartKind::Append, group: GroupId(7), term: Term(5), number: 9, offset: 0, length: 3 };

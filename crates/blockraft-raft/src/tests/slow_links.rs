@@ -1,0 +1,231 @@
+//! Bursts and large commands on links with a limited rate, with default settings.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_transport::{
+    Binding, Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, SendError, Transport, TransportOpener,
+};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+
+use crate::tests::group::{Group, pass, until};
+use crate::tests::list::Command;
+
+#[tokio::test(start_paused = true)]
+async fn a_burst_of_small_commands_causes_no_election() {
+    for mbit in [20, 10] {
+        check(Load { mbit, callers: 2_000, rounds: 5, bytes: 1_000 }).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_commands_cause_no_election() {
+    check(LARGE).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_command_that_outlasts_the_commit_stall_timeout_is_sent_once() {
+    check(Load { mbit: 10, rounds: 2, ..LARGE }).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forward_that_delays_the_only_followers_replies_causes_no_election() {
+    let group = start(10, Release::Current).await;
+    let ([leader, follower, down], before) = (group.roles(), term(&group));
+    group.isolate(down);
+    assert_eq!(Load { rounds: 1, ..LARGE }.run(&group, follower).await, 0);
+    assert!(group[leader].is_leader() && term(&group) == before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_serves_reads_while_the_link_stays_full() {
+    let group = start(10, Release::Current).await;
+    let [leader, follower, _] = group.roles();
+    let read = async {
+        pass(100).await;
+        group[follower].read(|_| ()).await.unwrap();
+    };
+    assert_eq!(tokio::join!(Load { callers: 2, bytes: 1_500_000, ..LARGE }.run(&group, leader), read).0, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_catches_up_on_more_than_the_queue_holds_at_the_links_rate() {
+    let load = Load { mbit: 10, callers: 1, rounds: 24, bytes: 1_000_000 };
+    let group = start(load.mbit, Release::Current).await;
+    let ([leader, behind, other], before) = (group.roles(), term(&group));
+    group.isolate(behind);
+    assert_eq!(load.run(&group, leader).await, 0);
+    let began = Instant::now();
+    group.reconnect(behind);
+    pass(200).await;
+    group.isolate(other);
+    until(|| group[behind].stats().log_size == group[leader].stats().log_size).await;
+    assert!(began.elapsed() < load.ideal().mul_f64(1.2), "{:?}", began.elapsed());
+    assert_eq!(term(&group), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_fails_during_a_large_append_is_replaced_at_once() {
+    let group = start(10, Release::Current).await;
+    let [leader, second, third] = group.roles();
+    let failover = async {
+        pass(1_000).await;
+        group.isolate(leader);
+        pass(1_000).await;
+        assert!(!group[leader].is_leader() && (group[second].is_leader() || group[third].is_leader()));
+    };
+    tokio::join!(Load { rounds: 1, ..LARGE }.run(&group, leader), failover);
+}
+
+/// Also the negative control of the other tests.
+#[tokio::test(start_paused = true)]
+async fn members_of_the_first_wire_version_get_whole_frames_and_hold_elections() {
+    let group = start(LARGE.mbit, Release::First).await;
+    let before = term(&group);
+    assert_eq!(LARGE.run(&group, group.roles()[1]).await, 0);
+    assert!(before < term(&group));
+}
+
+/// Runs the load at the leader, and at a follower, whose commands cross two links.
+async fn check(load: Load) {
+    let group = start(load.mbit, Release::Current).await;
+    let ([leader, follower, _], before) = (group.roles(), term(&group));
+    for (at, links) in [(leader, 1), (follower, 2)] {
+        let began = Instant::now();
+        let failed = load.run(&group, at).await;
+        assert_eq!((failed, term(&group) - before), (0, 0), "failed commands and new terms: {load:?}, {links} links");
+        assert!(began.elapsed() < links * load.ideal().mul_f64(1.1), "{:?}: {load:?}, {links} links", began.elapsed());
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Load {
+    mbit: usize,
+    callers: usize,
+    rounds: usize,
+    bytes: usize,
+}
+
+impl Load {
+    /// Returns the number of failed commands.
+    async fn run(self, group: &Group, at: u64) -> usize {
+        let callers = core::iter::repeat_n(group[at].clone(), self.callers).map(|node| async move {
+            let mut failed = 0;
+            for _ in 0..self.rounds {
+                failed += usize::from(node.append_entry(Command::Ignore("x".repeat(self.bytes))).await.is_err());
+            }
+            failed
+        });
+        callers.collect::<JoinSet<_>>().join_all().await.into_iter().sum()
+    }
+
+    const fn ideal(self) -> Duration {
+        transfer_time(self.callers * self.rounds * self.bytes, self.mbit)
+    }
+}
+
+async fn start(mbit: usize, release: Release) -> Group {
+    let mut group = Group::default();
+    group.listed = vec![1, 2, 3];
+    for id in 1..=3 {
+        let network = group.network.clone();
+        let open = move |binding: Binding| async move { Ok(Paced::new(network.open(binding).await?, mbit, release)) };
+        let builder = group.builder(id).transport(open);
+        let node = builder.start_with(StdRng::seed_from_u64(id), |member| drop(tokio::spawn(member))).await.unwrap();
+        group.nodes.insert(id, node);
+    }
+    group.check().await;
+    group
+}
+
+fn term(group: &Group) -> u64 {
+    group.nodes.values().map(|node| node.current_term().0).max().unwrap()
+}
+
+const fn transfer_time(bytes: usize, mbit: usize) -> Duration {
+    Duration::from_micros((bytes * 8 / mbit) as u64)
+}
+
+/// Gives each directed link a rate, and a queue of 8 MiB.
+#[derive(Debug)]
+struct Paced {
+    inner: Arc<dyn Transport>,
+    release: Release,
+    queues: BTreeMap<NodeId, (mpsc::UnboundedSender<Queued>, Arc<Semaphore>)>,
+}
+
+type Queued = (Instant, Bytes, OwnedSemaphorePermit);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Release {
+    Current,
+    /// Greetings state wire version 1.
+    First,
+}
+
+impl Paced {
+    fn new(inner: Arc<dyn Transport>, mbit: usize, release: Release) -> Arc<Self> {
+        let queues = [1, 2, 3].map(NodeId).map(|to| {
+            let ((queue, mut frames), inner) = (mpsc::unbounded_channel::<Queued>(), Arc::clone(&inner));
+            tokio::spawn(async move {
+                let mut free = Instant::now();
+                while let Some((sent, frame, _place)) = frames.recv().await {
+                    free = free.max(sent) + transfer_time(frame.len(), mbit);
+                    sleep_until(free).await;
+                    let _lost = inner.send(to, frame);
+                }
+            });
+            (to, (queue, Arc::new(Semaphore::new(8 << 20))))
+        });
+        Arc::new(Self { inner, release, queues: queues.into() })
+    }
+}
+
+#[async_trait]
+impl Transport for Paced {
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        let frame = match (self.release, frame.as_ref()) {
+            (Release::First, [b'b', b'S', kind, ..]) => vec![b'b', b'S', *kind, 1, 0].into(),
+            (Release::First, [b'b', b'P', ..]) => panic!("wire version 1 has no parts"),
+            _ => frame,
+        };
+        let (queue, capacity) = &self.queues[&to];
+        let place = Arc::clone(capacity).try_acquire_many_owned(frame.len() as u32);
+        let place = place.map_err(|_| SendError::QueueFull { peer: to })?;
+        queue.send((Instant::now(), frame, place)).map_err(|_| SendError::Closed)
+    }
+
+    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
+        self.inner.bulk(to, transfer).await
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        self.inner.receive().await
+    }
+
+    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
+        self.inner.receive_bulk().await
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        self.inner.set_peer(node, address);
+    }
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        self.inner.peers()
+    }
+
+    async fn close(&self) {
+        self.inner.close().await;
+    }
+}
+
+const LARGE: Load = Load { mbit: 100, callers: 1, rounds: 5, bytes: 4_000_000 };
