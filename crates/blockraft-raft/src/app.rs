@@ -16,7 +16,7 @@ pub trait App: Send + Sync + 'static {
     /// A change of the state.
     ///
     /// The log stores commands in postcard's encoding, which has no names of fields or variants. Later versions of the
-    /// program may only append variants, and may use those only after all members were upgraded.
+    /// program may only append variants, and should declare them in [`command_version`](Self::command_version).
     type Command: Serialize + DeserializeOwned;
 
     /// The result of a command. The member that took the command computes the reply, so no reply crosses the network.
@@ -29,6 +29,8 @@ pub trait App: Send + Sync + 'static {
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 
     /// Freezes the whole state. Commands wait for this call, but not for the writing of the result.
+    ///
+    /// If a snapshot fails, the member logs a warning, keeps its log and tries again later.
     fn snapshot(&self) -> Snapshot;
 
     /// Replaces the whole state by a snapshot, whose checksum is verified already.
@@ -40,6 +42,22 @@ pub trait App: Send + Sync + 'static {
     /// The database that holds the state, if the state is durable by itself. Snapshots then serve only other members.
     fn database(&mut self) -> Option<&mut dyn Database> {
         None
+    }
+
+    /// The version of this program's commands. Raise it in each release that adds a command.
+    fn app_version(&self) -> u32 {
+        0
+    }
+
+    /// The [`app_version`](Self::app_version) that introduced `command`.
+    ///
+    /// The command is refused with [`ErrorKind::Unsupported`](crate::ErrorKind::Unsupported) until every member runs at
+    /// least that version, so a rolling upgrade never sends a member a command that it can't read.
+    fn command_version(_command: &Self::Command) -> u32
+    where
+        Self: Sized,
+    {
+        0
     }
 }
 
@@ -67,4 +85,24 @@ pub trait Database {
     /// # Errors
     /// The sync failed.
     fn sync(&mut self) -> io::Result<()>;
+
+    /// The table in which [`Deduplicated`](crate::Deduplicated) stores request ids. Nothing else needs it.
+    fn request_table(&mut self) -> Option<&mut dyn RequestTable> {
+        None
+    }
+}
+
+/// A table of opaque records in a [`Database`]. The application's `snapshot` and `restore` can ignore it.
+pub trait RequestTable {
+    /// All keys with their records, in any order. Called at the start and after [`App::restore`].
+    ///
+    /// # Errors
+    /// The table can't be read.
+    fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>>;
+
+    /// Inserts or replaces a record, or deletes it for `None`, in the transaction of the next [`Database::commit`].
+    ///
+    /// # Errors
+    /// The write failed. Deleting a missing record is not an error.
+    fn store(&mut self, key: u64, record: Option<&[u8]>) -> io::Result<()>;
 }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_types::{BootNonce, NodeId, Sequence};
+use blockraft_types::{BootNonce, Entry, EntryKind, NodeId, Sequence};
 use bytes::Bytes;
 
 /// The name of a batch, which is the same in every repetition.
@@ -41,6 +41,39 @@ pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchId, impl Iterator<Item = i
         Some(Ok(command))
     });
     Ok((BatchId { node, boot, sequence }, commands))
+}
+
+/// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero, so
+/// releases that don't know markers skip it.
+pub(crate) fn marker(asker: NodeId, token: u64) -> Bytes {
+    encode(BatchId { node: asker, boot: BootNonce(token), sequence: Sequence(0) }, core::iter::empty())
+}
+
+/// The asker and the token, if `entry` is a marker.
+pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
+    let is_short = entry.body.len() <= HEADER_BYTES_MAX && entry.head.kind == EntryKind::Command;
+    let (id, _) = is_short.then(|| decode(&entry.body))?.ok()?;
+    (id.sequence == Sequence(0)).then_some((id.node, id.boot.0))
+}
+
+/// The encoded commands of one call, which always share a batch.
+pub(crate) struct Call {
+    pub(crate) bytes: Vec<u8>,
+    /// Where each command but the first begins.
+    pub(crate) splits: Vec<usize>,
+}
+
+impl Call {
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &[u8]> + Clone {
+        let splits = self.splits.iter().copied();
+        let ranges = [0].into_iter().chain(splits.clone()).zip(splits.chain([self.bytes.len()]));
+        ranges.filter_map(|(start, end)| self.bytes.get(start..end))
+    }
+
+    /// What counts against [`COMMAND_BYTES_MAX`].
+    pub(crate) const fn size(&self) -> usize {
+        self.bytes.len() + 4 * self.splits.len()
+    }
 }
 
 /// The most bytes of an encoded command: a little less than 4 MiB, so that its entry fits a frame.

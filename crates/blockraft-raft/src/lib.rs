@@ -7,8 +7,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 4, built on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-rocksdb` and
-//! `blockraft-transport-quic`, as `examples/key_value.rs` does. `blockraft-testkit` simulates faults.
+//! Layer 4, built on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-redb` and
+//! `blockraft-transport-quic`, as the example service `job-queue` does. `blockraft-testkit` simulates faults.
 //!
 //! # Example
 //!
@@ -55,24 +55,36 @@
 //! A command has at most [`COMMAND_BYTES_MAX`] bytes, and a group at most 16 members. Snapshots are written to files,
 //! so the data directory needs space for two snapshots, and for one more per member that is receiving a snapshot.
 
+mod admin;
 mod app;
 mod applied;
+mod backup;
 mod batch;
 mod builder;
+mod committed;
+mod comparison;
+mod digest;
 mod error;
+mod flusher;
 mod formation;
+mod health;
 mod inbox;
+mod leadership;
 mod machine;
 #[cfg(doctest)]
 mod manual;
 mod member;
 mod member_list;
 mod message;
+mod monitor;
 mod node;
 mod opened;
 mod outbox;
 mod policy;
 mod proposer;
+mod recovery;
+mod reports;
+mod requests;
 mod running;
 mod shared;
 mod snapshot;
@@ -82,17 +94,24 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 mod transfer;
+mod upgrade;
+mod versions;
 mod writes;
 
 pub use blockraft_driver::{RaftConfig, RaftStats};
 pub use blockraft_transport::Network;
 pub use blockraft_types::{LogIndex, Membership, NodeId, Role, Term};
 
-pub use app::{App, Database};
+pub use app::{App, Database, RequestTable};
 pub use batch::COMMAND_BYTES_MAX;
 pub use builder::Builder;
+pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};
+pub use health::PeerHealth;
+pub use leadership::Leadership;
 pub use node::RaftNode;
+pub use requests::deduplicated::Deduplicated;
+pub use requests::request::{Request, RequestError};
 pub use snapshot::{Snapshot, SnapshotReader};
 pub use storage::memory::MemoryStorage;
 #[doc(hidden)]

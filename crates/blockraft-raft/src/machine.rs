@@ -2,16 +2,17 @@
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::io::{self, BufRead};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use blockraft_driver::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 use blockraft_log::Anchor;
 use blockraft_types::{Entry, EntryKind, LogIndex};
-use parking_lot::Mutex;
 
 use crate::app::App;
 use crate::applied::Applied;
 use crate::batch;
+use crate::digest::Digests;
+use crate::flusher::Flusher;
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::{Replica, State};
 use crate::storage::checked_file;
@@ -19,22 +20,18 @@ use crate::storage::files::{Files, RECEIVED, SNAPSHOT, if_found};
 use crate::writes::Writes;
 
 pub(crate) struct Machine<A: App> {
-    state: Arc<State<A>>,
+    flusher: Arc<Flusher<A>>,
     writes: Arc<Writes<A::Reply>>,
-    files: Arc<dyn Files>,
-    has_database: bool,
-    /// About the bytes of all entries applied since the start.
-    applied_bytes: u64,
-    stored: Arc<Mutex<Stored>>,
+    digests: Arc<Digests>,
     /// Set before a shutdown, which needs no snapshot.
     pub(crate) is_stopping: Arc<AtomicBool>,
 }
 
-/// The state from which the next start begins.
-struct Stored {
-    anchor: Anchor,
-    /// The value of `applied_bytes` from which another snapshot is worth its cost.
-    next_at: u64,
+/// The parts of a state machine that requests use beside the driver.
+pub(crate) struct MachineHandle<A> {
+    /// Weak, so that a handle doesn't keep the directory of a stopped member locked.
+    pub(crate) flusher: Weak<Flusher<A>>,
+    pub(crate) digests: Arc<Digests>,
 }
 
 /// Brings `app` to its stored state, if any, and finishes an installation that a crash cut short.
@@ -67,40 +64,25 @@ impl<A: App> Machine<A> {
         writes: Arc<Writes<A::Reply>>,
         files: Arc<dyn Files>,
     ) -> Self {
-        let stored = Arc::new(Mutex::new(Stored::new(replica.applied.anchor(), 0, files.as_ref())));
-        let has_database = replica.app.database().is_some();
+        let flusher = Arc::new(Flusher::new(&mut replica, state, files));
         writes.skipped(replica.applied.executed(writes.own.node));
-        state.set(Some(replica));
-        Self { state, writes, files, has_database, applied_bytes: 0, stored, is_stopping: Arc::default() }
+        flusher.state.set(Some(replica));
+        Self { flusher, writes, digests: Arc::default(), is_stopping: Arc::default() }
     }
 
-    /// Once the file has its name, a start restores the state again. So `App::restore` needn't be atomic.
-    fn install_received(&self) -> io::Result<()> {
-        self.files.rename(RECEIVED, SNAPSHOT)?;
-        self.state.change(|Replica { app, applied }| {
-            *applied = restore(app, self.files.as_ref())?;
-            *self.stored.lock() = Stored::new(applied.anchor(), self.applied_bytes, self.files.as_ref());
-            self.writes.skipped(applied.executed(self.writes.own.node));
-            Ok(())
-        })
-    }
-}
-
-impl<A: App> StateMachine for Machine<A> {
-    type Output = ();
-
-    fn applied(&self) -> Anchor {
-        self.stored.lock().anchor
+    pub(crate) fn handle(&self) -> MachineHandle<A> {
+        MachineHandle { flusher: Arc::downgrade(&self.flusher), digests: Arc::clone(&self.digests) }
     }
 
-    fn apply(&mut self, entries: &[Entry]) -> Result<Vec<()>, ApplyError> {
+    /// Applies `entries` in one transaction, and then replies to this member's callers.
+    fn execute(&self, entries: &[Entry]) -> Result<(), ApplyError> {
         let (mut index, mut own, mut is_removed_now) = (LogIndex::ZERO, Vec::new(), false);
-        let changed = self.state.change(|Replica { app, applied }| {
+        let changed = self.flusher.state.change(|Replica { app, applied }| {
             // A removal within a snapshot doesn't tell which batches came before it.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
             for Entry { head, body } in entries {
                 index = head.position.index;
-                self.applied_bytes += body.len() as u64 + ENTRY_BYTES;
+                self.flusher.applied_bytes.fetch_add(body.len() as u64 + ENTRY_BYTES, Ordering::Relaxed);
                 applied.advance(head);
                 if head.kind != EntryKind::Command {
                     continue;
@@ -124,48 +106,62 @@ impl<A: App> StateMachine for Machine<A> {
         if is_removed_now {
             self.writes.removed();
         }
+        Ok(())
+    }
+
+    /// Once the file has its name, a start restores the state again. So `App::restore` needn't be atomic.
+    fn install_received(&self) -> io::Result<Anchor> {
+        let Flusher { state, files, .. } = self.flusher.as_ref();
+        state.change(|Replica { app, applied }| {
+            files.rename(RECEIVED, SNAPSHOT)?;
+            *applied = restore(app, files.as_ref())?;
+            self.writes.skipped(applied.executed(self.writes.own.node));
+            Ok(applied.anchor())
+        })
+    }
+}
+
+impl<A: App> StateMachine for Machine<A> {
+    type Output = ();
+
+    fn applied(&self) -> Anchor {
+        self.flusher.state.anchor().unwrap_or_else(|| self.flusher.anchor())
+    }
+
+    fn apply(&mut self, entries: &[Entry]) -> Result<Vec<()>, ApplyError> {
+        // A transaction ends at a marker, because snapshots see only committed states.
+        for part in entries.split_inclusive(|entry| batch::as_marker(entry).is_some()) {
+            self.execute(part)?;
+            if let Some(last) = part.last()
+                && let Some((asker, token)) = batch::as_marker(last)
+            {
+                let Flusher { state, files, .. } = self.flusher.as_ref();
+                let snapshot = || state.freeze().map(|(_, snapshot)| snapshot);
+                self.digests.marked(asker, token, || (last.head.position.index, Arc::clone(files), snapshot()));
+            }
+        }
         Ok(vec![(); entries.len()])
     }
 
     fn install(&mut self, anchor: Anchor) -> Result<(), InstallError> {
-        self.install_received().map_err(|error| InstallError { index: anchor.position.index, source: error.into() })
+        let installed = self.flusher.replace(|| self.install_received());
+        installed.map_err(|error| InstallError { index: anchor.position.index, source: error.into() })
     }
 
     /// Without a new snapshot, the result is the entry of the old snapshot, and the log keeps all later entries.
     fn flush(&mut self) -> Result<Anchor, FlushError> {
-        if self.has_database {
-            let sync = |Replica { app, applied }: &mut Replica<A>| {
-                app.database().map_or(Ok(()), |database| database.sync()).map(|()| applied.anchor())
-            };
-            return self.state.change(sync).map_err(flush_error);
+        if self.flusher.has_database {
+            return self.flusher.sync().map_err(|error| FlushError { source: error.into() });
         }
-        self.background_flush().map_or_else(|| Ok(self.applied()), |flush| flush())
+        self.background_flush().map_or_else(|| Ok(self.flusher.anchor()), |flush| flush())
     }
 
     fn background_flush(&self) -> Option<BackgroundFlush> {
-        if self.has_database
-            || self.is_stopping.load(Ordering::Relaxed)
-            || self.applied_bytes < self.stored.lock().next_at
-        {
+        if self.flusher.has_database || self.is_stopping.load(Ordering::Relaxed) {
             return None;
         }
-        let (frozen, applied_bytes) = (self.state.freeze(), self.applied_bytes);
-        let (files, stored) = (Arc::clone(&self.files), Arc::clone(&self.stored));
-        Some(Box::new(move || {
-            let (applied, snapshot) = frozen.map_err(flush_error)?;
-            checked_file::write(files.as_ref(), SNAPSHOT, &applied, snapshot).map_err(flush_error)?;
-            *stored.lock() = Stored::new(applied.anchor(), applied_bytes, files.as_ref());
-            Ok(applied.anchor())
-        }))
-    }
-}
-
-impl Stored {
-    /// A large snapshot is replaced only after entries of a quarter of its size, so that the cost of snapshots grows no
-    /// faster than the log.
-    fn new(anchor: Anchor, applied_bytes: u64, files: &dyn Files) -> Self {
-        let large = files.length(SNAPSHOT).ok().filter(|bytes| LARGE_BYTES_MIN <= *bytes);
-        Self { anchor, next_at: applied_bytes + large.map_or(1, |bytes| bytes / 4) }
+        let flusher = Arc::clone(&self.flusher);
+        Some(Box::new(move || Ok(flusher.snapshot_if_due())))
     }
 }
 
@@ -173,11 +169,5 @@ fn other_version(error: io::Error) -> io::Error {
     io::Error::other(format!("{error}; run a version of the program that knows this command"))
 }
 
-fn flush_error(error: io::Error) -> FlushError {
-    FlushError { source: error.into() }
-}
-
 /// What an entry counts beside its body: the cost of its replay at a start.
 const ENTRY_BYTES: u64 = 1 << 10;
-
-const LARGE_BYTES_MIN: u64 = 16 << 20;

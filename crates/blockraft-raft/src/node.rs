@@ -1,18 +1,23 @@
 //! The handle of a member.
 
 use core::fmt;
+use std::io;
 use std::sync::Arc;
 
 use blockraft_driver::RaftStats;
-use blockraft_types::{Membership, NodeId, Role, Term};
-use tokio::time::{Instant, timeout};
+use blockraft_types::{LogIndex, Membership, NodeId, Role, Term};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::app::App;
-use crate::batch::COMMAND_BYTES_MAX;
-use crate::error::{Error, ErrorKind, unavailable};
+use crate::batch::{COMMAND_BYTES_MAX, Call};
+use crate::error::{Error, ErrorKind, failed, unavailable};
+use crate::leadership::Leadership;
 use crate::running::Running;
 use crate::shared::Shared;
-use crate::snapshot::encode_readable;
+use crate::snapshot::{append_readable, encode_readable};
+use crate::storage::files::{Files, with_files};
+use crate::writes::Replies;
 
 /// A member of a group that replicates the application `A`. Any member takes any request.
 ///
@@ -38,13 +43,31 @@ impl<A: App> RaftNode<A> {
     /// After [`ErrorKind::Unknown`] the command may take effect; after any other kind it never does.
     #[doc(alias = "propose", alias = "client_write")]
     pub fn append_entry(&self, command: A::Command) -> impl Future<Output = Result<A::Reply, Error>> + Send {
-        let (shared, bytes) = (&self.0.shared, checked_bytes::<A>(&command));
-        async move { shared.writes.write(bytes?, Instant::now() + shared.request_timeout).await }
+        let call = encode_call::<A>(&command, core::iter::empty());
+        async move { Ok(self.write(call?).await?.1) }
+    }
+
+    /// Replicates `commands` as a unit, and returns their replies. This is much faster than a call for each command.
+    ///
+    /// The commands take effect in their order, all or none, and no other command or read comes between them.
+    ///
+    /// # Errors
+    /// As [`append_entry`](Self::append_entry). [`COMMAND_BYTES_MAX`] limits their total size, with four bytes added for
+    /// each.
+    #[doc(alias = "client_write_many", alias = "propose_batch")]
+    pub fn append_entries(
+        &self,
+        commands: impl IntoIterator<Item = A::Command>,
+    ) -> impl Future<Output = Result<Vec<A::Reply>, Error>> + Send {
+        let mut commands = commands.into_iter();
+        let call = commands.next().map(|first| encode_call::<A>(&first, commands));
+        self.write_all(call)
     }
 
     /// Reads a state with all commands that any member answered before this call: the read is linearizable.
     ///
-    /// Nothing is written to the log. Commands wait while `read` runs.
+    /// Nothing is written to the log. Commands wait while `read` runs, and so do other tasks on the caller's thread:
+    /// use [`read_blocking`](Self::read_blocking) for a database query or a long scan.
     ///
     /// # Errors
     /// [`ErrorKind::Unavailable`], or the reason of a stop.
@@ -52,7 +75,57 @@ impl<A: App> RaftNode<A> {
         self.in_time(async { Ok(self.look(self.caught_up().await?, read).await) }).await
     }
 
-    /// Reads this member's state without asking the others. The state may be old, and after a restart older than before.
+    /// As [`read`](Self::read), on a thread that may block, so that a slow read can't delay heartbeats.
+    ///
+    /// This member applies no commands meanwhile. For a very long read, return a handle such as a read transaction, and
+    /// use it afterwards. A member [in memory](crate::Builder::in_memory) has no threads, and calls `read` directly.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read). The time that `read` itself takes is not limited.
+    pub async fn read_blocking<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&A) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let deadline = Instant::now() + self.0.shared.request_timeout;
+        let running = self.in_time(self.caught_up()).await?;
+        match running.state.read_blocking(deadline.saturating_duration_since(Instant::now()), read).await {
+            Some(value) => Ok(value),
+            None => Err(timeout_at(deadline, self.stopped()).await.unwrap_or_else(|_| self.timed_out())),
+        }
+    }
+
+    /// Waits until `found` returns a value, without a time limit.
+    ///
+    /// `found` sees the state of a [`read`](Self::read) first, and runs again after each group of commands. It should be
+    /// quick, and may miss a state that doesn't last.
+    ///
+    /// # Errors
+    /// The reason of a stop.
+    #[doc(alias = "wait", alias = "watch")]
+    pub async fn wait_for<T>(&self, found: impl FnMut(&A) -> Option<T>) -> Result<T, Error> {
+        self.until_stopped(async { Ok(self.caught_up().await?.state.wait_for(found).await) }).await
+    }
+
+    /// Writes a snapshot of this member now, or syncs its [`Database`](crate::Database), and returns the last entry that
+    /// it covers. The log is compacted up to that entry shortly afterwards.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Failed`] with the cause, or as [`read_stale`](Self::read_stale). Only a failed sync stops the member.
+    #[doc(alias = "trigger_snapshot", alias = "compact")]
+    pub async fn snapshot(&self) -> Result<LogIndex, Error> {
+        let running = self.in_time(self.0.shared.running()).await?;
+        let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
+        let files = Arc::clone(&flusher.files);
+        let flush = move |_: &dyn Files| {
+            let stop = |error: &io::Error| running.driver.fail_member(Arc::new(failed("syncing the database")(error)));
+            let anchor = if flusher.has_database { flusher.sync().inspect_err(stop) } else { flusher.snapshot_now() }?;
+            running.transfers.compaction_wanted.lock().replace(anchor.position.index);
+            Ok(anchor.position.index)
+        };
+        with_files(&files, flush).await.map_err(failed(format!("taking a snapshot in {files}")))
+    }
+
+    /// Reads this member's state without asking the others. The state may be old, and after a crash older than before.
     ///
     /// # Errors
     /// [`ErrorKind::Unavailable`] before the member has a group and during a long restore, or the reason of a stop.
@@ -105,6 +178,37 @@ impl<A: App> RaftNode<A> {
         self.stats().state == Role::Leader
     }
 
+    /// Watches the leader and the term, as this member sees them.
+    #[doc(alias = "LeaderCh", alias = "on_leader_change")]
+    #[must_use]
+    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+        self.0.shared.leadership.subscribe()
+    }
+
+    /// Runs `task` once in each term in which this member leads, and drops it when the member loses that role. Returns
+    /// the reason when the member stops.
+    ///
+    /// A task starts after the member has applied the commands of all earlier terms. A deposed leader learns of that
+    /// late, so two tasks can overlap: put the term into commands or external writes, and reject lower terms there.
+    pub async fn while_leader<F: Future<Output = ()>>(&self, mut task: impl FnMut(Term) -> F) -> Error {
+        let mut leadership = self.leadership();
+        loop {
+            let Leadership { is_leader, term, .. } = *leadership.borrow_and_update();
+            let lead = async {
+                if is_leader && self.caught_up().await.is_ok() {
+                    task(term).await;
+                }
+                core::future::pending().await
+            };
+            tokio::select! {
+                biased;
+                reason = self.stopped() => return reason,
+                _ = leadership.changed() => {}
+                () = lead => {}
+            }
+        }
+    }
+
     /// This member's term.
     #[must_use]
     pub fn current_term(&self) -> Term {
@@ -134,7 +238,32 @@ impl<A: App> RaftNode<A> {
         self.0.shared.running().await.map(drop)
     }
 
-    async fn caught_up(&self) -> Result<Arc<Running<A>>, Error> {
+    pub(crate) fn shared(&self) -> &Shared<A> {
+        &self.0.shared
+    }
+
+    async fn write(&self, (call, version): (Call, u32)) -> Result<Replies<A::Reply>, Error> {
+        let shared = self.shared();
+        let deadline = Instant::now() + shared.request_timeout;
+        if 0 < version {
+            // Boxed, to keep the future of every other command small.
+            Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
+        }
+        shared.writes.write(call, deadline).await.map_err(|error| shared.explain(error))
+    }
+
+    async fn write_all(&self, call: Option<Result<(Call, u32), Error>>) -> Result<Vec<A::Reply>, Error> {
+        let Some(call) = call else { return Ok(Vec::new()) };
+        let (mut replies, last) = self.write(call?).await?;
+        replies.push(last);
+        Ok(replies)
+    }
+
+    fn timed_out(&self) -> Error {
+        self.0.shared.explain(unavailable())
+    }
+
+    pub(crate) async fn caught_up(&self) -> Result<Arc<Running<A>>, Error> {
         let running = self.0.shared.running().await?;
         running.catch_up().await;
         Ok(running)
@@ -148,11 +277,11 @@ impl<A: App> RaftNode<A> {
         core::future::pending().await
     }
 
-    async fn in_time<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        timeout(self.0.shared.request_timeout, self.until_stopped(request)).await.map_err(|_| unavailable())?
+    pub(crate) async fn in_time<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+        timeout(self.0.shared.request_timeout, self.until_stopped(request)).await.map_err(|_| self.timed_out())?
     }
 
-    async fn until_stopped<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    pub(crate) async fn until_stopped<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
         tokio::select! {
             biased;
             result = request => result,
@@ -161,14 +290,21 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// Encodes a command. In the log, a command that can't be decoded would stop every member.
-fn checked_bytes<A: App>(command: &A::Command) -> Result<Vec<u8>, Error> {
-    let bytes = encode_readable(command).map_err(|error| ErrorKind::Invalid.saying(error))?;
-    if COMMAND_BYTES_MAX < bytes.len() {
-        let text = format!("the command has {} bytes, and the limit is {COMMAND_BYTES_MAX}: split it", bytes.len());
-        return Err(ErrorKind::TooLarge.saying(text));
+/// Encodes commands, and returns the version that they need. A command that can't be decoded would stop every member.
+fn encode_call<A: App>(first: &A::Command, mut later: impl Iterator<Item = A::Command>) -> Result<(Call, u32), Error> {
+    let invalid = |error| ErrorKind::Invalid.saying(error);
+    let mut call = Call { bytes: encode_readable(first).map_err(invalid)?, splits: Vec::new() };
+    let mut version = A::command_version(first);
+    while call.size() <= COMMAND_BYTES_MAX {
+        let Some(command) = later.next() else { return Ok((call, version)) };
+        call.splits.push(call.bytes.len());
+        call.bytes = append_readable(&command, call.bytes).map_err(invalid)?;
+        version = version.max(A::command_version(&command));
     }
-    Ok(bytes)
+    Err(ErrorKind::TooLarge.saying(match (call.splits.len(), call.size()) {
+        (0, bytes) => format!("the command has {bytes} bytes, and the limit is {COMMAND_BYTES_MAX}: split it"),
+        (fit, _) => format!("only {fit} of the commands fit the limit of {COMMAND_BYTES_MAX} bytes: use several calls"),
+    }))
 }
 
 impl<A: App> Clone for RaftNode<A> {

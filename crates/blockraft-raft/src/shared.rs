@@ -4,17 +4,20 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::RaftStats;
+use blockraft_transport::Peer;
 use blockraft_types::Role;
 use tokio::sync::{Notify, watch};
 
 use crate::app::App;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
+use crate::leadership::Leadership;
 use crate::running::Running;
 use crate::writes::Writes;
 
 pub(crate) struct Shared<A: App> {
     pub(crate) phase: watch::Sender<Phase<A>>,
     pub(crate) writes: Arc<Writes<A::Reply>>,
+    pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) shutdown: Notify,
     pub(crate) request_timeout: Duration,
 }
@@ -26,6 +29,33 @@ pub(crate) enum Phase<A: App> {
 }
 
 impl<A: App> Shared<A> {
+    pub(crate) fn new(own: Peer, request_timeout: Duration) -> Self {
+        let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own)));
+        Self { phase, writes, leadership: watch::Sender::default(), shutdown: Notify::new(), request_timeout }
+    }
+
+    pub(crate) fn end_leadership(&self) {
+        self.leadership.send_if_modified(|now| core::mem::take(&mut now.is_leader) | now.leader.take().is_some());
+    }
+
+    /// Names the state machine instead of the majority as the cause of a timeout, if it is stuck.
+    pub(crate) fn explain(&self, error: Error) -> Error {
+        let Phase::Running(running) = &*self.phase.borrow() else { return error };
+        let Some(busy) = running.state.busy_for().filter(|busy| self.request_timeout / 2 <= *busy) else {
+            return error;
+        };
+        let outcome = match error.kind() {
+            ErrorKind::Unavailable => "try another member",
+            ErrorKind::Unknown => "the command may have taken effect or may still do so",
+            _ => return error,
+        };
+        error.kind().saying(format_args!(
+            "this member's state machine has been busy for {busy:.1?} after entry {}, in `apply`, `restore`, the database \
+             or a read: {outcome}",
+            running.driver.applied_index()
+        ))
+    }
+
     pub(crate) fn stats(&self) -> RaftStats {
         match &*self.phase.borrow() {
             Phase::Starting => RaftStats::new(self.writes.own.node),
@@ -69,6 +99,7 @@ impl<A: App> Drop for StopNotice<A> {
     fn drop(&mut self) {
         let mut stats = self.shared.stats();
         (stats.state, stats.leader) = (Role::Learner, None);
+        self.shared.end_leadership();
         self.shared.writes.close(&self.reason);
         self.shared.phase.send_replace(Phase::Stopped(self.reason.clone(), stats));
     }

@@ -96,7 +96,14 @@ pub(crate) fn write_item(out: &mut dyn Write, item: &(impl Serialize + Deseriali
 
 /// Encodes `value`, and decodes it on trial.
 pub(crate) fn encode_readable<T: Serialize + DeserializeOwned>(value: &T) -> io::Result<Vec<u8>> {
-    let readable = encode(value).and_then(|bytes| decode::<T>(&bytes).map(|_| bytes));
+    append_readable(value, Vec::with_capacity(64))
+}
+
+/// As [`encode_readable`], at the end of `bytes`.
+pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
+    let start = bytes.len();
+    let bytes = postcard::to_extend(value, bytes).map_err(|error| invalid::<T>("encode", &error));
+    let readable = bytes.and_then(|bytes| decode::<T>(bytes.split_at(start).1).map(|_| bytes));
     readable.map_err(|error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}")))
 }
 

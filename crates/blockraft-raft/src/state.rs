@@ -2,10 +2,14 @@
 
 use core::time::Duration;
 use std::io;
-use std::sync::mpsc;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Arc, mpsc};
 
+use blockraft_log::Anchor;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 use crate::app::App;
 use crate::applied::Applied;
@@ -19,6 +23,7 @@ pub(crate) struct State<A> {
     changed: Notify,
     /// Each reader that a change has held up keeps a sender until it has read.
     held_up: Mutex<Option<(mpsc::Sender<()>, mpsc::Receiver<()>)>>,
+    busy_since: Mutex<Option<Instant>>,
 }
 
 pub(crate) struct Replica<A> {
@@ -28,7 +33,8 @@ pub(crate) struct Replica<A> {
 
 impl<A: App> State<A> {
     pub(crate) fn new(has_apply_thread: bool) -> Self {
-        Self { replica: RwLock::new(None), has_apply_thread, changed: Notify::new(), held_up: Mutex::new(None) }
+        let (replica, changed, held_up, busy_since) = Default::default();
+        Self { replica, has_apply_thread, changed, held_up, busy_since }
     }
 
     pub(crate) fn set(&self, replica: Option<Replica<A>>) {
@@ -49,23 +55,73 @@ impl<A: App> State<A> {
         }
     }
 
+    /// As [`read`](Self::read), on a thread that may block. Waits for a change for `timeout` at most.
+    pub(crate) async fn read_blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        timeout: Duration,
+        read: impl FnOnce(&A) -> T + Send + 'static,
+    ) -> Option<T> {
+        if !self.has_apply_thread {
+            return self.read(read).await;
+        }
+        let state = Arc::clone(self);
+        let done = spawn_blocking(move || Some(read(&state.replica.try_read_for(timeout)?.as_ref()?.app))).await;
+        done.unwrap_or_else(|error| error.try_into_panic().map_or(None, |panic| resume_unwind(panic)))
+    }
+
+    /// Calls `found` now and after each change, until it returns a value.
+    pub(crate) async fn wait_for<T>(&self, mut found: impl FnMut(&A) -> Option<T>) -> T {
+        loop {
+            let changed = self.changed.notified();
+            if let Some(Some(value)) = self.read(&mut found).await {
+                return value;
+            }
+            changed.await;
+        }
+    }
+
     /// Changes the state. After an error or a panic, nobody sees the state again.
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Replica<A>) -> io::Result<T>) -> io::Result<T> {
+        if self.has_apply_thread {
+            self.busy_since.lock().get_or_insert_with(Instant::now);
+        }
         let readers = self.held_up.lock().take().map(|(_, readers)| readers);
         let _done_or_late = readers.map(|readers| readers.recv_timeout(TURN_TIME_MAX));
         let mut place = self.replica.write();
         let mut replica = place.take().ok_or_else(gone)?;
-        let result = change(&mut replica)?;
+        let result = catching(|| change(&mut replica))?;
         *place = Some(replica);
+        *self.busy_since.lock() = None;
         drop(place);
         self.changed.notify_waiters();
         Ok(result)
     }
 
-    /// Both parts of the state at the same entry. Blocks during a change.
-    pub(crate) fn freeze(&self) -> io::Result<(Applied, Snapshot)> {
-        self.replica.read().as_ref().map(|replica| (replica.applied.clone(), replica.app.snapshot())).ok_or_else(gone)
+    /// The last applied entry. Blocks during a change.
+    pub(crate) fn anchor(&self) -> Option<Anchor> {
+        self.replica.read().as_ref().map(|replica| replica.applied.anchor())
     }
+
+    /// How long the present change has been running, or waiting for a reader.
+    pub(crate) fn busy_for(&self) -> Option<Duration> {
+        self.busy_since.lock().map(|since| since.elapsed())
+    }
+
+    /// Both parts of the state at the same entry. Blocks during a change. A panic in the snapshot becomes an error.
+    pub(crate) fn freeze(&self) -> io::Result<(Applied, Snapshot)> {
+        let place = self.replica.read();
+        let Replica { app, applied } = place.as_deref().ok_or_else(gone)?;
+        let snapshot = catching(|| Ok(app.snapshot()))?;
+        Ok((applied.clone(), Snapshot::of_bytes(|out| catching(|| snapshot.write_to(out)))))
+    }
+}
+
+/// Turns a panic of the application into an error with the panic's message.
+fn catching<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
+        Err(io::Error::other(format!("the application panicked: {}", text.unwrap_or("no message"))))
+    })
 }
 
 fn gone() -> io::Error {

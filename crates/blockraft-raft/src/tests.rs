@@ -1,5 +1,7 @@
 //! Tests of whole members. All but those on directories run in virtual time.
 
+mod backups;
+mod bootstraps;
 mod commands;
 mod databases;
 mod directories;
@@ -10,5 +12,12 @@ mod list;
 mod losses;
 mod members;
 mod options;
+mod peers;
 mod power_cuts;
+mod recovery;
+mod requests;
+mod services;
+mod slow_links;
+mod stalls;
 mod transfers;
+mod upgrades;

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use crate::batch::{self, BatchId};
+use crate::batch::{self, BatchId, Call};
 use crate::error::{Error, ErrorKind, removed, unavailable};
 
 pub(crate) struct Writes<R> {
@@ -39,11 +39,14 @@ struct Open<R> {
 }
 
 struct Command<R> {
-    bytes: Vec<u8>,
+    call: Call,
     deadline: Instant,
     /// `None` once answered. Dropping the sender reports an unknown outcome.
-    caller: Option<oneshot::Sender<Result<R, Error>>>,
+    caller: Option<oneshot::Sender<Result<Replies<R>, Error>>>,
 }
+
+/// The replies to all commands of a call but the last, and the last reply. A single command needs no list.
+pub(crate) type Replies<R> = (Vec<R>, R);
 
 /// A batch on its way to the leader.
 pub(crate) struct Outgoing {
@@ -67,9 +70,9 @@ impl<R> Writes<R> {
     }
 
     /// Queues a command once there is room, and waits for its reply.
-    pub(crate) async fn write(&self, bytes: Vec<u8>, deadline: Instant) -> Result<R, Error> {
+    pub(crate) async fn write(&self, call: Call, deadline: Instant) -> Result<Replies<R>, Error> {
         let (caller, reply) = oneshot::channel();
-        let mut command = Command { bytes, deadline, caller: Some(caller) };
+        let mut command = Command { call, deadline, caller: Some(caller) };
         while let Some(back) = self.push(command)? {
             command = back;
             timeout_at(deadline, self.room.notified()).await.map_err(|_| unavailable())?;
@@ -119,7 +122,7 @@ impl<R> Writes<R> {
         commands.first()?;
         let sequence = all.newest.plus(1);
         let id = BatchId { node: self.own.node, boot: self.own.boot, sequence };
-        let body = batch::encode(id, commands.iter().map(|command| command.bytes.as_slice()));
+        let body = batch::encode(id, commands.iter().flat_map(|command| command.call.commands()));
         let (sender, settled) = oneshot::channel();
         let outgoing = Outgoing { sequence, body, commands: commands.len(), settled };
         all.newest = sequence;
@@ -145,8 +148,12 @@ impl<R> Writes<R> {
         let overtaken: Vec<Sequence> = commands.open.range(..=batch.sequence).map(|(sequence, _)| *sequence).collect();
         drop(commands);
         overtaken.into_iter().rev().for_each(|sequence| self.withdraw(sequence));
-        if let Some(open) = open {
-            open.commands.into_iter().zip(replies).for_each(|(mut command, reply)| command.answer(Ok(reply)));
+        let mut replies = replies.into_iter();
+        for mut command in open.into_iter().flat_map(|open| open.commands) {
+            let earlier = replies.by_ref().take(command.call.splits.len()).collect();
+            if let Some(last) = replies.next() {
+                command.answer(Ok((earlier, last)));
+            }
         }
     }
 
@@ -200,14 +207,14 @@ impl<R> Writes<R> {
 impl<R> Command<R> {
     /// About the memory that the command takes.
     const fn size(&self) -> usize {
-        self.bytes.len() + 128
+        self.call.size() + 128
     }
 
     fn is_awaited(&self) -> bool {
         self.caller.as_ref().is_some_and(|caller| !caller.is_closed())
     }
 
-    fn answer(&mut self, result: Result<R, Error>) {
+    fn answer(&mut self, result: Result<Replies<R>, Error>) {
         if let Some(caller) = self.caller.take() {
             let _caller_is_gone = caller.send(result);
         }

@@ -1,0 +1,134 @@
+//! The digests of its state that a member computes when a peer compares the replicas.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use blockraft_types::{LogIndex, NodeId};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::snapshot::Snapshot;
+use crate::storage::files::{Files, with_files};
+
+/// How far a member is with a comparison.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Progress {
+    /// The member will freeze its state when it applies the comparison's marker.
+    Ready,
+    Hashing,
+    Done(LogIndex, Digest),
+    Failed(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Digest {
+    pub(crate) bytes: u128,
+    /// The sum of the items' hashes, which doesn't depend on their order.
+    pub(crate) items: u128,
+}
+
+#[derive(Default)]
+pub(crate) struct Digests {
+    /// The newest comparison of each member, this one included.
+    requests: Mutex<BTreeMap<NodeId, Request>>,
+    /// The number of this member's comparisons, locked during each.
+    pub(crate) count: tokio::sync::Mutex<u64>,
+    /// The unread responses to this member's comparisons, with their tokens.
+    pub(crate) responses: Mutex<BTreeMap<NodeId, (u64, Progress)>>,
+}
+
+struct Request {
+    token: u64,
+    progress: Arc<Mutex<Progress>>,
+    frozen: Option<oneshot::Sender<Frozen>>,
+}
+
+type Frozen = (LogIndex, Arc<dyn Files>, io::Result<Snapshot>);
+
+impl Digests {
+    /// The progress of the comparison `token` of `asker`. A new one replaces the last, and comes with the work to run.
+    pub(crate) fn request(&self, asker: NodeId, token: u64) -> (Progress, Option<impl Future<Output = ()> + use<>>) {
+        let mut requests = self.requests.lock();
+        if let Some(request) = requests.get(&asker).filter(|request| request.token == token) {
+            return (request.progress.lock().clone(), None);
+        }
+        let (progress, (sender, frozen)) = (Arc::new(Mutex::new(Progress::Ready)), oneshot::channel());
+        let wanted = Arc::downgrade(&progress);
+        requests.insert(asker, Request { token, progress, frozen: Some(sender) });
+        let work = async move {
+            let Ok((index, files, snapshot)): Result<Frozen, _> = frozen.await else { return };
+            let report = move |now| wanted.upgrade().map(|progress| *progress.lock() = now).is_some();
+            let (keep_hashing, (is_running, _running)) = (report.clone(), oneshot::channel::<()>());
+            let is_wanted = move || !is_running.is_closed() && keep_hashing(Progress::Hashing);
+            report(Progress::Hashing);
+            report(match with_files(&files, move |_| Digest::of(snapshot?, &is_wanted)).await {
+                Ok(digest) => Progress::Done(index, digest),
+                Err(error) => Progress::Failed(error.to_string().chars().take(ERROR_CHARS_MAX).collect()),
+            });
+        };
+        (Progress::Ready, Some(work))
+    }
+
+    /// The state machine has applied a marker. A marker that nobody announced, as in a replay, costs nothing.
+    pub(crate) fn marked(&self, asker: NodeId, token: u64, freeze: impl FnOnce() -> Frozen) {
+        let take = |request: &mut Request| request.frozen.take_if(|_| request.token == token);
+        let sender = self.requests.lock().get_mut(&asker).and_then(take);
+        if let Some(sender) = sender {
+            let _cancelled = sender.send(freeze());
+        }
+    }
+}
+
+impl Digest {
+    fn of(snapshot: Snapshot, is_wanted: &dyn Fn() -> bool) -> io::Result<Self> {
+        let mut hasher = Hasher { is_wanted, all: Xxh3::new(), item: Xxh3::new(), sum: 0, length: Vec::new(), rest: 0 };
+        snapshot.write_to(&mut hasher)?;
+        Ok(Self { bytes: hasher.all.digest128(), items: hasher.sum.wrapping_add(hasher.item.digest128()) })
+    }
+}
+
+/// Hashes a stream as a whole, and as items after their lengths. Any other format counts as arbitrary items.
+struct Hasher<'a> {
+    is_wanted: &'a dyn Fn() -> bool,
+    all: Xxh3,
+    item: Xxh3,
+    sum: u128,
+    /// The bytes of the next length so far.
+    length: Vec<u8>,
+    /// The bytes that the present item lacks.
+    rest: usize,
+}
+
+impl Write for Hasher<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if !(self.is_wanted)() {
+            return Err(io::Error::other("the comparison was cancelled"));
+        }
+        let wanted = if self.rest == 0 { 4 - self.length.len() } else { self.rest };
+        let bytes = bytes.get(..wanted).unwrap_or(bytes);
+        self.all.update(bytes);
+        self.item.update(bytes);
+        if self.rest == 0 {
+            self.length.extend_from_slice(bytes);
+            let Some(length) = self.length.first_chunk() else { return Ok(bytes.len()) };
+            self.rest = u32::from_le_bytes(*length) as usize;
+            self.length.clear();
+        } else {
+            self.rest -= bytes.len();
+        }
+        if self.rest == 0 {
+            self.sum = self.sum.wrapping_add(self.item.digest128());
+            self.item.reset();
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+const ERROR_CHARS_MAX: usize = 400;

@@ -1,0 +1,113 @@
+//! Makes the state durable, so that the log can be compacted: writes a snapshot, or syncs the database.
+
+use core::sync::atomic::{AtomicU64, Ordering};
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_log::Anchor;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::app::App;
+use crate::state::{Replica, State};
+use crate::storage::checked_file;
+use crate::storage::files::{Files, SNAPSHOT};
+
+pub(crate) struct Flusher<A> {
+    pub(crate) state: Arc<State<A>>,
+    pub(crate) files: Arc<dyn Files>,
+    pub(crate) has_database: bool,
+    /// About the bytes of all entries applied since the start.
+    pub(crate) applied_bytes: AtomicU64,
+    /// Locked before the state, and for as long as the snapshot file is being replaced.
+    stored: Mutex<Stored>,
+}
+
+/// The state from which the next start begins.
+struct Stored {
+    anchor: Anchor,
+    /// The value of `applied_bytes` from which another snapshot is worth its cost.
+    next_at: u64,
+    /// Whether a caller asked for this snapshot, and the driver doesn't know of it yet.
+    is_unreported: bool,
+    /// The time of the last failure, and the pause that follows it.
+    failure: Option<(Instant, Duration)>,
+}
+
+impl<A: App> Flusher<A> {
+    pub(crate) fn new(replica: &mut Replica<A>, state: Arc<State<A>>, files: Arc<dyn Files>) -> Self {
+        let stored = Mutex::new(Stored::new(replica.applied.anchor(), 0, files.as_ref()));
+        Self { state, files, has_database: replica.app.database().is_some(), applied_bytes: AtomicU64::new(0), stored }
+    }
+
+    pub(crate) fn anchor(&self) -> Anchor {
+        self.stored.lock().anchor
+    }
+
+    /// Syncs the database. An error is final.
+    pub(crate) fn sync(&self) -> io::Result<Anchor> {
+        self.state.change(|Replica { app, applied }| {
+            app.database().map_or(Ok(()), |database| database.sync()).map(|()| applied.anchor())
+        })
+    }
+
+    /// Writes a snapshot if one is due, and returns the last entry of the newest snapshot.
+    ///
+    /// A failure harms nothing, because the log keeps all entries after the old snapshot.
+    pub(crate) fn snapshot_if_due(&self) -> Anchor {
+        let mut stored = self.stored.lock();
+        let is_due = !core::mem::take(&mut stored.is_unreported)
+            && stored.next_at <= self.applied_bytes.load(Ordering::Relaxed)
+            && stored.failure.is_none_or(|(at, pause)| pause <= at.elapsed());
+        if is_due && let Err(error) = self.write(&mut stored) {
+            let retry_in = stored.failure.map_or(PAUSE_MIN, |(_, pause)| PAUSE_MAX.min(2 * pause));
+            stored.failure = Some((Instant::now(), retry_in));
+            warn!(storage = %self.files, %error, ?retry_in, "snapshot_not_written");
+        }
+        stored.anchor
+    }
+
+    pub(crate) fn snapshot_now(&self) -> io::Result<Anchor> {
+        let mut stored = self.stored.lock();
+        self.write(&mut stored)?;
+        stored.is_unreported = true;
+        Ok(stored.anchor)
+    }
+
+    /// Runs `install`, which replaces the snapshot file and the state, while no snapshot is being written.
+    pub(crate) fn replace(&self, install: impl FnOnce() -> io::Result<Anchor>) -> io::Result<()> {
+        let mut stored = self.stored.lock();
+        *stored = Stored::new(install()?, self.applied_bytes.load(Ordering::Relaxed), self.files.as_ref());
+        Ok(())
+    }
+
+    fn write(&self, stored: &mut Stored) -> io::Result<()> {
+        let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
+        let (applied, snapshot) = self.state.freeze()?;
+        checked_file::write(self.files.as_ref(), SNAPSHOT, &applied, snapshot)?;
+        *stored = Stored::new(applied.anchor(), applied_bytes, self.files.as_ref());
+        Ok(())
+    }
+}
+
+impl Stored {
+    /// A large snapshot is replaced only after entries of a quarter of its size, so that the cost of snapshots grows no
+    /// faster than the log.
+    fn new(anchor: Anchor, applied_bytes: u64, files: &dyn Files) -> Self {
+        let large = files.length(SNAPSHOT).ok().filter(|bytes| LARGE_BYTES_MIN <= *bytes);
+        Self {
+            anchor,
+            next_at: applied_bytes + large.map_or(1, |bytes| bytes / 4),
+            is_unreported: false,
+            failure: None,
+        }
+    }
+}
+
+const LARGE_BYTES_MIN: u64 = 16 << 20;
+
+/// The pause after a failed snapshot doubles between these limits.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(60);

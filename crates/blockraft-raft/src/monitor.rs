@@ -1,0 +1,48 @@
+//! Publishes a member's leadership changes, and warns when its state machine is stuck.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_driver::RoleStatus;
+use blockraft_types::Role;
+use tokio::time::sleep;
+use tracing::warn;
+
+use crate::app::App;
+use crate::leadership::Leadership;
+use crate::running::Running;
+use crate::shared::Shared;
+
+pub(crate) async fn monitor<A: App>(running: Arc<Running<A>>, shared: Arc<Shared<A>>) {
+    tokio::select! {
+        biased;
+        _ = running.driver.stopped() => {}
+        () = publish_leadership(&running, &shared) => {}
+        () = warn_of_stalls(&running) => {}
+    }
+    shared.end_leadership();
+}
+
+async fn publish_leadership<A: App>(running: &Running<A>, shared: &Shared<A>) {
+    let mut roles = running.roles.clone();
+    roles.mark_changed();
+    while roles.changed().await.is_ok() {
+        let RoleStatus { role, term, leader } = *roles.borrow_and_update();
+        let new = Leadership { leader, term, is_leader: role == Role::Leader };
+        shared.leadership.send_if_modified(|old| core::mem::replace(old, new) != new);
+    }
+}
+
+async fn warn_of_stalls<A: App>(running: &Running<A>) {
+    loop {
+        sleep(STALL_TIME).await;
+        if let Some(busy) = running.state.busy_for().filter(|busy| STALL_TIME <= *busy) {
+            let (node, applied) = (running.driver.node().0, running.driver.applied_index().0);
+            warn!(node, applied, seconds = busy.as_secs(), "state_machine_stalled");
+            sleep(busy.min(REMINDER_INTERVAL_MAX)).await;
+        }
+    }
+}
+
+const STALL_TIME: Duration = Duration::from_secs(5);
+const REMINDER_INTERVAL_MAX: Duration = Duration::from_secs(60);
