@@ -1,9 +1,11 @@
 //! Runs an application in groups under seeded faults.
 
 mod clients;
+mod drills;
 pub(crate) mod failure;
 mod ledger;
 mod link;
+mod maintenance;
 mod model;
 mod nemesis;
 mod operator;
@@ -23,18 +25,22 @@ use crate::simulation::failure::{Failure, Law};
 use crate::simulation::model::{Model, difference};
 use crate::simulation::report::Report;
 
-/// A test of an [`App`] on real `RaftNode`s, in one thread and in virtual time.
+/// A test of an [`App`] on real `RaftNode`s, in virtual time.
 ///
 /// Each seed gives a group of one to five members, clients, and some seconds of faults: crashes, power cuts within
-/// snapshots, restarts, pauses, cut links, and lost, repeated or late messages. Meanwhile members are added, removed,
-/// wiped and replaced.
+/// snapshots, restarts, pauses, cut links, and lost, repeated or late messages. Snapshots fail as on a full disk.
+/// Meanwhile voters and learners are added, removed, wiped and replaced, and leadership is transferred.
 ///
 /// # Laws
 ///
 /// - After each command and each restore, a member's state equals that of a copy that has only applied commands.
 /// - All members apply the same commands in the same order, with equal replies.
-/// - An acknowledged command takes effect once, a refused command never, and any other at most once.
+/// - An acknowledged command takes effect once, a refused command never, and any other at most once. That
+///   includes a command that a client repeats at another member under the same request id.
 /// - Reads and writes are linearizable.
+/// - A snapshot that is written after further commands contains none of them.
+/// - A [`Database`](blockraft_raft::Database) stores each position, syncs, and reaches the same state however many
+///   commands share a commit.
 /// - Nothing panics, no member stops without a cause, and every member serves after the faults.
 ///
 /// # Limits
@@ -42,10 +48,7 @@ use crate::simulation::report::Report;
 /// A seed repeats commands and faults as long as the versions of the crates stay the same. It doesn't control the
 /// application's own randomness, such as the order of a `HashMap`: that failure may recur at another command, or only in
 /// some runs. All members share one machine and a moment of real time, so a use of the date or the environment goes
-/// unnoticed. A snapshot is written before the next command, so it needn't be frozen to pass.
-///
-/// An application with a [`Database`](blockraft_raft::Database) gets a commit after each command and restore, and must
-/// return that position. No database is opened twice, so atomicity and durability need tests of their own.
+/// unnoticed. Only [`with_database`](Self::with_database) checks what a database holds after a restart.
 #[must_use]
 pub struct Simulation {
     model: Arc<Model>,
@@ -60,7 +63,7 @@ impl Simulation {
         new_app: impl Fn() -> A + Send + Sync + 'static,
         command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
     ) -> Self {
-        Self::of(Model::new(new_app, command, difference))
+        Self::of(Model::new(|| (), move |()| new_app(), move |chance, _| command(chance), difference))
     }
 
     /// As [`new`](Self::new), but compares states by `fingerprint`, for example by the rows of a database.
@@ -69,9 +72,43 @@ impl Simulation {
         command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
         fingerprint: impl Fn(&A) -> F + Send + Sync + 'static,
     ) -> Self {
-        Self::of(Model::new(new_app, command, move |found, expected| {
+        Self::with_state(new_app, move |chance, _| command(chance), fingerprint)
+    }
+
+    /// As [`with_fingerprint`](Self::with_fingerprint), but `command` sees the group's newest state.
+    ///
+    /// Use it for commands that need a value from the state, such as an id or a lease token. Other commands may be
+    /// applied before the generated one.
+    pub fn with_state<A: App<Reply: PartialEq + Debug>, F: PartialEq + Debug>(
+        new_app: impl Fn() -> A + Send + Sync + 'static,
+        command: impl Fn(&mut StdRng, &A) -> A::Command + Send + Sync + 'static,
+        fingerprint: impl Fn(&A) -> F + Send + Sync + 'static,
+    ) -> Self {
+        Self::of(Model::new(
+            || (),
+            move |()| new_app(),
+            command,
+            move |found, expected| difference(&fingerprint(found), &fingerprint(expected)),
+        ))
+    }
+
+    /// As [`with_state`](Self::with_state), but also restarts an application that has a database.
+    ///
+    /// `new_storage` creates an empty place for one database, such as a temporary directory, and `open` starts the
+    /// application there. To restart it, the simulation drops it, perhaps in the middle of a transaction, and calls
+    /// `open` again. The database may then have lost the commits since the last `sync`, but never a part of one.
+    #[doc(alias = "reopen", alias = "restart")]
+    pub fn with_database<S: Send + Sync + 'static, A: App<Reply: PartialEq + Debug>, F: PartialEq + Debug>(
+        new_storage: impl Fn() -> S + Send + Sync + 'static,
+        open: impl Fn(&S) -> A + Send + Sync + 'static,
+        command: impl Fn(&mut StdRng, &A) -> A::Command + Send + Sync + 'static,
+        fingerprint: impl Fn(&A) -> F + Send + Sync + 'static,
+    ) -> Self {
+        let mut model = Model::new(new_storage, open, command, move |found, expected| {
             difference(&fingerprint(found), &fingerprint(expected))
-        }))
+        });
+        model.can_reopen = true;
+        Self::of(model)
     }
 
     fn of(model: Model) -> Self {
@@ -109,5 +146,7 @@ impl Debug for Simulation {
     }
 }
 
+#[cfg(test)]
+mod database_tests;
 #[cfg(test)]
 mod tests;

@@ -2,50 +2,95 @@
 
 use std::sync::Arc;
 
-use blockraft_raft::{Error, ErrorKind, RaftNode};
+use blockraft_raft::{Error, ErrorKind, NodeId, Request, RequestError};
 use tokio::sync::mpsc;
 
-use crate::simulation::watcher::Watcher;
+use crate::simulation::failure::Law;
+use crate::simulation::maintenance::maintain;
+use crate::simulation::watcher::Node;
 use crate::simulation::world::World;
 
 /// Begins requests in bursts, without waiting for answers. Each request holds a clone of `open`.
 pub(crate) async fn make_requests(world: Arc<World>, open: mpsc::Sender<()>) {
     while world.has_faults() {
         world.wait(0..100).await;
-        let Some(node) = world.pick(world.running.lock().values()).cloned() else { continue };
+        let Some((id, node)) = world.any_node_but(None) else { continue };
         for _ in 0..world.draw(1..5) {
             let (tasks, world, node, open) = (&world.tasks, Arc::clone(&world), node.clone(), open.clone());
             tasks.spawn(async move {
                 if world.one_in(8) {
                     world.wait(0..10).await;
                 }
-                let _judged = if world.one_in(5) { read(&world, &node).await } else { write(&world, &node).await };
+                let _judged = match world.draw(0..50) {
+                    0 => maintain(&world, &node).await,
+                    1..3 => write_many(&world, &node).await,
+                    3..9 => write_with_id(&world, id, node).await,
+                    9..21 => read(&world, &node).await,
+                    _ => write(&world, &node).await,
+                };
                 drop(open);
             });
         }
     }
 }
 
-pub(crate) async fn write(world: &World, node: &RaftNode<Watcher>) -> Result<(), Error> {
+pub(crate) async fn write(world: &World, node: &Node) -> Result<(), Error> {
+    let Some(command) = generate(world) else { return Ok(()) };
+    record(world, command.0, node.append_entry(command.into()).await)
+}
+
+async fn write_many(world: &World, node: &Node) -> Result<(), Error> {
+    let commands = Vec::from_iter((0..world.draw(2..5)).filter_map(|_| generate(world)));
+    world.judge.ledger.lock().join(commands.iter().map(|(ticket, _)| *ticket));
+    let replies = node.append_entries(commands.iter().copied().map(Request::from)).await;
+    world.report().multi_command_calls += u64::from(replies.is_ok());
+    for (index, (ticket, _)) in commands.iter().enumerate() {
+        let _same_for_all = record(world, *ticket, replies.clone().map(|replies| replies[index]));
+    }
+    replies.map(drop)
+}
+
+/// Repeats a command at other members while its outcome is unknown.
+async fn write_with_id(world: &World, mut id: NodeId, mut node: Node) -> Result<(), Error> {
+    let Some(command @ (ticket, _)) = generate(world) else { return Ok(()) };
+    let request =
+        if world.judge.model.omits_request_ids { command.into() } else { Request::new(ticket.to_le_bytes(), command) };
+    let mut outcome = node.append_entry(request.clone()).await;
+    while outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::Unknown) && world.has_faults() {
+        world.wait(1..200).await;
+        let Some(other) = world.any_node_but(Some(id)) else { continue };
+        (id, node) = other;
+        world.report().repeated_requests += 1;
+        let was_applied = world.judge.ledger.lock().is_applied(ticket);
+        // A refused repetition says nothing about the first attempt.
+        outcome = node.append_entry(request.clone()).await.or(outcome);
+        world.report().deduplicated_requests += u64::from(was_applied && outcome.is_ok());
+    }
+    record(world, ticket, outcome)
+}
+
+fn generate(world: &World) -> Option<(usize, u32)> {
+    world.judge.check(|| world.judge.generate(&mut world.fork()))
+}
+
+fn record(world: &World, ticket: usize, outcome: Result<Result<usize, RequestError>, Error>) -> Result<(), Error> {
     let judge = &world.judge;
-    let Some(command) = judge.check(|| (judge.model.command)(&mut world.fork())) else { return Ok(()) };
-    let ticket = judge.ledger.lock().submit(command);
-    let answer = node.append_entry(ticket).await;
-    match &answer {
-        Ok(count) => {
+    match &outcome {
+        Ok(Ok(count)) => {
             world.report().acknowledged_commands += 1;
             judge.check(|| judge.ledger.lock().acknowledged(ticket, *count));
         }
+        Ok(Err(error)) => judge.fail(Law::Once.broken(format_args!("a valid request id was rejected: {error}"))),
         Err(error) if error.kind() == ErrorKind::Unknown => world.report().unknown_outcomes += 1,
         Err(_) => {
             world.report().refused_commands += 1;
             judge.check(|| judge.ledger.lock().refused(ticket));
         }
     }
-    answer.map(drop)
+    outcome.map(drop)
 }
 
-pub(crate) async fn read(world: &World, node: &RaftNode<Watcher>) -> Result<(), Error> {
+pub(crate) async fn read(world: &World, node: &Node) -> Result<(), Error> {
     let before = world.judge.ledger.lock().answered;
     let count = node.read(|watcher| watcher.count).await?;
     world.report().reads += 1;

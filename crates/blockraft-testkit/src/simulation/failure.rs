@@ -44,7 +44,14 @@ pub(crate) enum Law {
     Deterministic,
     Restores,
     Encodes,
+    Versions,
     Commits,
+    SeesOwnWrites,
+    Atomic,
+    Syncs,
+    Loads,
+    StoresRestored,
+    Frozen,
     NeverPanics,
     SameOrder,
     Once,
@@ -66,6 +73,11 @@ impl Law {
         })
     }
 
+    /// Any failure of `work` breaks this law, since the same work succeeds outside of `situation`.
+    pub(crate) fn blamed<T>(self, situation: &str, work: impl FnOnce() -> Result<T, Breach>) -> Result<T, Breach> {
+        self.catching(work).map_err(|breach| self.broken(format_args!("{situation}, {}", breach.finding)))
+    }
+
     const fn cause(self) -> &'static str {
         match self {
             Self::Deterministic => {
@@ -78,7 +90,27 @@ impl Law {
             Self::Encodes => {
                 "the command is too large, or uses serde's `tag`, `untagged`, `flatten` or `skip_serializing_if`"
             }
-            Self::Commits => "the `Database` doesn't store the position",
+            Self::Versions => "`app_version` wasn't raised together with `command_version`",
+            Self::Commits => {
+                "the `Database` doesn't store the position. `commit` must also do so after `restore`, and when no command \
+                 has opened a transaction"
+            }
+            Self::SeesOwnWrites => {
+                "`apply` doesn't see the earlier writes of its open transaction. Several commands share one `commit`"
+            }
+            Self::Atomic => {
+                "`apply` writes outside the transaction that `commit` ends, so a restart applies commands twice"
+            }
+            Self::Syncs => "`Database::sync` fails, or `commit` and `sync` don't store the position durably",
+            Self::Loads => {
+                "state in memory, such as a cached counter, isn't stored by `commit` or isn't loaded at the start"
+            }
+            Self::StoresRestored => {
+                "`restore` keeps a part of the state only in memory, or can't be repeated after a crash"
+            }
+            Self::Frozen => {
+                "`snapshot` doesn't freeze the state. Clone it or begin a read transaction before `snapshot` returns"
+            }
             Self::NeverPanics => {
                 "a mistake in the application or its test. `apply` must refuse a wrong command with a reply"
             }

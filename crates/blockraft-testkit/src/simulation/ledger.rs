@@ -3,6 +3,8 @@
 //! A state is named by its count of commands. Since all members share one order, a history is linearizable if no answer
 //! has a lower count than an answer that preceded the request.
 
+use std::collections::BTreeSet;
+
 use crate::simulation::failure::{Breach, Law};
 
 #[derive(Default)]
@@ -11,6 +13,8 @@ pub(crate) struct Ledger {
     commands: Vec<(Vec<u8>, Fate)>,
     /// Tickets, as first applied.
     order: Vec<usize>,
+    /// Tickets that must directly follow the previous ticket.
+    joined: BTreeSet<usize>,
     /// The highest count in any answer.
     pub(crate) answered: usize,
 }
@@ -29,6 +33,20 @@ impl Ledger {
         self.commands.len() - 1
     }
 
+    /// Declares consecutive tickets to be one call of `append_entries`.
+    pub(crate) fn join(&mut self, tickets: impl Iterator<Item = usize>) {
+        self.joined.extend(tickets.skip(1));
+    }
+
+    pub(crate) fn is_applied(&self, ticket: usize) -> bool {
+        matches!(self.commands[ticket].1, Fate::Applied { .. })
+    }
+
+    /// The ticket that continues an unfinished call in the state `count`.
+    fn due(&self, count: usize) -> Option<&usize> {
+        self.joined.get(&(self.order.get(count.checked_sub(1)?)? + 1))
+    }
+
     /// The command that leads to the state `count`.
     pub(crate) fn command(&self, count: usize) -> Vec<u8> {
         self.commands[self.order[count - 1]].0.clone()
@@ -44,6 +62,9 @@ impl Ledger {
                 Err(Law::Once.broken(format_args!("command {count} repeats command {first}")))
             }
             Fate::Refused => Err(refused_and_applied(count)),
+            Fate::Open if self.due(count - 1) != self.joined.get(&ticket) => {
+                Err(Law::SameOrder.broken(format_args!("command {count} splits a call of `append_entries`")))
+            }
             Fate::Open => {
                 self.commands[ticket].1 = Fate::Applied { count };
                 self.order.push(ticket);
@@ -69,6 +90,9 @@ impl Ledger {
 
     /// `before` is the value of `answered` when the read began.
     pub(crate) fn read(&mut self, before: usize, count: usize) -> Result<(), Breach> {
+        if self.due(count).is_some() {
+            return Err(Law::Linearizable.broken("a read saw a part of a call of `append_entries`"));
+        }
         if count < before {
             return Err(
                 Law::Linearizable.broken(format_args!("a read saw {count} commands after an answer with {before}"))

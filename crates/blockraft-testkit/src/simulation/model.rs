@@ -2,21 +2,34 @@
 
 use core::any::Any;
 use core::fmt::Debug;
+use core::time::Duration;
 use std::io;
+use std::sync::Arc;
 
-use blockraft_raft::{App, COMMAND_BYTES_MAX, Snapshot, SnapshotReader};
+use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, Snapshot, SnapshotReader};
+use parking_lot::Mutex;
 use rand::rngs::StdRng;
 
 use crate::simulation::failure::{Breach, Law};
 
 pub(crate) struct Model {
-    pub(crate) new_replica: Box<dyn Fn() -> Box<dyn Replica> + Send + Sync>,
+    new_storage: Box<dyn Fn() -> Box<Open> + Send + Sync>,
+    /// Whether a storage outlasts its application.
+    pub(crate) can_reopen: bool,
+    /// Makes clients repeat commands without an id, as a negative control.
+    pub(crate) omits_request_ids: bool,
+    /// The real time after which `apply` is assumed to wait for a snapshot. It is halved each time that it expires.
+    pub(crate) blocked_timeout: Mutex<Duration>,
     pub(crate) command: Box<Draw>,
     pub(crate) compare_states: Box<Compare>,
     pub(crate) compare_replies: Box<Compare>,
 }
 
-type Draw = dyn Fn(&mut StdRng) -> Result<Vec<u8>, Breach> + Send + Sync;
+/// Opens the application on the storage that the function owns.
+type Open = dyn Fn() -> Box<dyn Replica> + Send + Sync;
+
+/// Generates a command for a state. Returns its encoding and its version.
+type Draw = dyn Fn(&mut StdRng, &dyn Any) -> Result<(Vec<u8>, u32), Breach> + Send + Sync;
 
 /// Describes a found and an expected value if they differ.
 type Compare = dyn Fn(&dyn Any, &dyn Any) -> Option<String> + Send + Sync;
@@ -24,21 +37,48 @@ type Compare = dyn Fn(&dyn Any, &dyn Any) -> Option<String> + Send + Sync;
 pub(crate) type Reply = Box<dyn Any + Send>;
 
 impl Model {
-    pub(crate) fn new<A: App<Reply: PartialEq + Debug>>(
-        new_app: impl Fn() -> A + Send + Sync + 'static,
-        command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
+    pub(crate) fn new<S: Send + Sync + 'static, A: App<Reply: PartialEq + Debug>>(
+        new_storage: impl Fn() -> S + Send + Sync + 'static,
+        open: impl Fn(&S) -> A + Send + Sync + 'static,
+        command: impl Fn(&mut StdRng, &A) -> A::Command + Send + Sync + 'static,
         compare: impl Fn(&A, &A) -> Option<String> + Send + Sync + 'static,
     ) -> Self {
+        let open = Arc::new(open);
         Self {
-            new_replica: Box::new(move || Box::new(new_app())),
-            command: Box::new(move |chance| match postcard::to_allocvec(&command(chance)) {
-                Ok(bytes) if bytes.len() <= COMMAND_BYTES_MAX => Ok(bytes),
-                Ok(bytes) => Err(Law::Encodes.broken(format_args!("a command has {} bytes", bytes.len()))),
-                Err(error) => Err(Law::Encodes.broken(format_args!("postcard can't encode a command: {error}"))),
+            new_storage: Box::new(move || {
+                let (open, storage) = (Arc::clone(&open), new_storage());
+                Box::new(move || Box::new(open(&storage)))
             }),
+            can_reopen: false,
+            omits_request_ids: false,
+            blocked_timeout: Mutex::new(Duration::from_secs(2)),
+            command: Box::new(move |chance, app| encode::<A>(typed(app), &command(chance, typed(app)))),
             compare_states: Box::new(move |found, expected| compare(typed(found), typed(expected))),
             compare_replies: Box::new(|found, expected| difference::<A::Reply>(typed(found), typed(expected))),
         }
+    }
+
+    /// Starts the application on an empty storage. Like a member, it first asks for the position.
+    pub(crate) fn create(&self) -> Result<Instance, Breach> {
+        let open = (self.new_storage)();
+        let mut instance = Instance { app: open(), open, committed: 0, synced: 0 };
+        if self.can_reopen && !instance.has_database() {
+            return Err(Law::Commits.broken("`with_database` needs a database, but `App::database` returns `None`"));
+        }
+        instance.position()?;
+        Ok(instance)
+    }
+}
+
+fn encode<A: App>(app: &A, command: &A::Command) -> Result<(Vec<u8>, u32), Breach> {
+    let (needed, version) = (A::command_version(command), app.app_version());
+    if version < needed {
+        return Err(Law::Versions.broken(format_args!("a command needs version {needed}, but members run {version}")));
+    }
+    match postcard::to_allocvec(command) {
+        Ok(bytes) if bytes.len() <= COMMAND_BYTES_MAX => Ok((bytes, needed)),
+        Ok(bytes) => Err(Law::Encodes.broken(format_args!("a command has {} bytes", bytes.len()))),
+        Err(error) => Err(Law::Encodes.broken(format_args!("postcard can't encode a command: {error}"))),
     }
 }
 
@@ -46,12 +86,88 @@ fn typed<T: Any>(value: &dyn Any) -> &T {
     value.downcast_ref().expect("a model compares only its own values")
 }
 
-/// An instance of the application.
+/// A copy of the application, with its storage.
+pub(crate) struct Instance {
+    /// Dropped before the storage.
+    pub(crate) app: Box<dyn Replica>,
+    open: Box<Open>,
+    /// The count of commands at the last commit.
+    pub(crate) committed: usize,
+    synced: usize,
+}
+
+impl Instance {
+    pub(crate) fn has_database(&mut self) -> bool {
+        self.app.as_database().is_some()
+    }
+
+    pub(crate) fn commit(&mut self, count: usize) -> Result<(), Breach> {
+        self.committed = count;
+        self.store(count.to_le_bytes().to_vec())
+    }
+
+    /// Commits a new position for an entry without commands.
+    pub(crate) fn commit_nothing(&mut self) -> Result<(), Breach> {
+        Law::Commits.catching(|| self.store([&self.committed.to_le_bytes()[..], &[0xff]].concat()))?;
+        // The position may be a part of the compared state.
+        self.commit(self.committed)
+    }
+
+    fn store(&mut self, position: Vec<u8>) -> Result<(), Breach> {
+        let Some(database) = self.app.as_database() else { return Ok(()) };
+        database.commit(&position).map_err(database_failed)?;
+        difference(&self.position()?, &Some(position))
+            .map_or(Ok(()), |both| Err(Law::Commits.broken(format_args!("the position differs after a commit{both}"))))
+    }
+
+    fn position(&mut self) -> Result<Option<Vec<u8>>, Breach> {
+        self.app.as_database().map_or(Ok(None), |database| database.position()).map_err(database_failed)
+    }
+
+    pub(crate) fn sync(&mut self) -> Result<(), Breach> {
+        self.synced = self.committed;
+        let Some(database) = self.app.as_database() else { return Ok(()) };
+        Law::Syncs.blamed("in `sync`", || database.sync().map_err(database_failed))
+    }
+
+    pub(crate) fn reopen(mut self) -> Self {
+        drop(self.app);
+        self.app = (self.open)();
+        self
+    }
+
+    /// Continues from the stored position, which may be that of any commit since the last sync.
+    pub(crate) fn resume(&mut self) -> Result<(), Breach> {
+        let (position, Self { committed, synced, .. }) = (self.position()?, self);
+        let count = position.and_then(|bytes| bytes.first_chunk().copied()).map_or(0, usize::from_le_bytes);
+        if !(*synced..=*committed).contains(&count) {
+            return Err(Law::Syncs.broken(format_args!(
+                "a reopened database is at command {count}, although {synced} was synced and {committed} committed"
+            )));
+        }
+        *committed = count;
+        Ok(())
+    }
+}
+
+fn database_failed(error: io::Error) -> Breach {
+    Law::Commits.broken(format_args!("the database failed: {error}"))
+}
+
+pub(crate) fn write_snapshot(snapshot: Snapshot) -> Result<Vec<u8>, Breach> {
+    let mut bytes = Vec::new();
+    let failed = |error| Law::Restores.broken(format_args!("writing a snapshot failed: {error}"));
+    snapshot.write_to(&mut bytes).map_err(failed)?;
+    Ok(bytes)
+}
+
+/// An [`App`] with encoded commands.
 pub(crate) trait Replica: Any + Send + Sync {
     fn execute(&mut self, command: &[u8]) -> Result<Reply, Breach>;
     fn freeze(&self) -> Snapshot;
     fn replace(&mut self, snapshot: &[u8]) -> Result<(), Breach>;
-    fn commit(&mut self, count: usize) -> Result<(), Breach>;
+    fn version(&self) -> u32;
+    fn as_database(&mut self) -> Option<&mut dyn Database>;
 }
 
 impl<A: App> Replica for A {
@@ -74,13 +190,12 @@ impl<A: App> Replica for A {
         }
     }
 
-    fn commit(&mut self, count: usize) -> Result<(), Breach> {
-        let Some(database) = self.database() else { return Ok(()) };
-        let position = count.to_le_bytes().to_vec();
-        let failed = |error: io::Error| Law::Commits.broken(format_args!("the database failed: {error}"));
-        let stored = database.commit(&position).and_then(|()| database.position()).map_err(failed)?;
-        difference(&stored, &Some(position))
-            .map_or(Ok(()), |both| Err(Law::Commits.broken(format_args!("the position differs after a commit{both}"))))
+    fn version(&self) -> u32 {
+        self.app_version()
+    }
+
+    fn as_database(&mut self) -> Option<&mut dyn Database> {
+        self.database()
     }
 }
 

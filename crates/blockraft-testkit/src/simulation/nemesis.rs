@@ -11,16 +11,24 @@ pub(crate) async fn make_faults(world: Arc<World>) {
     world.wait(gap.clone()).await;
     while world.has_faults() {
         let victim = world.victim();
-        match world.draw(0..16) {
+        match world.draw(0..17) {
             0 => world.members.lock().iter().for_each(|id| world.strike(*id, Fault::Crash)),
             1..4 => world.strike(victim, Fault::Crash),
             4..6 => world.strike(victim, Fault::PowerCut { after_changes: world.draw(0..8) as u32 }),
             6..8 => world.strike(victim, Fault::Shutdown),
             8..10 => world.strike(victim, Fault::Pause),
+            10 => world.tasks.spawn(fill_disks(Arc::clone(&world))),
             _ => world.tasks.spawn(cut(Arc::clone(&world), victim)),
         }
         world.wait(gap.clone()).await;
     }
+}
+
+/// Makes all snapshots fail for a while.
+async fn fill_disks(world: Arc<World>) {
+    world.judge.snapshots.lock().are_failing = true;
+    world.outage().await;
+    world.judge.snapshots.lock().are_failing = false;
 }
 
 /// Cuts most links between `victim`, perhaps with a second member, and the others.

@@ -4,13 +4,13 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_raft::{Error, ErrorKind, NodeId, RaftNode};
+use blockraft_raft::{Error, ErrorKind, NodeId};
 use tokio::time::timeout_at;
 
 use crate::hooked::placeholder;
 use crate::simulation::failure::{Breach, Law};
 use crate::simulation::process::Process;
-use crate::simulation::watcher::Watcher;
+use crate::simulation::watcher::Node;
 use crate::simulation::world::{FAULT_TIME, World};
 
 pub(crate) struct Operator<'a> {
@@ -39,11 +39,28 @@ impl<'a> Operator<'a> {
         }
     }
 
+    /// Adds a voter, or a learner that is later promoted or removed.
     async fn add(&mut self) -> Result<(), Breach> {
         self.newest.0 += 1;
         let Self { world, newest: id, .. } = *self;
         world.members.lock().insert(id);
         Process::spawn(world, id);
+        if world.one_in(2) {
+            self.insist(&format!("adding learner {id}"), async |node| node.add_learner(id, placeholder(id)).await)
+                .await?;
+            world.report().added_learners += 1;
+            world.outage().await;
+            let members = self.insist("listing the members", async |node| node.members().await).await?;
+            if members.voters.contains_key(&id) || members.incarnation(id).is_none() {
+                return Err(Law::Runs.broken(format_args!("member {id} didn't remain a learner: {members:?}")));
+            }
+            if world.one_in(4) {
+                world.members.lock().remove(&id);
+                world.removed_learners.lock().insert(id);
+                return self.insist(&format!("removing learner {id}"), async |node| node.remove_member(id).await).await;
+            }
+            world.report().promoted_learners += 1;
+        }
         self.insist(&format!("adding member {id}"), async |node| node.add_member(id, placeholder(id)).await).await?;
         world.report().added_members += 1;
         world.report().growths_from_one += u64::from(self.voters.len() == 1);
@@ -72,25 +89,24 @@ impl<'a> Operator<'a> {
     }
 
     /// Repeats a request after the errors that faults explain.
-    async fn insist(
-        &self,
-        what: &str,
-        request: impl AsyncFn(RaftNode<Watcher>) -> Result<(), Error>,
-    ) -> Result<(), Breach> {
+    async fn insist<T>(&self, what: &str, request: impl AsyncFn(Node) -> Result<T, Error>) -> Result<T, Breach> {
         let (world, mut last) = (self.world, "no answer".to_owned());
         let attempts = async {
             loop {
                 world.wait(1..50).await;
                 let Some(node) = world.pick(self.voters.iter()).and_then(|id| world.node(*id)) else { continue };
-                let Err(error) = request(node).await else { return true };
+                let error = match request(node).await {
+                    Ok(value) => return Some(value),
+                    Err(error) => error,
+                };
                 last = format!("{error:?}");
                 if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Stopped | ErrorKind::Failed) {
-                    return false;
+                    return None;
                 }
             }
         };
-        let is_done = timeout_at(world.began + FAULT_TIME + PATIENCE, attempts).await == Ok(true);
-        if is_done { Ok(()) } else { Err(Law::Recovers.broken(format_args!("{what} failed: {last}"))) }
+        let value = timeout_at(world.began + FAULT_TIME + PATIENCE, attempts).await.ok().flatten();
+        value.ok_or_else(|| Law::Recovers.broken(format_args!("{what} failed: {last}")))
     }
 }
 

@@ -5,7 +5,7 @@ use core::pin::{Pin, pin};
 use core::task::Poll;
 use std::sync::{Arc, Weak};
 
-use blockraft_raft::{Error, ErrorKind, MemoryStorage, NodeId, RaftNode};
+use blockraft_raft::{Deduplicated, Error, ErrorKind, MemoryStorage, NodeId, RaftNode};
 use blockraft_transport::{Binding, TransportOpener};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
@@ -71,6 +71,10 @@ impl Process {
                 let now = Instant::now();
                 polls = (now, if polls.0 == now { polls.1 + 1 } else { 0 });
                 assert!(polls.1 < POLLS_MAX, "member {id} is in a loop that never waits");
+                // `RaftNode::snapshot` writes in its caller's task, so the power may also fail between polls.
+                if is_armed && !storage.awaits_power_cut() {
+                    return Poll::Ready(None);
+                }
                 if is_armed && !world.has_faults() {
                     is_armed = false;
                     storage.cut_power_after(None);
@@ -94,7 +98,7 @@ impl Process {
                 }
             };
             match fault {
-                _ if !world.has_faults() => {}
+                _ if !world.has_faults() || is_armed && !storage.awaits_power_cut() => {}
                 Fault::Crash => {
                     world.report().crashes += 1;
                     return Some(());
@@ -127,7 +131,10 @@ impl Process {
     async fn run(&self, watcher: Watcher, life: Weak<Arc<World>>) -> Error {
         let (world, id, remains) = (Arc::clone(&self.world), self.id, Arc::clone(&self.remains));
         let list = member_list(world.members.lock().iter().copied().filter(|other| *other != id).chain([id]));
-        let builder = RaftNode::builder(id, watcher).members(list).config(world.config).in_memory(&self.storage);
+        let builder = RaftNode::builder(id, Deduplicated::new(watcher))
+            .members(list)
+            .config(world.config)
+            .in_memory(&self.storage);
         let builder = builder.transport(move |binding: Binding| async move {
             remains.lock().is_loaded = true;
             let endpoint = world.network.clone().open(binding).await?;
@@ -151,6 +158,7 @@ impl Process {
     fn judge_stop(&self, reason: &Error) {
         let is_expected = match reason.kind() {
             ErrorKind::Removed => !self.world.members.lock().contains(&self.id),
+            ErrorKind::Invalid if self.world.removed_learners.lock().contains(&self.id) => true,
             ErrorKind::DataLost | ErrorKind::Invalid => self.was_wiped,
             _ => false,
         };

@@ -42,6 +42,32 @@ pub struct Report {
     pub removed_leaders: u64,
     /// Members that restarted without their data, and were replaced.
     pub wiped_members: u64,
+    /// Members that joined as learners.
+    pub added_learners: u64,
+    /// Learners that became voters.
+    pub promoted_learners: u64,
+    /// Successful calls of `transfer_leadership` for a member that wasn't the leader.
+    pub leadership_transfers: u64,
+    /// Commands with a request id that were sent to another member after an unknown outcome.
+    pub repeated_requests: u64,
+    /// Repeated requests that had taken effect already, and got their first reply.
+    pub deduplicated_requests: u64,
+    /// Successful calls of `append_entries`.
+    pub multi_command_calls: u64,
+    /// Successful calls of `RaftNode::snapshot`.
+    pub requested_snapshots: u64,
+    /// Snapshots that the simulation made fail.
+    pub failed_snapshots: u64,
+    /// Calls of `compare_replicas` that covered all members of a group of two or more.
+    pub replica_comparisons: u64,
+    /// Snapshots that were written after further commands.
+    pub delayed_snapshots: u64,
+    /// Commits of several commands at once. Zero without a database.
+    pub shared_transactions: u64,
+    /// Times that a database was opened again. Zero without [`with_database`](crate::Simulation::with_database).
+    pub reopened_databases: u64,
+    /// Reopened databases that had uncommitted commands.
+    pub interrupted_transactions: u64,
     /// A hash of the time, the ends and the length of every frame, which the same seeds repeat.
     pub(crate) trace: u64,
 }

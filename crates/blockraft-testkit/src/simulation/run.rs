@@ -9,7 +9,9 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep_until, timeout};
 
 use crate::simulation::clients::{make_requests, read, write};
+use crate::simulation::drills::run_drills;
 use crate::simulation::failure::{Breach, Law};
+use crate::simulation::maintenance::{compare, snapshot, transfer};
 use crate::simulation::model::Model;
 use crate::simulation::nemesis::make_faults;
 use crate::simulation::operator::Operator;
@@ -20,8 +22,16 @@ use crate::simulation::world::{FAULT_TIME, World};
 /// Adds the run to `report`.
 pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Breach> {
     report.seeds += 1;
-    let ((breaches, mut found), (ledger, replies)) = (mpsc::channel(1), Default::default());
-    let judge = Arc::new(Judge { model: Arc::clone(model), ledger, replies, report: Mutex::new(report), breaches });
+    let ((breaches, mut found), (ledger, replies, latest, snapshots)) = (mpsc::channel(1), Default::default());
+    let judge = Arc::new(Judge {
+        model: Arc::clone(model),
+        ledger,
+        replies,
+        latest,
+        snapshots,
+        report: Mutex::new(report),
+        breaches,
+    });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.expect("a runtime without I/O needs no resources").block_on(Tasks::run(|tasks| async move {
         let world = Arc::new(World::new(judge, tasks, seed));
@@ -34,6 +44,7 @@ pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<R
         played.unwrap_or_else(|_| Err(Law::Recovers.broken("a request never ended"))).map_err(|breach| {
             breach.law.broken(format_args!("{}\n  members: {:?}", breach.finding, world.running.lock().values()))
         })?;
+        Law::NeverPanics.catching(|| run_drills(&world.judge, &mut world.fork()))?;
         Ok(world.report().clone())
     }))
 }
@@ -45,6 +56,8 @@ async fn play(world: &Arc<World>) -> Result<(), Breach> {
     Operator::run(world).await?;
     requests.recv().await;
     sleep_until(world.began + FAULT_TIME + REST).await;
+    let last_failure = world.judge.snapshots.lock().last_failure;
+    sleep_until(last_failure.map_or(world.began, |failed| failed + TRANSFER_PAUSE + REST)).await;
     let members = world.members.lock().clone();
     for id in &members {
         let broken = |what: &str| Law::Recovers.broken(format_args!("after the faults, member {id} {what}"));
@@ -56,11 +69,26 @@ async fn play(world: &Arc<World>) -> Result<(), Breach> {
         if !known.voters.keys().eq(&members) || known.members().count() != members.len() {
             return Err(broken(&format!("has {known:?} instead of the voters {members:?}")));
         }
+        if members.last() == Some(id) {
+            snapshot(world, &node).await.map_err(failed)?;
+            let comparison = compare(world, &node).await.map_err(failed)?;
+            if !comparison.all_equal() {
+                return Err(broken(&format!("can't compare all replicas: {comparison:?}")));
+            }
+            let target = world.victim();
+            transfer(world, &node, target).await.map_err(failed)?;
+            if !world.leads(target) {
+                return Err(broken(&format!("transferred leadership to member {target}, which doesn't lead")));
+            }
+        }
     }
     Ok(())
 }
 
 /// The time from the end of the faults until no request may fail.
 const REST: Duration = Duration::from_secs(2);
+
+/// How long a leader waits after it failed to write a snapshot for a peer.
+const TRANSFER_PAUSE: Duration = Duration::from_secs(5);
 
 const RUN_TIME_MAX: Duration = Duration::from_secs(60);

@@ -1,11 +1,16 @@
 use std::collections::HashMap;
 use std::io;
+use std::sync::Arc;
 
-use blockraft_raft::{App, Database, Snapshot, SnapshotReader};
+use blockraft_raft::{App, Database, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
+use blockraft_transport::{Binding, Transport, TransportOpener};
 use rand::Rng;
 use rand::rngs::StdRng;
+use tokio::sync::oneshot;
 
+use crate::hooked::{member_list, placeholder};
 use crate::simulation::Simulation;
+use crate::simulation::database_tests::queue_simulation;
 use crate::simulation::failure::{Breach, Failure, Law};
 use crate::simulation::ledger::Ledger;
 use crate::simulation::model::difference;
@@ -111,7 +116,7 @@ fn flagged(flaw: Flaw, law: Law, words: &str) -> [Failure; 2] {
 fn a_sound_application_breaks_no_law_and_meets_every_situation() {
     let seeds = std::env::var("BLOCKRAFT_TEST_SEEDS").map_or(40, |seeds| seeds.parse().unwrap());
     let halves =
-        [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(|| simulation(None).seeds(half).check()));
+        [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(|| queue_simulation(None).seeds(half).check()));
     let [first, second] = halves.map(|half| format!("{:?}", half.join().unwrap().unwrap()));
     println!("{first}\n{second}");
     assert_eq!(first.split(',').zip(second.split(',')).find(|(one, other)| one == other && one.ends_with(": 0")), None);
@@ -179,6 +184,27 @@ fn the_ledger_notices_each_wrong_history() {
 }
 
 #[test]
+fn the_ledger_notices_a_split_call() {
+    let is_valid = |order: &[usize]| {
+        let mut ledger = Ledger::default();
+        let [_, call @ ..] = [(); 3].map(|()| ledger.submit(Vec::new()));
+        ledger.join(call.into_iter());
+        order.iter().zip(1..).all(|(ticket, count)| ledger.applied(*ticket, count).is_ok())
+            && ledger.read(0, order.len()).is_ok()
+    };
+    assert!(is_valid(&[0]) && is_valid(&[0, 1, 2]) && is_valid(&[1, 2, 0]));
+    assert!(!is_valid(&[1, 0]) && !is_valid(&[0, 2]) && !is_valid(&[0, 1]));
+}
+
+#[test]
+fn a_command_that_is_repeated_without_a_request_id_takes_effect_twice() {
+    let mut simulation = simulation(None);
+    Arc::get_mut(&mut simulation.model).unwrap().omits_request_ids = true;
+    let failure = simulation.check().unwrap_err();
+    assert!(failure.breach.law == Law::Once && failure.breach.finding.contains("repeats command"), "{failure}");
+}
+
+#[test]
 fn long_values_are_shown_around_their_difference() {
     let [found, expected] = ["left", "right"].map(|word| ["ä".repeat(9_000), "ö".repeat(9_000)].join(word));
     let text = difference(&found, &expected).unwrap();
@@ -203,8 +229,26 @@ fn the_simulation_notices_each_mistake_of_a_raft_node() {
     }
 }
 
-/// In this seed, a call of `add_member` times out before a later call succeeds.
-#[test]
-fn a_failed_addition_keeps_a_listed_address() {
-    simulation(None).seeds([918]).check().unwrap();
+/// Hands a member's transport to the test.
+struct Exposed(oneshot::Sender<Arc<dyn Transport>>);
+
+impl TransportOpener for Exposed {
+    async fn open(self, binding: Binding) -> io::Result<Arc<dyn Transport>> {
+        Network::new().open(binding).await.inspect(|transport| self.0.send(Arc::clone(transport)).unwrap())
+    }
+}
+
+/// Only rare seeds let a call of `add_member` time out before another member's call succeeds.
+#[tokio::test(start_paused = true)]
+async fn a_failed_addition_keeps_a_listed_address() {
+    let (storage, [first, second]) = (MemoryStorage::new(), [1, 2].map(NodeId));
+    let builder = || RaftNode::builder(first, Cache::default()).members(member_list([first])).in_memory(&storage);
+    let node = builder().transport(Network::new()).start().await.unwrap();
+    node.members().await.unwrap();
+    node.shutdown().await;
+
+    let (sender, opened) = oneshot::channel();
+    let node = builder().members(member_list([second])).transport(Exposed(sender)).start().await.unwrap();
+    node.add_member(second, placeholder(second)).await.unwrap_err();
+    assert!(opened.await.unwrap().peers().iter().any(|peer| peer.node == second && peer.address.is_some()));
 }

@@ -1,16 +1,21 @@
 //! Wraps a member's application, and compares it with a twin that never restores.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::sync::Arc;
 
-use blockraft_raft::{App, Database, NodeId, Snapshot, SnapshotReader};
+use blockraft_raft::{App, Database, Deduplicated, NodeId, RaftNode, RequestTable, Snapshot, SnapshotReader};
 use parking_lot::Mutex;
+use rand::rngs::StdRng;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use crate::simulation::failure::{Breach, Law};
 use crate::simulation::ledger::Ledger;
-use crate::simulation::model::{Model, Replica, Reply};
+use crate::simulation::model::{Instance, Model, Reply, write_snapshot};
 use crate::simulation::report::Report;
+
+pub(crate) type Node = RaftNode<Deduplicated<Watcher>>;
 
 /// What the watchers and clients of a run share.
 pub(crate) struct Judge {
@@ -18,6 +23,9 @@ pub(crate) struct Judge {
     pub(crate) ledger: Mutex<Ledger>,
     /// The first reply to each command, in their order.
     pub(crate) replies: Mutex<Vec<Reply>>,
+    /// The state that the command generator sees.
+    pub(crate) latest: Mutex<Option<Instance>>,
+    pub(crate) snapshots: Mutex<Snapshots>,
     pub(crate) report: Mutex<Report>,
     pub(crate) breaches: mpsc::Sender<Breach>,
 }
@@ -36,32 +44,66 @@ impl Judge {
         Law::NeverPanics.catching(work).map_err(|breach| self.fail(breach)).ok()
     }
 
+    /// Generates a command for the newest state of any member. Returns its ticket and its version.
+    pub(crate) fn generate(&self, chance: &mut StdRng) -> Result<(usize, u32), Breach> {
+        let (mut slot, count) = (self.latest.lock(), self.replies.lock().len());
+        let latest = slot.take().map_or_else(|| self.model.create(), Ok)?;
+        let latest = slot.insert(latest);
+        (latest.committed + 1..=count).try_for_each(|count| self.step(latest, count, Law::Deterministic))?;
+        let (command, version) = (self.model.command)(chance, &*latest.app)?;
+        Ok((self.ledger.lock().submit(command), version))
+    }
+
+    pub(crate) fn step(&self, replica: &mut Instance, count: usize, law: Law) -> Result<(), Breach> {
+        self.apply(replica, count, law)?;
+        replica.commit(count)
+    }
+
     /// Applies the command `count`. Another reply than the first breaks `law`.
-    fn step(&self, replica: &mut dyn Replica, count: usize, law: Law) -> Result<(), Breach> {
-        let reply = replica.execute(&self.ledger.lock().command(count))?;
+    pub(crate) fn apply(&self, replica: &mut Instance, count: usize, law: Law) -> Result<(), Breach> {
+        let reply = replica.app.execute(&self.ledger.lock().command(count))?;
         let mut replies = self.replies.lock();
         match replies.get(count - 1).map(|first| (self.model.compare_replies)(&*reply, &**first)) {
             Some(Some(both)) => return Err(law.broken(format_args!("the replies to command {count} differ{both}"))),
             Some(None) => {}
             None => replies.push(reply),
         }
-        replica.commit(count)
+        Ok(())
     }
 
-    fn replay(&self, count: usize) -> Result<Box<dyn Replica>, Breach> {
-        let mut replica = (self.model.new_replica)();
-        (1..=count).try_for_each(|count| self.step(&mut *replica, count, Law::Deterministic))?;
+    fn replay(&self, count: usize) -> Result<Instance, Breach> {
+        let mut replica = self.model.create()?;
+        (1..=count).try_for_each(|count| self.step(&mut replica, count, Law::Deterministic))?;
         Ok(replica)
     }
 }
 
+#[derive(Default)]
+pub(crate) struct Snapshots {
+    /// The application's snapshots by count. A member's snapshot holds only the count, so that the order of a hash map
+    /// affects neither `compare_replicas` nor the run.
+    bytes: BTreeMap<usize, Vec<u8>>,
+    pub(crate) are_failing: bool,
+    pub(crate) last_failure: Option<Instant>,
+}
+
+/// The content of a watcher's database.
+#[derive(Clone, Default)]
+pub(crate) struct Stored {
+    count: usize,
+    position: Option<Vec<u8>>,
+    requests: Requests,
+}
+
+type Requests = Arc<BTreeMap<u64, Vec<u8>>>;
+
 /// What outlasts a member's process, beside its storage.
 #[derive(Default)]
 pub(crate) struct Remains {
-    /// Whether the watcher acts as a database, whose content is a count and a position.
+    /// Whether the watcher acts as a database.
     pub(crate) is_database: bool,
-    pub(crate) committed: (usize, Option<Vec<u8>>),
-    pub(crate) synced: (usize, Option<Vec<u8>>),
+    pub(crate) committed: Stored,
+    pub(crate) synced: Stored,
     /// Whether the process has loaded its stored state.
     pub(crate) is_loaded: bool,
     highest_count: usize,
@@ -71,8 +113,9 @@ pub(crate) struct Watcher {
     node: NodeId,
     judge: Arc<Judge>,
     remains: Arc<Mutex<Remains>>,
-    replica: Box<dyn Replica>,
-    twin: Box<dyn Replica>,
+    replica: Instance,
+    twin: Instance,
+    requests: Requests,
     /// The law that a difference breaks.
     suspect: Law,
     pub(crate) count: usize,
@@ -81,16 +124,16 @@ pub(crate) struct Watcher {
 impl Watcher {
     pub(crate) fn new(node: NodeId, judge: Arc<Judge>, remains: Arc<Mutex<Remains>>) -> Result<Self, Breach> {
         remains.lock().is_loaded = false;
-        let count = remains.lock().committed.0;
+        let Stored { count, requests, .. } = remains.lock().committed.clone();
         let (replica, twin) = (judge.replay(count)?, judge.replay(count)?);
-        Ok(Self { node, judge, remains, replica, twin, suspect: Law::Deterministic, count })
+        Ok(Self { node, judge, remains, replica, twin, requests, suspect: Law::Deterministic, count })
     }
 
     /// Makes a change, and compares the states. Snapshots get the blame only if replays agree with each other.
     fn change(&mut self, what: &str, change: impl FnOnce(&mut Self) -> Result<(), Breach>) {
         Arc::clone(&self.judge).check(|| {
-            let Err(mut breach) = change(self).and_then(|()| self.compare(&*self.replica, what)) else { return Ok(()) };
-            let differs = |_| self.judge.replay(self.count).and_then(|replay| self.compare(&*replay, what)).is_err();
+            let Err(mut breach) = change(self).and_then(|()| self.compare(&self.replica, what)) else { return Ok(()) };
+            let differs = |_| self.judge.replay(self.count).and_then(|replay| self.compare(&replay, what)).is_err();
             if breach.law == Law::Restores && (0..REPLAYS).any(differs) {
                 breach.law = Law::Deterministic;
             }
@@ -100,8 +143,8 @@ impl Watcher {
         remains.highest_count = remains.highest_count.max(self.count);
     }
 
-    fn compare(&self, replica: &dyn Replica, what: &str) -> Result<(), Breach> {
-        let Some(both) = (self.judge.model.compare_states)(replica, &*self.twin) else { return Ok(()) };
+    fn compare(&self, replica: &Instance, what: &str) -> Result<(), Breach> {
+        let Some(both) = (self.judge.model.compare_states)(&*replica.app, &*self.twin.app) else { return Ok(()) };
         let Self { node, count, suspect, .. } = self;
         Err(suspect.broken(format_args!(
             "after {what} {count}, member {node} differs from a copy that applied the same commands{both}"
@@ -120,37 +163,44 @@ impl Watcher {
 }
 
 impl App for Watcher {
-    /// A ticket of the ledger.
-    type Command = usize;
+    /// A ticket of the ledger, and the version of its command.
+    type Command = (usize, u32);
     /// The count after the command.
     type Reply = usize;
 
-    fn apply(&mut self, ticket: usize) -> usize {
+    fn apply(&mut self, (ticket, _): (usize, u32)) -> usize {
         self.count += 1;
         self.change("command", |Self { judge, replica, twin, suspect, count, .. }| {
             judge.ledger.lock().applied(ticket, *count)?;
-            judge.step(&mut **twin, *count, Law::Deterministic)?;
-            judge.step(&mut **replica, *count, *suspect)
+            judge.step(twin, *count, Law::Deterministic)?;
+            judge.step(replica, *count, *suspect)
         });
         self.count
     }
 
     fn snapshot(&self) -> Snapshot {
-        let mut bytes = self.count.to_le_bytes().to_vec();
-        let failed = |error| Law::Restores.broken(format_args!("writing a snapshot failed: {error}"));
-        self.judge.check(|| self.replica.freeze().write_to(&mut bytes).map_err(failed));
-        Snapshot::of_bytes(move |out| out.write_all(&bytes))
+        let (judge, count) = (Arc::clone(&self.judge), self.count);
+        let bytes = judge.check(|| write_snapshot(self.replica.app.freeze())).unwrap_or_default();
+        judge.snapshots.lock().bytes.insert(count, bytes);
+        Snapshot::of_bytes(move |out| {
+            let mut snapshots = judge.snapshots.lock();
+            if !snapshots.are_failing {
+                return out.write_all(&count.to_le_bytes());
+            }
+            snapshots.last_failure = Some(Instant::now());
+            judge.report.lock().failed_snapshots += 1;
+            out.flush().and(Err(io::ErrorKind::StorageFull.into()))
+        })
     }
 
     fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
-        let (mut count, mut bytes) = ([0; size_of::<usize>()], Vec::new());
+        let mut count = [0; size_of::<usize>()];
         snapshot.read_exact(&mut count)?;
-        snapshot.read_to_end(&mut bytes)?;
         (self.count, self.suspect) = (usize::from_le_bytes(count), Law::Restores);
         self.count_restore();
         self.change("restoring the snapshot of command", |Self { judge, replica, twin, count, .. }| {
             *twin = judge.replay(*count)?;
-            replica.replace(&bytes)?;
+            replica.app.replace(&judge.snapshots.lock().bytes[count])?;
             replica.commit(*count)
         });
         Ok(())
@@ -160,21 +210,49 @@ impl App for Watcher {
         let is_database = self.remains.lock().is_database;
         if is_database { Some(self) } else { None }
     }
+
+    fn app_version(&self) -> u32 {
+        self.replica.app.version()
+    }
+
+    fn command_version((_, version): &(usize, u32)) -> u32 {
+        *version
+    }
 }
 
 impl Database for Watcher {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
-        Ok(self.remains.lock().committed.1.clone())
+        Ok(self.remains.lock().committed.position.clone())
     }
 
     fn commit(&mut self, position: &[u8]) -> io::Result<()> {
-        self.remains.lock().committed = (self.count, Some(position.to_vec()));
+        self.remains.lock().committed =
+            Stored { count: self.count, position: Some(position.to_vec()), requests: Arc::clone(&self.requests) };
         Ok(())
     }
 
     fn sync(&mut self) -> io::Result<()> {
         let Remains { committed, synced, .. } = &mut *self.remains.lock();
         synced.clone_from(committed);
+        Ok(())
+    }
+
+    fn request_table(&mut self) -> Option<&mut dyn RequestTable> {
+        Some(self)
+    }
+}
+
+impl RequestTable for Watcher {
+    fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>> {
+        Ok(Vec::from_iter(BTreeMap::clone(&self.requests)))
+    }
+
+    fn store(&mut self, key: u64, record: Option<&[u8]>) -> io::Result<()> {
+        let requests = Arc::make_mut(&mut self.requests);
+        match record {
+            Some(record) => requests.insert(key, record.to_vec()),
+            None => requests.remove(&key),
+        };
         Ok(())
     }
 }

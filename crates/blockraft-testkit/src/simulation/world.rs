@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_raft::{Network, NodeId, RaftConfig, RaftNode, Tasks};
+use blockraft_raft::{Network, NodeId, RaftConfig, Tasks};
 use blockraft_transport::Faults;
 use parking_lot::{Mutex, MutexGuard};
 use rand::rngs::StdRng;
@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep};
 
 use crate::simulation::report::Report;
-use crate::simulation::watcher::{Judge, Watcher};
+use crate::simulation::watcher::{Judge, Node};
 
 pub(crate) struct World {
     pub(crate) judge: Arc<Judge>,
@@ -27,7 +27,9 @@ pub(crate) struct World {
     pub(crate) began: Instant,
     /// The members that the operator wants. Only others may stop by themselves.
     pub(crate) members: Mutex<BTreeSet<NodeId>>,
-    pub(crate) running: Mutex<BTreeMap<NodeId, RaftNode<Watcher>>>,
+    /// Such a learner may never have heard of its admission, and then finds its id used up.
+    pub(crate) removed_learners: Mutex<BTreeSet<NodeId>>,
+    pub(crate) running: Mutex<BTreeMap<NodeId, Node>>,
     /// Removing a sender ends its process for ever.
     pub(crate) processes: Mutex<BTreeMap<NodeId, mpsc::Sender<Fault>>>,
     chance: Mutex<StdRng>,
@@ -58,7 +60,7 @@ impl World {
             bulks_lost_per_mille: rate(100),
         };
         let (delay, began) = (0..chance.random_range(2..20), Instant::now());
-        let (network, members, running, processes) = Default::default();
+        let (network, members, removed_learners, running, processes) = Default::default();
         Self {
             judge,
             tasks,
@@ -68,6 +70,7 @@ impl World {
             delay,
             began,
             members,
+            removed_learners,
             running,
             processes,
             chance: Mutex::new(chance),
@@ -108,8 +111,13 @@ impl World {
         all.nth(self.draw(0..all.len().max(1) as u64) as usize)
     }
 
-    pub(crate) fn node(&self, id: NodeId) -> Option<RaftNode<Watcher>> {
+    pub(crate) fn node(&self, id: NodeId) -> Option<Node> {
         self.running.lock().get(&id).cloned()
+    }
+
+    pub(crate) fn any_node_but(&self, excluded: Option<NodeId>) -> Option<(NodeId, Node)> {
+        let ids = Vec::from_iter(self.running.lock().keys().copied().filter(|id| Some(*id) != excluded));
+        self.pick(ids.into_iter()).and_then(|id| Some((id, self.node(id)?)))
     }
 
     pub(crate) fn leads(&self, id: NodeId) -> bool {

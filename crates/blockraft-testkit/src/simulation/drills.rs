@@ -1,0 +1,148 @@
+//! Replays a run's commands to check transactions, restarts and frozen snapshots.
+//!
+//! Each copy of the application is treated differently from the previous copy in one respect only, so the first copy
+//! that goes wrong identifies the cause.
+
+use core::ops::RangeInclusive;
+use std::sync::mpsc::{self, RecvTimeoutError};
+
+use rand::Rng;
+use rand::rngs::StdRng;
+
+use crate::simulation::failure::{Breach, Law};
+use crate::simulation::model::{Instance, write_snapshot};
+use crate::simulation::watcher::Judge;
+
+pub(crate) fn run_drills(judge: &Judge, chance: &mut StdRng) -> Result<(), Breach> {
+    let (model, total) = (&judge.model, judge.replies.lock().len());
+    let mut drills = Drills { judge, reference: model.create()?, count: 0 };
+    let mut batched = model.create()?;
+    let mut restarted = Vec::new();
+    if model.can_reopen {
+        restarted = vec![(model.create()?, Law::Loads), (model.create()?, Law::Atomic)];
+    }
+    // A group's first entry holds no command.
+    batched.commit_nothing()?;
+    while drills.count < total {
+        let batch = drills.count + 1..=total.min(drills.count + chance.random_range(1..=BATCH_MAX));
+        let [freezes, syncs, restarts] = [(); 3].map(|()| drills.count == 0 || chance.random_ratio(1, 8));
+        if freezes {
+            drills.advance_during_snapshot(batch.clone(), &batched)?;
+        } else {
+            drills.advance(batch.clone())?;
+        }
+        let what = format!("with commands {} to {} in one transaction", batch.start(), batch.end());
+        let law = if batched.has_database() { Law::SeesOwnWrites } else { Law::Deterministic };
+        law.blamed(&what, || drills.catch_up(&mut batched))?;
+        judge.report.lock().shared_transactions += u64::from(batched.has_database() && batch.start() < batch.end());
+        if syncs {
+            batched.commit_nothing()?;
+            batched.sync()?;
+        }
+        for (mut copy, law) in core::mem::take(&mut restarted) {
+            law.blamed("some commands after a restart", || drills.catch_up(&mut copy))?;
+            if syncs {
+                copy.sync()?;
+            }
+            if restarts {
+                let uncommitted = if law == Law::Atomic { BATCH_MAX.min(total - drills.count) } else { 0 };
+                copy = drills.restart(copy, uncommitted, law)?;
+            }
+            restarted.push((copy, law));
+        }
+    }
+    if model.can_reopen { drills.restart_around_restore() } else { Ok(()) }
+}
+
+struct Drills<'a> {
+    judge: &'a Judge,
+    /// Commits after every command, and never restores or restarts.
+    reference: Instance,
+    /// The commands that `reference` has applied.
+    count: usize,
+}
+
+impl Drills<'_> {
+    fn advance(&mut self, mut batch: RangeInclusive<usize>) -> Result<(), Breach> {
+        self.count = *batch.end();
+        batch.try_for_each(|count| self.judge.step(&mut self.reference, count, Law::Deterministic))
+    }
+
+    /// Takes a snapshot before `batch`, and writes it afterwards. `before` has the state that it must contain.
+    fn advance_during_snapshot(&mut self, batch: RangeInclusive<usize>, before: &Instance) -> Result<(), Breach> {
+        let what = format!("with a snapshot taken after command {} and written after {}", self.count, batch.end());
+        let (snapshot, timeout) = (self.reference.app.freeze(), &self.judge.model.blocked_timeout);
+        // A snapshot may freeze the state with a lock. `apply` then blocks until another thread has written it.
+        let written = std::thread::scope(|scope| {
+            let (applying, applied) = mpsc::channel::<()>();
+            let writer = scope.spawn(move || {
+                let mut timeout = timeout.lock();
+                if applied.recv_timeout(*timeout) == Err(RecvTimeoutError::Timeout) {
+                    *timeout /= 2;
+                }
+                Law::Frozen.catching(|| write_snapshot(snapshot))
+            });
+            self.advance(batch)?;
+            drop(applying);
+            Ok(writer.join().expect("the writer catches panics"))
+        })?;
+        self.judge.report.lock().delayed_snapshots += 1;
+        let check = |bytes: Vec<u8>| {
+            let mut copy = self.judge.model.create()?;
+            copy.app.replace(&bytes)?;
+            copy.commit(before.committed)?;
+            self.compare(&copy, before)
+        };
+        Law::Frozen.blamed(&what, || check(written?)).or_else(|breach| {
+            Law::Restores.blamed("after restoring a snapshot", || check(write_snapshot(before.app.freeze())?))?;
+            Err(breach)
+        })
+    }
+
+    /// Applies the commands that `copy` lacks in one transaction.
+    fn catch_up(&self, copy: &mut Instance) -> Result<(), Breach> {
+        if copy.committed < self.count {
+            self.apply(copy, self.count)?;
+            copy.commit(self.count)?;
+        }
+        self.compare(copy, &self.reference)
+    }
+
+    fn apply(&self, copy: &mut Instance, last: usize) -> Result<(), Breach> {
+        (copy.committed + 1..=last).try_for_each(|count| self.judge.apply(copy, count, Law::Deterministic))
+    }
+
+    fn restart(&self, mut copy: Instance, uncommitted: usize, law: Law) -> Result<Instance, Breach> {
+        let what = format!("after a restart with {} committed and {uncommitted} uncommitted commands", self.count);
+        // Wrong replies are left to the copies that commit these commands, which can name the cause.
+        let _checked_later = law.catching(|| self.apply(&mut copy, self.count + uncommitted));
+        let mut copy = law.blamed(&what, || Ok(copy.reopen()))?;
+        copy.resume()?;
+        law.blamed(&what, || self.catch_up(&mut copy))?;
+        let mut report = self.judge.report.lock();
+        report.reopened_databases += 1;
+        report.interrupted_transactions += u64::from(uncommitted > 0);
+        Ok(copy)
+    }
+
+    /// Installs a snapshot like a member that crashes before the commit, and again after the sync.
+    fn restart_around_restore(&self) -> Result<(), Breach> {
+        Law::StoresRestored.blamed("after restoring a snapshot", || {
+            let (mut copy, bytes) = (self.judge.model.create()?, write_snapshot(self.reference.app.freeze())?);
+            copy.app.replace(&bytes)?;
+            copy = copy.reopen();
+            copy.app.replace(&bytes)?;
+            copy.commit(self.count)?;
+            copy.sync()?;
+            self.restart(copy, 0, Law::StoresRestored).map(drop)
+        })
+    }
+
+    fn compare(&self, found: &Instance, expected: &Instance) -> Result<(), Breach> {
+        let both = (self.judge.model.compare_states)(&*found.app, &*expected.app);
+        both.map_or(Ok(()), |both| Err(Law::Deterministic.broken(format_args!("the state is wrong{both}"))))
+    }
+}
+
+/// Commands in one transaction.
+const BATCH_MAX: usize = 8;

@@ -1,0 +1,37 @@
+//! Transfers leadership, takes snapshots and compares replicas, at any time and at any member.
+
+use blockraft_raft::{Agreement, Comparison, Error, NodeId};
+
+use crate::simulation::failure::Law;
+use crate::simulation::watcher::Node;
+use crate::simulation::world::World;
+
+pub(crate) async fn maintain(world: &World, node: &Node) -> Result<(), Error> {
+    match world.draw(0..3) {
+        0 => transfer(world, node, world.victim()).await,
+        1 => snapshot(world, node).await,
+        _ => compare(world, node).await.map(drop),
+    }
+}
+
+pub(crate) async fn transfer(world: &World, node: &Node, target: NodeId) -> Result<(), Error> {
+    let was_leader = world.leads(target);
+    node.transfer_leadership(target).await?;
+    world.report().leadership_transfers += u64::from(!was_leader);
+    Ok(())
+}
+
+pub(crate) async fn snapshot(world: &World, node: &Node) -> Result<(), Error> {
+    node.snapshot().await?;
+    world.report().requested_snapshots += 1;
+    Ok(())
+}
+
+pub(crate) async fn compare(world: &World, node: &Node) -> Result<Comparison, Error> {
+    let comparison = node.compare_replicas().await?;
+    if !comparison.members.values().all(|member| matches!(member, Agreement::Equal | Agreement::Unknown(_))) {
+        world.judge.fail(Law::SameOrder.broken(format_args!("`compare_replicas` found a difference: {comparison:?}")));
+    }
+    world.report().replica_comparisons += u64::from(comparison.all_equal() && comparison.members.len() > 1);
+    Ok(comparison)
+}
