@@ -1,6 +1,7 @@
 //! Uses the repository as strangers do, through a git URL: installs the program, and builds programs on single crates.
 
 mod builds;
+mod guide;
 mod readme;
 
 use std::fs;
@@ -55,6 +56,13 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     process::run(builds.cargo("build").current_dir(folder).args(["--offline", "--config"]).arg(&config), LIMIT)?;
     println!("Built the example key_value in {} s.", started.elapsed().as_secs());
 
+    let started = Instant::now();
+    let program = guide::program(&git(["show", "HEAD:docs/rust/state-machine.md"])?, &url)?;
+    let folder = write_package(workspace, scratch.path(), "guide", &program)?;
+    process::run(&mut guide::build(&folder), LIMIT)?;
+    check_absent(&folder, guide::WITHOUT, "the guide's program")?;
+    println!("Built the guide's program from scratch, without C++ or libclang, in {} s.", started.elapsed().as_secs());
+
     for dependent in DEPENDENTS {
         let started = Instant::now();
         dependent.check(workspace, &url, scratch.path(), &builds)?;
@@ -79,12 +87,16 @@ impl Dependent {
         let mut check = builds.cargo("check");
         check.current_dir(&folder).arg("--offline");
         process::run(check.env_remove("ROCKSDB_LIB_DIR").env_remove("ROCKSDB_STATIC"), LIMIT)?;
-        let needed = fs::read_to_string(folder.join("Cargo.lock")).context("cargo left no Cargo.lock")?;
-        if let Some(heavy) = first_in(&needed, without) {
-            bail!("a program that depends on {on} alone needs {heavy}");
-        }
-        Ok(())
+        check_absent(&folder, without, &format!("a program that depends on {on} alone"))
     }
+}
+
+fn check_absent(folder: &Path, packages: &[&str], program: &str) -> Result<()> {
+    let needed = fs::read_to_string(folder.join("Cargo.lock")).context("cargo left no Cargo.lock")?;
+    if let Some(heavy) = first_in(&needed, packages) {
+        bail!("{program} needs {heavy}");
+    }
+    Ok(())
 }
 
 /// Writes a package outside of the workspace, and returns its folder.

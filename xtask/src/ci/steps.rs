@@ -137,8 +137,11 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "dependents",
-        about: "from a git URL, the program installs, the README's example runs, key_value, core and client build",
-        when: When::Rotating { percent: 20, paths: &["Cargo.", "README.md", "/examples/", "ci/dependents"] },
+        about: "from a git URL, the program installs, the README's example runs, and the guide builds without C++",
+        when: When::Rotating {
+            percent: 20,
+            paths: &["Cargo.", "README.md", "state-machine.md", "/examples/", "ci/dependents"],
+        },
         run: dependents::check,
     },
     Step {

@@ -31,9 +31,9 @@ impl Example {
     }
 }
 
-fn first_block<'a>(text: &'a str, language: &str) -> Result<&'a str> {
+pub(crate) fn first_block<'a>(text: &'a str, language: &str) -> Result<&'a str> {
     let find = || Some(text.split_once(&format!("```{language}"))?.1.split_once('\n')?.1.split_once("```")?.0);
-    find().with_context(|| format!("the README has no `{language}` block"))
+    find().with_context(|| format!("the page has no `{language}` block"))
 }
 
 /// Runs `program` in the new `folder`, beside `photos`, and expects an equal folder `photos-again`.
