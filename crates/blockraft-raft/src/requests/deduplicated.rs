@@ -1,0 +1,171 @@
+//! An application wrapper that executes each request id once.
+
+use core::fmt;
+use core::ops::Deref;
+use std::collections::BTreeSet;
+use std::io::{self, BufRead, BufReader, Read};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::app::{App, Database, RequestTable};
+use crate::requests::history::{History, Record};
+use crate::requests::request::{Request, RequestError};
+use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, write_item};
+
+/// Wraps an [`App`], so that a [`Request`] that a client repeats takes effect once and gets the first reply.
+///
+/// The last 100,000 ids and up to 32 MiB of their replies are part of the replicated state, so a retry may go to any
+/// member, also after a restart. An application with a [`Database`] must provide [`Database::request_table`].
+///
+/// The wrapper changes the encoding of commands. To add it to an existing group, bootstrap a new group from a backup.
+#[doc(alias = "Session", alias = "IdempotencyKey", alias = "ExactlyOnce")]
+pub struct Deduplicated<A> {
+    app: A,
+    history: History,
+    /// The keys of the request table that the next commit must write or delete.
+    unsaved: BTreeSet<u64>,
+}
+
+impl<A> Deduplicated<A> {
+    /// Wraps `app`.
+    pub fn new(app: A) -> Self {
+        Self { app, history: History::default(), unsaved: BTreeSet::new() }
+    }
+
+    /// The application, which is also available through [`Deref`].
+    pub const fn inner(&self) -> &A {
+        &self.app
+    }
+
+    /// The number of requests with an id executed so far, for [`Request::since`]. A stale read is enough.
+    pub fn request_mark(&self) -> u64 {
+        self.history.next()
+    }
+}
+
+impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
+    type Command = Request<A::Command>;
+    type Reply = Result<A::Reply, RequestError>;
+
+    fn apply(&mut self, Request { key, command, .. }: Self::Command) -> Self::Reply {
+        let Some(key) = key else { return Ok(self.app.apply(command)) };
+        if let Some(first) = self.history.find(&key)? {
+            return first.reply.as_ref().and_then(|bytes| decode(bytes).ok()).ok_or(RequestError::ReplyDropped);
+        }
+        let reply = self.app.apply(command);
+        let (record, has_database) = (Record::new(key, encode(&reply).ok()), self.app.database().is_some());
+        self.history.push(record, |number| self.unsaved.extend(has_database.then_some(number)));
+        Ok(reply)
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        let (first, records, inner) = (self.history.first, self.history.records.clone(), self.app.snapshot());
+        Snapshot::of_bytes(move |out| {
+            out.write_all(MAGIC)?;
+            write_item(out, &(VERSION, first, records.len()))?;
+            records.into_iter().try_for_each(|record| write_item(out, record.as_ref()))?;
+            inner.write_to(out)
+        })
+    }
+
+    /// Also accepts a snapshot of the unwrapped application.
+    fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        let mut start = Vec::new();
+        snapshot.by_ref().take(MAGIC.len() as u64).read_to_end(&mut start)?;
+        self.history = History::default();
+        if start == MAGIC {
+            start.clear();
+            let (VERSION, first, count) = snapshot.item::<(u8, u64, usize)>()? else { return Err(newer()) };
+            self.history = History::starting_at(first);
+            (0..count).try_for_each(|_| snapshot.item().map(|record| self.history.push(record, drop)))?;
+        }
+        let mut rest = BufReader::new(start.as_slice().chain(snapshot));
+        self.app.restore(SnapshotReader::new(&mut rest))?;
+        if !rest.fill_buf()?.is_empty() {
+            return Err(io::Error::other("`App::restore` must read all that `App::snapshot` wrote"));
+        }
+        if self.app.database().is_some() {
+            let old = table(&mut self.app)?.load()?.into_iter().map(|(key, _)| key);
+            self.unsaved = old.chain(self.history.first..self.history.next()).collect();
+        }
+        Ok(())
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        if self.app.database().is_some() { Some(self) } else { None }
+    }
+
+    fn app_version(&self) -> u32 {
+        self.app.app_version()
+    }
+
+    fn command_version(request: &Self::Command) -> u32 {
+        A::command_version(&request.command)
+    }
+}
+
+/// The stored position names the keys that the request table must have, so a start detects lost records.
+impl<A: App> Database for Deduplicated<A> {
+    /// Also loads the request table.
+    fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let (mut rows, stored) = (table(&mut self.app)?.load()?, database(&mut self.app)?.position()?);
+        let header = stored.as_deref().and_then(|bytes| bytes.strip_prefix(MAGIC)).map(decode).transpose()?;
+        let (VERSION, first, next, position) = header.unwrap_or((VERSION, 0, 0, stored)) else { return Err(newer()) };
+        rows.sort_unstable_by_key(|(key, _)| *key);
+        if !rows.iter().map(|(key, _)| *key).eq(first..next) {
+            return Err(io::Error::other(
+                "the request table doesn't match the position: `RequestTable::store` must write and delete in the \
+                 transaction of `Database::commit`; fix it and replace this member",
+            ));
+        }
+        self.history = History::starting_at(first);
+        rows.into_iter().try_for_each(|(_, bytes)| decode(&bytes).map(|record| self.history.push(record, drop)))?;
+        Ok(position)
+    }
+
+    fn commit(&mut self, position: &[u8]) -> io::Result<()> {
+        let table = table(&mut self.app)?;
+        for key in core::mem::take(&mut self.unsaved) {
+            table.store(key, self.history.get(key).map(encode).transpose()?.as_deref())?;
+        }
+        let position = encode(&(MAGIC, VERSION, self.history.first, self.history.next(), Some(position)))?;
+        database(&mut self.app)?.commit(&position)
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        database(&mut self.app)?.sync()
+    }
+}
+
+impl<A> Deref for Deduplicated<A> {
+    type Target = A;
+
+    fn deref(&self) -> &A {
+        &self.app
+    }
+}
+
+impl<A: fmt::Debug> fmt::Debug for Deduplicated<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Deduplicated").field("app", &self.app).finish_non_exhaustive()
+    }
+}
+
+fn database(app: &mut impl App) -> io::Result<&mut dyn Database> {
+    app.database().ok_or_else(|| io::Error::other("the application has no database"))
+}
+
+fn table(app: &mut impl App) -> io::Result<&mut dyn RequestTable> {
+    let missing = || io::Error::other("`Deduplicated` can't store request ids: implement `Database::request_table`");
+    database(app)?.request_table().ok_or_else(missing)
+}
+
+fn newer() -> io::Error {
+    io::Error::other("a newer release stored the request ids: upgrade this member")
+}
+
+/// Distinguishes the wrapper's snapshots and positions from those of the unwrapped application. It is framed as an
+/// item, so that `compare_replicas` still finds the application's items and ignores their order.
+const MAGIC: &[u8; 16] = b"\x0c\0\0\0\xffblkraft-ids";
+const VERSION: u8 = 1;
