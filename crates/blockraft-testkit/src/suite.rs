@@ -66,7 +66,7 @@ pub fn block_on(check: impl Future<Output = ()>) {
 }
 
 pub async fn a_group_forms_and_carries_the_largest_command(fixture: Arc<dyn Fixture>) {
-    // Heartbeats wait behind the command.
+    // All members share one thread, which copies and hashes the command in an unoptimised build.
     let mut cluster = Cluster::form(fixture, 3, config(Duration::from_secs(1))).await;
     let [_, follower, _] = cluster.leader_first().await;
     // The length of the text takes four bytes.

@@ -46,7 +46,7 @@ async fn a_transport_that_refuses_transfers_fails() {
 #[tokio::test(start_paused = true)]
 #[should_panic(expected = "a command of 4194236 bytes failed")]
 async fn a_transport_that_loses_large_frames_fails() {
-    let fixture = in_process(|_, inner| Arc::new(Hooked(Narrow { inner, bytes_max: 4_000_000 })));
+    let fixture = in_process(|_, inner| Arc::new(Hooked(Narrow { inner, bytes_max: 16_000 })));
     suite::a_group_forms_and_carries_the_largest_command(Arc::new(fixture)).await;
 }
 
