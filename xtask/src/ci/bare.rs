@@ -88,8 +88,10 @@ fn heavy(tree: &str) -> Vec<&str> {
         .collect()
 }
 
-const BUDGETS: [Budget; 2] = [
+const BUDGETS: [Budget; 4] = [
     Budget { name: "blockraft-raft", packages_max: 60, banned: &["cc", "cid"] },
+    Budget { name: "blockraft-log-redb", packages_max: usize::MAX, banned: &["cc", "cid"] },
+    Budget { name: "blockraft-raft-blocks", packages_max: usize::MAX, banned: &["librocksdb-sys"] },
     Budget { name: "blockraft-testkit", packages_max: usize::MAX, banned: &["librocksdb-sys", "cid"] },
 ];
 

@@ -1,0 +1,35 @@
+//! The commands, and their encoding in the log and in snapshots.
+
+use blockraft_blocks::{Block, Multihash};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// A change of the replicated blocks. The reply is `true` if the command added or removed a block.
+///
+/// Its serde form is meant for binary formats that lend their bytes, such as the log's postcard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Command {
+    /// Stores a block on every member, each of which verifies its hash. It also repairs damaged copies.
+    Put(#[serde(serialize_with = "write_block", deserialize_with = "read_block")] Block),
+    /// Deletes a replicated block on every member.
+    Delete(Multihash),
+}
+
+fn write_block<S: Serializer>(block: &Block, serializer: S) -> Result<S::Ok, S::Error> {
+    (block.multihash(), Raw(block.bytes())).serialize(serializer)
+}
+
+fn read_block<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Block, D::Error> {
+    let (multihash, bytes) = <(Multihash, &[u8])>::deserialize(deserializer)?;
+    Block::verify(multihash, bytes.to_vec()).map_err(D::Error::custom)
+}
+
+/// serde would write a plain slice one byte at a time.
+struct Raw<'a>(&'a [u8]);
+
+impl Serialize for Raw<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(self.0)
+    }
+}
