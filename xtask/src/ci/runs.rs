@@ -25,6 +25,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         "--bin=blockraft-load",
         "--bin=blockraft-sim",
         "--example=check_bucket",
+        "--example=fault_test",
         "--example=key_value",
         "--example=own_transport",
     ];
@@ -59,6 +60,7 @@ pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
         .into_iter()
         .try_for_each(|kind| trial(workspace, &format!("cluster --seed 1 {kind}")))?;
     trial(workspace, "cluster --key-value --seconds 5")?;
+    trial(workspace, "cluster --raft-program --seconds 1")?;
     let mut over_tcp = command(workspace, "cluster --seed 1 --seconds 10 --faults kill")?;
     run_over_custom_transport(over_tcp.arg("--server-program").arg(build(workspace)?.join("examples/own_transport")))
 }

@@ -7,7 +7,7 @@
 //!
 //! All runs share one stage, one nemesis and one outcome. The options choose the faults and one of three workloads
 //! (`plan.rs`): clients that race for blocks, clients that race for pins, or any set of features against a model. Only
-//! `--key-value`, and `--bucket` alone, have stages of their own.
+//! `--key-value`, `--raft-program`, and `--bucket` alone, have stages of their own.
 //!
 //! A check that can't fail proves nothing, so there are controls: a run with a planted fault must fail because of that
 //! fault, not because of any other failure.
@@ -22,7 +22,7 @@ mod disasters;
 mod faults;
 mod features;
 pub(crate) mod files;
-mod key_value;
+pub(crate) mod key_value;
 mod links;
 pub(crate) mod model;
 mod nemesis;
@@ -30,6 +30,7 @@ mod operator;
 mod outcome;
 mod plan;
 mod prefix;
+mod raft_program;
 mod schedule;
 mod server_program;
 mod stage;
@@ -44,7 +45,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use xtask::live::disk::{self, Disk, Journal};
 use xtask::live::members::Members;
@@ -66,6 +67,7 @@ use crate::cluster::model::world::World;
 use crate::cluster::nemesis::Nemesis;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::plan::{Load, Pattern, Plan, Selection, Setting};
+use crate::cluster::raft_program::RaftProgram;
 use crate::cluster::schedule::Schedule;
 use crate::cluster::stage::{Equipment, Stage};
 use crate::cluster::upgrade::Upgrade;
@@ -117,6 +119,13 @@ pub(crate) struct Cluster {
     #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with = "old")]
     server_program: Option<PathBuf>,
 
+    /// Instead of the block store, test your own `RaftNode` program under kills, pauses, restarts and member
+    /// replacement. Without PROGRAM, test the example `fault_test`. Works with --power-cut and --control
+    /// swallowed-syncs. docs/rust/fault-tests.md describes the protocol
+    #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with_all = NOT_FOR_RAFT_PROGRAMS)]
+    #[expect(clippy::option_option, reason = "clap's type for an option whose value is optional")]
+    raft_program: Option<Option<PathBuf>>,
+
     /// Use an optimised build instead of the test build
     #[arg(long)]
     release: bool,
@@ -138,9 +147,14 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         if self.of_example.key_value {
-            let program = key_value::program(workspace, &self.choice)?;
+            let program = key_value::program(workspace, &self.choice, "key_value")?;
             let scratch = Scratch::claim(self.dir.as_deref(), "key-value")?;
-            return self.of_example.run(&program, scratch, self.seed, self.time());
+            return key_value::run(&program, scratch, self.seed, |folder| {
+                self.of_example.play(&program, folder, self.seed, self.time())
+            });
+        }
+        if let Some(program) = &self.raft_program {
+            return self.run_raft_program(workspace, program.clone());
         }
         self.with_bucket.check()?;
         let lacking = disk::lacking();
@@ -155,9 +169,7 @@ impl Cluster {
         if let Some(lacking) = lacking.filter(|_| plan.cuts_power) {
             bail!("can't cut power here: {lacking}");
         }
-        let swallower =
-            || disk::sync_swallower().context("libeatmydata is not installed (`apt-get install libeatmydata1`)");
-        let preload = (self.selection.control == Some(Control::SwallowedSyncs)).then(swallower).transpose()?;
+        let preload = self.preload()?;
         let profile = if self.release { Profile::Release } else { Profile::Dev };
         let mut programs = Programs::find_or_build(workspace, &self.choice, profile)?;
         if plan.load == Load::Files {
@@ -203,6 +215,27 @@ impl Cluster {
             println!("Again: cargo xtask {}", std::env::args().skip(1).collect::<Vec<_>>().join(" "));
         }
         verdict
+    }
+
+    fn run_raft_program(&self, workspace: &Workspace, program: Option<PathBuf>) -> Result<()> {
+        let preload = self.preload()?;
+        ensure!(
+            self.selection.control.is_none() || preload.is_some(),
+            "the only --control for --raft-program is swallowed-syncs"
+        );
+        ensure!(preload.is_none() || self.seconds.is_none(), "this control cuts the power once: omit --seconds");
+        ensure!(program.is_none() || self.choice.programs.is_none(), "give either a PROGRAM or --programs");
+        let program = program.map_or_else(|| key_value::program(workspace, &self.choice, "fault_test"), Ok)?;
+        let run =
+            RaftProgram { program, seed: self.seed, time: self.time(), cuts_power: self.selection.power_cut, preload };
+        let scratch = Scratch::claim(self.dir.as_deref(), "raft-program")?;
+        key_value::run(&run.program, scratch, self.seed, |folder| run.play(folder))
+    }
+
+    /// The library that disables syncs, if the control asks for it.
+    fn preload(&self) -> Result<Option<PathBuf>> {
+        let find = || disk::sync_swallower().context("libeatmydata is not installed (`apt-get install libeatmydata1`)");
+        (self.selection.control == Some(Control::SwallowedSyncs)).then(find).transpose()
     }
 
     fn run_with_bucket(&self, programs: Programs, scratch: Scratch) -> Result<()> {
@@ -377,6 +410,23 @@ fn s3_server(plan: &Plan, folder: &Path) -> Result<Option<Server>> {
     }
     Server::start(Kind::Garage, &folder.join("server")).map(Some)
 }
+
+const NOT_FOR_RAFT_PROGRAMS: [&str; 14] = [
+    "KeyValueRun",
+    "BucketRun",
+    "all",
+    "features",
+    "faults",
+    "members",
+    "files",
+    "clients",
+    "nodes",
+    "log_entries",
+    "threads",
+    "old",
+    "server_program",
+    "release",
+];
 
 /// With so short a log, the writes of a minute are soon in snapshots only.
 const MEMBERS_LOG_ENTRIES: u64 = 1_000;

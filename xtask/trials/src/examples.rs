@@ -14,6 +14,8 @@ Examples:
       Do a rolling upgrade under faults. Seed 8 starts with the other nodes on the old release.
   cargo xtask cluster --key-value
       Run the RaftNode example as real processes under faults.
+  cargo xtask cluster --raft-program ../mine/target/debug/mine
+      Test your own RaftNode program, with its transport and log (docs/rust/fault-tests.md).
   cargo xtask cluster --bucket
       Store 10 GiB on three nodes with 1 GiB each, backed by Garage. Needs a large disk.
   cargo xtask cluster --control swallowed-syncs

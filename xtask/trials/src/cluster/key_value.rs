@@ -1,10 +1,10 @@
 //! `cargo xtask cluster --key-value`: processes of the example `key_value`, used only through their input and output.
 
 mod cases;
-mod group;
+pub(crate) mod group;
 mod judge;
 mod member;
-mod races;
+pub(crate) mod races;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -15,7 +15,8 @@ use xtask::live::programs::{self, Choice};
 use xtask::live::scratch::Scratch;
 use xtask::workspace::Workspace;
 
-use crate::cluster::key_value::group::Group;
+use crate::cluster::key_value::group::{Group, Route};
+use crate::cluster::key_value::races::Fault;
 
 /// The options of a run of the example.
 #[derive(Debug, Args)]
@@ -32,18 +33,8 @@ pub(crate) struct KeyValueRun {
 }
 
 impl KeyValueRun {
-    pub(crate) fn run(&self, program: &Path, scratch: Scratch, seed: u64, time: Duration) -> Result<()> {
-        println!("{}, seed {seed}; {}", program.display(), scratch.path().display());
-        let played = self.play(program, scratch.path(), seed, time);
-        match played {
-            Ok(()) => println!("Every answer was right, and every bound held."),
-            Err(_) => println!("Kept: {} (logs, data)", scratch.keep()?.display()),
-        }
-        played
-    }
-
     /// Each case goes on with the group of the last, so that one compaction serves all.
-    fn play(&self, program: &Path, folder: &Path, seed: u64, time: Duration) -> Result<()> {
+    pub(crate) fn play(&self, program: &Path, folder: &Path, seed: u64, time: Duration) -> Result<()> {
         let begun = Instant::now();
         let report = |case: &'static str, result: Result<String>| {
             result.context(case).map(|seen| println!("{:>4} s  {case}: {seen}", begun.elapsed().as_secs()))
@@ -56,18 +47,39 @@ impl KeyValueRun {
         report("split", cases::split(group))?;
         report("wiped", cases::wiped(group))?;
         report("installation", cases::installation(group))?;
-        report("faults", races::under_faults(group, seed, time))?;
+        group.start(&group.ids(), &group.ids(), Route::Relayed)?;
+        report("faults", races::under_faults(group, &FAULTS, Route::Relayed, seed, time))?;
         report("join", cases::join(group, self.snapshot_mib))?;
         group.shut_down()
     }
 }
 
+/// Calls `play` with the working directory, which is kept after a failure.
+pub(crate) fn run(program: &Path, scratch: Scratch, seed: u64, play: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+    println!("{}, seed {seed}; {}", program.display(), scratch.path().display());
+    let played = play(scratch.path());
+    match played {
+        Ok(()) => println!("All checks passed."),
+        Err(_) => println!("Kept: {} (logs, data)", scratch.keep()?.display()),
+    }
+    played
+}
+
 /// The example below the chosen folder. Without a choice, builds it.
-pub(crate) fn program(workspace: &Workspace, choice: &Choice) -> Result<PathBuf> {
-    let build = || programs::build_as_tests(workspace, &["--example=key_value"]);
-    let path = choice.programs.clone().map_or_else(build, Ok)?.join("examples/key_value");
+pub(crate) fn program(workspace: &Workspace, choice: &Choice, example: &str) -> Result<PathBuf> {
+    let build = || programs::build_as_tests(workspace, &["--example", example]);
+    let path = choice.programs.clone().map_or_else(build, Ok)?.join("examples").join(example);
     path.canonicalize().with_context(|| format!("can't find {}", path.display()))
 }
+
+const FAULTS: [Fault; 6] = [
+    Fault::CutReadingLeader,
+    Fault::KillLeader,
+    Fault::CutAnswers,
+    Fault::KillFollower,
+    Fault::CutLeader,
+    Fault::KillAll,
+];
 
 const OTHER_RUNS: [&str; 9] =
     ["Selection", "BucketRun", "clients", "nodes", "log_entries", "threads", "old", "server_program", "release"];

@@ -38,7 +38,7 @@ pub(crate) struct Selection {
 
     /// Cut the power of the nodes' disks too (as root, on Linux: each node gets its own ext4)
     #[arg(long)]
-    power_cut: bool,
+    pub(crate) power_cut: bool,
 
     /// Negative control: inject this fault, and succeed only if the checker detects it
     #[arg(long, value_enum, value_name = "WHAT")]

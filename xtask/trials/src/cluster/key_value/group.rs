@@ -8,6 +8,7 @@ use std::ops::Index;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use xtask::live::disk::{Disk, Journal};
 use xtask::live::members::free_addresses;
 use xtask::live::{signal, wait};
 
@@ -17,6 +18,12 @@ use crate::cluster::links::Links;
 pub(crate) struct Group {
     /// By id. A killed member stays until its next start.
     pub(crate) members: BTreeMap<usize, Member>,
+    /// Dropped after the members, whose open files would prevent unmounting.
+    pub(crate) disks: BTreeMap<usize, Disk>,
+    /// If set, each member gets its own disk.
+    pub(crate) journal: Option<Journal>,
+    /// A library to load into each member.
+    pub(crate) preload: Option<PathBuf>,
     pub(crate) links: Links,
     /// A member's own address, and that of its relay.
     addresses: BTreeMap<usize, [SocketAddr; 2]>,
@@ -43,21 +50,60 @@ impl Group {
         }
         File::open("/dev/urandom")?.read_exact(&mut secret)?;
         let secret = format!("{:032x}", u128::from_le_bytes(secret));
-        Ok(Self { members: BTreeMap::new(), links, addresses, program: program.to_owned(), folder, secret })
+        Ok(Self {
+            members: BTreeMap::new(),
+            disks: BTreeMap::new(),
+            journal: None,
+            preload: None,
+            links,
+            addresses,
+            program: program.to_owned(),
+            folder,
+            secret,
+        })
     }
 
     /// Kills those of `ids` that run, and starts all of them with a list of the members `listed`.
     pub(crate) fn start(&mut self, ids: &[usize], listed: &[usize], route: Route) -> Result<()> {
         self.members.retain(|id, _| !ids.contains(id));
         for &id in ids {
+            if let Some(journal) = self.journal.filter(|_| !self.disks.contains_key(&id)) {
+                self.disks.insert(id, Disk::in_place_of(&self.directory(id), self.image(id), journal)?);
+            }
             let address = |other| self.address(other, if other == id { Route::Direct } else { route });
             let list: Vec<String> = listed.iter().map(|&other| format!("{other}={}", address(other))).collect();
             let mut command = signal::bound_to_parent(&self.program);
             command.arg(id.to_string()).arg(self.directory(id)).arg(list.join(","));
             command.env("SECRET", &self.secret).env("NO_COLOR", "1").env("RUST_LIB_BACKTRACE", "0");
+            command.envs(self.preload.iter().map(|library| ("LD_PRELOAD", library)));
             self.members.insert(id, Member::start(&mut command, self.folder.join(format!("{id}.log")))?);
         }
         Ok(())
+    }
+
+    /// Starts a member with a new id and no relay. It is not in `members`, because it has yet to join.
+    pub(crate) fn start_new(&mut self) -> Result<(usize, Member)> {
+        let id = self.addresses.len() + 1;
+        self.addresses.insert(id, [free_addresses(1)?[0]; 2]);
+        self.start(&[id], &[self.ids(), vec![id]].concat(), Route::Direct)?;
+        self.members.remove_entry(&id).context("the new member didn't start")
+    }
+
+    /// Kills a member, and deletes its data.
+    pub(crate) fn discard(&mut self, id: usize) -> Result<()> {
+        self.members.remove(&id);
+        if self.disks.remove(&id).is_some() {
+            fs::remove_file(self.image(id))?;
+        }
+        Ok(fs::remove_dir_all(self.directory(id))?)
+    }
+
+    pub(crate) fn ids(&self) -> Vec<usize> {
+        self.members.keys().copied().collect()
+    }
+
+    fn image(&self, id: usize) -> PathBuf {
+        self.directory(id).with_extension("ext4")
     }
 
     pub(crate) fn directory(&self, id: usize) -> PathBuf {
@@ -94,11 +140,7 @@ impl Group {
 
     pub(crate) fn shut_down(&self) -> Result<()> {
         self.members.values().for_each(Member::close_input);
-        for member in self.members.values() {
-            let is_clean = member.exit_status()?.success() && !member.has_said("panicked at");
-            ensure!(is_clean, "a member has failed or panicked; {}", member.last_words());
-        }
-        Ok(())
+        self.members.values().try_for_each(Member::stop)
     }
 }
 

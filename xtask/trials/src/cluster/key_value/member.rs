@@ -92,6 +92,14 @@ impl Member {
         status.with_context(|| format!("the process goes on; {}", self.last_words()))
     }
 
+    /// A graceful shutdown.
+    pub(crate) fn stop(&self) -> Result<()> {
+        self.close_input();
+        let is_clean = self.exit_status()?.success() && !self.has_said("panicked at");
+        ensure!(is_clean, "a member has failed or panicked; {}", self.last_words());
+        Ok(())
+    }
+
     /// SIGKILL.
     pub(crate) fn kill(&self) {
         let mut child = lock(&self.child);
