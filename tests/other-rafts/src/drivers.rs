@@ -22,33 +22,48 @@ pub(crate) trait Group: Clone + Send + Sync + 'static {
     /// Resolves when the leader has applied `command`.
     fn propose(&self, command: Bytes) -> impl Future<Output = Result<()>> + Send;
 
+    /// Resolves when the leader has applied all `commands`. A library with a call for many commands overrides this.
+    fn propose_many(&self, commands: Vec<Bytes>) -> impl Future<Output = Result<()>> + Send {
+        async move {
+            for command in commands {
+                self.propose(command).await?;
+            }
+            Ok(())
+        }
+    }
+
     /// Ends all nodes.
     fn stop(self) -> impl Future<Output = Result<()>> + Send;
 }
 
 /// The commands that a node's state machine has applied: their number, and the sum of their numbers.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tally(Arc<[AtomicU64; 2]>);
+pub(crate) struct Tally(Arc<Counts>);
+
+/// Aligned, so that nodes on different threads don't share a cache line.
+#[derive(Debug, Default)]
+#[repr(align(128))]
+struct Counts([AtomicU64; 2]);
 
 impl Tally {
     fn apply(&self, command: &[u8]) {
         let number = command.first_chunk().map_or(0, |number| u64::from_le_bytes(*number));
-        self.0[0].fetch_add(1, Ordering::Relaxed);
-        self.0[1].fetch_add(number, Ordering::Relaxed);
+        self.0.0[0].fetch_add(1, Ordering::Relaxed);
+        self.0.0[1].fetch_add(number, Ordering::Relaxed);
     }
 
     fn read(&self) -> [u64; 2] {
-        [0, 1].map(|at| self.0[at].load(Ordering::Relaxed))
+        [0, 1].map(|at| self.0.0[at].load(Ordering::Relaxed))
     }
 }
 
-/// Lets `clients` tasks propose commands one after the other, and returns how many a second were answered.
-pub(crate) async fn measure<G: Group>(clients: u64, time: Duration) -> Result<f64> {
+/// Lets `clients` tasks propose `batch` commands per call, and returns how many commands a second were answered.
+pub(crate) async fn measure<G: Group>(clients: u64, batch: u64, time: Duration) -> Result<f64> {
     let tallies: [Tally; 3] = Default::default();
     let group = G::start(tallies.clone()).await?;
-    let warm = propose_for(&group, clients, time / 10, 0).await?;
+    let warm = propose_for(&group, clients, batch, time / 10, 0).await?;
     let started = Instant::now();
-    let last = propose_for(&group, clients, time, warm).await?;
+    let last = propose_for(&group, clients, batch, time, warm).await?;
     let rate = (last - warm) as f64 / started.elapsed().as_secs_f64();
     let expected = [last, (1..=last).sum()];
     let deadline = Instant::now() + CATCH_UP;
@@ -64,7 +79,7 @@ pub(crate) async fn measure<G: Group>(clients: u64, time: Duration) -> Result<f6
 }
 
 /// Returns the number of the last command; the first command comes after `before`.
-async fn propose_for<G: Group>(group: &G, clients: u64, time: Duration, before: u64) -> Result<u64> {
+async fn propose_for<G: Group>(group: &G, clients: u64, batch: u64, time: Duration, before: u64) -> Result<u64> {
     let last = Arc::new(AtomicU64::new(before));
     let end = Instant::now() + time;
     let mut tasks = JoinSet::new();
@@ -72,10 +87,13 @@ async fn propose_for<G: Group>(group: &G, clients: u64, time: Duration, before: 
         let (group, last) = (group.clone(), Arc::clone(&last));
         tasks.spawn(async move {
             while Instant::now() < end {
-                let number = last.fetch_add(1, Ordering::Relaxed) + 1;
-                let mut command = vec![0; COMMAND_BYTES];
-                command[..8].copy_from_slice(&number.to_le_bytes());
-                group.propose(command.into()).await?;
+                let first = last.fetch_add(batch, Ordering::Relaxed) + 1;
+                if batch == 1 {
+                    group.propose(command(first)).await?;
+                } else {
+                    // Boxed, so that it doesn't enlarge the tasks that propose single commands.
+                    Box::pin(group.propose_many((first..first + batch).map(command).collect())).await?;
+                }
             }
             Ok::<_, anyhow::Error>(())
         });
@@ -86,6 +104,12 @@ async fn propose_for<G: Group>(group: &G, clients: u64, time: Duration, before: 
     let last = last.load(Ordering::Relaxed);
     ensure!(before < last, "nothing was proposed");
     Ok(last)
+}
+
+fn command(number: u64) -> Bytes {
+    let mut command = vec![0; COMMAND_BYTES];
+    command[..8].copy_from_slice(&number.to_le_bytes());
+    command.into()
 }
 
 /// The length of a small command of a store.

@@ -1,7 +1,8 @@
 //! Measures blockraft's Raft beside two others, in memory: the core beside `raft`, driver and `RaftNode` beside `openraft`.
 //!
 //! `cargo xtask bench --rafts` runs the program. The first argument is the number of rounds; in each round, both sides
-//! of a comparison run for a second. The second argument selects rows: `core`, `driver`, `node`, or a row like `core/64`.
+//! of a comparison run for a second. The second argument selects rows: `core`, `driver`, `node`, `batch`, or a row like
+//! `core/64`. In `batch`, each call of a client has 64 commands.
 
 mod cores;
 mod drivers;
@@ -24,7 +25,8 @@ fn main() -> Result<()> {
     let selected = |part: &str| {
         let is_selected =
             |clients: &u64| only.as_ref().is_none_or(|only| only == part || *only == format!("{part}/{clients}"));
-        CLIENTS.into_iter().filter(is_selected).collect::<Vec<_>>()
+        // With batches, 64 clients already have 4,096 commands in flight.
+        CLIENTS.into_iter().filter(|clients| part != "batch" || *clients <= 64).filter(is_selected).collect::<Vec<_>>()
     };
     ensure!(PARTS.iter().any(|(part, ..)| !selected(part).is_empty()), "the second argument selects no row");
     for (part, other, ours, theirs) in PARTS {
@@ -41,7 +43,11 @@ fn core<M: Members>(clients: u64) -> Result<f64> {
 }
 
 fn driver<G: Group>(clients: u64) -> Result<f64> {
-    runtime()?.block_on(drivers::measure::<G>(clients, TIME))
+    runtime()?.block_on(drivers::measure::<G>(clients, 1, TIME))
+}
+
+fn batches<G: Group>(clients: u64) -> Result<f64> {
+    runtime()?.block_on(drivers::measure::<G>(clients, BATCH, TIME))
 }
 
 /// A runtime for the members and clients of either side. No side has further threads.
@@ -68,11 +74,15 @@ fn print_row(what: &str, clients: u64, ours: f64, theirs: f64) {
     println!("{what:<22} {clients:>8} {ours:>12.0} {theirs:>12.0} {:>7.2}", ours / theirs);
 }
 
-const PARTS: [(&str, &str, Side, Side); 3] = [
+const PARTS: [(&str, &str, Side, Side); 4] = [
     ("core", "raft 0.7", core::<cores::ours::Ours>, core::<cores::raft::Theirs>),
     ("driver", "openraft 0.10", driver::<drivers::ours::Ours>, driver::<drivers::openraft::Theirs>),
     ("node", "openraft 0.10", driver::<drivers::node::Nodes>, driver::<drivers::openraft::Theirs>),
+    ("batch", "openraft 0.10", batches::<drivers::node::Nodes>, batches::<drivers::openraft::Theirs>),
 ];
+
+/// The commands per call in the part `batch`.
+const BATCH: u64 = 64;
 
 const CLIENTS: [u64; 3] = [1, 64, 4_096];
 

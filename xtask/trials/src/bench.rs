@@ -23,6 +23,7 @@ mod pairs;
 mod pins;
 pub(crate) mod process_table;
 mod puts;
+mod raft_node;
 mod rafts;
 mod restarts;
 mod row;
@@ -176,6 +177,8 @@ enum Part {
     Jobs,
     /// The speed of puts while a node fills (only if named, or with --hosts)
     Growth,
+    /// Durable writes of three `RaftNode` processes over QUIC, compared with etcd (only if named)
+    RaftNode,
 }
 
 impl Part {
@@ -200,7 +203,7 @@ impl Bench {
         let mut rows = Vec::new();
         let mut failed = Vec::new();
         for part in Part::value_variants().iter().filter(|part| self.wants(**part)) {
-            match self.measure(*part, &mut stage, &mut failed) {
+            match self.measure(workspace, *part, &mut stage, &mut failed) {
                 // The comparison has printed its own tables.
                 Ok(measured) if *part == Part::Compare => compared.extend(measured),
                 Ok(measured) => rows.extend(measured),
@@ -260,7 +263,7 @@ impl Bench {
         }
         if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
             return !part.compares()
-                && part != Part::Pins
+                && !matches!(part, Part::Pins | Part::RaftNode)
                 && !matches!(
                     part,
                     Part::Imports | Part::Collection | Part::Http | Part::Folders | Part::Bucket | Part::FarBucket
@@ -272,7 +275,13 @@ impl Bench {
     }
 
     /// Failures inside a part with other results go to `failed`.
-    fn measure(&self, part: Part, stage: &mut Stage, failed: &mut Vec<String>) -> Result<Vec<Row>> {
+    fn measure(
+        &self,
+        workspace: &Workspace,
+        part: Part,
+        stage: &mut Stage,
+        failed: &mut Vec<String>,
+    ) -> Result<Vec<Row>> {
         match part {
             Part::Compare => {
                 let compared = self.compare.measure(stage, self.seconds, self.repeats)?;
@@ -303,6 +312,9 @@ impl Bench {
             Part::Pins => pins::measure(stage, self.many_pins),
             Part::Jobs => self.jobs.measure(stage, &self.compare, self.seconds, self.repeats),
             Part::Growth => growth::measure(stage, &self.compare.releases(&stage.programs)?, self.growth_blocks),
+            Part::RaftNode => {
+                raft_node::measure(stage, &raft_node::program(workspace, &self.choice)?, self.seconds, self.repeats)
+            }
             Part::Stall => match disk::lacking() {
                 None => stall::measure(stage, self.stall_seconds),
                 Some(lacking) => {

@@ -29,7 +29,7 @@ impl App for Tally {
     }
 
     fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
-        self.0.iter().try_for_each(|count| snapshot.item().map(|stored| count.store(stored, Ordering::Relaxed)))
+        self.0.0.iter().try_for_each(|count| snapshot.item().map(|stored| count.store(stored, Ordering::Relaxed)))
     }
 }
 
@@ -49,6 +49,11 @@ impl Group for Nodes {
 
     async fn propose(&self, command: Bytes) -> Result<()> {
         Ok(self.leader.append_entry(command).await?)
+    }
+
+    async fn propose_many(&self, commands: Vec<Bytes>) -> Result<()> {
+        self.leader.append_entries(commands).await?;
+        Ok(())
     }
 
     async fn stop(self) -> Result<()> {

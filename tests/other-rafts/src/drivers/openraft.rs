@@ -101,6 +101,15 @@ impl Group for Theirs {
         Ok(())
     }
 
+    async fn propose_many(&self, commands: Vec<Bytes>) -> Result<()> {
+        let [leader, ..] = self.nodes.get().context("the nodes run")?;
+        let mut results = leader.client_write_many(commands.into_iter().map(Command)).await?;
+        while let Some(result) = results.next().await {
+            result??;
+        }
+        Ok(())
+    }
+
     async fn stop(self) -> Result<()> {
         for node in self.nodes.get().into_iter().flatten() {
             node.shutdown().await?;

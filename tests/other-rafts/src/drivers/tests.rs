@@ -27,7 +27,18 @@ impl<G: Group> Group for Forgetful<G> {
 }
 
 fn run<G: Group>(clients: u64) -> Result<f64> {
-    crate::runtime()?.block_on(measure::<G>(clients, Duration::from_millis(100)))
+    run_batches::<G>(clients, 1)
+}
+
+fn run_batches<G: Group>(clients: u64, batch: u64) -> Result<f64> {
+    crate::runtime()?.block_on(measure::<G>(clients, batch, Duration::from_millis(100)))
+}
+
+#[test]
+fn every_command_of_a_batch_is_applied() {
+    run_batches::<Nodes>(4, 64).unwrap();
+    run_batches::<Theirs>(4, 64).unwrap();
+    assert!(run_batches::<Forgetful<Nodes>>(4, 64).is_err());
 }
 
 #[test]

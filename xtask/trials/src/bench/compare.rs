@@ -3,8 +3,8 @@
 //! The result shows the cost of consensus, and the performance of other systems.
 
 mod busy;
-mod contestant;
-mod etcd;
+pub(crate) mod contestant;
+pub(crate) mod etcd;
 mod goals;
 mod method;
 pub(crate) mod nodes;

@@ -1,0 +1,76 @@
+//! Durable writes of three `RaftNode` processes over QUIC, compared with three etcd processes.
+//!
+//! `RaftNode` has no client protocol, so its clients are tasks in the leader's process. The clients of etcd run in the
+//! load generator, and reach the leader over gRPC.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use xtask::live::event::value_of;
+use xtask::live::programs::{self, Choice};
+use xtask::process;
+use xtask::workspace::Workspace;
+
+use crate::bench::compare::contestant::Contestant;
+use crate::bench::compare::etcd::Etcd;
+use crate::bench::row::Row;
+use crate::bench::samples::Samples;
+use crate::bench::stage::{LOAD_TIME_MAX, PutLoad, Stage};
+use crate::cluster::key_value::group::{Group, Route};
+
+/// The example `write_load` below the chosen directory. Without a choice, builds it.
+pub(crate) fn program(workspace: &Workspace, choice: &Choice) -> Result<PathBuf> {
+    let build = || {
+        let arguments = ["build", "--locked", "--profile=dist", "--package=blockraft-raft", "--example=write_load"];
+        process::run(workspace.cargo().args(arguments), LOAD_TIME_MAX)?;
+        programs::target(workspace).map(|target| target.join("dist"))
+    };
+    let path = choice.programs.clone().map_or_else(build, Ok)?.join("examples/write_load");
+    path.canonicalize().with_context(|| format!("can't find {}", path.display()))
+}
+
+/// The systems take turns, and each round starts with empty stores.
+pub(crate) fn measure(stage: &mut Stage, program: &Path, seconds: u64, repeats: u32) -> Result<Vec<Row>> {
+    let (etcd, folder) = (Etcd::find_or_fetch()?.at_leader(), stage.folder().join("raft-node"));
+    let (mut ours, mut theirs) = (Samples::default(), Samples::default());
+    for _ in 0..repeats {
+        ours.push(rate_of_raft_node(program, &folder, seconds)?);
+        fs::remove_dir_all(&folder)?;
+        theirs.push(rate_of_etcd(stage, &etcd, &folder, seconds)?);
+        fs::remove_dir_all(&folder)?;
+    }
+    let rows = [
+        Row::of(format!("RaftNode, {CLIENTS} clients inside the leader"), &ours, UNIT).map(|row| row.beside(&theirs)),
+        Row::of(format!("{}, {CLIENTS} clients over gRPC", etcd.name()), &theirs, UNIT),
+    ];
+    Ok(rows.into_iter().flatten().collect())
+}
+
+fn rate_of_raft_node(program: &Path, folder: &Path, seconds: u64) -> Result<f64> {
+    let mut group = Group::new(program, folder.to_owned())?;
+    group.start(&[1, 2, 3], &[1, 2, 3], Route::Direct)?;
+    let leader = &group[group.leader()?];
+    leader.send(&format!("load {CLIENTS} {VALUE_BYTES} {seconds}"))?;
+    let answer = leader.answer_within(LOAD_TIME_MAX)?.context("the load didn't end")?;
+    let (writes, rate) = answer.split_once(' ').context("the load reported no rate")?;
+    for member in group.members.values() {
+        let keys = member.ask("count")?;
+        ensure!(keys == writes, "{writes} writes were acknowledged, but a member has {keys} keys");
+    }
+    Ok(rate.parse()?)
+}
+
+fn rate_of_etcd(stage: &mut Stage, etcd: &Etcd, folder: &Path, seconds: u64) -> Result<f64> {
+    let servers = etcd.start(folder, stage.network)?;
+    let mut target = servers.target().to_vec();
+    target.extend(["--warm-up", "--premade-bytes", "67108864"].map(Into::into));
+    let load = PutLoad { block_bytes: VALUE_BYTES, clients: CLIENTS, seconds: Some(seconds), bytes_max: None };
+    let events = stage.put_on(&target, load)?.finish(LOAD_TIME_MAX)?;
+    ensure!(value_of(&events, "puts without acknowledgement")? == 0.0, "writes to etcd have failed");
+    value_of(&events, "throughput")
+}
+
+const CLIENTS: u32 = 64;
+const VALUE_BYTES: u64 = 256;
+const UNIT: &str = "writes/s";
