@@ -34,11 +34,11 @@ async fn the_same_burst_in_whole_frames_deposes_the_leader() {
     cluster.stop().await;
 }
 
-/// Puts 768 KB of inlined blocks, and returns the number of failed puts. On one thread, they share a log entry.
+/// Puts 512 KB of inlined blocks, and returns the number of failed puts. On one thread, they share a log entry.
 async fn burst(cluster: &Cluster, at: NodeId) -> usize {
     let block = |group: u8, number: u8| Block::hash(HashCode::Blake3, [group, number].repeat(250));
-    let puts = (0..24).map(|group| cluster.node(at).put_many((0..64).map(|number| block(group, number)).collect()));
+    let puts = (0..16).map(|group| cluster.node(at).put_many((0..64).map(|number| block(group, number)).collect()));
     join_all(puts).await.iter().flatten().filter(|put| put.is_err()).count()
 }
 
-const MBIT: u32 = 4;
+const MBIT: u32 = 2;
