@@ -198,7 +198,7 @@ impl<A: App> RaftNode<A> {
                 if is_leader && self.caught_up().await.is_ok() {
                     task(term).await;
                 }
-                core::future::pending().await
+                core::future::pending::<()>().await;
             };
             tokio::select! {
                 biased;

@@ -71,7 +71,7 @@ async fn a_task_moves_with_the_leadership() {
             started.send((id, term, Arc::downgrade(&alive))).unwrap();
             async move {
                 let _alive = alive;
-                core::future::pending().await
+                core::future::pending::<()>().await;
             }
         };
         loops.spawn(async move { node.while_leader(task).await });
