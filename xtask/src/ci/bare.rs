@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn one_package_too_many_or_a_banned_one_exceeds_a_budget() {
-        let [raft, testkit, ..] = BUDGETS;
+        let [raft, .., testkit] = BUDGETS;
         let full = (0..60).map(|version| format!("syn v{version}.0.0")).collect::<Vec<_>>().join("\n");
         assert_eq!(raft.count(&format!("{full}\nsyn v1.0.0 (*)")).unwrap(), 60);
         assert!(raft.count(&format!("{full}\nbytes v1.11.0")).is_err());
