@@ -90,6 +90,18 @@ impl Compaction {
         wants
     }
 
+    /// The last entry to drop now, so that a restart has little to replay. No member lacks it.
+    pub(crate) fn early(&self, now: u64, reach: Reach) -> Option<LogIndex> {
+        let through = reach.limit.min(reach.held_by_all);
+        let is_long = (self.policy.entries_max / EARLY_SHARE).max(EARLY_ENTRIES_MIN) <= through.since(self.anchor)
+            || (self.policy.bytes_max / MARKS).max(EARLY_BYTES_MIN) <= self.bytes_through(through);
+        (is_long && self.has_paused(now)).then_some(through)
+    }
+
+    const fn has_paused(&self, now: u64) -> bool {
+        PAUSE_TICKS <= now.saturating_sub(self.compacted_at)
+    }
+
     const fn is_exceeded(&self) -> bool {
         self.policy.entries_max < self.entries() || self.policy.bytes_max < self.bytes
     }
@@ -159,6 +171,16 @@ const MARKS: u64 = 64;
 
 /// A compaction must drop at least this fraction (one eighth) of the policy's bounds.
 const WORTHWHILE: u64 = 8;
+
+/// An early compaction must drop this fraction of `entries_max`, or the bytes of one mark.
+const EARLY_SHARE: u64 = 16;
+
+/// A shorter log is replayed quickly, whatever the policy.
+const EARLY_ENTRIES_MIN: u64 = 4_096;
+const EARLY_BYTES_MIN: u64 = 4 << 20;
+
+/// The least time from one compaction to an optional one, which limits the flushes under load.
+const PAUSE_TICKS: u64 = 1_000;
 
 #[cfg(test)]
 mod tests;

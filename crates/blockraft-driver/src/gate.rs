@@ -55,6 +55,14 @@ pub trait AppendGate: Send + 'static {
     /// The log is then compacted so far as soon as possible, however short it is. `None` while the gate can wait.
     fn compaction_wanted(&self) -> Option<LogIndex>;
 
+    /// Whether to drop entries that every member holds long before the log reaches its limits; false by default.
+    ///
+    /// This shortens restarts, and costs up to one flush per 1,000 ticks. It suits a state machine whose flush writes
+    /// only the changes.
+    fn prefers_short_log(&self) -> bool {
+        false
+    }
+
     /// The ticks that a follower's gate may hold a committed entry; without a limit by default.
     ///
     /// After this time a leader compacts its log through the entry, so that the follower is offered a snapshot.

@@ -309,6 +309,10 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         self.exchange.compaction_wanted()
     }
 
+    fn prefers_short_log(&self) -> bool {
+        true
+    }
+
     fn held_ticks_max(&self) -> Option<u64> {
         Some(self.exchange.held_ticks_max())
     }

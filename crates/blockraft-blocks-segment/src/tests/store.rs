@@ -252,3 +252,24 @@ fn a_full_disk_refuses_puts_takes_deletes_and_recovers() {
         }
     });
 }
+
+#[test]
+fn a_shared_read_reports_each_damaged_or_absent_block_and_returns_its_neighbours() {
+    for is_unreadable in [false, true] {
+        let disk = MemoryDisk::new(1);
+        let mut segments = super::open(&disk, &MemoryTable::new()).unwrap();
+        segments.write(&Vec::from_iter((0..40).map(block).map(crate::Write::Put))).unwrap();
+        let (reader, names) =
+            (segments.reader(), Vec::from_iter((0..45).rev().chain(3..9).map(|n| *block(n).multihash())));
+        let at = segments.index.get(block(5).multihash()).unwrap().unwrap();
+        let (file, offset) = (crate::active::file_name(at.segment), at.offset + 900);
+        assert!(if is_unreadable { disk.fail_reads(&file, offset, 1_000) } else { disk.flip_bit(&file, offset, 0) });
+
+        let together = reader.get_many(&names).unwrap();
+        assert_eq!(reader.stat(block(5).multihash()).unwrap(), None, "the damage is remembered");
+        assert_eq!(together, Vec::from_iter(names.iter().map(|name| reader.get(name).unwrap())));
+        for lookup in [Lookup::Absent, Lookup::Damaged, Lookup::Present(block(1))] {
+            assert!(together.contains(&lookup));
+        }
+    }
+}

@@ -77,3 +77,25 @@ fn a_log_that_a_restart_found_counts_in_full() {
     assert_eq!(log.bytes(), 12_000);
     assert!(log.wants_flush(1, reach(50, 50), None));
 }
+
+fn default_log(entries: u64, bytes: u64) -> Compaction {
+    let mut log = Compaction::new(CompactionPolicy::default(), LogIndex::ZERO);
+    (1..=entries).for_each(|index| log.appended(LogIndex(index), bytes));
+    log
+}
+
+#[test]
+fn a_long_log_is_compacted_early_as_far_as_all_members_and_the_gate_allow() {
+    for (last, bytes) in [(20_000, 1), (100, 1 << 20)] {
+        let (mut log, half) = (default_log(last, bytes), last / 2);
+        assert_eq!(log.early(1_000, reach(last, 1)), None, "a member is down");
+        assert_eq!(log.early(1_000, reach(1, last)), None, "the log has the only copy of a payload");
+        let early = log.early(1_000, reach(last, half));
+        assert!(log.wants_flush(1_000, reach(last, half), early));
+        assert_eq!(log.flushed(reach(last, half)), Some(LogIndex(half)));
+        log.compacted(LogIndex(half));
+        assert_eq!(log.early(1_999, reach(last, last)), None, "too soon for another flush");
+        assert_eq!(log.early(2_000, reach(last, last)), Some(LogIndex(last)));
+    }
+    assert_eq!(default_log(1_000, 1_000).early(1_000, reach(1_000, 1_000)), None, "a short log");
+}

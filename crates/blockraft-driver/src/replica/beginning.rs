@@ -66,7 +66,8 @@ impl<G: AppendGate> Replica<G> {
         if let Some(excess) = self.compaction.excess() {
             self.effects.extend(self.retention.exceeded(self.tick, excess, reach.held_by_all).map(Effect::Alarm));
         }
-        if !self.compaction.wants_flush(self.tick, reach, wanted) {
+        let early = if self.gate.prefers_short_log() { self.compaction.early(self.tick, reach) } else { None };
+        if !self.compaction.wants_flush(self.tick, reach, wanted.max(early)) {
             return;
         }
         self.effects.push(Effect::Flush);

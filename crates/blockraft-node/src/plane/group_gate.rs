@@ -131,6 +131,10 @@ impl AppendGate for GroupGate {
         self.gate.compaction_wanted()
     }
 
+    fn prefers_short_log(&self) -> bool {
+        self.gate.prefers_short_log()
+    }
+
     fn lacks_room(&self) -> bool {
         self.gate.lacks_room()
     }
