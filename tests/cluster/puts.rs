@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use blockraft_blocks::{Block, BlockLimits, HashCode};
+use blockraft_blocks::{Block, BlockLimits, BlockStore, HashCode};
 use blockraft_exchange::Config;
-use blockraft_node::{Consistency, Node, Outcome, WriteError};
+use blockraft_node::{Consistency, Node, NodeConfig, Outcome, WriteError};
 use blockraft_tests::tuning::impatient;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
 use blockraft_types::Turns;
@@ -331,6 +331,72 @@ async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
         let both = join(node.put_many(vec![block(seed, 6_000), quick.clone()]), recover);
         let (written, ()) = timeout(PATIENCE, both).await.expect("the quick block doesn't wait");
         assert!(written.iter().all(Result::is_ok), "{written:?}");
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_call_with_new_present_long_and_refused_blocks_has_its_results_in_order() {
+    // The second node has less capacity than a full group needs.
+    let tunings: [fn(&mut NodeConfig); 2] = [
+        |config| config.limits.blocks = BlockLimits::new(30_000).expect("a valid limit"),
+        |config| {
+            config.limits.blocks = BlockLimits::new(30_000).expect("a valid limit");
+            config.limits.puts_max = 5;
+        },
+    ];
+    for tune in tunings {
+        let cluster = Cluster::start_tuned(1, tune).await;
+        let node = cluster.node(cluster.leader().await);
+        let lengths = [100, 6_000, 100, 20_000, 30_001].into_iter().cycle();
+        let blocks: Vec<Block> = (0..150).zip(lengths).map(|(seed, bytes)| block(seed, bytes)).collect();
+        node.put_many(blocks.iter().step_by(3).cloned().collect()).await;
+        let mut turns = Turns::new(node.open_session().await.expect("a session"));
+        let first = turns.begin(150).expect("none is unanswered");
+        let results = node.put_many_in(turns.turn(first), blocks.clone()).await;
+        assert_eq!(results.len(), blocks.len());
+        for ((number, block), result) in (0..).zip(&blocks).zip(results) {
+            if number % 5 == 4 {
+                assert!(matches!(result, Err(WriteError::Refused(_))), "{number}: {result:?}");
+                continue;
+            }
+            // Each block had the turn of its position in the call.
+            assert_eq!(node.put_in(turns.turn(first).plus(number), block.clone()).await, result);
+            let expected = if number % 3 == 0 { Outcome::AlreadyPresent } else { Outcome::Created };
+            assert_eq!(result.map(|written| written.outcome), Ok(expected), "{number}");
+            read_everywhere(&cluster, block).await;
+        }
+        cluster.stop().await;
+    }
+}
+
+/// One by one, the first blocks would find the node idle, and be inlined.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_small_blocks_of_a_large_mixed_call_are_put_in_groups() {
+    let cluster = Cluster::start(1).await;
+    let node = cluster.node(cluster.leader().await);
+    let blocks = (0..128).map(|seed| block(seed, 4_000)).chain([block(0, 50_000)]).collect();
+    assert!(node.put_many_once(blocks).await.iter().all(Result::is_ok));
+    let log_bytes = || Some(node.status().driver.log_bytes).filter(|bytes| 128 * 32 < *bytes);
+    let logged = eventually("the log has the puts", PATIENCE, log_bytes).await;
+    assert!(logged < 128 * 300, "the log has {logged} bytes");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_repeated_call_writes_the_copies_that_the_store_has_lost() {
+    let cluster = Cluster::start(1).await;
+    let leader = cluster.leader().await;
+    let blocks: Vec<Block> = (0..70).map(|seed| block(seed, 6_000)).collect();
+    assert!(cluster.node(leader).put_many_once(blocks.clone()).await.iter().all(Result::is_ok));
+    for block in blocks.iter().step_by(11) {
+        cluster.member(leader).blocks.delete(*block.multihash()).await.expect("delete");
+    }
+    for written in cluster.node(leader).put_many_once(blocks.clone()).await {
+        assert_eq!(written.map(|written| written.outcome), Ok(Outcome::AlreadyPresent));
+    }
+    for block in &blocks {
+        read_everywhere(&cluster, block).await;
     }
     cluster.stop().await;
 }

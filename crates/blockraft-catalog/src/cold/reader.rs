@@ -46,6 +46,17 @@ impl<T: Table> CatalogReader<T> {
         self.record(|keys| keys.place(name))
     }
 
+    /// The places of many blocks at one moment, in the order of `names`.
+    pub fn places(&self, names: &[Multihash]) -> Result<Vec<Option<Place>>, RowError> {
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let keys: Vec<Vec<u8>> = names.iter().map(|name| keys.place(name)).collect();
+        let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
+        let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
+        let place = |record: Vec<u8>| decode(&record).map_err(|source| RowError::Bucket { source });
+        records.into_iter().map(|record| record.map(place).transpose()).collect()
+    }
+
     /// The pack and the range of a block, if it is in a pack.
     pub fn located(&self, name: &Multihash) -> Result<Option<Located>, RowError> {
         let view = self.view();

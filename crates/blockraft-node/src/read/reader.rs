@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
 use blockraft_blocks::{Block, BlockStore, Multihash};
+use blockraft_catalog::cold::Place;
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{
     AsOf, CatalogReader, Completeness, Label, Missing, PinId, PinMode, PinPage, Row, RowError, RowPage, Vertex,
@@ -22,7 +23,7 @@ use blockraft_member::read_course::{Found, ReadCourse, Sight, Step, Want};
 use blockraft_member::write_course::Copy;
 use blockraft_peers::{ReadIndexAsker, ReadIndexFailure};
 use blockraft_types::{LogIndex, Position};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -336,22 +337,28 @@ impl Reader {
         self.rows.seems_visible(multihash)
     }
 
-    /// As [`sees`](Self::sees), for any of the blocks.
-    pub(crate) fn sees_any(&self, multihashes: &[Multihash]) -> bool {
-        if multihashes.len() < LOOKED_UP_TOGETHER_MIN {
-            return multihashes.iter().any(|multihash| self.sees(multihash));
+    /// As [`sees`](Self::sees), for each of the blocks.
+    pub(crate) fn sees_each(&self, multihashes: &[Multihash]) -> Vec<bool> {
+        if LOOKED_UP_TOGETHER_MIN <= multihashes.len()
+            && let Ok(rows) = self.rows.visible_many(multihashes)
+        {
+            return rows.value.iter().map(Option::is_some).collect();
         }
-        self.rows.visible_many(multihashes).is_ok_and(|rows| rows.value.iter().any(Option::is_some))
+        multihashes.iter().map(|multihash| self.sees(multihash)).collect()
     }
 
-    /// Checks this node's copy of a visible block. If the copy isn't whole, the data plane is told to overwrite it.
-    pub(crate) async fn check_copy(&self, block: &Block) -> Copy {
+    /// Checks this node's copies of visible blocks, all at once. The data plane is told to overwrite a damaged copy.
+    pub(crate) async fn check_copies(&self, names: &[Multihash]) -> Vec<Copy> {
+        let places = self.rows.places(names).unwrap_or_else(|_| vec![None; names.len()]);
+        join_all(names.iter().zip(places).map(|(name, place)| self.check_copy(*name, place))).await
+    }
+
+    async fn check_copy(&self, name: Multihash, place: Option<Place>) -> Copy {
         let Self { inline, blocks, rows, driver, .. } = self;
-        let name = *block.multihash();
         if inline.holds(&name) {
             return Copy::Pending;
         }
-        let whole = Copy::whole_at(rows.place(&name).ok().and_then(|place| place.value));
+        let whole = Copy::whole_at(place);
         // The caller has the bytes and may want to heal the block, so the copy is read.
         if timeout(COPY_READ_TIMEOUT, self.reads_copy(name)).await == Ok(true) {
             return whole;

@@ -1,7 +1,9 @@
 //! Writes of the node's clients: follows their [courses](WriteCourse), and puts waiting commands into one entry.
 
+mod command_group;
 pub(crate) mod put_group;
 mod put_lead;
+pub(crate) mod recent_leaves;
 
 use core::num::NonZeroU64;
 use core::ops::Range;
@@ -47,6 +49,7 @@ use crate::write::distance::Distance;
 use crate::write::late_puts::LatePuts;
 use crate::write::put_timer::{Counts, PutTimer};
 use crate::write::rounds::{Pacer, Rounds};
+use crate::write::writer::recent_leaves::RecentLeaves;
 
 /// A command waiting for the next batch.
 pub(crate) type Submission = write_batch::Submission<Asker>;
@@ -87,6 +90,7 @@ pub(crate) struct Writer {
     pub(crate) late_puts: Arc<LatePuts>,
     transport: Arc<dyn Transport>,
     pub(crate) fence: Arc<Fence>,
+    pub(crate) recent_leaves: Arc<RecentLeaves>,
 }
 
 /// A block to be put, with the reader to look it up.
@@ -132,6 +136,7 @@ impl Writer {
             late_puts: Arc::default(),
             transport,
             fence: Arc::new(fence),
+            recent_leaves: Arc::default(),
         };
         (writer, queue)
     }
@@ -331,24 +336,23 @@ impl Writer {
 
     /// Waits while too much is being put.
     async fn admit(&self, put: Option<Put<'_>>) -> Result<Room<'_>, WriteError> {
-        let length = put.map(|put| put.block.bytes().len() as u32); // a block is at most 64 MiB
-        if let Some(length) = length {
-            self.limits.blocks.check(length.into())?;
-        }
-        if let Some(Put { reader, .. }) = put
-            && reader.bucket.is_crowded()
-        {
+        let Some(Put { block, reader, .. }) = put else {
+            return Ok(Room { _place: self.puts.acquire().await.map_err(|_| WriteError::Stopping)?, _bytes: None });
+        };
+        let length = block.bytes().len() as u32; // a block is at most 64 MiB
+        self.limits.blocks.check(length.into())?;
+        self.admit_puts(reader, 1, length).await
+    }
+
+    /// Waits for capacity for `puts` puts, at most `puts_max`, with `bytes` in total.
+    async fn admit_puts(&self, reader: &Reader, puts: u32, bytes: u32) -> Result<Room<'_>, WriteError> {
+        if reader.bucket.is_crowded() {
             Box::pin(self.closing.run_until_cancelled(reader.wait_for_room())).await;
         }
-        let _place = self.puts.acquire().await.map_err(|_| WriteError::Stopping)?;
-        let _bytes = match length {
-            // A block longer than the whole budget takes all of it.
-            Some(length) => {
-                let charge = length.clamp(1, self.limits.put_bytes_max);
-                Some(self.put_bytes.acquire_many(charge).await.map_err(|_| WriteError::Stopping)?)
-            }
-            None => None,
-        };
+        let _place = self.puts.acquire_many(puts).await.map_err(|_| WriteError::Stopping)?;
+        // A block longer than the whole budget takes all of it.
+        let charge = bytes.clamp(1, self.limits.put_bytes_max);
+        let _bytes = Some(self.put_bytes.acquire_many(charge).await.map_err(|_| WriteError::Stopping)?);
         Ok(Room { _place, _bytes })
     }
 
@@ -436,10 +440,8 @@ const fn not_proposed(reason: NotProposed) -> CommandFate {
 
 /// Checks this node's copy of the block.
 async fn check_copy(put: Option<Put<'_>>) -> Copy {
-    match put {
-        Some(Put { block, reader, .. }) => reader.check_copy(block).await,
-        None => Copy::Doubtful,
-    }
+    let Some(Put { block, reader, .. }) = put else { return Copy::Doubtful };
+    reader.check_copies(&[*block.multihash()]).await.pop().unwrap_or(Copy::Doubtful)
 }
 
 /// Puts whose payloads the data plane holds. Dropping the value, also by cancellation, closes the puts: a payload that

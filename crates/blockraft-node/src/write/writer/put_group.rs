@@ -1,8 +1,8 @@
 //! Puts of several blocks from one caller.
 //!
-//! New small blocks take the same steps, if all of them ride in the log or none does. They take these steps together, with
-//! one look-up, one admission and one timer. The puts go on alone once a block is slow to reach its quorum, or if the first
-//! entry doesn't settle them.
+//! Small blocks take their steps in groups, with one lookup, one admission and one timer. A group splits where some blocks
+//! would delay the others: into new and present blocks, and into those with and without a payload to replicate. The puts
+//! continue alone once a block is slow to reach its quorum, or if the first entry doesn't settle them.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -10,25 +10,46 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, Multihash};
 use blockraft_member::freshness::Moment;
 use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;
-use blockraft_member::write_course::{CommandFate, Done, Step, WriteCourse};
+use blockraft_member::write_course::{CommandFate, Copy, Done, Step, WriteCourse};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Turn;
 use blockraft_wire::node::NotProposed;
-use futures::future::{BoxFuture, join_all};
-use futures::{StreamExt, stream};
+use futures::future::{BoxFuture, join, join_all};
+use futures::{FutureExt, StreamExt, stream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{Hold, LATE, OpenPut, Put, Room, STOPPED, Submission, Writer, not_proposed, submission};
+use super::{Hold, LATE, OpenPut, Put, STOPPED, Submission, Writer, not_proposed, submission};
 use crate::answer::Written;
 use crate::read::reader::Reader;
 use crate::write::rounds::Round;
 
-/// The most operations of one call that are under way at once.
+/// The most operations of one call that are under way at once. Small and long puts count separately.
+///
+/// An upload makes many calls at once, so with a higher limit it would leave no capacity for other writers.
 pub(crate) const SIDE_BY_SIDE_MAX: usize = 64;
 
 /// How long the blocks of a group wait for each other on their way to a quorum.
 const TOGETHER_TIME_MAX: Duration = Duration::from_millis(100);
+
+/// One put of a call.
+struct Item {
+    /// The position among the call's blocks.
+    index: usize,
+    turn: Option<Turn>,
+    block: Block,
+}
+
+/// Admitted puts, of which all or none replicate a payload first.
+#[derive(Default)]
+struct Part {
+    items: Vec<Item>,
+    /// The course and the next step of each item.
+    courses: Vec<(WriteCourse, Step)>,
+}
+
+/// The result of the put with this [index](Item::index).
+type Reply = (usize, Result<Written, WriteError>);
 
 impl Writer {
     /// Puts blocks concurrently, the first in `turn` and the others in the turns behind.
@@ -39,66 +60,115 @@ impl Writer {
         blocks: Vec<Block>,
     ) -> BoxFuture<'a, Vec<Result<Written, WriteError>>> {
         Box::pin(async move {
-            if let Err(error) = self.fence.pass().await {
-                return vec![Err(error); blocks.len()];
+            if let [block] = blocks.as_slice() {
+                return vec![self.put(reader, turn, block.clone()).await];
             }
-            let begun = Instant::now();
-            let turns = (0..).map(|number| turn.map(|turn| turn.plus(number)));
-            let Some((_room, inline_bytes_max)) = self.admit_group(reader, &blocks) else {
-                let puts = stream::iter(turns.zip(blocks)).map(|(turn, block)| self.put(reader, turn, block));
-                return puts.buffered(SIDE_BY_SIDE_MAX).collect().await;
-            };
-            self.put_timer.room.end_many(begun, blocks.len());
-            let now = self.now();
-            let begin = |(turn, block): (Option<Turn>, &Block)| {
-                let (mut course, _admit) = WriteCourse::put(turn, block.clone(), false, &self.limits);
-                course.divert_above(inline_bytes_max);
-                let step = course.admitted(now);
-                (course, step)
-            };
-            let mut courses: Vec<(WriteCourse, Step)> = turns.zip(&blocks).map(begin).collect();
-            // The round and the data plane's leases last until the puts are over.
-            let (_round, _hold, mut open) = self.spread_group(&mut courses).await;
-            if !courses.iter().any(|(_, step)| matches!(step, Step::Spread(_))) {
-                self.submit_group(&mut courses, &blocks).await;
-            }
-            let answers: Vec<_> =
-                if courses.iter().all(|(_, step)| matches!(step, Step::Answer(_))) {
-                    let answer = |(_, step)| if let Step::Answer(answer) = step { Some(answer) } else { None };
-                    courses.into_iter().filter_map(answer).collect()
-                } else {
-                    let mut open = open.iter_mut();
-                    let rest = courses.into_iter().zip(&blocks);
-                    join_all(rest.map(|(course, block)| {
-                        self.go_on(course, open.next(), Put { block, reader, queued: None }, now)
-                    }))
-                    .await
-                };
-            self.put_timer.put.end_many(begun, answers.iter().flatten().count());
-            answers.into_iter().map(|answer| answer.map(|done| done.settled.into())).collect()
+            let item =
+                |(index, block): (usize, Block)| Item { index, turn: turn.map(|turn| turn.plus(index as u64)), block };
+            // A block above the node's limit is refused alone.
+            let is_small = |length: usize| length <= SMALL_BYTES_MAX && self.limits.blocks.check(length as u64).is_ok();
+            let (small, long): (Vec<Item>, Vec<Item>) =
+                blocks.into_iter().enumerate().map(item).partition(|item| is_small(item.block.bytes().len()));
+            let mut replies = both(self.put_small(reader, small), self.put_each(reader, long)).await;
+            replies.sort_by_key(|(index, _)| *index);
+            replies.into_iter().map(|(_, result)| result).collect()
         })
     }
 
-    /// Room for all blocks, and the present length limit for inlining. `None` unless the blocks are new and small,
-    /// go the same way, and need not wait.
-    fn admit_group(&self, reader: &Reader, blocks: &[Block]) -> Option<(Room<'_>, u32)> {
-        if !(2..=SIDE_BY_SIDE_MAX).contains(&blocks.len()) || reader.bucket.is_crowded() {
-            return None;
+    /// Puts each block alone.
+    async fn put_each(&self, reader: &Reader, items: Vec<Item>) -> Vec<Reply> {
+        if items.is_empty() {
+            return Vec::new();
         }
-        let lengths = blocks.iter().map(|block| block.bytes().len());
-        let (shortest, longest) = (lengths.clone().min()?, u32::try_from(lengths.clone().max()?).ok()?);
-        self.limits.blocks.check(longest.into()).ok()?;
-        let bytes = u32::try_from(lengths.map(|length| length.max(1)).sum::<usize>()).ok()?;
+        let put = |Item { index, turn, block }| async move { (index, self.put(reader, turn, block).await) };
+        stream::iter(items).map(put).buffered(SIDE_BY_SIDE_MAX).collect().await
+    }
+
+    /// Puts small blocks in consecutive groups, each of which fits the node's limits.
+    async fn put_small(&self, reader: &Reader, items: Vec<Item>) -> Vec<Reply> {
+        let fitting = self.limits.puts_max.min(self.limits.put_bytes_max as usize / SMALL_BYTES_MAX);
+        let mut replies = Vec::with_capacity(items.len());
+        let mut items = items.into_iter();
+        while !items.as_slice().is_empty() {
+            if let Err(error) = self.fence.pass().await {
+                replies.extend(refused(items.as_slice(), &error));
+                break;
+            }
+            let mut new: Vec<Item> = items.by_ref().take(fitting.clamp(1, SIDE_BY_SIDE_MAX)).collect();
+            let mut seen = reader.sees_each(&names(&new)).into_iter();
+            let present: Vec<Item> = new.extract_if(.., |_| seen.next() == Some(true)).collect();
+            replies.extend(if present.is_empty() {
+                self.put_group(reader, new, Vec::new(), Instant::now()).await
+            } else {
+                // Boxed, or every call would have a larger future.
+                let new = self.put_group(reader, new, Vec::new(), Instant::now());
+                Box::pin(both(new, self.put_present(reader, present))).await
+            });
+        }
+        replies
+    }
+
+    async fn put_present(&self, reader: &Reader, items: Vec<Item>) -> Vec<Reply> {
+        // Without a session, these puts need only a read index, and no log entry.
+        if items.iter().any(|item| item.turn.is_none()) {
+            return self.put_each(reader, items).await;
+        }
+        let begun = Instant::now();
+        let copies = reader.check_copies(&names(&items)).await;
+        self.put_group(reader, items, copies, begun).await
+    }
+
+    /// Admits and performs the puts of a group. `copies` has the state of each block's copy, and is empty for new blocks.
+    async fn put_group(&self, reader: &Reader, items: Vec<Item>, copies: Vec<Copy>, begun: Instant) -> Vec<Reply> {
+        let Some(longest) = items.iter().map(|item| item.block.bytes().len()).max() else { return Vec::new() };
+        let bytes: usize = items.iter().map(|item| item.block.bytes().len().max(1)).sum();
         // The load that the last of these puts would meet.
-        let inline_bytes_max = self.inline_bytes_max_beside(blocks.len() - 1, (bytes - longest) as usize);
-        let all_go_beside = (inline_bytes_max as usize) < shortest && longest as usize <= SMALL_BYTES_MAX;
-        if inline_bytes_max < longest && !all_go_beside {
-            return None;
+        let inline_bytes_max = self.inline_bytes_max_beside(items.len() - 1, bytes - longest);
+        let waiting_since = Instant::now();
+        let _room = match self.admit_puts(reader, items.len() as u32, bytes as u32).await {
+            Ok(room) => room,
+            Err(error) => return refused(&items, &error),
+        };
+        self.put_timer.room.end_many(waiting_since, items.len());
+        let (now, mut copies) = (self.now(), copies.into_iter());
+        let (mut direct, mut spreading) = (Part::default(), Part::default());
+        for item in items {
+            let copy = copies.next();
+            let (mut course, _step) = WriteCourse::put(item.turn, item.block.clone(), copy.is_some(), &self.limits);
+            let _admit = copy.map(|copy| course.checked(copy));
+            course.divert_above(inline_bytes_max);
+            let step = course.admitted(now);
+            let part = if matches!(step, Step::Spread(_)) { &mut spreading } else { &mut direct };
+            part.items.push(item);
+            part.courses.push((course, step));
         }
-        let _place = self.puts.try_acquire_many(blocks.len() as u32).ok()?;
-        let _bytes = Some(self.put_bytes.try_acquire_many(bytes).ok()?);
-        let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
-        (!reader.sees_any(&names)).then_some((Room { _place, _bytes }, inline_bytes_max))
+        both(self.put_part(reader, direct, now, begun), self.put_part(reader, spreading, now, begun)).await
+    }
+
+    /// Takes all steps after the admission.
+    async fn put_part(&self, reader: &Reader, part: Part, admitted: Moment, begun: Instant) -> Vec<Reply> {
+        let Part { items, mut courses } = part;
+        if items.is_empty() {
+            return Vec::new();
+        }
+        // The round and the data plane's leases last until the puts are over.
+        let (_round, _hold, mut open) = self.spread_group(&mut courses).await;
+        if !courses.iter().any(|(_, step)| matches!(step, Step::Spread(_))) {
+            self.submit_group(&mut courses, &items).await;
+        }
+        let answers: Vec<_> = if courses.iter().all(|(_, step)| matches!(step, Step::Answer(_))) {
+            let answer = |(_, step)| if let Step::Answer(answer) = step { Some(answer) } else { None };
+            courses.into_iter().filter_map(answer).collect()
+        } else {
+            let mut open = open.iter_mut();
+            let rest = courses.into_iter().zip(&items);
+            join_all(rest.map(|(course, Item { block, .. })| {
+                self.go_on(course, open.next(), Put { block, reader, queued: None }, admitted)
+            }))
+            .await
+        };
+        self.put_timer.put.end_many(begun, answers.iter().flatten().count());
+        items.iter().zip(answers).map(|(item, answer)| (item.index, answer.map(|done| done.settled.into()))).collect()
     }
 
     /// Begins all steps that spread a block, and replaces those that end soon with the next steps.
@@ -148,13 +218,13 @@ impl Writer {
     }
 
     /// Performs all steps that submit a command, and replaces them with the next steps.
-    async fn submit_group(&self, courses: &mut [(WriteCourse, Step)], blocks: &[Block]) {
+    async fn submit_group(&self, courses: &mut [(WriteCourse, Step)], items: &[Item]) {
         let begun = Instant::now();
-        let command = |((_, step), block): (&(WriteCourse, Step), &Block)| match step {
-            Step::Submit(request) => Some(submission(request.clone(), Some(block))),
+        let command = |((_, step), item): (&(WriteCourse, Step), &Item)| match step {
+            Step::Submit(request) => Some(submission(request.clone(), Some(&item.block))),
             _ => None,
         };
-        let (submissions, awaited) = courses.iter().zip(blocks).filter_map(command).unzip();
+        let (submissions, awaited) = courses.iter().zip(items).filter_map(command).unzip();
         let mut submitting: Vec<_> = courses.iter_mut().filter(|(_, step)| matches!(step, Step::Submit(_))).collect();
         let Some(deadline) = submitting.iter().map(|(course, _)| self.instant(course.deadline())).max() else { return };
         let fates = self.fates_of(submissions, awaited, deadline).await;
@@ -190,4 +260,23 @@ impl Writer {
         fates.extend(late);
         fates
     }
+}
+
+/// Runs two sets of puts concurrently. An `async fn` would store each future twice.
+fn both(
+    one: impl Future<Output = Vec<Reply>>,
+    other: impl Future<Output = Vec<Reply>>,
+) -> impl Future<Output = Vec<Reply>> {
+    join(one, other).map(|(mut replies, others)| {
+        replies.extend(others);
+        replies
+    })
+}
+
+fn names(items: &[Item]) -> Vec<Multihash> {
+    items.iter().map(|item| *item.block.multihash()).collect()
+}
+
+fn refused(items: &[Item], error: &WriteError) -> Vec<Reply> {
+    items.iter().map(|item| (item.index, Err(error.clone()))).collect()
 }
