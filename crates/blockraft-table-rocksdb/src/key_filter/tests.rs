@@ -61,8 +61,7 @@ fn a_buffered_table_answers_for_absent_keys_once_its_writes_have_scanned_the_ear
     assert_eq!(percent_asked(&table), 100);
     set(&table, 4_000..4_500);
     assert_eq!(percent_asked(&table), 100);
-    // On a busy machine, a write may run out of time for its part of the scan.
-    (0..10).for_each(|_| set(&table, 4_500..6_000));
+    set(&table, 4_500..6_000);
     set(&table, 6_000..8_100);
     assert!(percent_asked(&table) < 5);
     assert!((0..8_100).all(|number| table.get(&key(number)).unwrap().is_some()));
@@ -100,6 +99,21 @@ fn a_nearly_full_filter_and_a_long_run_of_removed_keys_end_the_scan() {
         let table = table.filtered(1_024..=1_024);
         (0..10).for_each(|_| set(&table, 0..kept));
         assert_eq!(percent_asked(&table) < 10, is_filtered, "{kept} keys, {removed} removed");
+    }
+}
+
+#[test]
+fn one_write_scans_its_share_of_the_keys_unless_it_skips_too_many_removed_ones() {
+    let kept = SKIPPED_KEYS_MAX / 2;
+    for (removed, writes) in [(0, 1), (3 * kept, 2)] {
+        let (_folder, table) = table_of(0..kept);
+        remove(&table, kept..kept + removed);
+        let table = table.filtered(1 << 17..=1 << 17);
+        for _ in 0..writes {
+            assert_eq!(percent_asked(&table), 100, "{removed} removed");
+            set(&table, 0..kept / SCANNED_PER_KEY as u64);
+        }
+        assert!(percent_asked(&table) < 5, "{removed} removed");
     }
 }
 
