@@ -1,8 +1,9 @@
 //! The links of a vertex.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use foldhash::fast::RandomState;
+use indexmap::IndexSet;
 use thiserror::Error;
 
 use crate::graph::vertex::Vertex;
@@ -59,16 +60,16 @@ impl Links {
         links: impl IntoIterator<Item = Vertex>,
         check: impl Fn(usize, usize) -> Result<(), LinksError>,
     ) -> Result<Self, LinksError> {
-        let (mut seen, mut kept, mut bytes) = (BTreeSet::new(), Vec::new(), 0);
+        // The set keeps the order of insertion, so the hasher's seed affects no result.
+        let (mut kept, mut bytes) = (IndexSet::<Vertex, RandomState>::default(), 0);
         for link in links {
-            if !seen.insert(link) {
+            if !kept.insert(link) {
                 continue;
             }
-            kept.push(link);
             bytes += encoded_bytes(&link);
             check(kept.len(), bytes)?;
         }
-        Ok(Self(kept.into()))
+        Ok(Self(kept.into_iter().collect()))
     }
 
     /// All links.
@@ -81,8 +82,13 @@ impl Links {
         encode(&self.as_slice())
     }
 
+    /// Decodes what [`encode`](Self::encode) wrote to this replica's table, which has no repetitions.
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
-        Self::wide(decode::<Vec<Vertex>>(record)?).map_err(|_| DecodeRecordError::Bond)
+        let links: Vec<Vertex> = decode(record)?;
+        if WIDE_LINKS_BYTES_MAX < links.iter().map(encoded_bytes).sum() {
+            return Err(DecodeRecordError::Bond);
+        }
+        Ok(Self(links.into()))
     }
 }
 

@@ -5,7 +5,7 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::LogIndex;
 
 use crate::commands::cluster_version::ClusterVersion;
-use crate::graph::reach::{Lack, Missing, Sight};
+use crate::graph::reach::{Lack, Missing};
 use crate::graph::vertex::Vertex;
 use crate::owners::owner::Owner;
 use crate::pins::gradual::StepLimits;
@@ -20,7 +20,7 @@ use crate::reader::{AsOf, CatalogReader};
 use crate::sharing::ancestry::Ancestry;
 use crate::sharing::view::SharesView;
 use crate::storage::keys::{Keys, Kind};
-use crate::storage::moment::{RowError, bonds_in, pin_in, record_in, row_in, scan, sight_in};
+use crate::storage::moment::{RowError, bond_in, bonds_in, pin_in, record_in, rows_of, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Pair, Table, View};
@@ -360,16 +360,18 @@ pub(crate) fn holders_in(
     Ok((PinPage { items, next }, counted))
 }
 
-/// The vertices without a block or without links.
+/// The vertices without a block or without links. This runs between a pin's steps, so it must not decode any links.
 fn missing_of(view: &dyn View, keys: Keys, mode: PinMode, vertices: &[Vertex]) -> Result<Vec<Missing>, RowError> {
+    let names: Vec<Multihash> = vertices.iter().map(|vertex| vertex.multihash).collect();
     let mut missing = Vec::new();
-    for &vertex in vertices {
-        let lack = match mode {
-            PinMode::Direct => row_in(view, keys, &vertex.multihash)?.is_none().then_some(Lack::Block),
-            PinMode::Recursive => match sight_in(view, keys, &vertex)? {
-                Sight::Lacks(lack) => Some(lack),
-                Sight::Known(_) => None,
-            },
+    for (&vertex, row) in vertices.iter().zip(rows_of(view, keys, &names)?) {
+        let lack = if row.is_none() {
+            Some(Lack::Block)
+        } else if mode == PinMode::Direct || vertex.is_raw() {
+            None
+        } else {
+            let bond = bond_in(view, keys, &vertex.multihash)?;
+            bond.is_none_or(|bond| !bond.linked.contains(&vertex.codec)).then_some(Lack::Links)
         };
         missing.extend(lack.map(|lack| Missing { vertex, lack }));
     }

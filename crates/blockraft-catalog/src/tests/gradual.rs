@@ -21,7 +21,7 @@ use crate::pins::pin_changes::CHANGES_MAX;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_reader::{ListedPin, PinCursor};
 use blockraft_table::memory::MemoryTable;
-use blockraft_table::table::Table;
+use blockraft_table::table::{Change, Table, WriteBatch};
 
 pub(super) fn node(block: u64) -> Vertex {
     vertex(block, Codec::DAG_PB)
@@ -177,6 +177,22 @@ fn a_pin_waits_for_links_too() {
     assert_eq!(basic(&mut catalog, &mut log, delete(1)), Outcome::Deleted, "a wanted block isn't held");
     catalog.apply(&log.commands([put(1), link(node(1), [])])).unwrap();
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+}
+
+#[test]
+fn the_missing_parts_are_listed_without_decoding_links() {
+    let (table, mut log, pin) = (MemoryTable::new(), Log::new(), pin_id(1, 0));
+    let mut catalog = open(&table);
+    graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
+    catalog.apply(&log.commands([put(1), link(vertex(1, Codec::DAG_CBOR), [])])).unwrap();
+    assert_eq!(catalog.reader().lacking_next(&pin).unwrap().value, [Missing { vertex: node(1), lack: Lack::Links }]);
+    catalog.apply(&log.commands([link(node(1), [leaf(2)])])).unwrap();
+    // Any attempt to decode this record fails.
+    let key = catalog.reader().export().unwrap().keys.links(&node(1));
+    table.write(WriteBatch { changes: vec![Change::Set { key, value: vec![0xff] }] }).unwrap();
+    assert!(catalog.reader().links(&node(1)).is_err());
+    assert_eq!(catalog.reader().lacking_next(&pin).unwrap().value, []);
 }
 
 /// A node that records the links named here saves the next step from being in vain.
