@@ -130,6 +130,7 @@ impl Node {
     }
 
     async fn put_all(&self, turn: Option<Turn>, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+        self.shared.writer.recent_leaves.note(&blocks);
         let results = self.shared.writer.put_many(&self.shared.reader, turn, blocks).await;
         results.iter().flatten().for_each(|written| self.shared.reader.freshness.returned(written.position));
         results
@@ -209,8 +210,7 @@ impl Node {
         consistency: Consistency,
     ) -> Result<Answer<Vec<Result<Option<Block>, ReadError>>>, ReadError> {
         let batch = self.batch(multihashes.clone(), consistency).await?;
-        let reads = stream::iter(0..multihashes.len()).map(|place| batch.read(place));
-        let read: Vec<_> = reads.buffered(SIDE_BY_SIDE_MAX).collect().await;
+        let read = batch.read_all().await;
         let Answer { value: present, position } = batch.finish().await?;
         let value = multihashes.into_iter().zip(read).zip(present).map(|((multihash, read), is_present)| match read {
             _ if !is_present => Ok(None),

@@ -9,6 +9,7 @@ pub(crate) mod inline_roots;
 pub(crate) mod keeper;
 pub(crate) mod leaf;
 pub(crate) mod lifetimes;
+pub(crate) mod link_walk;
 pub mod linking;
 pub(crate) mod listing;
 pub mod named_pins;

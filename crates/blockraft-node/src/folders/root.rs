@@ -324,7 +324,7 @@ impl Folders {
         let mut draft = Draft::new(blocks, before).adding_only(self.only_adds);
         draft.apply(change).await?;
         let StoredDraft { root, blocks, .. } = draft.store().await?;
-        // The pin would find the missing links too, but only one level per step.
+        // The pin would find the missing links too, but only after a step in vain.
         try_join_all(blocks.iter().filter_map(Vertex::of).map(|vertex| self.node.record_links(vertex))).await?;
         Ok(root)
     }

@@ -76,6 +76,11 @@ impl<'a> Stage<'a> {
                 return None;
             }
             if !vertex.is_raw() && !shared.rows.is_held_whole(&vertex).ok()?.value {
+                if shared.writer.recent_leaves.contains(&vertex) {
+                    self.spend(0).ok()?;
+                    found.push((vertex, Vec::new()));
+                    continue;
+                }
                 let block = self.get(vertex.multihash).await.ok()??;
                 let links = links_of(vertex, block.bytes()).ok()?.as_slice().to_vec();
                 ahead.extend(&links);

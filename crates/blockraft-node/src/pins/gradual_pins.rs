@@ -13,14 +13,12 @@ use blockraft_catalog::{
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Position;
-use futures::StreamExt;
 use futures::future::BoxFuture;
-use futures::stream;
 use tokio::time::Instant;
 
 use crate::answer::Answer;
 use crate::node::Node;
-use crate::pins::graph::{MISSING_MAX, PinError};
+use crate::pins::graph::{MISSING_MAX, PinError, unread};
 use crate::read::read_error::ReadError;
 use crate::write::once::foreign_outcome;
 
@@ -144,7 +142,7 @@ impl Node {
                     GraphOutcome::PinGoesOn { wanted } => {
                         // Otherwise a step per thousand vertices would be in vain until the pin is stuck again.
                         let next = self.shared.reader.lacking_next(pin, position.index).await?;
-                        self.record_all(next, Instant::now() + READ_TIME_MAX).await?;
+                        self.record_below(unread(&next), Instant::now() + READ_TIME_MAX).await?;
                         wanted
                     }
                     GraphOutcome::PinStuck { lacking } => {
@@ -173,7 +171,9 @@ impl Node {
             let page = self.shared.reader.lacking(pin, after, position.index).await?;
             let absent = page.items.iter().filter(|missing| missing.lack == Lack::Block);
             missing.extend(absent.take(MISSING_MAX - missing.len()));
-            has_read |= self.record_all(page.items, deadline).await?;
+            let unread = unread(&page.items);
+            has_read |= !unread.is_empty();
+            self.record_below(unread, deadline).await?;
             if has_read && deadline <= Instant::now() {
                 return Ok(());
             }
@@ -184,22 +184,6 @@ impl Node {
         }
         // Without anything missing, the last parts have come since the step.
         if has_read || missing.is_empty() { Ok(()) } else { Err(PinError::Incomplete { missing, position }) }
-    }
-
-    /// Records the links of present blocks until the deadline, of one block at least. Returns whether there was one.
-    async fn record_all(&self, missing: Vec<Missing>, deadline: Instant) -> Result<bool, PinError> {
-        let unread = missing.into_iter().filter(|missing| missing.lack == Lack::Links);
-        let record = |missing: Missing| self.record_links(missing.vertex);
-        let mut reading = stream::iter(unread).map(record).buffer_unordered(SIDE_BY_SIDE_MAX);
-        let mut has_read = false;
-        while let Some(done) = reading.next().await {
-            done?;
-            has_read = true;
-            if deadline <= Instant::now() {
-                break;
-            }
-        }
-        Ok(has_read)
     }
 
     /// Begins to give back all blocks of a pin, and goes on for about `time_max`.
@@ -290,6 +274,3 @@ const READ_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// How long the answer waits for the size of a complete pin.
 const MEASURE_TIME_MAX: Duration = Duration::from_secs(2);
-
-/// How many blocks are read at once: as many commands ride in few entries.
-const SIDE_BY_SIDE_MAX: usize = 64;

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::{
-    Command, Completeness, LinkOutcome, Links, Missing, Outcome, PinId, PinMode, PinOutcome, RootPage, Vertex,
+    Command, Completeness, Lack, LinkOutcome, Links, Missing, Outcome, PinId, PinMode, PinOutcome, RootPage, Vertex,
 };
 use blockraft_files::InlineRootError;
 use blockraft_graph::links::LinksError;
@@ -177,11 +177,7 @@ impl Node {
             Box::pin(self.finish_upgrade()).await?;
         }
         let (written, _) = self.command(Command::Link { parent, links }).await?;
-        match LinkOutcome::try_from(written.outcome).map_err(WriteError::from)? {
-            LinkOutcome::Linked | LinkOutcome::AlreadyLinked => Ok(written),
-            LinkOutcome::Absent => Err(LinkError::Absent),
-            LinkOutcome::TooManyCodecs => Err(LinkError::TooManyCodecs),
-        }
+        linked(written)
     }
 
     /// Pins a block, or all blocks reachable from it, provided that all of them are present.
@@ -261,6 +257,20 @@ impl Node {
     pub async fn reach(&self, root: Vertex, consistency: Consistency) -> Result<Answer<Completeness>, ReadError> {
         self.shared.reader.reach(root, MISSING_MAX, consistency).await
     }
+}
+
+/// The result of a [`Command::Link`].
+pub(crate) fn linked(written: Written) -> Result<Written, LinkError> {
+    match LinkOutcome::try_from(written.outcome).map_err(WriteError::from)? {
+        LinkOutcome::Linked | LinkOutcome::AlreadyLinked => Ok(written),
+        LinkOutcome::Absent => Err(LinkError::Absent),
+        LinkOutcome::TooManyCodecs => Err(LinkError::TooManyCodecs),
+    }
+}
+
+/// The present blocks among `missing`, whose links aren't recorded.
+pub(crate) fn unread(missing: &[Missing]) -> Vec<Vertex> {
+    missing.iter().filter(|missing| missing.lack == Lack::Links).map(|missing| missing.vertex).collect()
 }
 
 /// Limit for the list of missing blocks and links.

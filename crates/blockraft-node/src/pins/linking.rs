@@ -3,31 +3,21 @@
 #![expect(deprecated, reason = "the earlier ways to pin build on each other")]
 
 use core::time::Duration;
-use std::collections::BTreeSet;
 
-use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
-use blockraft_catalog::{
-    ClusterVersion, Completeness, Label, Lack, Links, Missing, NewPin, Notes, PinLimits, PinMode, PinRoot, Vertex,
-};
-use blockraft_graph::dag_jose;
+use blockraft_catalog::{Completeness, Label, Links, NewPin, Notes, PinMode, PinRoot, Vertex};
 use blockraft_graph::links::{LinksLimits, links, stored};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Position};
-use futures::StreamExt;
 use futures::future::BoxFuture;
-use futures::stream::FuturesUnordered;
-use tokio::task::coop::consume_budget;
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
-use tracing::{info, warn};
+use tracing::info;
 
 use crate::answer::{Answer, Written};
 use crate::gc::import::{Import, ImportError};
 use crate::node::Node;
-use crate::pins::graph::{LinkError, PinError};
-use crate::read::read_error::ReadError;
+use crate::pins::graph::{PinError, unread};
 
 /// How far pinning a graph has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,8 +108,7 @@ impl Node {
                 // Each call walks through all recorded links again. A long walk must not use up the time for further links.
                 let walk = begun.elapsed();
                 let deadline = if walk < SHORT_WALK { deadline } else { deadline.max(begun + WALKS_PER_CALL * walk) };
-                let unread = |missing: &Missing| (missing.lack == Lack::Links).then_some(missing.vertex);
-                let unread: Vec<Vertex> = missing.iter().filter_map(unread).collect();
+                let unread = unread(&missing);
                 if unread.is_empty() {
                     if !missing.is_empty() {
                         return Err(PinError::Incomplete { missing, position: at_least });
@@ -139,44 +128,12 @@ impl Node {
                         Err(ImportError::TooMany | ImportError::Expired) => None,
                     };
                 }
-                if let Progress::TimeIsOver = self.record_below(unread, &mut at_least, deadline).await? {
+                at_least = at_least.max(self.record_below(unread, deadline).await?);
+                if deadline <= Instant::now() {
                     return Ok(Pinning::GoesOn { position: at_least });
                 }
             }
         })
-    }
-
-    /// Records the links of `unread` and of the blocks below, as far as nobody has recorded them.
-    async fn record_below(
-        &self,
-        mut unread: Vec<Vertex>,
-        at_least: &mut Position,
-        deadline: Instant,
-    ) -> Result<Progress, PinError> {
-        let mut met: BTreeSet<Vertex> = unread.iter().copied().collect();
-        let mut reading = FuturesUnordered::new();
-        loop {
-            while reading.len() < SIDE_BY_SIDE_MAX
-                && let Some(vertex) = unread.pop()
-            {
-                reading.push(self.record_links(vertex));
-            }
-            let Some(recorded) = reading.next().await else { return Ok(Progress::Done) };
-            if let Some((position, below)) = recorded? {
-                *at_least = (*at_least).max(position);
-                for &vertex in below.as_slice() {
-                    consume_budget().await;
-                    // A larger graph can't be pinned.
-                    let is_new = !vertex.is_raw() && met.len() < PinLimits::FORMAT.vertices_max && met.insert(vertex);
-                    if is_new && !self.has_links(vertex)? {
-                        unread.push(vertex);
-                    }
-                }
-            }
-            if deadline <= Instant::now() {
-                return Ok(Progress::TimeIsOver);
-            }
-        }
     }
 
     /// Pins a graph that is too large for one command.
@@ -205,39 +162,6 @@ impl Node {
             attempted => attempted,
         }
     }
-
-    fn has_links(&self, vertex: Vertex) -> Result<bool, ReadError> {
-        let links = self.shared.rows.links(&vertex);
-        links.map(|links| links.value.is_some()).map_err(|error| ReadError::Storage { what: error.to_string() })
-    }
-
-    /// Reads a block and records its links; `None` if the block is gone.
-    pub(crate) async fn record_links(&self, vertex: Vertex) -> Result<Option<(Position, Links)>, PinError> {
-        // An older leader would abandon the pin, and an older member would export the graph without the payload.
-        if StandIn::unmarked(vertex.codec) == dag_jose::CODEC {
-            Box::pin(self.require_version(ClusterVersion::Upkeep)).await.map_err(|error| match error {
-                WriteError::MemberTooOld { node } => PinError::NewCodec { node },
-                error => error.into(),
-            })?;
-        }
-        // The blocks and wide links of all requests together take a bounded part of the memory.
-        let place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
-        let found = {
-            let Some(block) = self.get(vertex.multihash, Consistency::default()).await?.value else { return Ok(None) };
-            spawn_blocking(move || links_of(vertex, block.bytes())).await.map_err(|_| WriteError::Stopping)??
-        };
-        let _place = found.is_wide().then_some(place);
-        match self.link(vertex, found.clone()).await {
-            Ok(written) => Ok(Some((written.position, found))),
-            Err(LinkError::Absent) => Ok(None),
-            Err(LinkError::TooManyCodecs) => {
-                warn!(block = %Cid::v1(StandIn::unmarked(vertex.codec), vertex.multihash), "codecs_full");
-                Err(PinError::TooManyCodecs)
-            }
-            Err(LinkError::Write(WriteError::MemberTooOld { node })) => Err(PinError::WideBlock { vertex, node }),
-            Err(LinkError::Write(error)) => Err(error.into()),
-        }
-    }
 }
 
 /// The stored blocks that a block links to, also through identity CIDs.
@@ -248,17 +172,9 @@ pub(crate) fn links_of(vertex: Vertex, bytes: &[u8]) -> Result<Links, PinError> 
     Links::wide(found.iter().filter_map(Vertex::of)).map_err(|_| PinError::TooLarge)
 }
 
-enum Progress {
-    Done,
-    TimeIsOver,
-}
-
 /// A call takes at least so many times as long as its walk, unless the walk is short.
 const WALKS_PER_CALL: u32 = 8;
 const SHORT_WALK: Duration = Duration::from_millis(50);
-
-/// How many blocks a request reads or records at once: as many commands ride in few entries.
-const SIDE_BY_SIDE_MAX: usize = 64;
 
 /// How many blocks all requests together hold in memory to read their links.
 pub(crate) const LINK_READS_MAX: usize = 8;

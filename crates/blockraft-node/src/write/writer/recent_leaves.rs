@@ -1,0 +1,60 @@
+//! Remembers which recently uploaded blocks are dag-pb leaves, so that their pin doesn't read them back.
+//!
+//! Puts carry no codec. But whether a block is a dag-pb node without links follows from its verified bytes, so an entry
+//! can never become wrong. It says nothing about the block's presence.
+
+use std::collections::HashSet;
+use std::{fmt, mem};
+
+use blockraft_blocks::{Block, Codec, Multihash};
+use blockraft_catalog::Vertex;
+use blockraft_graph::dag_pb::PbNode;
+use parking_lot::Mutex;
+
+/// The last [`GENERATION_MAX`] leaves at least, and twice as many at most.
+#[derive(Default)]
+pub(crate) struct RecentLeaves(Mutex<Generations>);
+
+#[derive(Default)]
+struct Generations {
+    newer: HashSet<Multihash>,
+    older: HashSet<Multihash>,
+}
+
+impl RecentLeaves {
+    /// Remembers the leaves among `blocks`.
+    pub(crate) fn note(&self, blocks: &[Block]) {
+        for leaf in blocks.iter().filter(|block| is_leaf(block)) {
+            let Generations { newer, older } = &mut *self.0.lock();
+            if GENERATION_MAX <= newer.len() {
+                mem::swap(newer, older);
+                newer.clear();
+            }
+            newer.insert(*leaf.multihash());
+        }
+    }
+
+    /// Whether `vertex` is known to have no links.
+    pub(crate) fn contains(&self, vertex: &Vertex) -> bool {
+        let Generations { newer, older } = &*self.0.lock();
+        vertex.codec == Codec::DAG_PB && (newer.contains(&vertex.multihash) || older.contains(&vertex.multihash))
+    }
+}
+
+impl fmt::Debug for RecentLeaves {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RecentLeaves").finish_non_exhaustive()
+    }
+}
+
+/// Links normally come first, so the first byte rules out directories. Decoding a leaf skips over its data.
+fn is_leaf(block: &Block) -> bool {
+    block.bytes().first() == Some(&DATA_TAG)
+        && PbNode::decode_shared(block.bytes()).is_ok_and(|node| node.links.is_empty())
+}
+
+/// The protobuf tag of a dag-pb node's data field.
+const DATA_TAG: u8 = 0x0a;
+
+/// What a hash table with 2^17 slots holds: 28 GiB of content in chunks of 256 KiB.
+pub(crate) const GENERATION_MAX: usize = 7 << 14;
