@@ -319,8 +319,8 @@ impl<T: Table> Catalog<T> {
         Ok(applied.into_iter().next().expect("apply_many answers for each entry"))
     }
 
-    /// Applies committed entries in one batch of the table, together with the new position. Only an entry that begins an
-    /// [audit](crate::audit) ends a batch early.
+    /// Applies committed entries in one batch of the table, together with the new position. A batch ends early only after
+    /// an entry that begins an [audit](crate::audit), or once it has the pin records of tens of thousands of blocks.
     ///
     /// The first entry must follow the last applied entry. The result does not depend on how entries are split over
     /// calls.
@@ -371,7 +371,8 @@ impl<T: Table> Catalog<T> {
         Ok(applied)
     }
 
-    /// Applies the entries up to the first that begins an audit, and appends their results to `applied`.
+    /// Applies the entries up to the first that begins an audit or exceeds [`CACHED_MAX`], and appends their results to
+    /// `applied`.
     fn apply_batch(
         &mut self,
         mut entries: &[Entry],
@@ -391,7 +392,7 @@ impl<T: Table> Catalog<T> {
         };
         for (place, entry) in entries.iter().enumerate() {
             applied.push(run.apply(entry, requests(entry))?);
-            if run.begins_audit() {
+            if run.begins_audit() || CACHED_MAX < run.dag.cached_bonds() + run.gradual.shares.len() {
                 entries = &entries[..=place];
                 break;
             }
@@ -475,3 +476,6 @@ fn read_state(view: &dyn View, keys: Keys, genesis: ChainDigest) -> Result<State
     }
     Ok(record)
 }
+
+/// The number of bonds and shares in memory at which a batch ends. A step of a pin is a tiny entry with thousands of records.
+const CACHED_MAX: usize = 1 << 16;

@@ -6,6 +6,7 @@ pub mod record;
 pub mod row;
 pub mod row_names;
 
+pub(crate) mod cache;
 pub(crate) mod keys;
 pub(crate) mod overlay;
 pub(crate) mod shared;

@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Position};
-use foldhash::fast::RandomState;
-use indexmap::IndexMap;
 
 use crate::audit::underflows::Underflows;
 use crate::commands::cluster_version::ClusterVersion;
@@ -16,21 +14,22 @@ use crate::graph::vertex::Vertex;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::version_in;
+use crate::storage::cache::Cache;
 use crate::storage::keys::Keys;
 use crate::storage::moment::{RowError, bond_in, bonds_in, links_in, row_in, rows_of};
 use crate::storage::row::Row;
 use blockraft_table::table::{Change, View};
 
-/// Changes on top of a view of the table. In each map, `None` stands for a removed value.
+/// Changes on top of a view of the table.
 pub(crate) struct DagRun<'a> {
     view: Box<dyn View + 'a>,
     keys: Keys,
     limits: PinLimits,
     /// The version that these entries have brought. The view may have a higher one.
     pub(crate) raised: ClusterVersion,
-    /// The rows that were changed or looked up ahead, in order of insertion: the hasher's seed affects no result.
-    rows: IndexMap<Multihash, KnownRow, RandomState>,
-    bonds: BTreeMap<Multihash, Option<Bond>>,
+    rows: Cache<Multihash, Row>,
+    bonds: Cache<Multihash, Bond>,
+    /// Only the changed links, since lists can be long. `None` stands for removed links.
     links: BTreeMap<Vertex, Option<Links>>,
     /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
     /// age.
@@ -40,12 +39,6 @@ pub(crate) struct DagRun<'a> {
     pub(crate) repinned: Vec<Multihash>,
     /// The blocks that are no uploads after the current command: they got a hold, or have no row.
     pub(crate) discharged: Vec<Multihash>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct KnownRow {
-    row: Option<Row>,
-    is_changed: bool,
 }
 
 /// The result of removing a block.
@@ -64,8 +57,8 @@ impl<'a> DagRun<'a> {
             keys,
             limits,
             raised: ClusterVersion::Initial,
-            rows: IndexMap::default(),
-            bonds: BTreeMap::new(),
+            rows: Cache::new(),
+            bonds: Cache::new(),
             links: BTreeMap::new(),
             renewal: None,
             underflows: Underflows::default(),
@@ -76,15 +69,7 @@ impl<'a> DagRun<'a> {
 
     /// Looks up the blocks of coming puts together, which costs less than one by one.
     pub(crate) fn look_ahead(&mut self, names: Vec<Multihash>) {
-        if names.len() < LOOKED_AHEAD_MIN {
-            return;
-        }
-        // After an error each put looks for itself, and reports the error if it needs the row.
-        let rows = rows_of(self.view.as_ref(), self.keys, &names).unwrap_or_default();
-        self.rows.reserve(rows.len());
-        for (name, row) in names.into_iter().zip(rows) {
-            self.rows.entry(name).or_insert(KnownRow { row, is_changed: false });
-        }
+        self.rows.look_ahead(names, |names| rows_of(self.view.as_ref(), self.keys, names));
     }
 
     /// Prepares for a command; `None` before the first collection by age.
@@ -97,7 +82,7 @@ impl<'a> DagRun<'a> {
         if let Some(now) = self.renewal
             && let Some(row) = self.row(multihash)?
         {
-            self.set_row(*multihash, Some(Row { created: now, ..row }));
+            self.rows.set(*multihash, Some(Row { created: now, ..row }));
         }
         Ok(())
     }
@@ -113,7 +98,7 @@ impl<'a> DagRun<'a> {
             self.renew(&multihash)?;
             return Ok(Outcome::AlreadyPresent);
         }
-        self.set_row(multihash, Some(Row { length, created }));
+        self.rows.set(multihash, Some(Row { length, created }));
         Ok(Outcome::Created)
     }
 
@@ -124,13 +109,13 @@ impl<'a> DagRun<'a> {
         if bond.is_held() {
             return Ok(Removal::Held);
         }
-        self.set_row(multihash, None);
+        self.rows.set(multihash, None);
         self.discharged.push(multihash);
         for &codec in &bond.linked {
             self.links.insert(Vertex { multihash, codec }, None);
         }
         if !bond.is_empty() {
-            self.bonds.insert(multihash, None);
+            self.bonds.set(multihash, None);
         }
         Ok(Removal::Removed(row))
     }
@@ -190,9 +175,7 @@ impl<'a> DagRun<'a> {
         }
         self.set_bond(root.multihash, bond);
         for multihash in self.reach(root, mode)?.found {
-            let mut bond = self.bond(&multihash)?;
-            self.count_down(&mut bond);
-            self.let_go(multihash, bond)?;
+            self.drop_holder(multihash)?;
         }
         self.repinned.push(root.multihash);
         Ok(Outcome::Unpinned)
@@ -204,9 +187,9 @@ impl<'a> DagRun<'a> {
     }
 
     pub(crate) fn has_more_bonds_than(&self, most: usize) -> Result<bool, RowError> {
-        let stored = bonds_in(self.view(), self.keys, None, None, most + 1 + self.bonds.len())?;
-        let unchanged = stored.iter().filter(|(name, _)| !self.bonds.contains_key(name)).count();
-        Ok(most < unchanged + self.bonds.values().flatten().count())
+        let stored = bonds_in(self.view(), self.keys, None, None, most + 1 + self.bonds.count_changed(|_| true))?;
+        let unchanged = stored.iter().filter(|(name, _)| !self.bonds.is_changed(name)).count();
+        Ok(most < unchanged + self.bonds.count_changed(Option::is_some))
     }
 
     /// Whether any pin covers a block.
@@ -229,10 +212,15 @@ impl<'a> DagRun<'a> {
 
     /// A gradual pin gives a block back. Returns the length of the block.
     pub(crate) fn give_back(&mut self, multihash: Multihash) -> Result<u64, RowError> {
+        self.drop_holder(multihash)?;
+        self.length(&multihash)
+    }
+
+    /// As [`give_back`](Self::give_back), without reading the length.
+    pub(crate) fn drop_holder(&mut self, multihash: Multihash) -> Result<(), RowError> {
         let mut bond = self.bond(&multihash)?;
         self.count_down(&mut bond);
-        self.let_go(multihash, bond)?;
-        self.length(&multihash)
+        self.let_go(multihash, bond)
     }
 
     /// The links that a pin follows from a vertex, or the missing part.
@@ -252,7 +240,11 @@ impl<'a> DagRun<'a> {
 
     /// Whether the entries brought a link or a pin.
     pub(crate) fn has_bonds(&self) -> bool {
-        !self.bonds.is_empty()
+        0 < self.bonds.count_changed(|_| true)
+    }
+
+    pub(crate) fn cached_bonds(&self) -> usize {
+        self.bonds.len()
     }
 
     /// The changes to write to the table, with room for `further` changes.
@@ -263,9 +255,8 @@ impl<'a> DagRun<'a> {
             None => Change::Remove { key },
         };
         let mut changes = Vec::with_capacity(rows.len() + bonds.len() + links.len() + further);
-        let rows = rows.iter().filter(|(_, known)| known.is_changed);
-        let rows = rows.map(|(name, known)| changed(keys.row(name), known.row.as_ref().map(Row::encode)));
-        let bonds = bonds.iter().map(|(name, bond)| changed(keys.bond(name), bond.as_ref().map(Bond::encode)));
+        let rows = rows.finish(|name| keys.row(name), Row::encode);
+        let bonds = bonds.sorted_if_large().finish(|name| keys.bond(name), Bond::encode);
         let links = links.iter().map(|(vertex, links)| changed(keys.links(vertex), links.as_ref().map(Links::encode)));
         changes.extend(rows.chain(bonds).chain(links));
         changes
@@ -296,19 +287,12 @@ impl<'a> DagRun<'a> {
     }
 
     pub(crate) fn row(&self, multihash: &Multihash) -> Result<Option<Row>, RowError> {
-        match self.rows.get(multihash) {
-            Some(known) => Ok(known.row),
-            None => row_in(self.view.as_ref(), self.keys, multihash),
-        }
+        self.rows.get(multihash, || row_in(self.view(), self.keys, multihash))
     }
 
     /// The bond of a block; an empty bond if none is recorded.
     pub(crate) fn bond(&self, multihash: &Multihash) -> Result<Bond, RowError> {
-        let bond = match self.bonds.get(multihash) {
-            Some(bond) => bond.clone(),
-            None => bond_in(self.view.as_ref(), self.keys, multihash)?,
-        };
-        Ok(bond.unwrap_or_default())
+        Ok(self.bonds.get(multihash, || bond_in(self.view(), self.keys, multihash))?.unwrap_or_default())
     }
 
     /// A bond with fewer holders than pins couldn't be decoded again.
@@ -326,15 +310,11 @@ impl<'a> DagRun<'a> {
         Ok(())
     }
 
-    fn set_row(&mut self, multihash: Multihash, row: Option<Row>) {
-        self.rows.insert(multihash, KnownRow { row, is_changed: true });
-    }
-
     fn set_bond(&mut self, multihash: Multihash, bond: Bond) {
         if bond.holders == 1 {
             self.discharged.push(multihash);
         }
-        self.bonds.insert(multihash, Some(bond).filter(|bond| !bond.is_empty()));
+        self.bonds.set(multihash, Some(bond).filter(|bond| !bond.is_empty()));
     }
 
     fn links(&self, vertex: &Vertex) -> Result<Option<Links>, RowError> {
@@ -344,6 +324,3 @@ impl<'a> DagRun<'a> {
         }
     }
 }
-
-/// Fewer blocks gain nothing from a shared look-up.
-const LOOKED_AHEAD_MIN: usize = 4;

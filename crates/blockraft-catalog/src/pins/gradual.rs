@@ -25,7 +25,9 @@ use crate::pins::pin_store::PinStore;
 use crate::pins::totals::TotalsRecord;
 use crate::references::folders::FOLDERS_REFERENCE;
 use crate::references::reference::{Reference, ReferenceChange, Target};
+use crate::sharing::share::Share;
 use crate::sharing::step::Step;
+use crate::storage::cache::Cache;
 use crate::storage::keys::{Keys, Kind};
 use crate::storage::moment::RowError;
 use crate::storage::overlay::{after_prefix, behind};
@@ -40,6 +42,8 @@ pub(crate) struct GradualRun {
     keys: Keys,
     limits: StepLimits,
     pub(crate) store: PinStore,
+    /// Counted in the totals of `store`, but not among its records.
+    pub(crate) shares: Cache<Vertex, Share>,
     /// The pins that were opened, filled or released, once per change.
     pub(super) changed: Vec<PinId>,
     /// The author of the current command.
@@ -52,8 +56,8 @@ pub(crate) struct GradualRun {
 
 impl GradualRun {
     pub(crate) fn on(keys: Keys, limits: StepLimits) -> Self {
-        let store = PinStore::on(keys);
-        Self { keys, limits, store, changed: Vec::new(), author: None, reviewed: None, charged_blocks: None }
+        let (store, shares) = (PinStore::on(keys), Cache::new());
+        Self { keys, limits, store, shares, changed: Vec::new(), author: None, reviewed: None, charged_blocks: None }
     }
 
     /// Prepares for a command, whatever comes of the command: an older release can't read the entry.
@@ -182,7 +186,9 @@ impl GradualRun {
     pub(crate) fn finish(self, collects_since: Option<LogIndex>) -> impl Iterator<Item = Change> {
         let totals = self.store.totals.map(|record| TotalsRecord { collects_since, ..record });
         let totals = totals.map(|record| Change::Set { key: self.keys.totals(), value: record.encode() });
-        self.store.records.finish().chain(totals)
+        let keys = self.keys;
+        let shares = self.shares.sorted_if_large().finish(move |vertex| keys.share(vertex), encode::<Share>);
+        self.store.records.finish().chain(shares).chain(totals)
     }
 
     /// Opens a pin unless the pin exists.
@@ -205,7 +211,7 @@ impl GradualRun {
         let root = pin.root;
         self.store.want(&id, &mut pin.frontier, Part::Ahead, &root);
         if pin.holding != Holding::Private {
-            Step::new(&mut self.store, dag, id, &mut pin, self.limits).refer_to_root()?;
+            Step::new(&mut self.store, &mut self.shares, dag, id, &mut pin, self.limits).refer_to_root()?;
         }
         self.write_pin(dag.view(), id, None, Some(&pin))?;
         self.changed.push(id);
@@ -323,7 +329,7 @@ impl GradualRun {
             // The pin is older than the quota, and its steps can't tell their price.
             pin.stopped_at = Some(pin.root.multihash.into());
         } else {
-            Step::new(&mut self.store, dag, *id, &mut pin, self.limits).take()?;
+            Step::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
         }
         let wanted = pin.wanted();
         let is_done = wanted == 0 && pin.frontier.count(Part::Visited) == 0;
@@ -356,9 +362,9 @@ impl GradualRun {
             if pin.holding == Holding::Private {
                 pin.holding = Holding::Converting;
                 self.store.want(id, &mut pin.frontier, Part::Ahead, &pin.root);
-                Step::new(&mut self.store, dag, *id, &mut pin, self.limits).refer_to_root()?;
+                Step::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).refer_to_root()?;
             }
-            Step::new(&mut self.store, dag, *id, &mut pin, self.limits).take()?;
+            Step::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
             self.set_pin(dag, id, &pin)?;
         }
         Ok(if pin.needs_converting() { GraphOutcome::PinGoesOn { wanted: 0 } } else { completeness(&pin) })
@@ -437,7 +443,8 @@ impl GradualRun {
         for link in links.as_slice() {
             let is_known = self.store.holds(dag.view(), id, link)?
                 || self.store.is_wanted(dag.view(), id, Part::Ahead, link)?
-                || self.store.is_wanted(dag.view(), id, Part::Lacking, link)?;
+                || (0 < pin.frontier.count(Part::Lacking)
+                    && self.store.is_wanted(dag.view(), id, Part::Lacking, link)?);
             if !is_known {
                 self.store.want(id, &mut pin.frontier, Part::Ahead, link);
             }

@@ -1,6 +1,6 @@
 //! The counted records of gradual pins and references, on top of a view of the table.
 
-use blockraft_blocks::Multihash;
+use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::{KeyRange, View};
 use serde::de::DeserializeOwned;
 
@@ -40,18 +40,26 @@ impl PinStore {
 
     /// Adds a record that doesn't exist yet.
     pub(crate) fn add(&mut self, kind: Kind, key: Vec<u8>, record: Vec<u8>) {
-        if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
-            *total += 1;
-        }
+        self.count_added(kind);
         self.records.set(key, record);
     }
 
     /// Removes an existing record.
     pub(crate) fn take(&mut self, kind: Kind, key: Vec<u8>) {
+        self.count_removed(kind);
+        self.records.remove(key);
+    }
+
+    pub(crate) fn count_added(&mut self, kind: Kind) {
+        if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
+            *total += 1;
+        }
+    }
+
+    pub(crate) fn count_removed(&mut self, kind: Kind) {
         if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
             self.underflows.take(total, 1);
         }
-        self.records.remove(key);
     }
 
     /// Adds, replaces or removes a record.
@@ -101,7 +109,8 @@ impl PinStore {
         part: Part,
         limit: usize,
     ) -> Result<Vec<Vertex>, RowError> {
-        let limit = limit.min(frontier.count(part).try_into().unwrap_or(usize::MAX));
+        let count = usize::try_from(frontier.count(part)).unwrap_or(usize::MAX);
+        let limit = limit.min(count);
         let scan = |first, end, limit| {
             self.records.scan(view, KeyRange { first, end }, limit).map_err(|source| RowError::Table { source })
         };
@@ -109,8 +118,16 @@ impl PinStore {
         let end = after_prefix(first.clone());
         let after = frontier.after(part);
         let next = after.map_or_else(|| first.clone(), |after| behind(self.keys.frontier(id, part, &after)));
-        let mut pairs = scan(&next, &end, limit)?;
-        pairs.extend(scan(&first, &next, limit - pairs.len())?);
+        let whole = KeyRange { first: &first, end: &end };
+        let mut pairs = if count == limit { self.records.scan_changed(whole, count) } else { Vec::new() };
+        if pairs.len() == count {
+            // This run has written the whole part, as is usual for a small pin, so the table needs no scan.
+            let passed = pairs.partition_point(|(key, _)| *key < next);
+            pairs.rotate_left(passed);
+        } else {
+            pairs = scan(&next, &end, limit)?;
+            pairs.extend(scan(&first, &next, limit - pairs.len())?);
+        }
         let vertex = |(key, _): &(Vec<u8>, _)| self.keys.frontier_vertex(id, part, key);
         pairs.iter().map(vertex).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
     }
@@ -136,7 +153,12 @@ impl PinStore {
         vertex: &Vertex,
     ) -> Result<Option<u64>, RowError> {
         self.take(Kind::Holds, self.keys.hold(vertex, id));
-        let stays = self.holds_block(dag.view(), id, &vertex.multihash)?;
-        if stays { Ok(None) } else { dag.give_back(vertex.multihash).map(Some) }
+        // Lookups are cheaper than a scan. A direct pin has one hold, and a recursive pin holds only vertices with known links.
+        for codec in dag.bond(&vertex.multihash)?.linked.into_iter().chain([Codec::RAW]) {
+            if self.holds(dag.view(), id, &Vertex { codec, ..*vertex })? {
+                return Ok(None);
+            }
+        }
+        dag.give_back(vertex.multihash).map(Some)
     }
 }

@@ -8,7 +8,7 @@ use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
 use crate::storage::keys::{Keys, Kind};
 use crate::storage::moment::RowError;
-use crate::storage::record::encode;
+use crate::storage::record::{decode, encode};
 
 /// The state and the referrers of a vertex.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +71,8 @@ impl Share {
             store.add(Kind::Referrers, oldest.key(store.keys, vertex), encode(&()));
             self.far += 1;
         }
+        // A run keeps many shares in memory, and most have one referrer.
+        self.near.reserve_exact(1);
         self.near.push(referrer);
     }
 
@@ -101,6 +103,15 @@ impl Referrer {
     pub(crate) fn key(&self, keys: Keys, vertex: &Vertex) -> Vec<u8> {
         [keys.referrers_of(vertex), encode(self)].concat()
     }
+}
+
+/// The stored share of each vertex.
+pub(crate) fn shares_of(view: &dyn View, keys: Keys, vertices: &[Vertex]) -> Result<Vec<Option<Share>>, RowError> {
+    let keys: Vec<_> = vertices.iter().map(|vertex| keys.share(vertex)).collect();
+    let keys: Vec<_> = keys.iter().map(Vec::as_slice).collect();
+    let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
+    let shares = records.into_iter().map(|record| record.map(|record| decode::<Share>(&record)).transpose());
+    shares.collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
 }
 
 /// Referrers inside a share: enough for an old version of a graph, its successor, and one more.

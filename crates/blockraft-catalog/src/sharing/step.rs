@@ -3,7 +3,8 @@
 //! A step goes depth first through the vertices that it discovers, and leaves the rest on the frontier. A filling pin
 //! lists the open vertices that it has visited. Once no vertex is wanted, the last steps mark these vertices as whole.
 
-use std::collections::BTreeSet;
+use foldhash::fast::RandomState;
+use indexmap::IndexSet;
 
 use crate::graph::dag::DagRun;
 use crate::graph::links::Links;
@@ -13,41 +14,43 @@ use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase};
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::sharing::share::{Referrer, Share, ShareState};
+use crate::sharing::share::{Referrer, Share, ShareState, shares_of};
+use crate::storage::cache::Cache;
 use crate::storage::keys::Kind;
-use crate::storage::moment::RowError;
-use crate::storage::record::{DecodeRecordError, encode};
+use crate::storage::moment::{RowError, record_in};
+use crate::storage::record::DecodeRecordError;
 
 /// A step under way.
 pub(crate) struct Step<'run, 'view> {
     store: &'run mut PinStore,
+    shares: &'run mut Cache<Vertex, Share>,
     dag: &'run mut DagRun<'view>,
     id: PinId,
     pin: &'run mut GradualPin,
     /// The unused part of the limits.
     left: StepLimits,
     /// Discovered vertices that wait for their turn, and aren't on the frontier.
-    stack: Vec<Vertex>,
-    stacked: BTreeSet<Vertex>,
+    stack: IndexSet<Vertex, RandomState>,
 }
 
 impl<'run, 'view> Step<'run, 'view> {
-    pub(crate) const fn new(
+    pub(crate) fn new(
         store: &'run mut PinStore,
+        shares: &'run mut Cache<Vertex, Share>,
         dag: &'run mut DagRun<'view>,
         id: PinId,
         pin: &'run mut GradualPin,
         limits: StepLimits,
     ) -> Self {
-        Self { store, dag, id, pin, left: limits, stack: Vec::new(), stacked: BTreeSet::new() }
+        Self { store, shares, dag, id, pin, left: limits, stack: IndexSet::default() }
     }
 
     /// Makes the pin a referrer of its root, before the first step.
     pub(crate) fn refer_to_root(mut self) -> Result<(), RowError> {
         let root = self.pin.root;
-        let (mut share, is_new) = self.find_or_new(&root)?;
+        let mut share = self.take_or_new(&root)?.0;
         share.add(self.store, &root, Referrer::Pin(self.id));
-        self.save(&root, &share, is_new);
+        self.save(&root, share);
         Ok(())
     }
 
@@ -80,7 +83,6 @@ impl<'run, 'view> Step<'run, 'view> {
         let mut due = self.next(part)?.into_iter();
         while 0 < self.left.vertices_max && 0 < self.left.links_max {
             let (vertex, from) = if let Some(vertex) = self.stack.pop() {
-                self.stacked.remove(&vertex);
                 (vertex, Part::Ahead)
             } else if let Some(vertex) = due.next() {
                 self.pin.frontier.pass(part, vertex);
@@ -104,7 +106,6 @@ impl<'run, 'view> Step<'run, 'view> {
                 _ => {}
             }
         }
-        self.stacked.clear();
         for vertex in self.stack.drain(..) {
             self.store.want(&self.id, &mut self.pin.frontier, Part::Ahead, &vertex);
         }
@@ -126,7 +127,7 @@ impl<'run, 'view> Step<'run, 'view> {
 
     fn seal(&mut self, vertex: &Vertex) -> Result<(), RowError> {
         let share = self.find(vertex)?.ok_or_else(contradiction)?;
-        self.save(vertex, &Share { state: ShareState::Whole, ..share }, false);
+        self.save(vertex, Share { state: ShareState::Whole, ..share });
         Ok(())
     }
 
@@ -136,9 +137,9 @@ impl<'run, 'view> Step<'run, 'view> {
         let Some(links) = links else { return Ok(false) };
         let referrer = self.hold(vertex, &mut share, &links)?;
         self.count(vertex, &mut share)?;
-        self.save(vertex, &share, false);
+        self.save(vertex, share);
         for link in links.as_slice() {
-            let (mut below, is_new) = self.find_or_new(link)?;
+            let (mut below, is_new) = self.take_or_new(link)?;
             referrer.into_iter().for_each(|referrer| below.add(self.store, link, referrer));
             if below.is_whole() {
                 self.count(link, &mut below)?;
@@ -146,7 +147,7 @@ impl<'run, 'view> Step<'run, 'view> {
                 // Each vertex on the frontier of a filling pin has a share.
                 self.discover(link, if is_new { &[] } else { &[Part::Visited, Part::Ahead, Part::Lacking] })?;
             }
-            self.save(link, &below, is_new);
+            self.save(link, below);
         }
         Ok(true)
     }
@@ -156,13 +157,13 @@ impl<'run, 'view> Step<'run, 'view> {
         let mut share = self.find(vertex)?.ok_or_else(contradiction)?;
         let links = self.follow(vertex)?.ok_or_else(contradiction)?;
         let referrer = self.hold(vertex, &mut share, &links)?;
-        self.save(vertex, &share, false);
+        self.save(vertex, share);
         self.store.drop_hold(self.dag, &self.id, vertex)?;
         for link in links.as_slice() {
             if let Some(referrer) = referrer {
-                let (mut below, is_new) = self.find_or_new(link)?;
+                let mut below = self.take_or_new(link)?.0;
                 below.add(self.store, link, referrer);
-                self.save(link, &below, is_new);
+                self.save(link, below);
             }
             if self.store.holds(self.dag.view(), &self.id, link)? {
                 self.discover(link, &[Part::Ahead])?;
@@ -174,28 +175,30 @@ impl<'run, 'view> Step<'run, 'view> {
     /// Gives a vertex back, unless the vertex has a referrer: another pin may have come since the last step.
     fn release(&mut self, vertex: &Vertex) -> Result<bool, RowError> {
         let Some(share) = self.find(vertex)?.filter(|orphan| orphan.referrers() == 0) else { return Ok(true) };
-        self.store.take(Kind::Shares, self.store.keys.share(vertex));
+        self.store.count_removed(Kind::Shares);
+        self.shares.set(*vertex, None);
         if share.is_parent() {
             for link in self.follow(vertex)?.ok_or_else(contradiction)?.as_slice() {
                 self.withdraw(link, Referrer::Parent(*vertex))?;
             }
         }
         if share.is_held() {
-            let length = self.dag.give_back(vertex.multihash)?;
+            self.dag.drop_holder(vertex.multihash)?;
             // Only a sign of progress: a release also gives back vertices that other pins have counted.
             self.pin.vertices = self.pin.vertices.saturating_sub(1);
             self.pin.blocks = self.pin.blocks.saturating_sub(1);
-            self.pin.bytes = self.pin.bytes.saturating_sub(length);
+            self.pin.bytes = self.pin.bytes.saturating_sub(share.length);
         }
         Ok(true)
     }
 
     /// Removes a referrer, if present. The pin that removes the last referrer gives the vertex back.
     fn withdraw(&mut self, vertex: &Vertex, referrer: Referrer) -> Result<(), RowError> {
-        if let Some(mut share) = self.find(vertex)?
+        let cached = self.shares.get_mut(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))?;
+        if let Some(share) = &mut cached.value
             && share.remove(self.store, self.dag.view(), vertex, referrer)?
         {
-            self.save(vertex, &share, false);
+            cached.is_changed = true;
             if share.referrers() == 0 {
                 self.discover(vertex, &[Part::Ahead, Part::Lacking])?;
             }
@@ -243,9 +246,7 @@ impl<'run, 'view> Step<'run, 'view> {
                 return Ok(());
             }
         }
-        if self.stacked.insert(*vertex) {
-            self.stack.push(*vertex);
-        }
+        self.stack.insert(*vertex);
         Ok(())
     }
 
@@ -253,6 +254,7 @@ impl<'run, 'view> Step<'run, 'view> {
     fn follow(&mut self, vertex: &Vertex) -> Result<Option<Links>, RowError> {
         let Sight::Known(links) = self.dag.sight(vertex, PinMode::Recursive)? else { return Ok(None) };
         self.left.links_max = self.left.links_max.saturating_sub(links.as_slice().len());
+        self.shares.look_ahead(links.as_slice().to_vec(), |links| shares_of(self.dag.view(), self.store.keys, links));
         Ok(Some(links))
     }
 
@@ -261,17 +263,22 @@ impl<'run, 'view> Step<'run, 'view> {
     }
 
     fn find(&self, vertex: &Vertex) -> Result<Option<Share>, RowError> {
-        self.store.record(self.dag.view(), &self.store.keys.share(vertex))
+        self.shares.get(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))
     }
 
-    /// The share of a vertex, and whether the share is new.
-    fn find_or_new(&self, vertex: &Vertex) -> Result<(Share, bool), RowError> {
-        Ok(self.find(vertex)?.map_or_else(|| (Share::default(), true), |share| (share, false)))
+    /// Moves the share of a vertex out of the cache, and tells whether the share is new. The caller must [save](Self::save)
+    /// the share before it looks up another.
+    fn take_or_new(&mut self, vertex: &Vertex) -> Result<(Share, bool), RowError> {
+        let cached = self.shares.get_mut(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))?;
+        let is_new = cached.value.is_none();
+        if is_new {
+            self.store.count_added(Kind::Shares);
+        }
+        Ok((cached.value.take().unwrap_or_default(), is_new))
     }
 
-    fn save(&mut self, vertex: &Vertex, share: &Share, is_new: bool) {
-        let (key, record) = (self.store.keys.share(vertex), encode(share));
-        if is_new { self.store.add(Kind::Shares, key, record) } else { self.store.records.set(key, record) }
+    fn save(&mut self, vertex: &Vertex, share: Share) {
+        self.shares.set(*vertex, Some(share));
     }
 }
 

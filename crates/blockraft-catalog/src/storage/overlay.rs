@@ -42,10 +42,7 @@ impl Overlay {
         if end <= first || limit == 0 {
             return Ok(Vec::new());
         }
-        let changed =
-            self.changed.range::<[u8], _>((core::ops::Bound::Included(first), core::ops::Bound::Excluded(end)));
-        let present = changed.filter_map(|(key, value)| Some((key.clone(), value.clone()?)));
-        let mut found: Vec<Pair> = present.take(limit).collect();
+        let mut found = self.scan_changed(range, limit);
         let (mut from, mut unchanged) = (first.to_vec(), 0);
         while unchanged < limit {
             let pairs = view.scan(KeyRange { first: &from, end }, limit)?;
@@ -64,6 +61,13 @@ impl Overlay {
         found.sort();
         found.truncate(limit);
         Ok(found)
+    }
+
+    /// As [`scan`](Self::scan), among the records that were set on top of the view. The range must not be reversed.
+    pub(crate) fn scan_changed(&self, KeyRange { first, end }: KeyRange<'_>, limit: usize) -> Vec<Pair> {
+        let changed =
+            self.changed.range::<[u8], _>((core::ops::Bound::Included(first), core::ops::Bound::Excluded(end)));
+        changed.filter_map(|(key, value)| value.clone().map(|value| (key.clone(), value))).take(limit).collect()
     }
 
     /// The changes to write to the table.

@@ -93,5 +93,5 @@ pub(crate) fn decode_as<'de, T: Deserialize<'de>>(supported: u8, record: &'de [u
 
 const RECORD_VERSION: u8 = 1;
 
-/// Room for the row of a block, the most frequent record.
-const USUAL_BYTES: usize = 32;
+/// Room for a row or a share, the most frequent records.
+const USUAL_BYTES: usize = 64;

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{GENESIS, GROUP, Log, put};
+use super::sharing::add_pin;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
 use crate::commands::graph_command::GraphCommand;
@@ -20,16 +21,24 @@ use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, Table, View,
 pub(super) struct Counted {
     table: MemoryTable,
     pub(super) rows: Arc<AtomicUsize>,
+    reads: Arc<Reads>,
+}
+
+#[derive(Debug, Default)]
+struct Reads {
+    lookups: AtomicUsize,
+    scans: AtomicUsize,
 }
 
 struct CountedView<'a> {
     view: Box<dyn View + 'a>,
     rows: &'a AtomicUsize,
+    reads: &'a Reads,
 }
 
 impl Table for Counted {
     fn view(&self) -> Box<dyn View + '_> {
-        Box::new(CountedView { view: self.table.view(), rows: &self.rows })
+        Box::new(CountedView { view: self.table.view(), rows: &self.rows, reads: &self.reads })
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
@@ -45,12 +54,14 @@ impl Table for Counted {
 impl View for CountedView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         self.rows.fetch_add(1, Ordering::Relaxed);
+        self.reads.lookups.fetch_add(1, Ordering::Relaxed);
         self.view.get(key)
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
         let pairs = self.view.scan(range, limit)?;
         self.rows.fetch_add(1 + pairs.len(), Ordering::Relaxed);
+        self.reads.scans.fetch_add(1, Ordering::Relaxed);
         Ok(pairs)
     }
 }
@@ -102,6 +113,32 @@ fn a_step_costs_the_same_in_a_small_and_in_a_large_graph() {
     assert!(large <= small + small / 10, "{small} rows, and {large}");
     // For each vertex 13 rows and for each link 4.
     assert!(large <= 20 + 8 * 13 + 45 * 4, "{large} rows");
+}
+
+#[test]
+fn a_pin_and_its_release_look_up_each_record_of_a_block_once() {
+    // Shared holds read share, bond and row, and their release no row. Private holds read the hold in place of the share,
+    // and the frontier too. Their release meets each hold in two steps.
+    let cases = [(add_pin(node(0), ""), [3, 2]), (open_pin(node(0), PinMode::Recursive, ""), [4, 5])];
+    for (command, budgets) in cases {
+        for nodes in [10, 40] {
+            let table = Counted::default();
+            let (reads, blocks) = (Arc::clone(&table.reads), nodes * 100);
+            let (mut catalog, mut log) = (Catalog::open(table, GROUP, GENESIS).unwrap(), Log::new());
+            two_floors(&mut catalog, &mut log, nodes as u64, 99);
+            let take = || [&reads.lookups, &reads.scans].map(|count| count.swap(0, Ordering::Relaxed));
+            take();
+            graph(&mut catalog, &mut log, command.clone());
+            let pin = pin_id(log.position.index.0, 0);
+            for (end, budget) in [GraphOutcome::PinComplete, GraphOutcome::PinReleased].into_iter().zip(budgets) {
+                assert_eq!(settle(&mut catalog, &mut log, pin), Some(end));
+                let [lookups, scans] = take();
+                assert!(lookups <= budget * blocks + blocks / 4, "{end:?}: {lookups} lookups for {blocks} blocks");
+                assert!(scans <= blocks / 20, "{end:?}: {scans} scans for {blocks} blocks");
+                graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
+            }
+        }
+    }
 }
 
 #[test]

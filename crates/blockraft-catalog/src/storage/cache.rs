@@ -1,0 +1,114 @@
+//! Decoded records on top of a view of the table: a run reads each record once, and encodes each changed record once.
+
+use core::cell::RefCell;
+use core::hash::Hash;
+
+use blockraft_table::table::Change;
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
+use indexmap::map::Entry;
+
+use crate::storage::moment::RowError;
+
+/// The records of one kind that were read or changed, in order of first use: the hasher's seed affects no result.
+pub(crate) struct Cache<K, V>(RefCell<Records<K, V>>);
+
+type Records<K, V> = IndexMap<K, Cached<V>, RandomState>;
+
+pub(crate) struct Cached<V> {
+    /// `None` for an absent or removed record.
+    pub(crate) value: Option<V>,
+    pub(crate) is_changed: bool,
+}
+
+impl<K: Copy + Ord + Hash, V: Clone> Cache<K, V> {
+    pub(crate) fn new() -> Self {
+        Self(RefCell::default())
+    }
+
+    /// A copy of a record. `read` gets the record from the view on first use, and must not use this cache.
+    pub(crate) fn get(
+        &self,
+        key: &K,
+        read: impl FnOnce() -> Result<Option<V>, RowError>,
+    ) -> Result<Option<V>, RowError> {
+        Ok(Self::load(&mut self.0.borrow_mut(), key, read)?.value.clone())
+    }
+
+    /// As [`get`](Self::get), for a change in place.
+    pub(crate) fn get_mut(
+        &mut self,
+        key: &K,
+        read: impl FnOnce() -> Result<Option<V>, RowError>,
+    ) -> Result<&mut Cached<V>, RowError> {
+        Self::load(self.0.get_mut(), key, read)
+    }
+
+    /// Reads the unknown records among `keys` together, which costs less than one by one.
+    pub(crate) fn look_ahead(&mut self, mut keys: Vec<K>, read: impl FnOnce(&[K]) -> Result<Vec<Option<V>>, RowError>) {
+        if keys.len() < LOOKED_AHEAD_MIN {
+            return;
+        }
+        let records = self.0.get_mut();
+        keys.retain(|key| !records.contains_key(key));
+        // After an error each record is read on first use, which reports the error only if the record is needed.
+        let values = read(&keys).unwrap_or_default();
+        records.reserve(values.len());
+        records.extend(keys.into_iter().zip(values.into_iter().map(|value| Cached { value, is_changed: false })));
+    }
+
+    pub(crate) fn set(&mut self, key: K, value: Option<V>) {
+        self.0.get_mut().insert(key, Cached { value, is_changed: true });
+    }
+
+    /// The number of records in memory.
+    pub(crate) fn len(&self) -> usize {
+        self.0.borrow().len()
+    }
+
+    pub(crate) fn is_changed(&self, key: &K) -> bool {
+        self.0.borrow().get(key).is_some_and(|cached| cached.is_changed)
+    }
+
+    /// The number of changed records whose new value passes a test.
+    pub(crate) fn count_changed(&self, passes: impl Fn(&Option<V>) -> bool) -> usize {
+        self.0.borrow().values().filter(|cached| cached.is_changed && passes(&cached.value)).count()
+    }
+
+    /// Sorts a large cache by key. A table sorts small batches in its buffer, but inserts a large batch as it comes.
+    pub(crate) fn sorted_if_large(mut self) -> Self {
+        if SORTED_MIN <= self.len() {
+            self.0.get_mut().sort_unstable_keys();
+        }
+        self
+    }
+
+    /// The changes to write to the table.
+    pub(crate) fn finish(
+        self,
+        key_of: impl Fn(&K) -> Vec<u8>,
+        encode: impl Fn(&V) -> Vec<u8>,
+    ) -> impl Iterator<Item = Change> {
+        let changed = self.0.into_inner().into_iter().filter(|(_, cached)| cached.is_changed);
+        changed.map(move |(key, cached)| match &cached.value {
+            Some(value) => Change::Set { key: key_of(&key), value: encode(value) },
+            None => Change::Remove { key: key_of(&key) },
+        })
+    }
+
+    fn load<'a>(
+        records: &'a mut Records<K, V>,
+        key: &K,
+        read: impl FnOnce() -> Result<Option<V>, RowError>,
+    ) -> Result<&'a mut Cached<V>, RowError> {
+        Ok(match records.entry(*key) {
+            Entry::Occupied(cached) => cached.into_mut(),
+            Entry::Vacant(place) => place.insert(Cached { value: read()?, is_changed: false }),
+        })
+    }
+}
+
+/// Fewer records gain nothing from a shared lookup.
+const LOOKED_AHEAD_MIN: usize = 4;
+
+const SORTED_MIN: usize = 8_192;
