@@ -101,28 +101,9 @@ impl PbNode {
     ///
     /// [`DecodePbError`] with the offset of the first fault.
     pub fn decode_shared(bytes: &Bytes) -> Result<Self, DecodePbError> {
-        let mut node = Self::default();
-        let mut fields = Fields::new(bytes, 0);
-        let mut links_ended = false;
-        while let Some(Field { number, value, offset }) = fields.next()? {
-            match (number, value) {
-                (LINKS, Value::Bytes { bytes: link, offset: inner }) => {
-                    if links_ended {
-                        return Err(DecodePbError::Order { offset });
-                    }
-                    node.links.push(decode_link(bytes, link, inner)?);
-                }
-                (DATA, Value::Bytes { bytes: data, .. }) => {
-                    if node.data.is_some() {
-                        return Err(DecodePbError::Order { offset });
-                    }
-                    links_ended = !node.links.is_empty();
-                    node.data = Some(bytes.slice_ref(data));
-                }
-                _ => return Err(DecodePbError::UnknownField { offset }),
-            }
-        }
-        Ok(node)
+        let mut links = Vec::new();
+        let data = visit_links(bytes, |link| links.push(link.shared(bytes)))?;
+        Ok(Self { links, data: data.map(|data| bytes.slice_ref(data)) })
     }
 
     /// The canonical bytes: links sorted by the bytes of their names, equal names in the given order, then data.
@@ -131,27 +112,93 @@ impl PbNode {
         let mut links: Vec<&PbLink> = self.links.iter().collect();
         links.sort_by_key(|link| link.name.as_deref().unwrap_or_default());
         let data_bytes = self.data.as_ref().map_or(0, Bytes::len);
-        let mut bytes = Vec::with_capacity(data_bytes + USUAL_LINK_BYTES * links.len() + 8);
-        let mut message = Vec::with_capacity(USUAL_LINK_BYTES);
+        let mut writer = NodeWriter::with_capacity(data_bytes + USUAL_LINK_BYTES * links.len() + 8);
         for link in links {
-            message.clear();
-            push_bytes_field(&mut message, LINK_HASH, &link.cid.to_bytes());
-            if let Some(name) = &link.name {
-                push_bytes_field(&mut message, LINK_NAME, name);
-            }
-            if let Some(size) = link.size {
-                push_varint_field(&mut message, LINK_SIZE, size);
-            }
-            push_bytes_field(&mut bytes, LINKS, &message);
+            writer.push(&link.cid.to_bytes(), link.name.as_deref(), link.size);
         }
-        if let Some(data) = &self.data {
-            push_bytes_field(&mut bytes, DATA, data);
-        }
-        bytes
+        writer.finish(self.data.as_deref())
     }
 }
 
-fn decode_link(node: &Bytes, link: &[u8], link_offset: usize) -> Result<PbLink, DecodePbError> {
+/// Encodes a node whose links come in canonical order.
+pub(crate) struct NodeWriter {
+    bytes: Vec<u8>,
+    link: Vec<u8>,
+}
+
+impl NodeWriter {
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
+        Self { bytes: Vec::with_capacity(bytes), link: Vec::with_capacity(USUAL_LINK_BYTES) }
+    }
+
+    pub(crate) fn push(&mut self, cid: &[u8], name: Option<&[u8]>, size: Option<u64>) {
+        self.link.clear();
+        push_bytes_field(&mut self.link, LINK_HASH, cid);
+        if let Some(name) = name {
+            push_bytes_field(&mut self.link, LINK_NAME, name);
+        }
+        if let Some(size) = size {
+            push_varint_field(&mut self.link, LINK_SIZE, size);
+        }
+        push_bytes_field(&mut self.bytes, LINKS, &self.link);
+    }
+
+    pub(crate) fn finish(mut self, data: Option<&[u8]>) -> Vec<u8> {
+        if let Some(data) = data {
+            push_bytes_field(&mut self.bytes, DATA, data);
+        }
+        self.bytes
+    }
+}
+
+/// A valid link inside the bytes of its node.
+pub(crate) struct LinkRef<'a> {
+    pub(crate) name: Option<&'a [u8]>,
+    pub(crate) size: Option<u64>,
+    pub(crate) cid_bytes: &'a [u8],
+    cid: Cid,
+}
+
+impl LinkRef<'_> {
+    /// `node` must be the bytes that the link was read from.
+    pub(crate) fn shared(self, node: &Bytes) -> PbLink {
+        PbLink { name: self.name.map(|name| node.slice_ref(name)), cid: self.cid, size: self.size }
+    }
+}
+
+/// Checks a node and visits its links, without collecting them. Returns the data.
+pub(crate) fn visit_links<'a>(
+    bytes: &'a [u8],
+    mut visit: impl FnMut(LinkRef<'a>),
+) -> Result<Option<&'a [u8]>, DecodePbError> {
+    let mut fields = Fields::new(bytes, 0);
+    let (mut data, mut has_links, mut links_ended) = (None, false, false);
+    while let Some(Field { number, value, offset }) = fields.next()? {
+        match (number, value) {
+            (LINKS, Value::Bytes { bytes: link, offset: inner }) if !links_ended => {
+                has_links = true;
+                visit(decode_link(link, inner)?);
+            }
+            (DATA, Value::Bytes { bytes, .. }) if data.is_none() => (data, links_ended) = (Some(bytes), has_links),
+            (LINKS | DATA, Value::Bytes { .. }) => return Err(DecodePbError::Order { offset }),
+            _ => return Err(DecodePbError::UnknownField { offset }),
+        }
+    }
+    Ok(data)
+}
+
+/// The data of a node, without checking the rest.
+pub(crate) fn peek_data(node: &Bytes) -> Option<Bytes> {
+    let mut fields = Fields::new(node, 0);
+    loop {
+        if let Field { number: DATA, value: Value::Bytes { bytes, .. }, .. } = fields.next().ok()?? {
+            return Some(node.slice_ref(bytes));
+        }
+    }
+}
+
+#[inline]
+fn decode_link(link: &[u8], link_offset: usize) -> Result<LinkRef<'_>, DecodePbError> {
     let (mut cid, mut name, mut size) = (None, None, None);
     let mut fields = Fields::new(link, link_offset);
     let mut last = 0;
@@ -159,16 +206,16 @@ fn decode_link(node: &Bytes, link: &[u8], link_offset: usize) -> Result<PbLink, 
         match (number, value) {
             (LINK_HASH | LINK_NAME | LINK_SIZE, _) if number <= last => return Err(DecodePbError::Order { offset }),
             (LINK_HASH, Value::Bytes { bytes, offset }) => {
-                cid = Some(Cid::from_bytes(bytes).map_err(|source| DecodePbError::Cid { offset, source })?);
+                cid = Some((Cid::from_bytes(bytes).map_err(|source| DecodePbError::Cid { offset, source })?, bytes));
             }
-            (LINK_NAME, Value::Bytes { bytes, .. }) => name = Some(node.slice_ref(bytes)),
+            (LINK_NAME, Value::Bytes { bytes, .. }) => name = Some(bytes),
             (LINK_SIZE, Value::Varint(bytes)) => size = Some(bytes),
             _ => return Err(DecodePbError::UnknownField { offset }),
         }
         last = number;
     }
-    let cid = cid.ok_or(DecodePbError::NoCid { offset: link_offset })?;
-    Ok(PbLink { name, cid, size })
+    let (cid, cid_bytes) = cid.ok_or(DecodePbError::NoCid { offset: link_offset })?;
+    Ok(LinkRef { name, size, cid_bytes, cid })
 }
 
 impl From<WireError> for DecodePbError {

@@ -50,6 +50,7 @@ impl<'a> Fields<'a> {
     }
 
     /// The next field, or `None` at the end of the message.
+    #[inline]
     pub(crate) fn next(&mut self) -> Result<Option<Field<'a>>, WireError> {
         if self.rest.is_empty() {
             return Ok(None);
@@ -77,7 +78,19 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads a varint in any length up to ten bytes, as protobuf has no shortest form.
+    #[inline]
     pub(crate) fn varint(&mut self) -> Result<u64, WireError> {
+        // Keys and most lengths take one byte.
+        if let Some((&byte, rest)) = self.rest.split_first()
+            && byte < 0x80
+        {
+            (self.rest, self.offset) = (rest, self.offset + 1);
+            return Ok(byte.into());
+        }
+        self.long_varint()
+    }
+
+    fn long_varint(&mut self) -> Result<u64, WireError> {
         let start = self.offset;
         let mut number = 0_u64;
         for index in 0..VARINT_BYTES_MAX {
@@ -124,8 +137,14 @@ pub(crate) fn push_bytes_field(message: &mut Vec<u8>, number: u64, bytes: &[u8])
 }
 
 /// Writes a number in the shortest form.
+#[inline]
 pub(crate) fn push_varint(message: &mut Vec<u8>, number: u64) {
-    message.extend_from_slice(unsigned_varint::encode::u64(number, &mut unsigned_varint::encode::u64_buffer()));
+    match u8::try_from(number) {
+        Ok(byte @ ..0x80) => message.push(byte),
+        _ => {
+            message.extend_from_slice(unsigned_varint::encode::u64(number, &mut unsigned_varint::encode::u64_buffer()));
+        }
+    }
 }
 
 /// The length of 64 bits in groups of seven.

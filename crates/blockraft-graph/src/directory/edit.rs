@@ -4,9 +4,9 @@ use blockraft_blocks::{Block, Cid};
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::dag_pb::{PbLink, PbNode};
+use crate::dag_pb::{NodeWriter, visit_links};
 use crate::directory::builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder};
-use crate::directory::reader::{Listing, Opened, ReadDirectoryError, entry};
+use crate::directory::reader::{Listing, Opened, ReadDirectoryError, entry, plain_metadata};
 use crate::entry::{Entry, UnsafeName, is_safe_name};
 use crate::hamt::{Bucket, Place, Shard, Trie, TrieRoot};
 use crate::metadata::Metadata;
@@ -98,12 +98,18 @@ impl DirectoryEdit {
         }
         while let Some((node, place)) = &self.next {
             let Some(bytes) = node.bytes() else { return Ok(Step::Need(vec![node.cid().clone()])) };
+            if let Some(metadata) = plain_metadata(node.cid(), bytes, *place)
+                && let Some(built) = self.copy_plain(bytes, metadata)
+            {
+                return Ok(Step::Ready(built));
+            }
             let (opened, metadata) = Opened::open(node.cid(), bytes, *place)?;
             if self.way.is_empty() {
                 self.metadata = metadata;
             }
             match opened {
-                Opened::Plain(links) => return self.plain(links).map(Step::Ready),
+                // Of equal names, the first counts.
+                Opened::Plain(links) => return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready),
                 Opened::Shard(shard) => self.descend(shard),
             }
         }
@@ -145,28 +151,35 @@ impl DirectoryEdit {
         measure.saturating_mul(root.slots().count()) / MARGIN > self.recipe.profile.directory_bytes_max
     }
 
-    /// Changes the links in place if they are as the builder would leave them, which saves sorting and measuring them.
-    fn plain(&self, mut links: Vec<PbLink>) -> Result<BuiltNode, EditDirectoryError> {
-        let is_usual = |link: &PbLink| link.size.is_some() && link.name.as_deref().is_some_and(is_safe_name);
-        if links.iter().all(is_usual) && links.is_sorted_by(|one, next| one.name < next.name) {
-            let found = links.binary_search_by(|link| link.name.as_ref().cmp(&Some(&self.name)));
-            let (Ok(place) | Err(place)) = found;
-            let link = |Entry { name, cid, total_size }| PbLink { name: Some(name), cid, size: Some(total_size) };
-            links.splice(place..place + usize::from(found.is_ok()), self.entry.clone().map(link));
-            let data = Some(self.metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode().into());
-            let node = PbNode { links, data };
-            let bytes = node.encode();
-            links = node.links;
-            // No measure of a directory exceeds the length of its block.
-            if bytes.len() <= self.recipe.profile.directory_bytes_max
-                && self.recipe.directory_links_max.is_none_or(|links_max| links.len() <= links_max)
-            {
-                let below = links.iter().filter_map(|link| link.size).fold(0, u64::saturating_add);
-                return Ok(BuiltNode::single(&self.recipe, bytes, below));
+    /// Copies the links with the change in one pass, which saves collecting, sorting and measuring them. `None` unless they
+    /// are as the builder would leave them, and the directory surely stays plain.
+    fn copy_plain(&self, old: &[u8], metadata: Metadata) -> Option<BuiltNode> {
+        let mut writer = NodeWriter::with_capacity(old.len() + self.name.len() + SPARE_BYTES);
+        let (mut links, mut below) = (0, 0_u64);
+        let mut push = |cid: &[u8], name: &[u8], size: u64| {
+            writer.push(cid, Some(name), Some(size));
+            (links, below) = (links + 1, below.saturating_add(size));
+        };
+        let (mut pending, mut previous, mut is_usual) = (self.entry.as_ref(), None, true);
+        let visited = visit_links(old, |link| {
+            let name = link.name.unwrap_or_default();
+            is_usual &= link.size.is_some() && is_safe_name(name) && previous < link.name;
+            previous = link.name;
+            if let Some(new) = pending.take_if(|new| *new.name <= *name) {
+                push(&new.cid.to_bytes(), &new.name, new.total_size);
             }
+            if name != self.name {
+                push(link.cid_bytes, name, link.size.unwrap_or(0));
+            }
+        });
+        if let Some(new) = pending {
+            push(&new.cid.to_bytes(), &new.name, new.total_size);
         }
-        // Of equal names, the first counts.
-        self.anew(links.into_iter().rev().map(entry))
+        let bytes = writer.finish(Some(&metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode()));
+        // No measure of a directory exceeds the length of its block.
+        let fits = bytes.len() <= self.recipe.profile.directory_bytes_max
+            && self.recipe.directory_links_max.is_none_or(|links_max| links <= links_max);
+        (visited.is_ok() && is_usual && fits).then(|| BuiltNode::single(&self.recipe, bytes, below))
     }
 
     /// The directory of `entries` with the change.
@@ -196,3 +209,6 @@ const MARGIN: usize = 4;
 
 /// The most blocks of a request.
 const BLOCKS_AHEAD: usize = 16;
+
+/// Space for a new link without its name.
+const SPARE_BYTES: usize = 96;

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_blocks::{Block, Cid};
+use blockraft_blocks::{Block, Cid, Codec};
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::dag_pb::PbLink;
+use crate::dag_pb::{PbLink, peek_data, visit_links};
 use crate::entry::Entry;
 use crate::hamt::{Bucket, Place, Shard};
 use crate::metadata::Metadata;
 use crate::node::{ReadNodeError, UnixFsNode};
 use crate::step::{Step, Wanted};
-use crate::unixfs::UnixFsKind;
+use crate::unixfs::{UnixFs, UnixFsKind};
 
 /// Looks up a name in a directory, plain or sharded.
 ///
@@ -96,12 +96,12 @@ impl Lookup {
     pub fn step(&mut self) -> Result<Step<Option<Entry>>, ReadDirectoryError> {
         loop {
             let Some(bytes) = self.node.bytes() else { return Ok(Step::Need(vec![self.node.cid().clone()])) };
-            let found = match Opened::open(self.node.cid(), bytes, self.place)?.0 {
-                Opened::Plain(links) => {
-                    let is_same = |link: &PbLink| link.name.as_deref().unwrap_or_default() == self.name;
-                    links.into_iter().find(is_same).map(|link| Bucket::Entry(entry(link)))
-                }
-                Opened::Shard(shard) => shard.find(&self.name),
+            let found = if plain_metadata(self.node.cid(), bytes, self.place).is_none()
+                && let Opened::Shard(shard) = Opened::open(self.node.cid(), bytes, self.place)?.0
+            {
+                shard.find(&self.name)
+            } else {
+                self.find_plain(bytes)?.map(Bucket::Entry)
             };
             match found {
                 Some(Bucket::Shard(cid, place)) => (self.node, self.place) = (Wanted::new(cid), place),
@@ -109,6 +109,18 @@ impl Lookup {
                 None => return Ok(Step::Ready(None)),
             }
         }
+    }
+
+    /// Checks all links, but keeps only the first with the name.
+    fn find_plain(&self, bytes: &Bytes) -> Result<Option<Entry>, ReadDirectoryError> {
+        let mut found = None;
+        let visited = visit_links(bytes, |link| {
+            if found.is_none() && link.name.unwrap_or_default() == self.name {
+                found = Some(entry(link.shared(bytes)));
+            }
+        });
+        visited.map_err(|source| ReadNodeError::DagPb { cid: self.node.cid().clone(), source: Box::new(source) })?;
+        Ok(found)
     }
 }
 
@@ -205,6 +217,15 @@ impl Opened {
             | UnixFsKind::Symlink) => Err(ReadDirectoryError::Kind { cid: cid.clone(), kind }),
         }
     }
+}
+
+/// The metadata of a node that [opens](Opened::open) as a plain directory if it is valid dag-pb. Decodes no link.
+pub(super) fn plain_metadata(cid: &Cid, bytes: &Bytes, place: Place) -> Option<Metadata> {
+    if place != Place::ROOT || cid.codec() != Codec::DAG_PB {
+        return None;
+    }
+    let message = UnixFs::decode(&peek_data(bytes)?).ok()?;
+    (message.kind == UnixFsKind::Directory).then(|| Metadata::of(&message))
 }
 
 pub(super) fn entry(link: PbLink) -> Entry {
