@@ -1,5 +1,6 @@
 //! A restored catalog records packs that are in its folder already. Only their indexes are read.
 
+use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Place, Stamp, Tier};
 use blockraft_packs::index::Index;
 use blockraft_packs::layout::{INDEXES, PACKS, PackId};
@@ -9,9 +10,10 @@ use crate::error::ColdError;
 use crate::folder::origin_of;
 use crate::host::Host;
 
-/// Gives queued blocks their places in the packs whose keys `accepts`. `state` is the position of the checkpoint.
+/// Gives unpacked blocks their places in the packs whose keys `accepts`. `state` is the position of the checkpoint.
 ///
-/// A block stays queued if it is only in packs without a sound index, or whose id the catalog can't take.
+/// The blocks needn't be queued. A block is left as it is if it is only in packs without an intact index, or whose id the
+/// catalog can't take.
 ///
 /// # Errors
 /// See [`ColdError`].
@@ -39,15 +41,19 @@ pub async fn inherit(
     Ok(())
 }
 
-async fn record(host: &dyn Host, tier: &Tier, object: PackId, index: Index) -> Result<(), ColdError> {
+async fn record(host: &dyn Host, tier: &Tier, object: PackId, mut index: Index) -> Result<(), ColdError> {
     let (rows, (epoch, id)) = (host.rows(), origin_of(object));
     let (mut written, mut offsets) = (Amount::default(), Vec::new());
-    for (name, offset, length) in index.blocks {
-        written.add(length);
-        if matches!(rows.place(&name)?.value, Some(Place::Queued { .. }))
-            && rows.visible(&name)?.value.is_some_and(|row| row.length == length)
-        {
-            offsets.push((name, offset));
+    // In key order, neighbouring lookups and writes share pages of the table.
+    index.blocks.sort_by_key(|(name, ..)| *name);
+    for blocks in index.blocks.chunks(LIST_LIMIT_MAX) {
+        let names: Vec<_> = blocks.iter().map(|(name, ..)| *name).collect();
+        let found = rows.visible_many(&names)?.value.into_iter().zip(rows.places(&names)?);
+        for (&(name, offset, length), (row, place)) in blocks.iter().zip(found) {
+            written.add(length);
+            if row.is_some_and(|row| row.length == length) && !matches!(place, Some(Place::Packed { .. })) {
+                offsets.push((name, offset));
+            }
         }
     }
     let lead = id.index().0.saturating_sub(rows.state().position.index.0);

@@ -16,7 +16,10 @@ use crate::outcomes::graph_outcome::GraphOutcome;
 use crate::storage::moment::RowError;
 
 impl ColdRun {
-    pub(crate) fn obey(&mut self, dag: &DagRun<'_>, command: ColdCommand) -> Result<GraphOutcome, RowError> {
+    pub(crate) fn obey(&mut self, dag: &mut DagRun<'_>, command: ColdCommand) -> Result<GraphOutcome, RowError> {
+        if let ColdChange::Locate(_, Offsets(blocks)) = &command.change {
+            dag.look_ahead(blocks.iter().map(|(name, _)| *name).collect());
+        }
         let stamp = self.now;
         Ok(if self.carry_out(dag, command)? { GraphOutcome::ColdDone { stamp } } else { GraphOutcome::ColdRefused })
     }
@@ -157,7 +160,8 @@ impl ColdRun {
         let mut after = Pack { is_verified: true, ..before };
         for (name, offset) in blocks {
             let Some(row) = dag.row(&name)? else { continue };
-            let needed = match self.place(view, &name)? {
+            let place = self.place(view, &name)?;
+            let needed = match place {
                 Some(Place::Packed { pack, .. }) if pack == id => continue,
                 Some(Place::Packed { needed, .. }) => {
                     // Only a newer checkpoint lets the old pack go.
@@ -166,7 +170,9 @@ impl ColdRun {
                 }
                 Some(Place::Queued { .. }) | None => self.now.index(),
             };
-            self.unplace(view, name, row.length)?;
+            if let Some(place) = place {
+                self.vacate(view, name, row.length, place)?;
+            }
             self.set_place(name, row.length, Place::Packed { pack: id, offset, needed });
             self.count(|tier| tier.packed.add(row.length));
             after.live.add(row.length);

@@ -68,6 +68,17 @@ impl ColdRun {
     /// Takes a block from its place, if it has one.
     pub(crate) fn unplace(&mut self, view: &dyn View, name: Multihash, length: u32) -> Result<(), RowError> {
         let Some(place) = self.place(view, &name)? else { return Ok(()) };
+        self.vacate(view, name, length, place)
+    }
+
+    /// Takes a block from `place`, which must be its current place.
+    pub(super) fn vacate(
+        &mut self,
+        view: &dyn View,
+        name: Multihash,
+        length: u32,
+        place: Place,
+    ) -> Result<(), RowError> {
         self.records.remove(self.keys.place(&name));
         self.records.remove(place.of(name, length).key(self.keys));
         match place {

@@ -347,3 +347,19 @@ fn commands_and_records_are_read_and_written_as_ever() {
     assert_eq!(batch::decode_any(&unhex(golden[0]).into()).unwrap(), commands.map(AnyRequest::from));
     assert_eq!(open(&bench.table).reader().tier().unwrap().value, Some(bench.tier()));
 }
+
+#[test]
+fn a_block_that_is_located_before_the_backfill_is_never_queued() {
+    let table = MemoryTable::new();
+    let mut bench = Bench { catalog: open(&table), table, log: Log::new() };
+    bench.basic([put(1), put(2)]);
+    let since = bench.done(Propose(Label::new("s3://b").unwrap()));
+    bench.done(Attach(since));
+    bench.pack(&[1]);
+    let names = [1, 2, 3].map(name);
+    bench.done(Enqueue(Names::new(names.to_vec()).unwrap(), Backfill::Done));
+    let (tier, reader) = (bench.tier(), bench.catalog.reader());
+    let places = reader.places(&names).unwrap();
+    assert!(matches!(places[..], [Some(Place::Packed { .. }), Some(Place::Queued { .. }), None]), "{places:?}");
+    assert_eq!((tier.packed.blocks, tier.queued.blocks, reader.underflows()), (1, 1, 0));
+}

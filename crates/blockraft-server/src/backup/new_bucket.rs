@@ -121,23 +121,14 @@ impl NewBucket {
         format!("{}/{folder}", self.address.as_str().trim_end_matches('/'))
     }
 
-    /// Does what an attachment does on a running cluster, up to the end of the backfill.
+    /// Does what an attachment does on a running cluster, except for the [`backfill`].
     async fn attach(&self, offline: &OfflineHost, id: u64) -> Result<Tier, anyhow::Error> {
         offline.apply(RequestCommand::Enable.into())?;
         let host: &dyn Host = offline;
         host.commit(ColdCommand { tier: id, change: ColdChange::Propose(self.address.clone()) }).await?;
         let tier = host.rows().tier()?.value.context("the catalog refuses the bucket")?;
         host.change(&tier, ColdChange::Attach(tier.since)).await?;
-        let mut after = None;
-        loop {
-            let page = host.rows().list(after, LIST_LIMIT_MAX)?.value;
-            let names = Names::new(page.rows.iter().map(|(name, _)| *name).collect())?;
-            host.change(&tier, ColdChange::Enqueue(names, page.next.map_or(Backfill::Done, Backfill::Through))).await?;
-            after = page.next;
-            if after.is_none() {
-                return Ok(tier);
-            }
-        }
+        Ok(tier)
     }
 }
 
@@ -148,6 +139,7 @@ async fn pack_queue(
     (repository, backup): (&Repository, &Backup),
     on_lack: OnLack,
 ) -> Result<Lack, anyhow::Error> {
+    backfill(&*host, &tier).await?;
     if host.rows().tier()?.value.is_some_and(|tier| tier.queued.blocks == 0) {
         return Ok(Lack::default());
     }
@@ -163,6 +155,28 @@ async fn pack_queue(
     let packed = packing.await;
     packer.close().await;
     packed
+}
+
+/// Queues the blocks that are in no inherited pack. After a takeover there are usually none, and no row is read.
+async fn backfill(host: &dyn Host, tier: &Tier) -> Result<(), anyhow::Error> {
+    let rows = host.rows();
+    if rows.tier()?.value.is_some_and(|tier| tier.packed.blocks == rows.state().blocks) {
+        host.change(tier, ColdChange::Enqueue(Names::new(Vec::new())?, Backfill::Done)).await?;
+        return Ok(());
+    }
+    let mut after = None;
+    loop {
+        let page = rows.list(after, LIST_LIMIT_MAX)?.value;
+        let names: Vec<_> = page.rows.iter().map(|(name, _)| *name).collect();
+        let places = rows.places(&names)?;
+        let names =
+            Names::new(names.into_iter().zip(places).filter_map(|(name, at)| at.is_none().then_some(name)).collect())?;
+        host.change(tier, ColdChange::Enqueue(names, page.next.map_or(Backfill::Done, Backfill::Through))).await?;
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
 }
 
 /// Moves the queued blocks into records of damaged packs that have no object, as if a running cluster had lost them.

@@ -109,11 +109,11 @@ impl Heir {
         let tier = Tier::default();
         let since = host.change(&tier, ColdChange::Propose(Label::default())).await?;
         host.change(&tier, ColdChange::Attach(since)).await?;
+        host.change(&tier, change).await?;
+        inherit(host, &tier, Stamp::end_of(backup.position.index), &|_| true).await?;
         for names in blocks.chunks(NAMES_AT_ONCE) {
             host.change(&tier, ColdChange::Enqueue(Names::new(names.to_vec())?, Backfill::Done)).await?;
         }
-        host.change(&tier, change).await?;
-        inherit(host, &tier, Stamp::end_of(backup.position.index), &|_| true).await?;
         let (tier, end) = (host.rows().tier()?.value.ok_or("no bucket")?, host.rows().state().position.index);
         if let Some(pack) = packs(host.rows()).iter().find(|pack| tier.owns(pack.epoch) || end <= pack.id.index()) {
             return Err(format!("the heir may delete or replace {}", pack_key(pack)).into());
