@@ -257,3 +257,21 @@ async fn a_copy_that_never_comes_or_is_never_good_ends_a_read_in_time() {
     }
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_long_batch_keeps_the_order_of_inlined_stored_repeated_and_absent_blocks() {
+    let cluster = Cluster::start(1).await;
+    let node = cluster.node(cluster.leader().await);
+    let (mut names, mut expected) = (Vec::new(), Vec::new());
+    for n in (0..70_u8).chain([68, 1]) {
+        let block = Block::hash(HashCode::Sha2_256, vec![n; if n % 3 == 0 { 10 } else { 20_000 }]);
+        let is_present = n % 5 != 0;
+        if is_present {
+            node.put(block.clone()).await.expect("put");
+        }
+        names.push(*block.multihash());
+        expected.push(Ok(is_present.then_some(block)));
+    }
+    assert_eq!(node.get_many(names, Consistency::default()).await.expect("get").value, expected);
+    cluster.stop().await;
+}

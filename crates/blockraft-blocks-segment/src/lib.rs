@@ -10,7 +10,7 @@
 //!                                   ▼
 //!   put resolves ◀──────────── index: multihash → (segment, offset, length)      RocksDB, rebuildable
 //!                                   ▲
-//!   get ──▶ blocks-read-0..3 ───────┴──read, hash──▶ any segment
+//!   get ──▶ blocks-read-0..n ───────┴──read, hash──▶ any segment
 //! ```
 //!
 //! # Guarantees
@@ -32,7 +32,8 @@
 //!
 //! # Threads
 //!
-//! `blocks-write` performs all writes, including compaction. `blocks-read-0` to `blocks-read-3` read and verify blocks.
+//! `blocks-write` performs all writes, including compaction. The `blocks-read-…` threads read and verify blocks:
+//! one per core, but at least 4 and at most 16.
 //! Index lookups (`has`, `stat`, `list`) run on the caller's thread. `table-write` periodically writes index changes to
 //! RocksDB. All other threads belong to RocksDB.
 //!

@@ -68,6 +68,35 @@ impl Reader {
         }
     }
 
+    /// As [`get`](Self::get) for each block, but hashes them together in the processor's vector lanes.
+    pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
+        if let [multihash] = multihashes {
+            return Ok(vec![self.get(multihash)?]);
+        }
+        let mut lookups = vec![Lookup::Absent; multihashes.len()];
+        let (mut copies, mut bodies) = (Vec::new(), Vec::new());
+        for (multihash, lookup) in multihashes.iter().zip(&mut lookups) {
+            let Some(location) = self.index.get(multihash).map_err(index_failed)? else { continue };
+            if let Some(bytes) = self.read_body(multihash, &location)? {
+                copies.push((multihash, location, lookup));
+                bodies.push((*multihash, Bytes::from(bytes)));
+            } else {
+                *lookup = self.get(multihash)?;
+            }
+        }
+        for ((multihash, location, lookup), verified) in copies.into_iter().zip(Block::verify_many(bodies)) {
+            *lookup = match verified {
+                Ok(block) => {
+                    self.forget_damage(multihash, &location);
+                    Lookup::Present(block)
+                }
+                // The block is damaged, or compaction has moved it.
+                Err(_) => self.get(multihash)?,
+            };
+        }
+        Ok(lookups)
+    }
+
     /// Reads a block, verified only by the checksum stored with it; `None` without an intact copy.
     ///
     /// # Errors
@@ -201,10 +230,14 @@ impl Reader {
 
     /// `None` if the copy can't be read or has other bytes.
     fn read(&self, multihash: &Multihash, location: &Location) -> Result<Option<Block>, ReadError> {
-        let from = location.offset + RecordKind::Block(*multihash).header_bytes();
-        let bytes = self.read_at(location, from, location.length as usize)?;
         // The hash proves more than the record's checksum could.
-        Ok(bytes.and_then(|bytes| Block::verify(*multihash, bytes).ok()))
+        Ok(self.read_body(multihash, location)?.and_then(|bytes| Block::verify(*multihash, bytes).ok()))
+    }
+
+    /// The unverified bytes of a block; `None` if they can't be read.
+    fn read_body(&self, multihash: &Multihash, location: &Location) -> Result<Option<Vec<u8>>, ReadError> {
+        let from = location.offset + RecordKind::Block(*multihash).header_bytes();
+        self.read_at(location, from, location.length as usize)
     }
 
     /// Reads `length` bytes of the record's segment; `None` if they can't be read.

@@ -10,8 +10,8 @@ use std::thread::{self, JoinHandle};
 
 use async_trait::async_trait;
 use blockraft_blocks::{
-    Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page, PutOutcome, ReadError, VouchedBlock, VouchedStore,
-    WriteError,
+    Block, BlockStore, DeleteOutcome, HashCode, Lookup, Multihash, Page, PutOutcome, ReadError, VouchedBlock,
+    VouchedStore, WriteError,
 };
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
@@ -153,8 +153,9 @@ impl SegmentStore {
         let writer = spawn("blocks-write".to_owned(), Box::new(|| writer.run()))?;
         let (jobs, received) = bounded::channel(READ_JOBS_MAX);
         let received = Arc::new(Mutex::new(received));
-        let mut readers = Vec::with_capacity(READ_THREADS);
-        for number in 0..READ_THREADS {
+        let threads = thread::available_parallelism().map_or(1, usize::from).clamp(READ_THREADS_MIN, READ_THREADS_MAX);
+        let mut readers = Vec::with_capacity(threads);
+        for number in 0..threads {
             let (reader, received) = (reader.clone(), received.clone());
             readers.push(spawn(format!("blocks-read-{number}"), Box::new(move || read_jobs(&reader, &received)))?);
         }
@@ -331,7 +332,7 @@ impl SegmentStore {
     async fn read_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         let jobs = self.read_jobs()?;
         let mut answers = Vec::new();
-        for some in multihashes.chunks(READ_BATCH) {
+        for some in multihashes.chunks(blocks_per_job(multihashes)) {
             let (reply, answer) = oneshot::channel();
             let job = ReadJob::Hashed { multihashes: some.to_vec(), reply };
             jobs.send(job).await.map_err(|_| ReadError::Closed)?;
@@ -450,6 +451,14 @@ impl Drop for SegmentStore {
     }
 }
 
+/// SHA-256 in software is several times faster for a group of blocks. Other hashes gain more from several threads.
+fn blocks_per_job(multihashes: &[Multihash]) -> usize {
+    let hash = HashCode::Sha2_256;
+    let uses_lanes = !hash.is_in_hardware() && multihashes.first().is_some_and(|first| first.hash_code() == hash);
+    let least = if uses_lanes { READ_BATCH } else { multihashes.len().div_ceil(READ_THREADS_MIN).clamp(1, READ_BATCH) };
+    (multihashes.len() / READ_THREADS_MAX).clamp(least, READ_BATCH_MAX)
+}
+
 /// The threads `blocks-read-0` and so on, which take one job at a time.
 fn read_jobs(reader: &CurrentReader, received: &Mutex<bounded::Receiver<ReadJob>>) {
     loop {
@@ -458,11 +467,7 @@ fn read_jobs(reader: &CurrentReader, received: &Mutex<bounded::Receiver<ReadJob>
         // The caller may have stopped waiting.
         match job {
             ReadJob::Hashed { multihashes, reply } => {
-                drop(
-                    reply.send(
-                        multihashes.iter().map(|multihash| reader.with(|reader| reader.get(multihash))).collect(),
-                    ),
-                );
+                drop(reply.send(reader.with(|reader| reader.get_many(&multihashes))));
             }
             ReadJob::Vouched { multihash, reply } => {
                 drop(reply.send(reader.with(|reader| reader.get_vouched(&multihash))));
@@ -513,7 +518,11 @@ const CHUNK_BYTES_MAX: u32 = 4 << 20;
 /// A piece has room for so many writes from the start.
 const USUAL_WRITES_MAX: usize = 512;
 const WRITE_OVERHEAD_BYTES: u32 = 256;
-const READ_THREADS: usize = 4;
+/// There is one reader thread per core, within these limits. Readers also wait for the disk.
+const READ_THREADS_MIN: usize = 4;
+const READ_THREADS_MAX: usize = 16;
 const READ_JOBS_MAX: usize = 64;
-/// How many blocks a thread reads before another may help.
-const READ_BATCH: usize = 4;
+/// How many blocks a thread reads before another may help: one for each lane of AVX2.
+const READ_BATCH: usize = 8;
+/// Long calls have larger jobs, in which adjacent small blocks share a read.
+const READ_BATCH_MAX: usize = 64;

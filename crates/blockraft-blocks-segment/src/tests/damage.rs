@@ -1,6 +1,6 @@
 //! Bit flips in any byte of any file: no read ever returns wrong bytes, and damage is told from absence.
 
-use blockraft_blocks::Lookup;
+use blockraft_blocks::{Block, HashCode, Lookup};
 
 use super::{Chance, block, open};
 use crate::format::segment::RECORDS_FROM;
@@ -316,5 +316,24 @@ fn a_record_forged_inside_a_block_is_not_taken_for_one() {
     assert_eq!(segments.recovered().gaps.len(), 1);
     for n in 5..8 {
         assert_eq!(segments.reader().get(block(n).multihash()).unwrap(), Lookup::Present(block(n)));
+    }
+}
+
+#[test]
+fn a_batched_read_verifies_every_block_and_remembers_damage() {
+    let blocks: Vec<_> = (0..9).map(|n| Block::hash(HashCode::Sha2_256, vec![b'a' + n; 1_000])).collect();
+    let names: Vec<_> = [block(0)].iter().chain(&blocks).map(|block| *block.multihash()).collect();
+    for damaged in &blocks {
+        let (disk, file) = (MemoryDisk::new(1), format!("{:016x}.segment", 1));
+        let mut segments = open(&disk, &MemoryTable::new()).unwrap();
+        segments.write(&blocks.iter().cloned().map(Write::Put).collect::<Vec<_>>()).unwrap();
+        let body =
+            disk.bytes_of(&file).unwrap().windows(1_000).position(|bytes| *bytes == damaged.bytes()[..]).unwrap();
+        assert!(disk.flip_bit(&file, body as u64 + 500, 0));
+        let mut expected = vec![Lookup::Absent];
+        expected
+            .extend(blocks.iter().map(|it| if it == damaged { Lookup::Damaged } else { Lookup::Present(it.clone()) }));
+        assert_eq!(segments.reader().get_many(&names).unwrap(), expected);
+        assert_eq!(segments.reader().stat(damaged.multihash()).unwrap(), None);
     }
 }

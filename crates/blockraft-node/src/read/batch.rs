@@ -9,6 +9,8 @@ use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::AsOf;
 use blockraft_member::batch_course::{BatchCourse, Step};
 use blockraft_member::consistency::Consistency;
+use futures::future::{BoxFuture, join_all};
+use futures::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
 use crate::answer::Answer;
@@ -52,6 +54,34 @@ impl ReadBatch {
     /// See [`ReadError`]; no error ever means that the block is absent.
     pub async fn read(&self, place: usize) -> Result<Option<Block>, ReadError> {
         self.read_until(place, self.reader.deadline()).await
+    }
+
+    /// As [`read`](Self::read) for every block, in order.
+    pub(crate) async fn read_all(&self) -> Vec<Result<Option<Block>, ReadError>> {
+        let groups = stream::iter((0..self.names.len()).step_by(GROUP_BLOCKS)).map(|first| self.read_group(first));
+        groups.buffered(GROUPS_MAX).concat().await
+    }
+
+    /// Reads the blocks from `first` on together. Those without a good copy are then fetched or repaired individually.
+    fn read_group(&self, first: usize) -> BoxFuture<'_, Vec<Result<Option<Block>, ReadError>>> {
+        Box::pin(async move {
+            let (places, deadline) = (first..self.names.len().min(first + GROUP_BLOCKS), self.reader.deadline());
+            let names = places.clone().filter_map(|place| self.present(place)).collect();
+            let copies = &self.reader.copies(names, deadline).await;
+            let read = |place: usize| async move {
+                let name = self.present(place);
+                let copy = copies.iter().find(|copy| Some(*copy.multihash()) == name);
+                let Some(copy) = copy else { return self.read_until(place, deadline).await };
+                self.reader.note_read(copy.multihash());
+                Ok(Some(copy.clone()))
+            };
+            join_all(places.map(read)).await
+        })
+    }
+
+    /// The name of the block at `place`, if the catalog lists it.
+    fn present(&self, place: usize) -> Option<Multihash> {
+        self.course.rows().get(place)?.and(self.names.get(place).copied())
     }
 
     async fn read_until(&self, place: usize, deadline: Instant) -> Result<Option<Block>, ReadError> {
@@ -165,3 +195,9 @@ fn follow<'a>(
         }
     })
 }
+
+/// Blocks in one call of the store.
+const GROUP_BLOCKS: usize = 16;
+
+/// Concurrent calls of the store for one batch.
+const GROUPS_MAX: usize = 4;

@@ -36,6 +36,28 @@ impl Reader {
         })
     }
 
+    /// The good copies here, from one call of the store, which can then hash them together. For any other block,
+    /// [`copy`](Self::copy) finds the cause.
+    pub(crate) async fn copies(&self, names: Vec<Multihash>, deadline: Instant) -> Vec<Block> {
+        let (mut copies, mut stored) = (Vec::new(), Vec::new());
+        for name in names {
+            match self.inline.get(&name) {
+                Some(block) => copies.push(block),
+                None => stored.push(name),
+            }
+        }
+        if 1 < stored.len()
+            && let Ok(Ok(lookups)) = timeout_at(deadline, self.blocks.get_many(&stored)).await
+        {
+            for lookup in lookups {
+                if let Lookup::Present(block) = lookup {
+                    copies.push(block);
+                }
+            }
+        }
+        copies
+    }
+
     /// Whether the copy can be read and has the right checksum; never, if the store keeps no checksums.
     pub(crate) async fn reads_copy(&self, multihash: Multihash) -> bool {
         let Some(store) = self.blocks.vouched() else { return false };
