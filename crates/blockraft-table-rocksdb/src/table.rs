@@ -4,11 +4,11 @@ use core::ops::RangeInclusive;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{Change, KeyRange, Table, View, WriteBatch};
-use rocksdb::{DB, Direction, IteratorMode, ReadOptions, Snapshot};
+use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
+use rocksdb::{DB, DEFAULT_COLUMN_FAMILY_NAME, Direction, IteratorMode, ReadOptions, Snapshot};
 use smallvec::SmallVec;
 
 use crate::bloom::Bloom;
@@ -55,7 +55,9 @@ impl RocksTable {
     pub fn open(path: &Path, options: &Options, missing: Missing) -> Result<Self, rocksdb::Error> {
         let mut rocksdb = options.rocksdb()?;
         rocksdb.create_if_missing(missing == Missing::Made);
-        Ok(Self { database: Arc::new(DB::open(&rocksdb, path)?), prefix: None, latest: Arc::default(), filter: None })
+        // Batched reads need a handle of the column family, which `DB::open` doesn't keep.
+        let database = DB::open_cf_with_opts(&rocksdb, path, [(DEFAULT_COLUMN_FAMILY_NAME, rocksdb.clone())])?;
+        Ok(Self { database: Arc::new(database), prefix: None, latest: Arc::default(), filter: None })
     }
 
     /// Restricts the table to the database keys that start with `prefix`; callers leave the prefix out.
@@ -117,18 +119,24 @@ impl RocksTable {
         let mut options = ReadOptions::default();
         options.fill_cache(false);
         options.set_max_skippable_internal_keys(SKIPPED_KEYS_MAX);
-        let begun = Instant::now();
+        // Only this thread's counters tell how many removed keys an iterator has skipped.
+        set_perf_stats(PerfStatsLevel::EnableCount);
+        let counters = PerfContext::default();
+        let skipped = || counters.metric(PerfMetric::InternalDeleteSkippedCount);
+        let (skipped_max, mut next) = (skipped() + SKIPPED_KEYS_MAX, None);
         let mut rows = self.database.raw_iterator_opt(options);
         rows.seek(prefixed(self.prefix, first));
         while let Some(key) = rows.key().and_then(|key| key.strip_prefix(self.prefix.as_slice())) {
-            if count == 0 || SCAN_TIME_MAX <= begun.elapsed() {
-                return Scanned::Until(key.to_vec());
+            if count == 0 || skipped_max <= skipped() {
+                next = Some(key.to_vec());
+                break;
             }
             bloom.insert(key);
             count -= 1;
             rows.next();
         }
-        if rows.status().is_ok() { Scanned::All } else { Scanned::Failed }
+        set_perf_stats(PerfStatsLevel::Disable);
+        if rows.status().is_ok() { next.map_or(Scanned::All, Scanned::Until) } else { Scanned::Failed }
     }
 
     fn get_with(&self, key: &[u8], options: &ReadOptions) -> Result<Option<Vec<u8>>, ReadError> {
@@ -196,9 +204,12 @@ impl View for RocksView<'_> {
         let mut values = vec![None; keys.len()];
         let asked: Vec<_> = keys.iter().zip(&mut values).filter(|(key, _)| self.may_contain(key)).collect();
         if !asked.is_empty() {
-            let keys = asked.iter().map(|(key, _)| prefixed(self.table.prefix, key));
-            for (found, (_, value)) in self.table.database.multi_get_opt(keys, &self.options).into_iter().zip(asked) {
-                *value = found.map_err(unread)?;
+            let database = &self.table.database;
+            let family = database.cf_handle(DEFAULT_COLUMN_FAMILY_NAME).expect("`open` names this column family");
+            let keys: Vec<_> = asked.iter().map(|(key, _)| prefixed(self.table.prefix, key)).collect();
+            let found = database.batched_multi_get_cf_opt(family, &keys, false, &self.options);
+            for (found, (_, value)) in found.into_iter().zip(asked) {
+                *value = found.map_err(unread)?.map(|bytes| bytes.to_vec());
             }
         }
         Ok(values)
@@ -242,10 +253,10 @@ fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<[u8; KEY_BYTES]> {
     prefixed
 }
 
-/// Later writes wait for the filter's scan, which has to step over removed keys until RocksDB has compacted them. These
-/// limits are for the removed keys in a row, and for the part of the scan that one write performs.
+/// Later writes wait for the filter's scan, which has to step over removed keys until RocksDB has compacted them. This
+/// limit is for the removed keys in a row, and for those that one write skips. With a time limit, a busy machine
+/// would add keys faster than it scans them.
 pub(crate) const SKIPPED_KEYS_MAX: u64 = 65_536;
-const SCAN_TIME_MAX: Duration = Duration::from_millis(50);
 
 /// Keys up to this length need no allocation.
 const KEY_BYTES: usize = 96;
