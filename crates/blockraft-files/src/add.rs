@@ -1,18 +1,21 @@
 //! Adds the bytes of a stream as a file.
 
 use std::io;
+use std::pin::pin;
 
 use blockraft_blocks::{Cid, Multihash};
+use blockraft_graph::chunker::Chunker;
 use blockraft_graph::entry::Entry;
-use blockraft_graph::file::FileBuilder;
+use blockraft_graph::file::{ChunkBatch, FileBuilder, LeafBatch};
 use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::Profile;
+use blockraft_graph::profile::{NamedBlock, Profile};
 use blockraft_graph::recipe::Recipe;
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::access::{AccessError, BlockAccess};
+use crate::hashing::{Event, Hashing, READ_AHEAD, Reading, Size};
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::writing::{BlockSink, Progress, write};
 
@@ -92,29 +95,52 @@ pub(crate) async fn add_file_naming(
 ) -> Result<AddedFile, io::Error> {
     let mut builder = FileBuilder::with_recipe(recipe).with_metadata(metadata).with_batches_of(HASHED_AT_ONCE);
     let chunk_bytes = recipe.chunk_bytes_min();
-    let mut is_long = false;
-    loop {
-        let mut piece = next_piece(&mut file).await?;
-        if piece.is_empty() {
-            break;
-        }
-        is_long |= SHORT_BYTES_MAX < piece.len() || SHORT_BLOCKS_MAX < piece.len() / chunk_bytes;
-        while !piece.is_empty() {
-            let step = piece.split_to(piece.len().min(chunk_bytes.saturating_mul(STEP_CHUNKS_MAX)));
-            let blocks;
-            (blocks, builder) = offload_if(is_long, move || (builder.push(step), builder)).await;
-            for named in blocks {
-                note(*named.block.multihash());
-                sink.put(named.block).await;
+    let mut hashing = Hashing::within(&READ_AHEAD);
+    let (mut rest, mut is_long) = (Bytes::new(), false);
+    let ended = loop {
+        let file = &mut file;
+        let reading = pin!(async move { if rest.is_empty() { next_piece(file).await } else { Ok(rest) } });
+        let mut reading = Reading::new(reading);
+        let piece = loop {
+            match hashing.next_or(&mut reading).await {
+                Event::Hashed(leaves) => reading.during(put(sink, append(&mut builder, leaves), &mut note)).await,
+                Event::Read(piece) => break piece,
             }
+        };
+        rest = match piece {
+            Ok(piece) if !piece.is_empty() => piece,
+            ended => break ended,
+        };
+        is_long |= SHORT_BYTES_MAX < rest.len() || SHORT_BLOCKS_MAX < rest.len() / chunk_bytes;
+        let step = rest.split_to(rest.len().min(chunk_bytes.saturating_mul(STEP_CHUNKS_MAX)));
+        // Content-defined chunkers look at every byte.
+        let is_slow = is_long && recipe.chunker != Chunker::Fixed;
+        let batches;
+        (batches, builder) = offload_if(is_slow, move || (builder.cut(step), builder)).await;
+        if !batches.is_empty() {
+            let size =
+                Size { bytes: batches.iter().map(ChunkBatch::bytes).sum(), blocks: batches.len() * HASHED_AT_ONCE };
+            hashing.push(size, move || batches.into_iter().map(ChunkBatch::hash).collect());
         }
+    };
+    while let Some(leaves) = hashing.next().await {
+        put(sink, append(&mut builder, leaves), &mut note).await;
     }
+    ended?;
     let built = offload_if(is_long, move || builder.finish()).await;
-    for named in built.blocks {
+    put(sink, built.blocks, &mut note).await;
+    Ok(AddedFile { cid: built.cid, file_size: built.file_size, total_size: built.total_size })
+}
+
+fn append(builder: &mut FileBuilder, leaves: Vec<LeafBatch>) -> Vec<NamedBlock> {
+    leaves.into_iter().flat_map(|batch| builder.append(batch)).collect()
+}
+
+async fn put(sink: &BlockSink, blocks: Vec<NamedBlock>, note: &mut impl FnMut(Multihash)) {
+    for named in blocks {
         note(*named.block.multihash());
         sink.put(named.block).await;
     }
-    Ok(AddedFile { cid: built.cid, file_size: built.file_size, total_size: built.total_size })
 }
 
 /// Reads up to [`PIECE_BYTES`]; no bytes mean the end.

@@ -1,6 +1,7 @@
 //! Puts the blocks of a CAR file.
 
 use std::io;
+use std::pin::pin;
 
 use blockraft_blocks::{Block, Cid};
 use blockraft_graph::car::{
@@ -11,6 +12,7 @@ use tokio::io::AsyncRead;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::add::next_piece;
+use crate::hashing::{Event, Hashing, READ_AHEAD, Reading, Size};
 use crate::held_roots::HeldRoots;
 use crate::writing::{BlockSink, Progress, Written, write};
 
@@ -73,16 +75,24 @@ async fn read(
 ) -> Result<(Vec<Cid>, HeldRoots), ImportError> {
     let mut decoder = CarDecoder::new(options);
     let (mut roots, mut held) = (Vec::new(), HeldRoots::default());
-    loop {
-        let piece = next_piece(&mut file).await.map_err(ImportError::Read)?;
-        if piece.is_empty() {
-            decoder.finish()?;
-            return Ok((roots, held));
+    let mut hashing = Hashing::within(&READ_AHEAD);
+    let ended = loop {
+        let reading = pin!(next_piece(&mut file));
+        let mut reading = Reading::new(reading);
+        let piece = loop {
+            match hashing.next_or(&mut reading).await {
+                Event::Hashed(verified) => reading.during(put(sink, verified, &mut held)).await?,
+                Event::Read(piece) => break piece,
+            }
+        };
+        match piece {
+            Ok(piece) if piece.is_empty() => break decoder.finish().map_err(ImportError::from),
+            Ok(piece) => decoder.push(piece),
+            Err(error) => break Err(ImportError::Read(error)),
         }
-        decoder.push(piece);
         // A piece bounds the sections: at most the piece, and a section that began before.
         let mut sections: Vec<CarSection> = Vec::new();
-        let ended = loop {
+        let decoded = loop {
             match decoder.next_item() {
                 Ok(Some(CarItem::Header(header))) => {
                     held = HeldRoots::new(&header.roots);
@@ -93,23 +103,38 @@ async fn read(
                 Err(error) => break Err(error),
             }
         };
-        match verify_sections(sections.clone()) {
-            Ok(blocks) => put(sink, blocks, &mut held).await,
-            Err(fault) => {
-                // Blocks in front of the fault are good.
-                sections.retain(|section| section.offset < fault.offset);
-                put(sink, verify_sections(sections)?, &mut held).await;
-                return Err(fault.into());
-            }
+        let size = Size { bytes: sections.iter().map(|section| section.bytes.len()).sum(), blocks: sections.len() };
+        hashing.push(size, move || verify(sections));
+        if let Err(error) = decoded {
+            break Err(error.into());
         }
-        ended?;
+    };
+    // These blocks precede any error in `ended`, and so do their own errors.
+    while let Some(verified) = hashing.next().await {
+        put(sink, verified, &mut held).await?;
+    }
+    ended?;
+    Ok((roots, held))
+}
+
+/// The blocks before the first corrupt section, and the error of that section.
+type Verified = (Vec<(Cid, Block)>, Result<(), VerifySectionError>);
+
+fn verify(mut sections: Vec<CarSection>) -> Verified {
+    match verify_sections(sections.clone()) {
+        Ok(blocks) => (blocks, Ok(())),
+        Err(error) => {
+            sections.retain(|section| section.offset < error.offset);
+            (verify_sections(sections).unwrap_or_default(), Err(error))
+        }
     }
 }
 
-async fn put(sink: &BlockSink, blocks: Vec<(Cid, Block)>, held: &mut HeldRoots) {
+async fn put(sink: &BlockSink, (blocks, ended): Verified, held: &mut HeldRoots) -> Result<(), VerifySectionError> {
     for (_, block) in blocks {
         if let Some(block) = held.hold(block) {
             sink.put(block).await;
         }
     }
+    ended
 }

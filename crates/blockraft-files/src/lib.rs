@@ -56,6 +56,7 @@ pub mod cat;
 pub mod disk;
 pub mod export;
 pub mod fetch;
+mod hashing;
 mod held_roots;
 pub mod import;
 pub mod inline_root;

@@ -4,5 +4,5 @@ mod builder;
 mod reader;
 mod tree;
 
-pub use builder::{BuiltFile, FileBuilder};
+pub use builder::{BuiltFile, ChunkBatch, FileBuilder, LeafBatch};
 pub use reader::{DEPTH_MAX, FileReader, LINKS_MAX, ReadFileError};

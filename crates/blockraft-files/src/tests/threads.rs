@@ -1,15 +1,22 @@
 //! Long work leaves the runtime's thread. No clock is read: such work can't end while the only blocking thread is busy.
 
+use std::future::{pending, ready};
 use std::pin::pin;
 use std::sync::mpsc;
 
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_graph::car::{CarEncoder, CarOptions};
+use blockraft_graph::file::FileBuilder;
 use blockraft_graph::profile::Profile;
 use futures::poll;
 use tokio::runtime::Builder;
+use tokio::sync::Semaphore;
 use tokio::task::{spawn_blocking, yield_now};
 
 use crate::access::HashOnly;
 use crate::add::add;
+use crate::hashing::{Event, Hashing, Reading, Size};
+use crate::import::{ImportError, import};
 use crate::tests::store::{SMALL, run};
 use crate::tree::{TreeBuilder, TreeOptions};
 use crate::writing::{BlockSink, write};
@@ -39,6 +46,65 @@ fn other_tasks_run_between_insertions() {
         run(write(&HashOnly, &|_| {}, produce)).unwrap().0
     };
     assert_eq!((yields(2), yields(100)), (false, true));
+}
+
+#[tokio::test]
+async fn pieces_are_hashed_at_once_within_the_budget_and_keep_their_order() {
+    static BUDGET: Semaphore = Semaphore::const_new(1 << 20);
+    let (mut hashing, size) = (Hashing::within(&BUDGET), Size { bytes: 1 << 20, blocks: 1 });
+    let ((release, released), (end, ended)) = (mpsc::channel::<()>(), tokio::sync::oneshot::channel());
+    hashing.push(size, move || released.recv().map_or(0, |()| 1));
+    assert_eq!(hashing.next_or(&mut Reading::new(ready(()))).await, Event::Read(()));
+    hashing.push(size, move || end.send(()).map_or(0, |()| 2));
+    let mut reading = Reading::new(ready(()));
+    assert!(poll!(Box::pin(hashing.next_or(&mut reading))).is_pending(), "the budget is used up");
+    ended.await.unwrap();
+    release.send(()).unwrap();
+    for job in [1, 2] {
+        assert_eq!(hashing.next_or(&mut Reading::new(pending::<()>())).await, Event::Hashed(job));
+    }
+    assert_eq!(BUDGET.available_permits(), 1 << 20);
+}
+
+#[tokio::test]
+async fn a_file_that_is_hashed_on_several_threads_keeps_its_cid() {
+    let bytes: Vec<u8> = (0..4_100 * SMALL.chunk_bytes + 1).map(|n| (n % 251) as u8).collect();
+    let mut builder = FileBuilder::new(SMALL);
+    builder.push(bytes.clone());
+    assert_eq!(add(&HashOnly, &bytes[..], SMALL, &|_| {}).await.unwrap().cid, builder.finish().cid);
+}
+
+#[test]
+fn an_import_hashes_on_other_threads_and_reports_the_first_error_in_the_file() {
+    let blocks: Vec<_> = (0..5).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 1 << 20])).collect();
+    let (mut encoder, header) = CarEncoder::begin(&[]);
+    let mut car = header.to_vec();
+    for block in &blocks {
+        encoder
+            .section(&block.cid(Codec::RAW), blocks[0].bytes().clone())
+            .iter()
+            .for_each(|it| car.extend_from_slice(it));
+    }
+    car.pop();
+    assert!(needs_blocking_thread(async {
+        let error = import(&HashOnly, &car[..], CarOptions::default(), &|_| {}).await.unwrap_err();
+        assert!(matches!(&error, ImportError::Verify(wrong) if *wrong.cid == blocks[1].cid(Codec::RAW)), "{error}");
+    }));
+}
+
+#[tokio::test]
+async fn a_read_that_has_begun_continues_while_the_store_is_busy() {
+    static BUDGET: Semaphore = Semaphore::const_new(0);
+    let (sender, receiver) = tokio::sync::mpsc::unbounded_channel();
+    let mut reading = Reading::new(Box::pin(async {
+        yield_now().await;
+        sender.send(()).unwrap();
+    }));
+    let mut hashing = Hashing::<()>::within(&BUDGET);
+    assert!(poll!(Box::pin(hashing.next_or(&mut reading))).is_pending());
+    assert!(poll!(Box::pin(reading.during(pending::<()>()))).is_pending());
+    assert_eq!(receiver.len(), 1);
+    assert_eq!(hashing.next_or(&mut reading).await, Event::Read(()));
 }
 
 async fn filled(sink: &BlockSink, entries: usize) -> TreeBuilder<'_> {

@@ -1,6 +1,6 @@
 //! Blocks of a file, from bytes in pieces of any size.
 
-use std::mem;
+use std::{iter, mem};
 
 use blockraft_blocks::{Block, Cid, Codec};
 use bytes::Bytes;
@@ -55,6 +55,21 @@ pub struct BuiltFile {
     pub total_size: u64,
 }
 
+/// Chunks from [`FileBuilder::cut`], which any thread can hash.
+#[derive(Clone, Debug)]
+pub struct ChunkBatch {
+    recipe: Recipe,
+    chunks: Vec<Bytes>,
+}
+
+/// Hashed chunks, for [`FileBuilder::append`].
+#[derive(Clone, Debug)]
+pub struct LeafBatch {
+    codec: Codec,
+    /// Each leaf with the length of its chunk.
+    leaves: Vec<(usize, Block)>,
+}
+
 impl FileBuilder {
     /// A builder for a file.
     #[must_use]
@@ -91,11 +106,30 @@ impl FileBuilder {
     pub fn push(&mut self, piece: impl Into<Bytes>) -> Vec<NamedBlock> {
         let mut piece = piece.into();
         let mut blocks = Vec::new();
-        while let Some(chunk) = self.cutter.next(&mut piece) {
-            self.batch.push(chunk);
-            if self.batch.len() >= self.chunks_per_batch && !self.may_be_root_with_metadata() {
-                self.end_batch(&mut blocks);
-            }
+        while let Some(batch) = self.next_batch(&mut piece) {
+            blocks.extend(self.append(batch.hash()));
+        }
+        blocks
+    }
+
+    /// As [`push`](Self::push), but returns the full batches unhashed, so that several threads can hash them.
+    ///
+    /// [Append](Self::append) all batches in the order in which they were cut, before the next `push` or
+    /// [`finish`](Self::finish). Otherwise the result is a different file.
+    #[must_use]
+    pub fn cut(&mut self, piece: impl Into<Bytes>) -> Vec<ChunkBatch> {
+        let mut piece = piece.into();
+        iter::from_fn(|| self.next_batch(&mut piece)).collect()
+    }
+
+    /// Takes the next leaves of the file, and returns the blocks finished so far.
+    pub fn append(&mut self, batch: LeafBatch) -> Vec<NamedBlock> {
+        let mut blocks = Vec::new();
+        for (size, block) in batch.leaves {
+            self.tree.add(&self.recipe, self.recipe.name(batch.codec, block), size as u64, &mut blocks);
+        }
+        if self.metadata.is_empty() {
+            self.tree.finish_full_nodes(&self.recipe, &mut blocks);
         }
         blocks
     }
@@ -115,7 +149,8 @@ impl FileBuilder {
             let named = self.recipe.name_node(wrapped_leaf(chunk, Layout::Balanced, self.metadata));
             Child::leaf(named, file_size, &mut blocks)
         } else {
-            self.end_batch(&mut blocks);
+            let last = self.take_batch().hash();
+            blocks = self.append(last);
             self.tree.finish(&self.recipe, self.metadata, &mut blocks)
         };
         BuiltFile { blocks, cid, file_size, total_size }
@@ -127,20 +162,38 @@ impl FileBuilder {
         is_alone && self.recipe.layout == Layout::Balanced && !self.metadata.is_empty()
     }
 
-    /// Hashes the batch together, then places the leaves.
-    fn end_batch(&mut self, blocks: &mut Vec<NamedBlock>) {
-        let sizes: Vec<usize> = self.batch.iter().map(Bytes::len).collect();
-        let wrap = |chunk| wrapped_leaf(chunk, self.recipe.layout, Metadata::NONE).into();
-        let (codec, bodies) = match self.recipe.profile.leaves {
-            Leaves::Raw => (Codec::RAW, mem::take(&mut self.batch)),
-            Leaves::DagPb => (Codec::DAG_PB, mem::take(&mut self.batch).into_iter().map(wrap).collect()),
+    fn next_batch(&mut self, piece: &mut Bytes) -> Option<ChunkBatch> {
+        loop {
+            self.batch.push(self.cutter.next(piece)?);
+            if self.batch.len() >= self.chunks_per_batch && !self.may_be_root_with_metadata() {
+                return Some(self.take_batch());
+            }
+        }
+    }
+
+    fn take_batch(&mut self) -> ChunkBatch {
+        ChunkBatch { recipe: self.recipe, chunks: mem::take(&mut self.batch) }
+    }
+}
+
+impl ChunkBatch {
+    /// The total length of the chunks.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.chunks.iter().map(Bytes::len).sum()
+    }
+
+    /// Encodes the chunks as leaves, and hashes them together.
+    #[must_use]
+    pub fn hash(self) -> LeafBatch {
+        let Self { recipe, chunks } = self;
+        let sizes: Vec<usize> = chunks.iter().map(Bytes::len).collect();
+        let wrap = |chunk| wrapped_leaf(chunk, recipe.layout, Metadata::NONE).into();
+        let (codec, bodies) = match recipe.profile.leaves {
+            Leaves::Raw => (Codec::RAW, chunks),
+            Leaves::DagPb => (Codec::DAG_PB, chunks.into_iter().map(wrap).collect()),
         };
-        for (size, block) in sizes.into_iter().zip(Block::hash_many(self.recipe.hash, bodies)) {
-            self.tree.add(&self.recipe, self.recipe.name(codec, block), size as u64, blocks);
-        }
-        if self.metadata.is_empty() {
-            self.tree.finish_full_nodes(&self.recipe, blocks);
-        }
+        LeafBatch { codec, leaves: sizes.into_iter().zip(Block::hash_many(recipe.hash, bodies)).collect() }
     }
 }
 

@@ -1,0 +1,118 @@
+//! Hashes several pieces of an upload at once, while the next piece arrives.
+
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::{Context, Poll};
+
+use futures::future::BoxFuture;
+use futures::stream::FuturesOrdered;
+use futures::{FutureExt, StreamExt};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
+
+/// The hash jobs of one upload. Results keep the order of the jobs.
+///
+/// An upload reads ahead only while the budget covers all its jobs. It never waits for the budget: without a share, it
+/// reads and hashes in turns.
+pub(crate) struct Hashing<T> {
+    budget: &'static Semaphore,
+    jobs: FuturesOrdered<BoxFuture<'static, T>>,
+    /// One for each job, except perhaps the last.
+    permits: VecDeque<SemaphorePermit<'static>>,
+    last_bytes: u32,
+}
+
+/// What an upload has to handle next.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Event<T, P> {
+    Hashed(T),
+    Read(P),
+}
+
+/// The input of a job.
+#[derive(Clone, Copy)]
+pub(crate) struct Size {
+    pub(crate) bytes: usize,
+    pub(crate) blocks: usize,
+}
+
+impl<T: Send + 'static> Hashing<T> {
+    pub(crate) fn within(budget: &'static Semaphore) -> Self {
+        Self { budget, jobs: FuturesOrdered::new(), permits: VecDeque::new(), last_bytes: 0 }
+    }
+
+    /// Adds a job. Call it at most once per [`Event::Read`].
+    pub(crate) fn push(&mut self, Size { bytes, blocks }: Size, job: impl FnOnce() -> T + Send + 'static) {
+        self.last_bytes = u32::try_from(bytes.max(blocks.saturating_mul(BLOCK_BYTES_MIN))).unwrap_or(u32::MAX);
+        self.jobs.push_back(offload_if(SHORT_BYTES_MAX < bytes || SHORT_BLOCKS_MAX < blocks, job).boxed());
+    }
+
+    /// The result of the oldest job, or else of `reading`. A stalled sender delays no result.
+    pub(crate) async fn next_or<F: Future<Output = P> + Unpin, P>(
+        &mut self,
+        reading: &mut Reading<F, P>,
+    ) -> Event<T, P> {
+        poll_fn(|context| {
+            if let Poll::Ready(Some(hashed)) = self.jobs.poll_next_unpin(context) {
+                drop(self.permits.pop_front());
+                return Poll::Ready(Event::Hashed(hashed));
+            }
+            if self.permits.len() < self.jobs.len() {
+                let Ok(permit) = self.budget.try_acquire_many(self.last_bytes) else { return Poll::Pending };
+                self.permits.push_back(permit);
+            }
+            reading.advance(context);
+            reading.piece.take().map_or(Poll::Pending, |piece| Poll::Ready(Event::Read(piece)))
+        })
+        .await
+    }
+
+    /// The result of the oldest job, if there is one.
+    pub(crate) async fn next(&mut self) -> Option<T> {
+        let hashed = self.jobs.next().await;
+        drop(self.permits.pop_front());
+        hashed
+    }
+}
+
+/// The read of one piece.
+pub(crate) struct Reading<F, P> {
+    future: F,
+    has_begun: bool,
+    piece: Option<P>,
+}
+
+impl<F: Future<Output = P> + Unpin, P> Reading<F, P> {
+    pub(crate) const fn new(future: F) -> Self {
+        Self { future, has_begun: false, piece: None }
+    }
+
+    /// Runs `work`. A read that has begun continues meanwhile, or its timeout would blame the sender for a slow store.
+    pub(crate) async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        poll_fn(|context| {
+            if self.has_begun {
+                self.advance(context);
+            }
+            work.as_mut().poll(context)
+        })
+        .await
+    }
+
+    fn advance(&mut self, context: &mut Context<'_>) {
+        self.has_begun = true;
+        if self.piece.is_none()
+            && let Poll::Ready(piece) = self.future.poll_unpin(context)
+        {
+            self.piece = Some(piece);
+        }
+    }
+}
+
+/// The bytes that all uploads of the process may read ahead together. Many uploads keep the cores busy without it.
+pub(crate) static READ_AHEAD: Semaphore = Semaphore::const_new(8 << 20);
+
+/// About the memory of an empty block with its CID.
+const BLOCK_BYTES_MIN: usize = 512;
