@@ -24,7 +24,7 @@ pub struct Options {
     pub compaction_step_bytes: u64,
 }
 
-/// How many idle files a store keeps open.
+/// How many idle files a store keeps open, and how much of the index files it caches.
 ///
 /// Files in use may come on top.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +34,8 @@ pub struct OpenFiles {
     pub segments: usize,
     /// Files of the index.
     pub index: usize,
+    /// Bytes of the index's read cache; 32 MiB by default.
+    pub index_cache_bytes: usize,
 }
 
 impl OpenFiles {
@@ -48,6 +50,12 @@ impl OpenFiles {
     pub const fn with_index(self, index: usize) -> Self {
         Self { index, ..self }
     }
+
+    /// Sets the size of the index's read cache.
+    #[must_use]
+    pub const fn with_index_cache(self, bytes: usize) -> Self {
+        Self { index_cache_bytes: bytes, ..self }
+    }
 }
 
 impl Default for OpenFiles {
@@ -55,7 +63,11 @@ impl Default for OpenFiles {
     /// 4,096; an eighth for the index, and at most 1,024.
     fn default() -> Self {
         let granted = usize::try_from(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
-        Self { segments: (granted / 4).min(SEGMENTS_MAX), index: (granted / 8).min(INDEX_MAX) }
+        Self {
+            segments: (granted / 4).min(SEGMENTS_MAX),
+            index: (granted / 8).min(INDEX_MAX),
+            index_cache_bytes: blockraft_table_rocksdb::Options::default().cache_bytes,
+        }
     }
 }
 

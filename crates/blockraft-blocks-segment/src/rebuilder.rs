@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use blockraft_blocks::ReadError;
-use blockraft_table_rocksdb::Health;
+use blockraft_table_rocksdb::{Health, Options as TableOptions};
 use parking_lot::RwLock;
 use tracing::{error, warn};
 
@@ -88,7 +88,12 @@ impl Rebuilder {
     fn open_once(&self, synced: Option<Place>) -> Result<Segments, OpenError> {
         let attempt =
             || format!("open the block index of {}", self.health.path().parent().unwrap_or(Path::new("")).display());
-        let table = RocksTable::open_watched(self.health.clone(), u32::try_from(self.files.index).unwrap_or(u32::MAX))
+        let limits = TableOptions {
+            open_files_max: u32::try_from(self.files.index).unwrap_or(u32::MAX),
+            cache_bytes: self.files.index_cache_bytes,
+            ..TableOptions::default()
+        };
+        let table = RocksTable::open_watched(self.health.clone(), limits)
             .map_err(|source| OpenError::Failed { attempt: attempt(), source })?;
         let index = Index::watched(Arc::new(table), self.health.clone());
         Segments::open_synced(self.disk.clone(), index, self.options, self.files, synced)

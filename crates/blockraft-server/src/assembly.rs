@@ -59,13 +59,14 @@ pub(crate) async fn assemble(
     settings: &Settings,
     raft: Option<RaftConfig>,
     cold: ColdPolicy,
+    cache_bytes: Option<u64>,
     default_opener: DefaultOpener,
     custom: CustomParts,
 ) -> Result<(Assembled, ClientListener), ServerError> {
     let file = &directory.identity;
     let config = node_config(directory, settings, raft)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
-    let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes };
+    let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
     let opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
     let Stores { log, blocks, table, file_watch, record, damage, catalog_health } =
         Stores::open(directory, custom.stores, &config, room).await?;

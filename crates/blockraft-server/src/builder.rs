@@ -274,6 +274,10 @@ impl ServerBuilder {
             if self.custom.stores.blocks.is_some() && settings.disk_reserve_bytes.is_some() {
                 return Err(anyhow!("disk_reserve_bytes is a setting of the default block store: remove the setting"));
             }
+            let stores = &self.custom.stores;
+            if stores.blocks.is_some() && stores.table.is_some() && beside.database_cache_bytes.is_some() {
+                return Err(anyhow!("database_cache_bytes is a setting of the default stores: remove the setting"));
+            }
             settings.check_over(self.overrides.raft)?;
             http_server::check_settings(beside)?;
             beside.http_denylist.as_deref().map(DenylistFile::open).transpose()?;
@@ -322,8 +326,8 @@ impl ServerBuilder {
         let (own, dir) = (Shared::of(&beside), path.clone());
         let known = blocking(move || Ok(Known::read(&dir, own))).await?;
         let default_opener = DefaultOpener::new(&path);
-        let raft = self.overrides.raft;
-        let assembled = assemble(&directory, &settings, raft, known.cold(), default_opener, self.custom).await;
+        let (raft, cache) = (self.overrides.raft, beside.database_cache_bytes);
+        let assembled = assemble(&directory, &settings, raft, known.cold(), cache, default_opener, self.custom).await;
         let (assembled, clients) =
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.node.clone(), assembled.quic.local_address());

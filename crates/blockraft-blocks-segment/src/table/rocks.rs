@@ -40,13 +40,13 @@ impl RocksTable {
     ///
     /// As [`open`](Self::open).
     pub fn open_bounded(path: &Path, open_files_max: u32) -> io::Result<Self> {
-        Self::open_watched(Arc::new(Health::of(path)), open_files_max)
+        Self::open_watched(Arc::new(Health::of(path)), Options { open_files_max, ..Options::default() })
     }
 
     /// As [`open_bounded`](Self::open_bounded), and reports damage to `health`.
-    pub(crate) fn open_watched(health: Arc<Health>, open_files_max: u32) -> io::Result<Self> {
+    pub(crate) fn open_watched(health: Arc<Health>, limits: Options) -> io::Result<Self> {
         // Puts are refused while the disk is full, and go on when it has room again.
-        let options = Options { open_files_max, background_errors: BackgroundErrors::Resumed, ..Options::default() };
+        let options = Options { background_errors: BackgroundErrors::Resumed, ..limits };
         let open = || {
             OrderedTable::open(health.path(), &options, Missing::Made)
                 .map_err(|error| ReadError { source: error.into() })

@@ -41,11 +41,20 @@ pub(crate) struct Stores {
     pub(crate) catalog_health: Option<Arc<Health>>,
 }
 
-/// The settings that limit the default block store.
+/// The settings that limit the default stores.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Room {
     pub(crate) reserve_bytes: Option<u64>,
     pub(crate) local_bytes: Option<u64>,
+    pub(crate) cache_bytes: Option<u64>,
+}
+
+impl Room {
+    /// The catalog and the block index each get half of the cache.
+    fn cache_bytes_each(self) -> usize {
+        let half = |bytes: u64| usize::try_from(bytes / 2).unwrap_or(usize::MAX);
+        self.cache_bytes.map_or(RocksTableOptions::default().cache_bytes, half)
+    }
 }
 
 impl Stores {
@@ -71,12 +80,12 @@ impl Stores {
                 kept::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
                 let health = Arc::new(Health::of(&locked.catalog()));
                 let (table, log) =
-                    open_or_rebuild(&locked, files, &config, &health, rebuild).or_kind(ErrorKind::Storage)?;
+                    open_or_rebuild(&locked, files, room, &config, &health, rebuild).or_kind(ErrorKind::Storage)?;
                 Ok((table, log, Some(health)))
             })
             .await?
         } else {
-            let table = opening.store("catalog", table, move |directory| open_table(directory, files)).await?;
+            let table = opening.store("catalog", table, move |directory| open_table(directory, files, room)).await?;
             let (judged, catalog) = (config.clone(), Arc::clone(&table));
             let log = opening.store("log", log, move |directory| open_log(directory, files, &judged, &catalog)).await?;
             (table, log, None)
@@ -122,11 +131,12 @@ type TableAndLog = (Arc<dyn Table>, Box<dyn LogStore>);
 fn open_or_rebuild(
     directory: &DataDir,
     files: OpenFiles,
+    room: Room,
     config: &NodeConfig,
     health: &Arc<Health>,
     rebuild: Rebuild,
 ) -> Result<TableAndLog, anyhow::Error> {
-    let open = || open_watched(directory, files, config, health);
+    let open = || open_watched(directory, files, room, config, health);
     if fs::read(health.marker()).is_ok_and(|marker| marker == replacement::POSTPONED) {
         health.clear()?;
     }
@@ -164,10 +174,11 @@ fn seems_unmounted(folder: &Path) -> bool {
 fn open_watched(
     directory: &DataDir,
     files: OpenFiles,
+    room: Room,
     config: &NodeConfig,
     health: &Arc<Health>,
 ) -> Result<TableAndLog, anyhow::Error> {
-    let table = open_table(directory, files).inspect_err(|error| match error.downcast_ref() {
+    let table = open_table(directory, files, room).inspect_err(|error| match error.downcast_ref() {
         Some(TableError::Missing { .. } | TableError::Foreign { .. }) => health.condemn(),
         Some(TableError::Damaged { source, .. } | TableError::Failed { source, .. }) => {
             health.note(&source.clone().into());
@@ -191,9 +202,10 @@ fn open_watched(
     Ok((table, log))
 }
 
-fn open_table(directory: &DataDir, files: OpenFiles) -> Result<Arc<dyn Table>, anyhow::Error> {
+fn open_table(directory: &DataDir, files: OpenFiles, room: Room) -> Result<Arc<dyn Table>, anyhow::Error> {
     let files = u32::try_from(files.database).unwrap_or(u32::MAX);
-    let table = RocksTable::open_bounded(&directory.catalog(), &RocksTableOptions::default(), files);
+    let options = RocksTableOptions { cache_bytes: room.cache_bytes_each(), ..RocksTableOptions::default() };
+    let table = RocksTable::open_bounded(&directory.catalog(), &options, files);
     Ok(Arc::new(table.context("opening the catalog")?))
 }
 
@@ -215,23 +227,24 @@ fn open_log(
 fn open_blocks(
     directory: &DataDir,
     files: OpenFiles,
-    Room { reserve_bytes, local_bytes }: Room,
+    room: Room,
     report: &OnceLock<(Weak<SegmentStore>, Option<String>)>,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
+    let files = files.store().with_index_cache(room.cache_bytes_each());
     let defaults = SegmentOptions::default();
-    let options = SegmentOptions { reserve_bytes: reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
-    let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files.store()) {
+    let options = SegmentOptions { reserve_bytes: room.reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
+    let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files) {
         // The index shows that the disk is mounted.
         Err(BlocksError::Missing { path }) if directory.blocks().join("index").is_dir() && has_peers(directory) => {
             warn!(path, "all_segments_lost");
             // The next start would find a sound store.
             ScrubFile::note_damage(directory.path()).context("asking for a scrub")?;
-            SegmentStore::open_bounded(directory.blocks(), options, files.store())
+            SegmentStore::open_bounded(directory.blocks(), options, files)
         }
         opened => opened,
     };
     let blocks = Arc::new(blocks.context("opening the block store")?);
-    blocks.bound_bytes(local_bytes).context("applying local_bytes")?;
+    blocks.bound_bytes(room.local_bytes).context("applying local_bytes")?;
     let damage = warn_of_damage(blocks.recovered()).then(|| {
         let Recovered { damaged, gaps, lost_segments, .. } = blocks.recovered();
         format!("{damaged:?} {gaps:?} {lost_segments:?}")

@@ -5,6 +5,7 @@ use core::time::Duration;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use blockraft_catalog_rocksdb::RocksTableOptions;
 use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, Hosts};
 use blockraft_node::{ColdPolicy, CollectionMode, CollectionPolicy, ScrubPolicy};
 
@@ -54,6 +55,8 @@ pub(crate) struct Beside {
     pub(crate) http_kubo_version: Option<String>,
     /// Whether blocks of up to 4 KiB ride in the log under any load.
     pub(crate) inline_under_load: bool,
+    /// The read caches of the catalog and the block index together, if the setting was given.
+    pub(crate) database_cache_bytes: Option<u64>,
     /// Whether and how fast blocks without a pin are collected.
     pub(crate) collection: CollectionPolicy,
     /// How often and how fast the node hashes its blocks.
@@ -107,6 +110,7 @@ impl Beside {
             field.clone()
         };
         let url = keys.http_gateway_url.as_deref().map(str::parse::<GatewayUrl>).transpose();
+        let cache_bytes = keys.database_cache_bytes.unwrap_or(2 * RocksTableOptions::default().cache_bytes as u64);
         Ok(Self {
             renew_from: path(&mut keys.renew_from),
             names_http: given
@@ -132,6 +136,7 @@ impl Beside {
             http_gateway_url: url.map_err(|_| Mistake::new("http_gateway_url", URL))?,
             http_kubo_version: keys.http_kubo_version.clone(),
             inline_under_load: or_default(&mut keys.inline_under_load),
+            database_cache_bytes: keys.database_cache_bytes.replace(cache_bytes),
             collection: collection(keys, CollectionPolicy::default()),
             scrub: scrub(keys),
             cold: cold(keys, ColdPolicy::default()),

@@ -48,6 +48,8 @@ pub(super) struct Keys {
     pub(super) catch_up_bytes_per_second: Option<u64>,
     #[serde(deserialize_with = "forms::bytes::<_, 0, ANY>")]
     pub(super) disk_reserve_bytes: Option<u64>,
+    #[serde(deserialize_with = "forms::bytes::<_, CACHE_BYTES_MIN, ANY>")]
+    pub(super) database_cache_bytes: Option<u64>,
     #[serde(deserialize_with = "forms::seconds::<_, 0, ANY>")]
     pub(super) scrub_period_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::bytes::<_, 1, ANY>")]
@@ -250,6 +252,9 @@ impl<'de> Deserializer<'de> for &mut FieldNames {
 
 /// Room for eight packs of 32 MiB: a pack takes an eighth of the room at most.
 const LOCAL_BYTES_MIN: u64 = 256 << 20;
+
+/// One cache shard each for the catalog and the block index.
+const CACHE_BYTES_MIN: u64 = 16 << 20;
 
 /// Over 30 years. Sums of times can't overflow.
 const SECONDS_MAX: u64 = 1_000_000_000;

@@ -61,3 +61,20 @@ async fn the_error_of_a_custom_store_keeps_its_type() {
         (ErrorKind::Storage, Some(io::ErrorKind::StorageFull))
     );
 }
+
+#[tokio::test]
+async fn the_cache_setting_reaches_both_default_stores_and_is_refused_without_them() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let builder = |mib: i32| Server::builder(folder.path()).create_if_missing().set("database_cache_bytes", mib << 20);
+    let custom = builder(100).table(async |_| Ok(MemoryTable::new()));
+    let custom = custom.block_store(async |context| Ok(SegmentStore::open(context.path(), Options::default())?));
+    for refused in [builder(15), custom] {
+        assert_eq!(refused.start().await.expect_err("refused").kind(), ErrorKind::Configuration);
+    }
+    builder(100).start().await.expect("created").shutdown().await.expect("stopped");
+    for database in ["catalog", "blocks/index"] {
+        let log =
+            std::fs::read_to_string(folder.path().join("node-1").join(database).join("LOG")).expect("RocksDB's log");
+        assert!(log.contains(&format!("capacity : {}", 50 << 20)), "{database}");
+    }
+}
