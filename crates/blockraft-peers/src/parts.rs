@@ -40,8 +40,10 @@ struct Link {
     progressed: Option<Instant>,
     /// When the peer's last receipt arrived.
     confirmed: Option<Instant>,
-    /// Whether the transport refused a part of the last frame.
-    overflowed: bool,
+    /// Since when the transport has refused a part of every frame.
+    overflowed: Option<Instant>,
+    /// How often the size of the parts was doubled for this connection.
+    doublings: u32,
 }
 
 #[derive(Debug)]
@@ -88,17 +90,19 @@ impl Parts {
         }
         SendError::check_size(&frame)?;
         // Otherwise retries could keep the queue full of incomplete frames.
-        if self.links.lock().get(&to).is_some_and(Link::is_draining) {
-            return Err(SendError::QueueFull { peer: to });
-        }
+        let size = match self.links.lock().entry(to).or_default() {
+            link if link.is_draining() => return Err(SendError::QueueFull { peer: to }),
+            link => (PART_BYTES << link.doublings).min(CONTROL_FRAME_BYTES_MAX as usize - HEADER_BYTES),
+        };
         let mut number = self.number.lock();
         *number = number.wrapping_add(1);
         let header = Header { kind, group: self.group, term, number: *number, offset: 0, length: frame.len() as u32 };
-        let mut parts = (0..).step_by(PART_BYTES).zip(frame.chunks(PART_BYTES));
-        let sent =
-            parts.try_for_each(|(offset, part)| self.transport.send(to, Header { offset, ..header }.encode(part)));
-        self.links.lock().entry(to).or_default().overflowed = sent.is_err();
-        sent
+        let mut parts = (0..).step_by(size).zip(frame.chunks(size));
+        let sent = parts.try_for_each(|(offset, part)| {
+            self.transport.send(to, Header { offset, ..header }.encode(part)).map_err(|error| (offset, error))
+        });
+        self.links.lock().entry(to).or_default().record(sent.as_ref().err().map(|(offset, _)| *offset));
+        sent.map_err(|(_, error)| error)
     }
 
     /// Takes a part or a receipt, without its [`MAGIC`]. `None` if it is malformed or doesn't continue a frame.
@@ -151,7 +155,19 @@ impl Parts {
 
 impl Link {
     fn is_draining(&self) -> bool {
-        self.overflowed && self.confirmed.is_some_and(|at| at.elapsed() < DRAINED_AFTER)
+        self.overflowed.is_some() && self.confirmed.is_some_and(|at| at.elapsed() < DRAINED_AFTER)
+    }
+
+    /// Records the offset at which the transport refused a frame, if it did.
+    ///
+    /// A drained queue that takes only some parts counts frames instead of bytes, so it needs fewer and larger parts.
+    fn record(&mut self, refused_at: Option<u32>) {
+        if refused_at.is_some_and(|offset| 0 < offset)
+            && self.overflowed.take_if(|since| DRAINED_AFTER <= since.elapsed()).is_some()
+        {
+            self.doublings = DOUBLINGS_MAX.min(self.doublings + 1);
+        }
+        self.overflowed = refused_at.map(|_| self.overflowed.unwrap_or_else(Instant::now));
     }
 }
 
@@ -191,6 +207,9 @@ const HEADER_BYTES: usize = 27;
 
 /// A part takes 13 ms at 10 Mbit/s. Two parts and a heartbeat interval must fit into the shortest election timeout.
 pub(crate) const PART_BYTES: usize = 16 << 10;
+
+/// Parts grow to 4 MiB at most.
+const DOUBLINGS_MAX: u32 = 8;
 
 /// The minimum time before the first report on a frame, and between two reports.
 const REPORT_INTERVAL: Duration = Duration::from_millis(10);

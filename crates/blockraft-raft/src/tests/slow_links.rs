@@ -85,6 +85,12 @@ async fn a_leader_that_fails_during_a_large_append_is_replaced_at_once() {
     tokio::join!(Load { rounds: 1, ..LARGE }.run(&group, leader), failover);
 }
 
+#[tokio::test(start_paused = true)]
+async fn large_commands_pass_a_queue_that_holds_few_frames() {
+    let group = start(LARGE.mbit, Release::CountingFrames).await;
+    assert_eq!(Load { rounds: 2, ..LARGE }.run(&group, group.roles()[1]).await, 0);
+}
+
 /// Also the negative control of the other tests.
 #[tokio::test(start_paused = true)]
 async fn members_of_the_first_wire_version_get_whole_frames_and_hold_elections() {
@@ -169,6 +175,8 @@ enum Release {
     Current,
     /// Greetings state wire version 1.
     First,
+    /// The current release, over a queue that holds 64 frames of any size.
+    CountingFrames,
 }
 
 impl Paced {
@@ -198,7 +206,8 @@ impl Transport for Paced {
             _ => frame,
         };
         let (queue, capacity) = &self.queues[&to];
-        let place = Arc::clone(capacity).try_acquire_many_owned(frame.len() as u32);
+        let cost = if self.release == Release::CountingFrames { (8 << 20) / 64 } else { frame.len() as u32 };
+        let place = Arc::clone(capacity).try_acquire_many_owned(cost);
         let place = place.map_err(|_| SendError::QueueFull { peer: to })?;
         queue.send((Instant::now(), frame, place)).map_err(|_| SendError::Closed)
     }
