@@ -9,6 +9,8 @@ mod source;
 mod unfinished;
 
 pub use new_bucket::Takeover;
+#[cfg(test)]
+pub(crate) use restore::restore_through;
 pub use restore::{RestoreOptions, Restored, restore};
 pub use root::{RestoredPin, RootRestore, RootRestoreError};
 pub use source::ClusterSource;

@@ -11,8 +11,8 @@ use anyhow::{Context, ensure};
 use blockraft_backup::{Backup, Lack, OnLack, Repository};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
-use blockraft_catalog::CatalogState;
 use blockraft_catalog::dump::DumpImporter;
+use blockraft_catalog::{CatalogState, Table};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_files::StoreAccess;
 use blockraft_http::token::{TOKENS, USAGES};
@@ -86,6 +86,19 @@ pub async fn restore(
     folder: &Path,
     options: &RestoreOptions,
 ) -> Result<Restored, ServerError> {
+    restore_through(repository, backup, folder, options, &|table| Arc::new(table)).await
+}
+
+/// Wraps the table of the new catalog, so that tests can count its work.
+type WrapTable = dyn Fn(RocksTable) -> Arc<dyn Table> + Sync;
+
+pub(crate) async fn restore_through(
+    repository: &Repository,
+    backup: &Backup,
+    folder: &Path,
+    options: &RestoreOptions,
+    wrap: &WrapTable,
+) -> Result<Restored, ServerError> {
     let default_opener = DefaultOpener::new(&lone_data_dir(folder));
     let opener = options.bucket_opener.as_deref().unwrap_or(&default_opener);
     let restoring = async {
@@ -97,7 +110,7 @@ pub async fn restore(
             }
             None => None,
         };
-        write_node((repository, backup), folder, options, bucket).await.or_kind(ErrorKind::Storage)
+        write_node((repository, backup), folder, options, bucket, wrap).await.or_kind(ErrorKind::Storage)
     };
     let restored = restoring.await;
     default_opener.stop().await;
@@ -117,11 +130,12 @@ async fn write_node(
     folder: &Path,
     options: &RestoreOptions,
     bucket: Option<NewBucket>,
+    wrap: &WrapTable,
 ) -> Result<Restored, anyhow::Error> {
     let dir = lone_data_dir(folder);
     let (identity, _lock) = begin(folder, options.address.clone())?;
     let last_folder = unfinished::last_folder(&dir)?;
-    let catalog = write_catalog(repository, backup, &dir.join("catalog"), &identity, options).await?;
+    let catalog = write_catalog(repository, backup, &dir.join("catalog"), &identity, options, wrap).await?;
     let (rows, flusher) = (catalog.reader(), catalog.flusher());
     let (source, on_lack) = ((repository, backup), options.on_lack);
     let (lack, bucket_folder) = match bucket {
@@ -207,10 +221,11 @@ async fn write_catalog(
     path: &Path,
     identity: &NodeFile,
     options: &RestoreOptions,
+    wrap: &WrapTable,
 ) -> Result<RestoredCatalog, anyhow::Error> {
     let genesis = ChainDigest::genesis(identity.cluster, GROUP, &identity.genesis());
     let table = RocksTable::create(path, &RocksTableOptions::default()).context("making the catalog")?;
-    let mut catalog = RestoredCatalog::open(Arc::new(table), GROUP, genesis)?;
+    let mut catalog = RestoredCatalog::open(wrap(table), GROUP, genesis)?;
     let (mut importer, mut pages) = (DumpImporter::new(catalog.importer()), repository.catalog(backup));
     while let Some(page) = pages.try_next().await? {
         importer.put(&page)?;
