@@ -17,7 +17,7 @@ use xtask::process;
 
 use crate::bench::compare::Compare;
 use crate::bench::jobs::system::System;
-use crate::bench::process_table::await_idle;
+use crate::bench::process_table::{await_idle, cpu_seconds};
 use crate::bench::row::Row;
 use crate::bench::samples::Samples;
 use crate::bench::stage::{LOAD_TIME_MAX, Stage};
@@ -44,7 +44,13 @@ struct Contest {
     systems: Vec<System>,
     round: u32,
     /// Each job with its unit, and the samples of each system.
-    results: Vec<(String, &'static str, Vec<Samples>)>,
+    results: Vec<(String, &'static str, Vec<Measured>)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Measured {
+    values: Samples,
+    cpu_ms_per_node: Samples,
 }
 
 impl Jobs {
@@ -62,7 +68,8 @@ impl Jobs {
         systems.extend(compare.peers.then(|| System::kubo(network, &kubo)).transpose()?);
         println!(
             "Jobs on {}: medians of {rounds} rounds; only the dataset is imported and first pinned once. A system is one node \
-             unless told otherwise. Jobs with `ipfs` include the start of that program. Kubo runs offline, with its default store.",
+             unless told otherwise. Jobs with `ipfs` include the start of that program. Kubo runs offline, with its default store. \
+             CPU time includes the background work after a job; beside a rate, it is per file.",
             network.words()
         );
         let mut contest = Contest {
@@ -76,7 +83,10 @@ impl Jobs {
         for round in 1..=rounds {
             contest.round = round;
             contest.small_files(&kubo)?;
-            contest.large_file(&kubo, self.large_mib)?;
+            let mib = self.large_mib;
+            let root = contest.add_large_file(&kubo, mib, "add")?;
+            contest.read(&format!("cat, {mib} MiB"), &format!("cat?arg={root}"), mib << 20)?;
+            contest.add_large_file(&kubo, mib, "add --cid-version=1")?;
             contest.uploads(seconds)?;
         }
         let rows = contest.into_rows();
@@ -122,17 +132,16 @@ impl Contest {
         )
     }
 
-    fn large_file(&mut self, kubo: &Kubo, mib: u64) -> Result<()> {
+    /// Adds a new file with this command of `ipfs`, and returns the root.
+    fn add_large_file(&mut self, kubo: &Kubo, mib: u64, command: &str) -> Result<String> {
         let (file, mut roots) = (self.folder.join(INPUT), BTreeSet::new());
         io::copy(&mut File::open("/dev/urandom")?.take(mib << 20), &mut File::create(&file)?)?;
-        self.time(&format!("ipfs add, {mib} MiB"), |system| {
-            roots.insert(process::capture(
-                kubo.client_of(system.api).args(["add", "-Q", "--cid-version=1"]).arg(&file),
-            )?);
+        self.time(&format!("ipfs {command}, {mib} MiB"), |system| {
+            roots.insert(process::capture(kubo.client_of(system.api).args(command.split(' ')).arg("-Q").arg(&file))?);
             Ok(())
         })?;
         let root = roots.first().filter(|_| roots.len() == 1).with_context(|| format!("the CIDs differ: {roots:?}"))?;
-        self.read(&format!("cat, {mib} MiB"), &format!("cat?arg={}", root.trim()), mib << 20)
+        Ok(root.trim().to_owned())
     }
 
     fn uploads(&mut self, seconds: u64) -> Result<()> {
@@ -143,7 +152,8 @@ impl Contest {
                 let words = format!(
                     "{api} {command} --seed {seed} --clients {clients} --seconds {seconds} --block-bytes {SMALL_BYTES}"
                 );
-                value_of(&Run::start(&load, "uploads", words.split(' '))?.finish(LOAD_TIME_MAX)?, "throughput")
+                let events = Run::start(&load, "uploads", words.split(' '))?.finish(LOAD_TIME_MAX)?;
+                value_of(&events, "throughput").map(|rate| (rate, rate * seconds as f64))
             })?;
         }
         Ok(())
@@ -166,23 +176,37 @@ impl Contest {
     fn time(&mut self, job: &str, mut work: impl FnMut(&System) -> Result<()>) -> Result<()> {
         self.each(job, "ms", |system| {
             let begun = Instant::now();
-            work(system).map(|()| begun.elapsed().as_secs_f64() * 1e3)
+            work(system).map(|()| (begun.elapsed().as_secs_f64() * 1e3, 1.0))
         })
     }
 
     /// Measures each system once, after the late work of all systems. Another system goes first in each round.
-    fn each(&mut self, job: &str, unit: &'static str, mut measure: impl FnMut(&System) -> Result<f64>) -> Result<()> {
+    ///
+    /// `measure` returns the value, and the number of operations that share the CPU time.
+    fn each(
+        &mut self,
+        job: &str,
+        unit: &'static str,
+        mut measure: impl FnMut(&System) -> Result<(f64, f64)>,
+    ) -> Result<()> {
         let count = self.systems.len();
         let line = self.results.iter().position(|(known, ..)| known == job).unwrap_or_else(|| {
-            self.results.push((job.to_owned(), unit, vec![Samples::default(); count]));
+            self.results.push((job.to_owned(), unit, vec![Measured::default(); count]));
             self.results.len() - 1
         });
         let ids: Vec<u32> = self.systems.iter().flat_map(System::processes).collect();
+        await_idle(&ids, &self.folder)?;
         for (place, system) in self.systems.iter().enumerate().cycle().skip(self.round as usize).take(count) {
+            let nodes = system.processes();
+            let spent = || nodes.iter().copied().map(cpu_seconds).sum::<Result<f64>>();
+            let before = spent()?;
+            let (value, operations) = measure(system).with_context(|| format!("{job}, {}", system.name))?;
             await_idle(&ids, &self.folder)?;
-            let value = measure(system).with_context(|| format!("{job}, {}", system.name))?;
-            eprintln!("{job}, {}: {value:.0} {unit}", system.name);
-            self.results[line].2[place].push(value);
+            let cpu_ms = (spent()? - before) * 1e3 / nodes.len() as f64 / operations.max(1.0);
+            eprintln!("{job}, {}: {value:.0} {unit}, {cpu_ms:.2} ms of CPU per node", system.name);
+            let measured = &mut self.results[line].2[place];
+            measured.values.push(value);
+            measured.cpu_ms_per_node.push(cpu_ms);
         }
         Ok(())
     }
@@ -190,8 +214,10 @@ impl Contest {
     fn into_rows(self) -> Vec<Row> {
         let mut rows = Vec::new();
         for (job, unit, samples) in &self.results {
-            for (System { name, .. }, samples) in self.systems.iter().zip(samples) {
-                rows.extend(Row::of(format!("{job}, {name}"), samples, unit).map(|row| row.drawn(job, name)));
+            for (System { name, .. }, measured) in self.systems.iter().zip(samples) {
+                let cpu_ms_per_node = measured.cpu_ms_per_node.spread().map(|spread| spread.median);
+                let row = Row::of(format!("{job}, {name}"), &measured.values, unit);
+                rows.extend(row.map(|row| Row { cpu_ms_per_node, ..row.drawn(job, name) }));
             }
         }
         rows

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use xtask::live::wait;
 
-use crate::bench::process_table::{await_idle, resident_mib_max};
+use crate::bench::process_table::{await_idle, cpu_seconds, resident_mib_max};
 use crate::bench::row::Row;
 use crate::bench::samples::Samples;
 use crate::bench::stage::Stage;
@@ -55,7 +55,8 @@ pub(crate) fn measure(stage: &Stage, many: u64) -> Result<Vec<Row>> {
         cluster.members.start(0)?;
         wait::until(PATIENCE, || ask(api, "GET /ready", "", None).ok()).context("the node doesn't start")?;
         ask(api, "GET /pins", "", Some(size))?;
-        rows.push(Row::new(name("from a start after SIGKILL to the first list"), begun.elapsed().as_secs_f64(), "s"));
+        let row = Row::new(name("from a start after SIGKILL to the first list"), begun.elapsed().as_secs_f64(), "s");
+        rows.push(Row { cpu_ms_per_node: Some(cpu_seconds(process(&cluster)?)? * 1e3), ..row });
         rows.push(Row::new(name("peak memory of that start"), resident_mib_max(process(&cluster)?)?, "MiB"));
     }
     stage.clear(cluster.members)?;

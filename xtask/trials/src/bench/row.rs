@@ -32,6 +32,9 @@ pub(crate) struct Row {
     /// The least value that meets the goal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) goal: Option<f64>,
+    /// The mean CPU time of a node, for the whole job or, if the value is a rate, for one operation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cpu_ms_per_node: Option<f64>,
     /// The work and the system, if the plot has a bar for the row.
     #[serde(skip)]
     pub(crate) bar: Option<[String; 2]>,
@@ -88,8 +91,9 @@ impl Row {
 pub(crate) fn table(rows: &[Row]) -> String {
     let width = rows.iter().map(|row| row.name.len()).max().unwrap_or(0);
     let mut text = String::new();
-    for Row { name, value, unit, min, max, floor, floor_min, floor_max, ratio, limit, goal, bar: _ } in rows {
-        let mut beside = String::new();
+    for row in rows {
+        let Row { name, value, unit, min, max, floor, floor_min, floor_max, ratio, limit, goal, .. } = row;
+        let mut beside = row.cpu_ms_per_node.map(|ms| format!("  CPU per node {ms:>9.2} ms")).unwrap_or_default();
         if let (Some(min), Some(max)) = (min, max) {
             beside.push_str(&format!("  {min:.2} to {max:.2}"));
         }
@@ -121,6 +125,12 @@ mod tests {
         let beside = bare.beside(&[1.0, 2.0, 4.0].into_iter().collect());
         assert_eq!((beside.floor, beside.ratio), (Some(2.0), Some(1.5)));
         assert!(table(&[beside]).contains("1.500 of 2 (1 to 4)"));
+    }
+
+    #[test]
+    fn cpu_time_stands_beside_wall_time() {
+        let text = table(&[Row { cpu_ms_per_node: Some(2.0), ..Row::new("a", 3.0, "ms") }]);
+        assert_eq!(text.split_whitespace().collect::<Vec<_>>().join(" "), "a 3.00 ms CPU per node 2.00 ms");
     }
 
     #[test]
