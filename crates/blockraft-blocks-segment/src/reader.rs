@@ -1,5 +1,7 @@
 //! Reads blocks from any thread, and returns only verified bytes.
 
+mod runs;
+
 use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
@@ -66,35 +68,6 @@ impl Reader {
             }
             tried = Some(location);
         }
-    }
-
-    /// As [`get`](Self::get) for each block, but hashes them together in the processor's vector lanes.
-    pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
-        if let [multihash] = multihashes {
-            return Ok(vec![self.get(multihash)?]);
-        }
-        let mut lookups = vec![Lookup::Absent; multihashes.len()];
-        let (mut copies, mut bodies) = (Vec::new(), Vec::new());
-        for (multihash, lookup) in multihashes.iter().zip(&mut lookups) {
-            let Some(location) = self.index.get(multihash).map_err(index_failed)? else { continue };
-            if let Some(bytes) = self.read_body(multihash, &location)? {
-                copies.push((multihash, location, lookup));
-                bodies.push((*multihash, Bytes::from(bytes)));
-            } else {
-                *lookup = self.get(multihash)?;
-            }
-        }
-        for ((multihash, location, lookup), verified) in copies.into_iter().zip(Block::verify_many(bodies)) {
-            *lookup = match verified {
-                Ok(block) => {
-                    self.forget_damage(multihash, &location);
-                    Lookup::Present(block)
-                }
-                // The block is damaged, or compaction has moved it.
-                Err(_) => self.get(multihash)?,
-            };
-        }
-        Ok(lookups)
     }
 
     /// Reads a block, verified only by the checksum stored with it; `None` without an intact copy.

@@ -64,7 +64,15 @@ pub(crate) fn scan(file: &dyn DiskFile, mark: Mark, bodies_from: u64) -> io::Res
     let file_bytes = file.length()?;
     let mut scanned = Scanned::default();
     let mut offset = RECORDS_FROM;
+    let mut small_records = 0;
     while offset < file_bytes {
+        if READ_AHEAD_AFTER <= small_records {
+            let records = read_ahead(file, mark, offset, bodies_from);
+            offset = records.last().map_or(offset, |last| last.range().end);
+            small_records = records.len();
+            scanned.found.extend(records);
+            continue;
+        }
         let Some(header) = header_at(file, mark, offset)? else {
             let next = next_header(file, mark, offset + ALIGNMENT, file_bytes)?;
             scanned.found.push(Found::Gap(offset..next));
@@ -82,8 +90,28 @@ pub(crate) fn scan(file: &dyn DiskFile, mark: Mark, bodies_from: u64) -> io::Res
         };
         scanned.found.push(Found::Record { entry, synced: header.synced, body });
         offset += header.record_bytes();
+        small_records = if header.length <= SMALL_BYTES_MAX { small_records + 1 } else { 0 };
     }
     Ok(scanned)
+}
+
+/// The intact records that one read at `from` yields. Errors and damage are left to the reads of single records.
+fn read_ahead(file: &dyn DiskFile, mark: Mark, from: u64, bodies_from: u64) -> Vec<Found> {
+    let mut window = vec![0; READ_AHEAD_BYTES];
+    let read = file.read_at(&mut window, from).unwrap_or(0);
+    let record_at = |offset: u64| {
+        let bytes = window.get((offset - from) as usize..read)?;
+        let header = RecordHeader::decode(bytes, mark, offset)?;
+        let body = bytes.get(header.kind.header_bytes() as usize..)?.get(..header.length as usize)?;
+        let body = match header.kind {
+            RecordKind::Block(_) if offset < bodies_from => Body::Unread,
+            RecordKind::Block(_) if crc32c::crc32c(body) != header.body_crc => return None,
+            RecordKind::Block(_) | RecordKind::Tombstone(_) | RecordKind::Void => Body::Intact,
+        };
+        let entry = FooterEntry { kind: header.kind, offset, length: header.length };
+        Some(Found::Record { entry, synced: header.synced, body })
+    };
+    core::iter::successors(record_at(from), |found| record_at(found.range().end)).collect()
 }
 
 /// The record header at `offset`, if intact.
@@ -141,3 +169,8 @@ fn next_header(file: &dyn DiskFile, mark: Mark, from: u64, file_bytes: u64) -> i
 
 /// How much is read at once; a multiple of the alignment.
 const WINDOW_BYTES: usize = 1 << 20;
+
+/// After this many small records in a row, a scan expects more of them, and reads ahead.
+const READ_AHEAD_AFTER: usize = 64;
+const READ_AHEAD_BYTES: usize = 512 << 10;
+const SMALL_BYTES_MAX: u32 = 4 << 10;

@@ -1,6 +1,7 @@
 //! Reads small blocks that are adjacent in a segment with one system call.
 
 use blockraft_blocks::{Block, Lookup, Multihash, ReadError};
+use bytes::Bytes;
 
 use crate::format::RecordKind;
 use crate::index::Location;
@@ -8,6 +9,7 @@ use crate::reader::{Reader, index_failed};
 
 impl Reader {
     /// As [`get`](Self::get) for each block, with one index lookup, and one read per run of adjacent records.
+    /// The blocks are hashed together, in the processor's vector lanes.
     pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         if multihashes.len() < TOGETHER_MIN {
             return multihashes.iter().map(|multihash| self.get(multihash)).collect();
@@ -18,27 +20,12 @@ impl Reader {
             .filter_map(|((multihash, at), lookup)| Some(Wanted { multihash, at: at?, lookup }))
             .collect();
         wanted.sort_unstable_by_key(|wanted| (wanted.at.segment, wanted.at.offset));
-        wanted.chunk_by_mut(Wanted::shares_read_with).try_for_each(|run| self.read_run(run))?;
-        Ok(lookups)
-    }
-
-    fn read_run(&self, run: &mut [Wanted<'_>]) -> Result<(), ReadError> {
-        let shared = match &*run {
-            [first, .., last] => {
-                let from = first.at.offset;
-                self.read_at(&first.at, from, (last.end() - from) as usize)?.map(|bytes| (from, bytes))
-            }
-            _ => None,
-        };
-        for wanted in run {
-            let block = match &shared {
-                // Copied, so that one block doesn't keep the whole run in memory.
-                Some((from, bytes)) => bytes
-                    .get((wanted.body() - from) as usize..(wanted.end() - from) as usize)
-                    .and_then(|body| Block::verify(*wanted.multihash, body.to_vec()).ok()),
-                None => self.read(wanted.multihash, &wanted.at)?,
-            };
-            *wanted.lookup = match block {
+        let mut bodies = Vec::with_capacity(wanted.len());
+        wanted.chunk_by(Wanted::shares_read_with).try_for_each(|run| self.read_run(run, &mut bodies))?;
+        let read = wanted.iter().zip(&bodies).filter_map(|(wanted, body)| Some((*wanted.multihash, body.clone()?)));
+        let mut verified = Block::verify_many(read.collect()).into_iter();
+        for (wanted, body) in wanted.into_iter().zip(bodies) {
+            *wanted.lookup = match body.and_then(|_| verified.next()?.ok()) {
                 Some(block) => {
                     self.forget_damage(wanted.multihash, &wanted.at);
                     Lookup::Present(block)
@@ -46,6 +33,28 @@ impl Reader {
                 // The copy is damaged, or compaction has moved it.
                 None => self.get(wanted.multihash)?,
             };
+        }
+        Ok(lookups)
+    }
+
+    /// Appends the unverified bytes of each block to `bodies`; `None` if they can't be read.
+    fn read_run(&self, run: &[Wanted<'_>], bodies: &mut Vec<Option<Bytes>>) -> Result<(), ReadError> {
+        let shared = match run {
+            [first, .., last] => {
+                let from = first.at.offset;
+                self.read_at(&first.at, from, (last.end() - from) as usize)?.map(|bytes| (from, bytes))
+            }
+            _ => None,
+        };
+        for wanted in run {
+            let body = match &shared {
+                // Copied, so that one block doesn't keep the whole run in memory.
+                Some((from, bytes)) => {
+                    bytes.get((wanted.body() - from) as usize..(wanted.end() - from) as usize).map(<[u8]>::to_vec)
+                }
+                None => self.read_body(wanted.multihash, &wanted.at)?,
+            };
+            bodies.push(body.map(Bytes::from));
         }
         Ok(())
     }
@@ -73,7 +82,7 @@ impl Wanted<'_> {
 }
 
 /// Fewer blocks are read one by one, which needs no view of the index.
-const TOGETHER_MIN: usize = 8;
+const TOGETHER_MIN: usize = 4;
 
 /// Two records share a read if they span at most this many bytes. Copying more would cost more than a second call.
 const PAIR_BYTES_MAX: u64 = 12 << 10;

@@ -273,3 +273,20 @@ fn a_shared_read_reports_each_damaged_or_absent_block_and_returns_its_neighbours
         }
     }
 }
+
+#[test]
+fn a_scan_that_reads_ahead_finds_every_record_and_all_damage() {
+    let (disk, options) = (MemoryDisk::new(1), Options { segment_records_max: 2_000, ..small() });
+    let mut segments = crate::Segments::open(Arc::new(disk.clone()), Arc::new(MemoryTable::new()), options).unwrap();
+    segments.write(&Vec::from_iter((0..1_000).map(block).map(crate::Write::Put))).unwrap();
+    let at = |n| segments.index.get(block(n).multihash()).unwrap().unwrap();
+    let name = crate::active::file_name(at(0).segment);
+    // One body and one header.
+    assert!(disk.flip_bit(&name, at(100).offset + 500, 0) && disk.flip_bit(&name, at(900).offset, 0));
+
+    let file = segments.reader().files().open(at(0).segment).unwrap();
+    let mark = crate::ends::read_header(&*file).unwrap().unwrap().mark;
+    let found = crate::scan::scan(&*file, mark, 0).unwrap().found;
+    let found = Vec::from_iter(found.iter().take(1_000).map(|found| (found.range().start, found.is_intact())));
+    assert_eq!(found, Vec::from_iter((0..1_000).map(|n| (at(n).offset, n != 100 && n != 900))));
+}
