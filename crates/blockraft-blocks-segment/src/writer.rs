@@ -1,8 +1,11 @@
 //! The thread that owns the segments of a store, and its requests.
 
+mod delay;
+
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, TryRecvError};
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use blockraft_blocks::WriteError;
 use parking_lot::Mutex;
@@ -13,6 +16,7 @@ use crate::compaction::Thoroughness;
 use crate::rebuilder::{CurrentReader, Rebuilder};
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::status::Status;
+use crate::writer::delay::Delay;
 
 pub(crate) enum Request {
     Write {
@@ -51,6 +55,7 @@ pub(crate) struct Writer {
     received: Receiver<Request>,
     status: Arc<Mutex<Status>>,
     reclaiming: Vec<Reply>,
+    delay: Delay,
     /// How many further batches begin with a yield.
     yields_left: u8,
 }
@@ -63,18 +68,28 @@ impl Writer {
         received: Receiver<Request>,
         status: Arc<Mutex<Status>>,
     ) -> Self {
-        Self { segments, reader, rebuilder, received, status, reclaiming: Vec::new(), yields_left: 0 }
+        Self {
+            segments,
+            reader,
+            rebuilder,
+            received,
+            status,
+            reclaiming: Vec::new(),
+            delay: Delay::default(),
+            yields_left: 0,
+        }
     }
 
     pub(crate) fn run(mut self) {
         loop {
             let first = if self.segments.has_compaction_due(self.thoroughness()) {
-                match self.received.try_recv() {
+                match self.received.recv_timeout(self.delay_left()) {
                     Ok(request) => Some(request),
-                    Err(TryRecvError::Empty) => None,
-                    Err(TryRecvError::Disconnected) => return,
+                    Err(RecvTimeoutError::Timeout) => None,
+                    Err(RecvTimeoutError::Disconnected) => return,
                 }
             } else {
+                self.delay.caught_up();
                 self.end_reclaiming();
                 match self.received.recv() {
                     Ok(request) => Some(request),
@@ -89,7 +104,7 @@ impl Writer {
                 let _ = closing.send(flushed);
                 return;
             }
-            if self.segments.has_compaction_due(self.thoroughness()) {
+            if self.segments.has_compaction_due(self.thoroughness()) && self.delay_left().is_zero() {
                 // A failure poisons the store, and the next write reports it.
                 let thoroughness = self.thoroughness();
                 let _ = self.with_sound_index(|segments| segments.compact(thoroughness));
@@ -164,6 +179,8 @@ impl Writer {
             return;
         }
         let written = self.with_sound_index(|segments| segments.write_vouched(writes));
+        let deletes = writes.iter().filter(|write| matches!(write, VouchedWrite::Delete(_))).count();
+        self.delay.written(Instant::now(), deletes);
         writes.clear();
         self.publish();
         match written {
@@ -196,6 +213,13 @@ impl Writer {
             Thoroughness::Thorough
         } else {
             Thoroughness::Lazy
+        }
+    }
+
+    fn delay_left(&self) -> Duration {
+        match self.thoroughness() {
+            Thoroughness::Lazy => self.delay.left(Instant::now(), &self.segments),
+            Thoroughness::Thorough => Duration::ZERO,
         }
     }
 

@@ -20,6 +20,8 @@ pub(crate) struct Compaction {
     marks: VecDeque<(LogIndex, u64)>,
     /// When the log was compacted last.
     compacted_at: u64,
+    /// The gate's oldest suggestion that is still in the log, and its tick.
+    suggestion: Option<(LogIndex, u64)>,
     step: Step,
 }
 
@@ -44,7 +46,16 @@ enum Step {
 
 impl Compaction {
     pub(crate) const fn new(policy: CompactionPolicy, anchor: LogIndex) -> Self {
-        Self { policy, anchor, last: anchor, bytes: 0, marks: VecDeque::new(), compacted_at: 0, step: Step::Idle }
+        Self {
+            policy,
+            anchor,
+            last: anchor,
+            bytes: 0,
+            marks: VecDeque::new(),
+            compacted_at: 0,
+            suggestion: None,
+            step: Step::Idle,
+        }
     }
 
     /// The log ends at `last` now, and `bytes` of bodies came with the newest entries.
@@ -96,6 +107,16 @@ impl Compaction {
         let is_long = (self.policy.entries_max / EARLY_SHARE).max(EARLY_ENTRIES_MIN) <= through.since(self.anchor)
             || (self.policy.bytes_max / MARKS).max(EARLY_BYTES_MIN) <= self.bytes_through(through);
         (is_long && self.has_paused(now)).then_some(through)
+    }
+
+    /// The last entry to drop now for a gate that suggests `index`. Lagging members get `ticks_max` to catch up.
+    pub(crate) fn suggested(&mut self, now: u64, reach: Reach, index: Option<LogIndex>) -> Option<LogIndex> {
+        self.suggestion.take_if(|(oldest, _)| index.is_none() || *oldest <= self.anchor);
+        let index = index?;
+        let (oldest, since) = *self.suggestion.get_or_insert((index, now));
+        let is_overdue = self.policy.ticks_max <= now.saturating_sub(since);
+        let through = reach.limit.min(if is_overdue { index } else { reach.held_by_all });
+        (self.anchor < oldest && oldest <= through && (is_overdue || self.has_paused(now))).then_some(through)
     }
 
     const fn has_paused(&self, now: u64) -> bool {

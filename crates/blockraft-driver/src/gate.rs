@@ -55,6 +55,14 @@ pub trait AppendGate: Send + 'static {
     /// The log is then compacted so far as soon as possible, however short it is. `None` while the gate can wait.
     fn compaction_wanted(&self) -> Option<LogIndex>;
 
+    /// The entry through which a compaction would free much space that isn't needed yet; `None` by default.
+    ///
+    /// Unlike [`compaction_wanted`](Self::compaction_wanted), this waits for members that lack the entry, for up to
+    /// [`ticks_max`](crate::config::CompactionPolicy::ticks_max).
+    fn compaction_suggested(&self) -> Option<LogIndex> {
+        None
+    }
+
     /// Whether to drop entries that every member holds long before the log reaches its limits; false by default.
     ///
     /// This shortens restarts, and costs up to one flush per 1,000 ticks. It suits a state machine whose flush writes

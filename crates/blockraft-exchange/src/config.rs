@@ -37,7 +37,8 @@ pub struct Config {
     pub grace_ticks: u64,
     /// Deletions and row questions in progress at the same time.
     pub reclaims_max: usize,
-    /// Deleted blocks that still wait for log compaction; beyond the limit, compaction is requested.
+    /// Deleted blocks that still wait for log compaction; beyond the limit, compaction is requested even if a lagging
+    /// member then needs a snapshot.
     pub deleted_blocks_max: usize,
     /// How long proposals of new blocks are refused after a write failed for lack of space. Also the interval of the
     /// probes for room.
@@ -137,7 +138,7 @@ impl Config {
             evict_ticks_min: ticks(5_000),
             grace_ticks: ticks(600_000),
             reclaims_max: 256,
-            deleted_blocks_max: 4096,
+            deleted_blocks_max: 65_536,
             full_ticks: ticks(1_000),
             stall_ticks: ticks(1_000),
             gate_fetches_max: 2048,

@@ -64,6 +64,8 @@ pub struct Exchange<P> {
     import: SnapshotImport,
     /// The last entry applied on this node.
     applied: LogIndex,
+    /// The last entry that was applied before this process started.
+    replayed: LogIndex,
     /// The last compacted index, and the index up to which the ledger has released the compacted names.
     compacted: LogIndex,
     let_go: LogIndex,
@@ -106,6 +108,7 @@ impl<P: Payload> Exchange<P> {
             exports: SnapshotExports::default(),
             import: SnapshotImport::new(),
             applied: LogIndex::ZERO,
+            replayed: LogIndex::ZERO,
             compacted: LogIndex::ZERO,
             let_go: LogIndex::ZERO,
             measure: None,
@@ -196,6 +199,7 @@ impl<P: Payload> Exchange<P> {
             }
             Input::ReplayFinished { applied } => {
                 self.applied = self.applied.max(applied);
+                self.replayed = applied;
                 self.reclamation.replay_finished();
                 self.inlines.replay_finished();
             }

@@ -309,6 +309,10 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         self.exchange.compaction_wanted()
     }
 
+    fn compaction_suggested(&self) -> Option<LogIndex> {
+        self.exchange.compaction_suggested()
+    }
+
     fn prefers_short_log(&self) -> bool {
         true
     }

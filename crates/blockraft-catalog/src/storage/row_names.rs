@@ -3,7 +3,7 @@
 use blockraft_blocks::Multihash;
 
 use crate::storage::keys::Keys;
-use crate::storage::moment::{RowError, row_in};
+use crate::storage::moment::{RowError, rows_of};
 use crate::storage::row::Slot;
 use blockraft_table::table::View;
 
@@ -26,9 +26,11 @@ impl<'a> RowNames<'a> {
     /// # Errors
     /// The table is damaged or can't be read; never because a block is absent.
     pub fn include_many(&self, multihashes: &[Multihash]) -> Result<Vec<bool>, RowError> {
-        let names = |slot, multihash| Ok(row_in(self.view.as_ref(), self.group.in_slot(slot), multihash)?.is_some());
-        let named = |multihash| Ok(names(Slot::First, multihash)? || names(Slot::Second, multihash)?);
-        multihashes.iter().map(named).collect()
+        let rows = |slot, names: &[Multihash]| rows_of(self.view.as_ref(), self.group.in_slot(slot), names);
+        let first = rows(Slot::First, multihashes)?;
+        let rest = multihashes.iter().zip(&first).filter(|(_, row)| row.is_none()).map(|(name, _)| *name);
+        let mut second = rows(Slot::Second, &Vec::from_iter(rest))?.into_iter();
+        Ok(first.iter().map(|row| row.is_some() || second.next().flatten().is_some()).collect())
     }
 }
 

@@ -99,3 +99,18 @@ fn a_long_log_is_compacted_early_as_far_as_all_members_and_the_gate_allow() {
     }
     assert_eq!(default_log(1_000, 1_000).early(1_000, reach(1_000, 1_000)), None, "a short log");
 }
+
+#[test]
+fn a_suggested_compaction_waits_for_a_lagging_member_but_not_for_ever() {
+    let (mut log, overdue) = (default_log(100, 10), 1_000 + CompactionPolicy::default().ticks_max);
+    assert_eq!(log.suggested(1_000, reach(100, 5), Some(LogIndex(10))), None);
+    assert_eq!(log.suggested(overdue - 1, reach(100, 5), Some(LogIndex(60))), None);
+    assert_eq!(log.suggested(overdue, reach(9, 5), Some(LogIndex(60))), None, "the gate needs the entries");
+    let suggested = log.suggested(overdue, reach(100, 5), Some(LogIndex(60)));
+    assert!(log.wants_flush(overdue, reach(100, 5), suggested));
+    assert_eq!(log.flushed(reach(100, 5)), Some(LogIndex(60)));
+    log.compacted(LogIndex(60));
+
+    assert_eq!(log.suggested(overdue + 999, reach(100, 80), Some(LogIndex(70))), None, "too soon for another flush");
+    assert_eq!(log.suggested(overdue + 1_000, reach(100, 80), Some(LogIndex(90))), Some(LogIndex(80)));
+}

@@ -67,7 +67,8 @@ impl<G: AppendGate> Replica<G> {
             self.effects.extend(self.retention.exceeded(self.tick, excess, reach.held_by_all).map(Effect::Alarm));
         }
         let early = if self.gate.prefers_short_log() { self.compaction.early(self.tick, reach) } else { None };
-        if !self.compaction.wants_flush(self.tick, reach, wanted.max(early)) {
+        let suggested = self.compaction.suggested(self.tick, reach, self.gate.compaction_suggested());
+        if !self.compaction.wants_flush(self.tick, reach, wanted.max(early).max(suggested)) {
             return;
         }
         self.effects.push(Effect::Flush);

@@ -50,8 +50,21 @@ impl<P: Payload> Exchange<P> {
             .max(self.eviction.compaction_wanted(self.ledger.compacted_through(), self.compaction_floor()))
     }
 
+    /// The compaction index that reclaims all deleted blocks, if they are worth a flush. It isn't urgent, so the node
+    /// should first let lagging members catch up.
+    #[must_use]
+    pub fn compaction_suggested(&self) -> Option<LogIndex> {
+        let (_, blocks) = self.ledger.held_back()?;
+        self.ledger.last_delete().filter(|_| MANY_BLOCKS < blocks)
+    }
+
     fn compaction_for_deletes(&self) -> Option<LogIndex> {
-        let (first, blocks) = self.ledger.held_back()?;
+        let Some((first, blocks)) = self.ledger.held_back() else {
+            // Deletes from before a restart are unknown, but the replayed puts still protect their blocks.
+            let through = self.replayed.min(self.compaction_floor());
+            let may_free = MANY_BLOCKS < self.log.len() && self.ledger.compacted_through() < through;
+            return (self.ledger.is_short() && may_free).then_some(through);
+        };
         (self.ledger.is_short() || self.config.deleted_blocks_max < blocks).then_some(first)
     }
 
@@ -147,3 +160,6 @@ impl<P: Payload> Exchange<P> {
         }
     }
 }
+
+/// Reclaiming more blocks than this is worth a flush of the state machine.
+const MANY_BLOCKS: usize = 4_096;

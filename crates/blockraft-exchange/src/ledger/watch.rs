@@ -29,6 +29,11 @@ impl<P: Payload> Ledger<P> {
         before < out.len()
     }
 
+    /// The last delete entry whose blocks wait for compaction.
+    pub(crate) fn last_delete(&self) -> Option<LogIndex> {
+        self.held.last_key_value().map(|(index, _)| *index)
+    }
+
     /// The last entry that has left the log for good.
     pub(crate) const fn compacted_through(&self) -> LogIndex {
         self.compacted

@@ -534,3 +534,32 @@ fn a_late_repair_does_not_end_the_protection_of_a_deleted_block() {
     desk.compacted(2);
     assert_eq!(deletes(&desk.rows_are_absent(2 * config().grace_ticks)), [block(1).name]);
 }
+
+#[test]
+fn a_collection_of_50_000_blocks_demands_a_compaction_only_when_space_is_short() {
+    let deleted_blocks_max = Config::for_ticks_of(10).deleted_blocks_max;
+    let mut desk = Desk::with(B, Config { deleted_blocks_max, ..config() });
+    for index in 1..=50 {
+        desk.applied(index, &[], &Vec::from_iter((0..1_000).map(|n| block(1_000 * index + n))));
+        assert_eq!(desk.exchange.compaction_suggested(), (4 < index).then_some(LogIndex(index)));
+        assert_eq!(desk.exchange.compaction_wanted(), None);
+    }
+    desk.pushed(B, block(0), 1);
+    desk.step(Input::Stored { name: block(0).name, result: Err(StoreFailure::Full) });
+    assert_eq!(desk.exchange.compaction_wanted(), Some(LogIndex(1)));
+}
+
+#[test]
+fn a_full_store_asks_to_compact_the_puts_of_blocks_deleted_before_a_restart() {
+    let mut desk = Desk::starting(config());
+    desk.step(Input::Replayed { position: at(1, 1), names: (1..5_000).map(block).collect() });
+    desk.step(Input::Replayed { position: at(1, 2), names: Vec::new() });
+    desk.step(Input::ReplayFinished { applied: LogIndex(2) });
+    assert_eq!(desk.exchange.compaction_wanted(), None, "there is room");
+    desk.pushed(B, block(0), 1);
+    desk.step(Input::Stored { name: block(0).name, result: Err(StoreFailure::Full) });
+    assert_eq!(desk.exchange.compaction_wanted(), Some(LogIndex(2)));
+    desk.compacted(2);
+    desk.ticks(1);
+    assert_eq!(desk.exchange.compaction_wanted(), None);
+}

@@ -81,15 +81,18 @@ impl Node {
     ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
         let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?;
         let (unpinned, mut sweep, mut removed) = (page.value.rows.clone(), Sweep::default(), Vec::new());
-        sweep.next = self.collect_page(after, page).await?.next;
-        // The command's own count is lost if a change of leader repeats the command.
-        let names: Vec<Multihash> = unpinned.iter().map(|(name, _)| *name).collect();
+        let collected = self.collect_page(after, page).await?;
+        sweep.next = collected.next;
+        // A lower count needs a look at the rows: blocks were spared, or a leader change repeated the command.
+        let is_complete = collected.blocks == unpinned.len() as u64;
+        let names = if is_complete { Vec::new() } else { unpinned.iter().map(|(name, _)| *name).collect() };
         let look = move |rows: &CatalogReader<_>| rows.visible_many(&names);
         let left = self.shared.reader.look_up(Consistency::Linearizable, look).await;
         let Answer { value: left, position } =
             left.map_err(|_| WriteError::Unknown { reason: "counting the collected blocks failed" })?;
-        for ((name, row), left) in unpinned.into_iter().zip(left) {
-            if left.is_some() {
+        let mut left = left.into_iter();
+        for (name, row) in unpinned {
+            if left.next().flatten().is_some() {
                 sweep.spared_blocks += 1;
                 sweep.spared_bytes += u64::from(row.length);
             } else {

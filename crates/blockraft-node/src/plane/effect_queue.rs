@@ -23,6 +23,8 @@ pub(crate) struct Effects {
     pub(crate) stores: Vec<VouchedBlock>,
     /// Blocks to look up in the store.
     pub(crate) stats: Vec<Multihash>,
+    /// Blocks to delete from the store.
+    pub(crate) deletes: Vec<Multihash>,
     /// Puts whose payload is durable on a quorum. Such a put gets no further report.
     pub(crate) ready: Vec<PutId>,
     pub(crate) others: Vec<Effect<VouchedBlock>>,
@@ -79,6 +81,7 @@ impl Effects {
                 self.parcels.entry(to).or_default().serves.push(Serve { id: serve, ticket, name });
             }
             Effect::Stat { name } => self.stats.push(name),
+            Effect::Delete { name } => self.deletes.push(name),
             Effect::PutReady { op, .. } => self.ready.push(op),
             other => self.others.push(other),
         }

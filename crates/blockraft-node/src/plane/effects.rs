@@ -70,10 +70,13 @@ pub(crate) struct Plane {
 impl Plane {
     /// Performs effects until the exchange is gone.
     pub(crate) async fn run(self, mut effects: EffectReceiver) {
-        while let Some(Effects { parcels, stores, stats, ready, others }) = effects.take().await {
+        while let Some(Effects { parcels, stores, stats, deletes, ready, others }) = effects.take().await {
             others.into_iter().for_each(|effect| self.perform(effect));
             for names in in_groups(stats, STATS_TOGETHER_MAX) {
                 self.spawn(|plane| async move { plane.stat_together(names).await });
+            }
+            if !deletes.is_empty() {
+                self.spawn(|plane| async move { plane.delete(deletes).await });
             }
             ready.iter().for_each(|op| self.waiting.puts.settle(op, Ok(())));
             for (to, parcel) in parcels {
@@ -106,7 +109,7 @@ impl Plane {
                 self.spawn(|plane| async move { plane.store(payload, space).await });
             }
             Effect::Stat { name } => self.spawn(|plane| async move { plane.stat(name).await }),
-            Effect::Delete { name } => self.spawn(|plane| async move { plane.delete(name).await }),
+            Effect::Delete { name } => self.spawn(|plane| async move { plane.delete(vec![name]).await }),
             Effect::ListStore { after, limit } => self.spawn(|plane| async move { plane.list(after, limit).await }),
             Effect::CheckRows { ticket, names } => {
                 let plane = self.clone();
@@ -228,10 +231,12 @@ impl Plane {
         }
     }
 
-    async fn delete(&self, name: Multihash) {
-        let result = self.blocks.delete(name).await.map(|_| ());
-        let result = result.map_err(|error| self.store_failure("delete", name, error));
-        self.tell(Input::Removed { name, result });
+    /// Deletes blocks with one write. A failure counts for all of them, since any may be left.
+    async fn delete(&self, names: Vec<Multihash>) {
+        let Some(&first) = names.first() else { return };
+        let result = self.blocks.delete_many(&names).await.map(drop);
+        let result = result.map_err(|error| self.store_failure("delete", first, error));
+        self.tell(Inputs::each(names, move |name| Input::Removed { name, result }));
     }
 
     /// A full store is waited out. One that failed to write is given up and the node with it: a leader that can't keep

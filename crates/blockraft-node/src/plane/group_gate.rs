@@ -131,6 +131,10 @@ impl AppendGate for GroupGate {
         self.gate.compaction_wanted()
     }
 
+    fn compaction_suggested(&self) -> Option<LogIndex> {
+        self.gate.compaction_suggested()
+    }
+
     fn prefers_short_log(&self) -> bool {
         self.gate.prefers_short_log()
     }

@@ -51,3 +51,11 @@ fn no_payload_is_kept_without_a_receiver() {
     sender.send(|push| push(store(bytes.clone(), Space::Common)));
     assert!(bytes.is_unique());
 }
+
+#[test]
+fn deletes_share_a_write() {
+    let (sender, mut receiver) = new();
+    let names = ["a", "b"].map(|text| *Block::hash(HashCode::Sha2_256, text).multihash());
+    sender.send(|push| names.into_iter().for_each(|name| push(Effect::Delete { name })));
+    assert_eq!(receiver.take().now_or_never().unwrap().unwrap().deletes, names);
+}
