@@ -33,12 +33,14 @@ pub(crate) fn force(
         warn!(node = node.0, option = "force_recovery", "start_option_already_applied");
         return Ok(());
     }
-    let Plan::Append(succession) = remnant.plan(lost).map_err(refused)? else { return Ok(()) };
     // Otherwise, two survivors that are started with the same option would become two groups.
     let mut others = remnant.membership().members().map(|(other, _)| other).filter(|other| *other != node);
     if let Some(other) = others.find(|other| !lost.contains(other)) {
-        return Err(refused(format_args!("only one member can remain: stop member {other}, and name it as lost too")));
+        return Err(refused(format_args!(
+            "only one member can remain; if no quorum is left, stop member {other} and name it too"
+        )));
     }
+    let Plan::Append(succession) = remnant.plan(lost).map_err(refused)? else { return Ok(()) };
     let (reader, applied) = (store.reader(), applied.anchor());
     restore(Remains { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader })
         .map_err(|failure| unrestorable(files, &failure))?;

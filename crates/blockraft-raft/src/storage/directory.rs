@@ -84,19 +84,20 @@ pub(crate) fn append_synced(mut file: &File, bytes: &[u8]) -> io::Result<()> {
     #[cfg(unix)]
     if let Ok(disk) = rustix::fs::fstatvfs(file) {
         let [available, size] = [disk.f_bavail, disk.f_blocks].map(|blocks| blocks.saturating_mul(disk.f_frsize));
-        check_reserve(bytes.len() as u64, available, size)?;
+        check_reserve(file.metadata()?.len(), bytes.len() as u64, available, size)?;
     }
     file.write_all(bytes)?;
     // A single sync at the end of a large snapshot would hold up the syncs of the log.
     file.sync_data()
 }
 
+/// The reserve grows with the file, since a small snapshot is done quickly, and lets a nearly full disk compact its log.
 /// File systems that don't know their size report zero, and have no reserve.
 #[cfg(unix)]
-fn check_reserve(bytes: u64, available: u64, size: u64) -> io::Result<()> {
+fn check_reserve(written: u64, bytes: u64, available: u64, size: u64) -> io::Result<()> {
     const LARGE_BYTES_MIN: u64 = 64 << 10;
     const RESERVE_BYTES_MAX: u64 = 64 << 20;
-    let reserve = RESERVE_BYTES_MAX.min(size / 10);
+    let reserve = RESERVE_BYTES_MAX.min(size / 10).min(4 * (written + bytes));
     if bytes < LARGE_BYTES_MIN || reserve <= available.saturating_sub(bytes) {
         return Ok(());
     }
@@ -112,9 +113,11 @@ mod tests {
 
     #[test]
     fn only_small_writes_use_the_reserve() {
-        let fits = |bytes, available: u64, size: u64| check_reserve(bytes, available << 20, size << 20).is_ok();
+        let fits =
+            |bytes, available: u64, size: u64| check_reserve(1 << 30, bytes, available << 20, size << 20).is_ok();
         assert!(fits(2 << 20, 66, 10_000) && !fits(2 << 20, 65, 10_000));
         assert!(fits(2 << 20, 4, 20) && !fits(2 << 20, 3, 20));
         assert!(fits(100, 1, 10_000) && fits(2 << 20, 0, 0));
+        assert!(check_reserve(0, 1 << 20, 5 << 20, 1 << 40).is_ok(), "a small snapshot needs a small reserve");
     }
 }

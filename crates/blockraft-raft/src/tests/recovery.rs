@@ -63,7 +63,7 @@ async fn a_wrong_list_changes_nothing() {
     for (id, lost, words) in [
         (1, &[][..], "name the lost members"),
         (1, &[1, 2, 3, 4, 5], "not the survivor"),
-        (1, &[4, 5], "a quorum still"),
+        (1, &[4, 5], "if no quorum is left"),
         (1, &[3, 4, 5], "stop member 2"),
         (1, &[2, 3, 4, 5, 7_000], "can't be a member"),
         (6, &[1, 2, 3, 4, 5], "has no group"),
