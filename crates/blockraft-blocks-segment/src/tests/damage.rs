@@ -299,7 +299,7 @@ fn a_record_forged_inside_a_block_is_not_taken_for_one() {
     let mut foreign = open(&foreign_disk, &foreign_table).unwrap();
     foreign.write(&[Write::Put(block(5)), Write::Delete(*block(5).multihash())]).unwrap();
     let forged = foreign_disk.bytes_of("0000000000000001.segment").unwrap();
-    let forged = blockraft_blocks::Block::hash(blockraft_blocks::HashCode::Sha2_256, forged);
+    let forged = Block::hash(HashCode::Sha2_256, forged);
 
     let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
     let mut segments = open(&disk, &table).unwrap();
