@@ -320,7 +320,7 @@ impl<T: Table> Catalog<T> {
     }
 
     /// Applies committed entries in one batch of the table, together with the new position. A batch ends early only after
-    /// an entry that begins an [audit](crate::audit), or once it has the pin records of tens of thousands of blocks.
+    /// an entry that begins an [audit](crate::audit), or once it has the records of tens of thousands of blocks.
     ///
     /// The first entry must follow the last applied entry. The result does not depend on how entries are split over
     /// calls.
@@ -392,7 +392,7 @@ impl<T: Table> Catalog<T> {
         };
         for (place, entry) in entries.iter().enumerate() {
             applied.push(run.apply(entry, requests(entry))?);
-            if run.begins_audit() || CACHED_MAX < run.dag.cached_bonds() + run.gradual.shares.len() {
+            if run.begins_audit() || CACHED_MAX < run.dag.cached_records() + run.gradual.shares.len() {
                 entries = &entries[..=place];
                 break;
             }
@@ -477,5 +477,5 @@ fn read_state(view: &dyn View, keys: Keys, genesis: ChainDigest) -> Result<State
     Ok(record)
 }
 
-/// The number of bonds and shares in memory at which a batch ends. A step of a pin is a tiny entry with thousands of records.
+/// The number of rows, bonds and shares in memory at which a batch ends. A step of a pin is a tiny entry with thousands of records.
 const CACHED_MAX: usize = 1 << 16;

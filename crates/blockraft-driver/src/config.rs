@@ -32,6 +32,9 @@ pub struct ReplicaOptions {
 /// after a short absence. A member that lacks more gets a snapshot, and never makes the logs of the others grow. When
 /// the gate asks, no entries are kept for lagging members.
 ///
+/// A gate can also [suggest](crate::gate::AppendGate::compaction_suggested) a compaction that waits for lagging members,
+/// or [prefer a short log](crate::gate::AppendGate::prefers_short_log).
+///
 /// A gate [without snapshots](crate::SnapshotSupport::Absent) keeps entries beyond these bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompactionPolicy {

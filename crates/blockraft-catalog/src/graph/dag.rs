@@ -243,8 +243,8 @@ impl<'a> DagRun<'a> {
         0 < self.bonds.count_changed(|_| true)
     }
 
-    pub(crate) fn cached_bonds(&self) -> usize {
-        self.bonds.len()
+    pub(crate) fn cached_records(&self) -> usize {
+        self.rows.len() + self.bonds.len()
     }
 
     /// The changes to write to the table, with room for `further` changes.

@@ -58,7 +58,7 @@ impl Node {
 
     /// The links of a block, and the position of their record if they are too wide to wait for a batch.
     async fn links_for_batch(&self, vertex: Vertex) -> Result<Option<(Links, Option<Position>)>, PinError> {
-        // A confirmed read would renew each old block through the log while any import is open.
+        // A confirmed read would renew each old block with its own log entry. `Walk::record` renews a batch at once.
         let Some((links, wide)) = self.read_links(vertex, Consistency::Local).await? else { return Ok(None) };
         if wide.is_none() {
             return Ok(Some((links, None)));
@@ -164,6 +164,11 @@ impl Walk<'_> {
     async fn record(&mut self, batch: Vec<(Vertex, Links)>) -> Result<(), PinError> {
         let command = |(parent, links)| (parent, Command::Link { parent, links });
         let (vertices, commands): (Vec<_>, Vec<_>) = batch.into_iter().map(command).unzip();
+        if !vertices.is_empty() {
+            // This read protects the blocks from garbage collection while an import is open, until the pin holds them.
+            let names: Vec<_> = vertices.iter().map(|vertex| vertex.multihash).collect();
+            self.node.shared.reader.stat_many(&names, Consistency::default()).await?;
+        }
         let done = self.node.shared.writer.run_many(&commands).await?;
         for (vertex, done) in vertices.into_iter().zip(done) {
             self.position = self.position.max(done.settled.position);

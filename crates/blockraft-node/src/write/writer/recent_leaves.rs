@@ -47,9 +47,10 @@ impl fmt::Debug for RecentLeaves {
     }
 }
 
-/// Links normally come first, so the first byte rules out directories. Decoding a leaf skips over its data.
+/// A block is decoded only if a data field fills it, so no links are ever collected here.
 fn is_leaf(block: &Block) -> bool {
-    block.bytes().first() == Some(&DATA_TAG)
+    let Some((&DATA_TAG, field)) = block.bytes().split_first() else { return false };
+    unsigned_varint::decode::usize(field).is_ok_and(|(length, data)| length == data.len())
         && PbNode::decode_shared(block.bytes()).is_ok_and(|node| node.links.is_empty())
 }
 
