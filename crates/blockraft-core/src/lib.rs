@@ -194,6 +194,7 @@
 //! | [`alarm.rs`](../src/blockraft_core/alarm.rs.html) | events that never happen among healthy members |
 //! | **the roles** | |
 //! | [`raft.rs`](../src/blockraft_core/raft.rs.html) | dispatches inputs to the roles; the rules about terms (5.1); `raft/effects.rs` hands out the effects |
+//! | [`transit.rs`](../src/blockraft_core/transit.rs.html) | progress reports for large messages |
 //! | [`transition.rs`](../src/blockraft_core/transition.rs.html) | changes of role, as the roles request them |
 //! | [`follower.rs`](../src/blockraft_core/follower.rs.html) | takes entries (5.3), waits for a leader (5.2) |
 //! | [`candidate.rs`](../src/blockraft_core/candidate.rs.html) | asks for votes (5.2, thesis 9.6) |

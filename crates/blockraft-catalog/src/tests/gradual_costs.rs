@@ -117,9 +117,9 @@ fn a_step_costs_the_same_in_a_small_and_in_a_large_graph() {
 
 #[test]
 fn a_pin_and_its_release_look_up_each_record_of_a_block_once() {
-    // Shared holds read share, bond and row, and their release no row. Private holds read the hold in place of the share,
-    // and the frontier too. Their release meets each hold in two steps.
-    let cases = [(add_pin(node(0), ""), [3, 2]), (open_pin(node(0), PinMode::Recursive, ""), [4, 5])];
+    // Shared holds read share, bond and row, and their release the frontier in place of the row. Private holds read hold,
+    // bond, row and frontier. Their release meets each hold in two steps.
+    let cases = [(add_pin(node(0), ""), [3, 3]), (open_pin(node(0), PinMode::Recursive, ""), [4, 5])];
     for (command, budgets) in cases {
         for nodes in [10, 40] {
             let table = Counted::default();

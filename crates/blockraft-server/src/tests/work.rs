@@ -32,13 +32,13 @@ use crate::bucket::opener::DefaultOpener;
 
 /// Per block: lookups, their bytes, table writes, block reads and log entries.
 const BUDGETS: [(&str, PerBlock); 7] = [
-    ("add", [16.0, 600.0, 8.0, 0.01, 0.1]),
-    ("unpin", [8.0, 400.0, 4.0, 0.01, 0.02]),
-    ("gc", [12.0, 400.0, 4.0, 0.01, 0.05]),
-    ("import", [16.0, 600.0, 8.0, 0.01, 0.1]),
-    ("pin", [16.0, 600.0, 8.0, 1.1, 0.05]),
-    ("startup", [2.0, 100.0, 0.1, 1.1, 0.01]),
-    ("takeover", [8.0, 400.0, 8.0, 0.0, 0.0]),
+    ("add", [13.0, 160.0, 6.0, 0.01, 0.1]),
+    ("unpin", [4.0, 130.0, 3.0, 0.01, 0.02]),
+    ("gc", [7.0, 60.0, 4.0, 0.01, 0.05]),
+    ("import", [13.0, 160.0, 6.0, 0.01, 0.1]),
+    ("pin", [13.0, 220.0, 5.0, 1.1, 0.05]),
+    ("startup", [0.5, 20.0, 0.1, 1.1, 0.01]),
+    ("takeover", [5.0, 20.0, 7.0, 0.0, 0.0]),
 ];
 
 /// Growth up to this amount is tolerated, because timing decides the size of batches and the number of idle polls.
