@@ -86,7 +86,7 @@ async fn propose_for<G: Group>(group: &G, clients: u64, batch: u64, time: Durati
     for _ in 0..clients {
         let (group, last) = (group.clone(), Arc::clone(&last));
         tasks.spawn(async move {
-            while Instant::now() < end {
+            while Instant::now() < end || last.load(Ordering::Relaxed) == before {
                 let first = last.fetch_add(batch, Ordering::Relaxed) + 1;
                 if batch == 1 {
                     group.propose(command(first)).await?;

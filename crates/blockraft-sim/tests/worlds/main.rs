@@ -47,6 +47,7 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
 #[test]
 fn each_restore_point_has_the_state_at_its_position() {
     let limits = Limits { bucket: true, keeper: true, ..Limits::default() };
+    assert_eq!(Campaign { limits, ..campaign(35, 43, Times::Once) }.run(|_| {}).failures, []);
     let sum = Campaign { limits, ..campaign(43, 51, Times::Once) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in OF_POINTS {

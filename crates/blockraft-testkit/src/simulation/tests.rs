@@ -115,11 +115,16 @@ fn flagged(flaw: Flaw, law: Law, words: &str) -> [Failure; 2] {
 #[test]
 fn a_sound_application_breaks_no_law_and_meets_every_situation() {
     let seeds = std::env::var("BLOCKRAFT_TEST_SEEDS").map_or(40, |seeds| seeds.parse().unwrap());
-    let halves =
-        [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(|| queue_simulation(None).seeds(half).check()));
-    let [first, second] = halves.map(|half| format!("{:?}", half.join().unwrap().unwrap()));
-    println!("{first}\n{second}");
-    assert_eq!(first.split(',').zip(second.split(',')).find(|(one, other)| one == other && one.ends_with(": 0")), None);
+    let unmet = |check: fn(core::ops::Range<u64>) -> String| {
+        let halves = [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(move || check(half)));
+        let [first, second] = halves.map(|half| half.join().unwrap());
+        println!("{first}\n{second}");
+        let same = first.split(", ").zip(second.split(", ")).filter(|(one, other)| one == other);
+        same.filter_map(|(count, _)| count.strip_suffix(": 0")).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(unmet(|half| format!("{:?}", queue_simulation(None).seeds(half).check().unwrap())), "");
+    let without_database = unmet(|half| format!("{:?}", simulation(None).seeds(half).check().unwrap()));
+    assert_eq!(without_database, "shared_transactions reopened_databases interrupted_transactions");
 }
 
 #[test]
