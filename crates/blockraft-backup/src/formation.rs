@@ -1,5 +1,6 @@
 //! Tells apart the clusters that formed under one id.
 
+use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_packs::manifest::Backup;
 
@@ -20,4 +21,4 @@ pub(crate) fn continues(one: &Backup, next: &Backup) -> bool {
 ///
 /// A [`Source`](crate::Source) sets it once, before a dump: to the time of the cluster's last backup, or without one to a
 /// random number.
-pub const FORMATION_REFERENCE: &str = "blockraft/formation";
+pub const FORMATION_REFERENCE: &str = Reserved::Formation.prefix();

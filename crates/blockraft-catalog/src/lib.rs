@@ -169,6 +169,8 @@ pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE, FoldersCommit};
 pub use references::inline_record::{ForeignRecord, RecordTooLong};
 pub use references::reference::{Reference, ReferenceChange, Target};
 pub use references::reference_reader::ReferencePage;
+#[doc(hidden)]
+pub use references::reserved::{OnRestore, Reserved};
 pub use sharing::public::PublicBlocks;
 pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
 pub use storage::moment::RowError;

@@ -7,6 +7,7 @@ pub mod reference_reader;
 pub mod settings_records;
 
 pub(crate) mod folders;
+pub(crate) mod reserved;
 
 mod folders_reader;
 mod folders_rules;

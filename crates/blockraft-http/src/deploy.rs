@@ -9,7 +9,7 @@ use axum::response::Response;
 use axum::routing::put;
 use axum::{Extension, Router};
 use blockraft_blocks::Cid;
-use blockraft_catalog::Label;
+use blockraft_catalog::{Label, Reserved};
 use blockraft_input::shown::escaped;
 use blockraft_node::{Consistency, Node, PinError};
 use serde_json::json;
@@ -73,7 +73,7 @@ async fn deploy(
 
 /// The catalog checks the grant too, but only after the pin. Nor may a refusal tell the CID of a foreign reference.
 async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), Failure> {
-    if name.as_str().starts_with("blockraft/") {
+    if Reserved::covers(name.as_str()) {
         return Err(Failure::forbidden("names that begin with blockraft/ are reserved"));
     }
     let may_move = match caller.owner() {

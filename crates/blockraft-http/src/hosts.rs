@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::Label;
+use blockraft_catalog::{Label, Reserved};
 use thiserror::Error;
 
 /// The domains with a subdomain for each root, and the web sites. `CID.ipfs.localhost` needs no entry.
@@ -140,4 +140,4 @@ fn checked(host: &str) -> Result<String, AddHostError> {
 pub(crate) const LABEL_BYTES_MAX: usize = 63;
 
 /// The beginning of the program's own references, such as those with tokens.
-const RESERVED: &str = "blockraft/";
+const RESERVED: &str = Reserved::NAMESPACE;

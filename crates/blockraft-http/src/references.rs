@@ -7,7 +7,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use blockraft_catalog::{Label, ReferencePage};
+use blockraft_catalog::{Label, ReferencePage, Reserved};
 use blockraft_node::{Consistency, Node, Owner, ReadError};
 use serde_json::{Value, json};
 
@@ -35,13 +35,14 @@ async fn list(
         None => served.node.references(String::new(), after, PAGE, Consistency::default()).await?.value,
     };
     // The program's own references hold tokens, among other records.
-    let shown = page.references.iter().filter(|(name, _)| !name.as_str().starts_with("blockraft/"));
+    let shown = page.references.iter().filter(|(name, _)| !Reserved::covers(name.as_str()));
     let shown: Vec<Value> = shown
         .map(|(name, reference)| json!({ "name": name.as_str(), "cid": reference.target.0.to_string() }))
         .collect();
     // A cursor would tell the name of such a reference. The next name of a user comes behind all of them.
-    let next =
-        page.next.map(|next| if next.as_str().starts_with("blockraft/") { BEHIND_OWN.to_owned() } else { next.into() });
+    let next = page.next.map(|next| {
+        if Reserved::covers(next.as_str()) { format!("{}{}", Reserved::NAMESPACE, char::MAX) } else { next.into() }
+    });
     let body = json!({ "references": shown, "next": next });
     Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
 }
@@ -58,4 +59,3 @@ async fn granted(node: &Node, owner: &Owner, after: Option<&Label>) -> Result<Re
 }
 
 const PAGE: usize = 200;
-const BEHIND_OWN: &str = "blockraft/\u{10ffff}";

@@ -7,7 +7,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::{ForeignRecord, Label, Owner, Target};
+use blockraft_catalog::{ForeignRecord, Label, Owner, Reserved, Target};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 use thiserror::Error;
@@ -253,10 +253,10 @@ impl fmt::Display for Scope {
 }
 
 /// The prefix of the references with tokens.
-pub const TOKENS: &str = "blockraft/token/";
+pub const TOKENS: &str = Reserved::Token.prefix();
 
 /// The prefix of the references with usages.
-pub const USAGES: &str = "blockraft/usage/";
+pub const USAGES: &str = Reserved::TokenUsage.prefix();
 
 /// The prefix of a token's text. Scanners for secrets can find tokens in published files by the prefix.
 pub(crate) const TEXT_PREFIX: &str = "blockraft_";

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Weak;
 use std::{fs, io};
 
+use blockraft_catalog::Reserved;
 use blockraft_input::text;
 use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_transport_quic::{KeyFingerprint, QuicTransport, Subject};
@@ -131,7 +132,7 @@ fn text_of(keys: &BTreeSet<KeyFingerprint>) -> String {
 }
 
 /// The prefix of the references for lost keys.
-pub const LOST_KEYS: &str = "blockraft/lost-key/";
+pub const LOST_KEYS: &str = Reserved::RevokedKey.prefix();
 
 /// The most lost keys of a cluster. `blockraft lost-key add` refuses more.
 pub const LOST_KEYS_MAX: usize = 10_000;

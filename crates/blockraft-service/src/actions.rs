@@ -4,7 +4,7 @@
 #![warn(clippy::wildcard_enum_match_arm)]
 
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_catalog::Target;
+use blockraft_catalog::{Reserved, Target};
 use blockraft_node::settings_gate::{Head, SETTINGS};
 use blockraft_types::MembershipChange;
 use blockraft_wire::client::graph::{CollectPurpose, Vertex};
@@ -148,7 +148,7 @@ fn reference(change: &ReferenceChange) -> Action<'_> {
             _ => audited("config/set", Object::Name(key)),
         };
     }
-    let audited = if change.name.starts_with(SETTING_PARTS) { Audited::No } else { Audited::Yes };
+    let audited = if change.name.starts_with(Reserved::SettingPart.prefix()) { Audited::No } else { Audited::Yes };
     Action(if change.target.is_some() { "ref/set" } else { "ref/rm" }, audited, Object::Reference(change))
 }
 
@@ -218,8 +218,5 @@ const fn about<'a>(name: &'static str, object: Object<'a>) -> Action<'a> {
 const fn plain(name: &'static str) -> Action<'static> {
     about(name, Object::None)
 }
-
-/// A cluster setting may have thousands of these references. Its own reference, which is audited, puts them in force.
-const SETTING_PARTS: &str = "blockraft/config-part/";
 
 const UNKNOWN: Action<'static> = audited("unknown", Object::None);

@@ -1,7 +1,7 @@
 //! Requests about named references.
 
 use blockraft_catalog as catalog;
-use blockraft_catalog::{Label, Target};
+use blockraft_catalog::{Label, Reserved, Target};
 use blockraft_node::{PublishError, ReferenceError};
 use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::reference::{ListedReference, REFERENCES_MAX, Reference, ReferenceChange, Setting};
@@ -85,4 +85,4 @@ fn setting((Target(target), set): (Target, Position)) -> Setting {
 }
 
 /// References under these names belong to blockraft itself, such as the tokens of HTTP clients.
-pub(crate) const OWN_NAMES: &str = "blockraft/";
+pub(crate) const OWN_NAMES: &str = Reserved::NAMESPACE;

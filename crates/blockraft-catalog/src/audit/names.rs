@@ -1,7 +1,9 @@
 //! The references through which members compare their catalogs.
 
+use crate::references::reserved::Reserved;
+
 /// The prefix of all references of comparisons. A restored catalog has none of them.
-pub const AUDIT_REFERENCES: &str = "blockraft/audit/";
+pub const AUDIT_REFERENCES: &str = Reserved::Audit.prefix();
 
 /// The reference whose move begins a comparison.
 pub const AUDIT_ROUND: &str = "blockraft/audit/round";

@@ -10,7 +10,6 @@ use blockraft_types::ChainDigest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::audit::names::AUDIT_REFERENCES;
 use crate::copies::pin_records::PinRecord;
 use crate::copies::snapshot::{Export, ExportRow, Manifest, SnapshotImportError, SnapshotImporter};
 use crate::graph::bond::CarriedBond;
@@ -23,6 +22,7 @@ use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_root::PinRoot;
 use crate::references::reference::Reference;
+use crate::references::reserved::{OnRestore, Reserved};
 use crate::storage::keys::Kind;
 use crate::storage::moment::RowError;
 use crate::storage::record::{DecodeRecordError, decode, encode};
@@ -227,7 +227,7 @@ impl<T: Table> DumpImporter<T> {
     }
 
     /// Seals the snapshot under the new cluster's `chain`, without the references whose names begin with one of
-    /// `left_out`. Returns the state to [install](crate::Catalog::install).
+    /// `left_out`, or that are valid only in the old cluster. Returns the state to [install](crate::Catalog::install).
     ///
     /// The position stays that of the dump, since the ages of rows and the ids of pins are log indexes.
     ///
@@ -236,12 +236,13 @@ impl<T: Table> DumpImporter<T> {
     pub fn seal(self, chain: ChainDigest, left_out: &[&str]) -> Result<CatalogState, SnapshotImportError> {
         let state = CatalogState { chain, ..self.state.ok_or(SnapshotImportError::OutOfOrder)? };
         self.importer.seal(&Manifest { state, membership: None })?;
-        self.importer.remove_below(Kind::References, AUDIT_REFERENCES.as_bytes())?;
         self.importer.remove_below(Kind::Ledger, &[CLOCKS])?;
-        left_out.iter().try_for_each(|prefix| self.importer.remove_below(Kind::References, prefix.as_bytes()))?;
+        let remove = |prefix: &str| self.importer.remove_below(Kind::References, prefix.as_bytes());
+        OnRestore::Dropped.prefixes().try_for_each(remove)?;
+        left_out.iter().copied().try_for_each(remove)?;
         Ok(state)
     }
 }
 
 /// The reference whose [record](crate::Target::record) is the time of the last backup, in seconds since 1970.
-pub const LAST_BACKUP: &str = "blockraft/backup";
+pub const LAST_BACKUP: &str = Reserved::LastBackup.prefix();

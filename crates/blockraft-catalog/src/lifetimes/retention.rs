@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::pins::label::Label;
 use crate::pins::pin_id::PinId;
+use crate::references::reserved::Reserved;
 
 /// What a reference keeps.
 ///
@@ -39,7 +40,7 @@ impl Label {
     /// The name for the versions of this reference. `None` if the name is too long, or belongs to the program.
     #[must_use]
     pub fn version_pin(&self) -> Option<Self> {
-        if self.as_str().starts_with("blockraft/") { None } else { Self::new(format!("{VERSION_PINS}{self}")).ok() }
+        if Reserved::covers(self.as_str()) { None } else { Self::new(format!("{VERSION_PINS}{self}")).ok() }
     }
 
     /// The reference whose versions have this name.

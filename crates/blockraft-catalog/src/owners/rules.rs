@@ -10,6 +10,7 @@ use crate::owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage, SHARED_PREFIX};
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
 use crate::references::folders::FOLDERS_PIN;
+use crate::references::reserved::Reserved;
 use crate::storage::moment::RowError;
 use crate::storage::record::encode;
 
@@ -84,10 +85,7 @@ fn updated(
     record.references.retain(|name| !revoke.contains(name));
     record.references.extend(grant);
     let is_allowed = record.references.len() <= GRANTS_MAX
-        && !record.references.iter().any(|name| name.as_str().starts_with(RESERVED_PREFIX))
+        && !record.references.iter().any(|name| Reserved::covers(name.as_str()))
         && (record.may_share || record.usage.shared_pins == 0);
     is_allowed.then_some(record)
 }
-
-/// The start of the references that hold the cluster's own records, such as tokens.
-const RESERVED_PREFIX: &str = "blockraft/";

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::graph::vertex::Vertex;
 use crate::pins::label::Label;
 use crate::references::reference::{ReferenceChange, Target};
+use crate::references::reserved::Reserved;
 
 /// A new root for the mutable folders, with the links that its pin needs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -42,7 +43,7 @@ impl FoldersCommit {
 }
 
 /// The reference that names the root of the mutable folders.
-pub const FOLDERS_REFERENCE: &str = "blockraft/files";
+pub const FOLDERS_REFERENCE: &str = Reserved::MfsRoot.prefix();
 
 /// The name of the pins of the mutable folders. Listings and removals by root pass over these pins. No command line can
 /// hold the first byte, so no pin of a user has the name.

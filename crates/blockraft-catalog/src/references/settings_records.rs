@@ -12,6 +12,7 @@ use blockraft_blocks::Cid;
 use serde::{Deserialize, Serialize};
 
 use crate::references::reference::Target;
+use crate::references::reserved::Reserved;
 
 /// The record of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,10 +84,10 @@ pub const RUNS_MAX: usize = 8;
 pub const PART_BYTES: usize = 125;
 
 /// The beginning of the names of parts.
-pub const PARTS: &str = "blockraft/config-part/";
+pub const PARTS: &str = Reserved::SettingPart.prefix();
 
 /// The beginning of the names of heads. The key follows.
-pub const SETTINGS: &str = "blockraft/config/";
+pub const SETTINGS: &str = Reserved::Setting.prefix();
 
 /// The key of the setting that pauses pin expiry. Every value except `false` pauses it.
 pub const PIN_EXPIRY_PAUSED: &str = "pin_expiry_paused";

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::http::uri::Authority;
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
 use blockraft_node::Consistency;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
@@ -100,7 +100,8 @@ pub(crate) async fn announce(served: &Served) -> Infallible {
 
 /// The peer id differs in a restored cluster, whose nodes have other gateways.
 fn label(peer_id: &str) -> Label {
-    Label::new(format!("blockraft/gateway/{peer_id}")).expect("a peer id is much shorter than a label may be")
+    Label::new(format!("{}{peer_id}", Reserved::Gateway.prefix()))
+        .expect("a peer id is much shorter than a label may be")
 }
 
 /// The pause between two looks at the record.

@@ -6,7 +6,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{LogIndex, NodeId};
@@ -113,7 +113,7 @@ impl Queue {
 }
 
 fn name() -> Label {
-    Label::new("blockraft/files-queue").expect("the name is short")
+    Label::new(Reserved::MfsQueue.prefix()).expect("the name is short")
 }
 
 /// After one lost race, a change waits in the queue. Further losses are rare.

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::inline_record::RECORD_BYTES_MAX;
-use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, Target};
+use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, Reserved, Target};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{LogIndex, NodeId};
 use futures::future::join_all;
@@ -183,7 +183,7 @@ pub(super) fn pin_of(name: &Label, prefix: &str) -> Option<PinId> {
 
 /// The reference with a member's counter.
 pub(super) fn beat_label(node: NodeId) -> Label {
-    label(format!("blockraft/fetcher/{}", node.0))
+    label(format!("{}{}", Reserved::Fetcher.prefix(), node.0))
 }
 
 pub(super) fn record(record: &impl Serialize) -> Target {
@@ -196,9 +196,9 @@ fn label(name: String) -> Label {
 
 pub(super) const PAGE: usize = 1_000;
 
-pub(super) const JOBS: &str = "blockraft/fetch/";
+pub(super) const JOBS: &str = Reserved::FetchJob.prefix();
 
-pub(super) const NOTES: &str = "blockraft/fetch-note/";
+pub(super) const NOTES: &str = Reserved::FetchNote.prefix();
 
 const ORIGIN: &str = "origin/";
 

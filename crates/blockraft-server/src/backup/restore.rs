@@ -12,10 +12,9 @@ use blockraft_backup::{Backup, Lack, OnLack, Repository};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::dump::DumpImporter;
-use blockraft_catalog::{CatalogState, Table};
+use blockraft_catalog::{CatalogState, OnRestore, Table};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_files::StoreAccess;
-use blockraft_http::token::{TOKENS, USAGES};
 use blockraft_log::{Anchor, Batch, LogStore};
 use blockraft_log_rocksdb::RocksLog;
 use blockraft_node::BucketOpener;
@@ -34,7 +33,6 @@ use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::expiry_pause;
 use crate::init::{form_with, lone_data_dir};
 use crate::location::{LONE_ADDRESS, free_port};
-use crate::lost_keys::LOST_KEYS;
 use crate::open_files::OpenFiles;
 use crate::scrub_file::ScrubFile;
 
@@ -230,9 +228,8 @@ async fn write_catalog(
     while let Some(page) = pages.try_next().await? {
         importer.put(&page)?;
     }
-    // The new authority has signed none of the lost keys.
-    let state =
-        importer.seal(genesis, if options.with_tokens { &[LOST_KEYS] } else { &[LOST_KEYS, TOKENS, USAGES] })?;
+    let left_out: Vec<&str> = OnRestore::KeptWithTokens.prefixes().filter(|_| !options.with_tokens).collect();
+    let state = importer.seal(genesis, &left_out)?;
     catalog.install(state.position, state.chain)?;
     expiry_pause::after_restore(&mut catalog).context("pausing pin expiry")?;
     Ok(catalog)

@@ -1,5 +1,6 @@
 //! The references in which members tell how they stand to the cluster's settings.
 
+use blockraft_catalog::Reserved;
 use serde::{Deserialize, Serialize};
 
 /// What a member says of one key. Its record has a list of these; there are no records while all have the defaults.
@@ -12,7 +13,7 @@ pub(super) struct Stance {
 }
 
 /// The node's id follows.
-pub(super) const STANCES: &str = "blockraft/config-member/";
+pub(super) const STANCES: &str = Reserved::MemberSettings.prefix();
 
 /// The node's id follows. The reference exists while the member has sites to serve, but no gateway.
-pub(super) const NO_GATEWAY: &str = "blockraft/no-gateway/";
+pub(super) const NO_GATEWAY: &str = Reserved::NoGateway.prefix();

@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
 use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
@@ -75,7 +75,7 @@ fn can_spare(node: &Node, index: LogIndex) -> bool {
 }
 
 fn name() -> Label {
-    Label::new("blockraft/rebuild").expect("the name is short")
+    Label::new(Reserved::Rebuild.prefix()).expect("the name is short")
 }
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);

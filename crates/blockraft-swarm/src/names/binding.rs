@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Label, Reference, ReferenceChange, Target};
+use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, Target};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed};
 use blockraft_node::{Consistency, Node, ReferenceError};
@@ -121,7 +121,7 @@ fn label(name: PeerId) -> Label {
     Label::new(format!("{PREFIX}{name}")).expect("a peer id is much shorter than a label may be")
 }
 
-const PREFIX: &str = "blockraft/name/";
+const PREFIX: &str = Reserved::IpnsName.prefix();
 
 /// The numbers of a binding take the rest of a record.
 pub(crate) const REFERENCE_BYTES_MAX: usize = 100;

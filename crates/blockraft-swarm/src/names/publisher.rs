@@ -6,6 +6,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use blockraft_catalog::Reserved;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid, Off, Unreachable};
 use blockraft_node::swarm::{Publishing, SwarmError, SwarmKey};
 use blockraft_node::{Consistency, Node};
@@ -99,7 +100,7 @@ impl Publisher {
         if self.routings.is_empty() && !options.allows_offline {
             return Err(Off.because(NO_ROUTING));
         }
-        if REFERENCE_BYTES_MAX < reference.len() || reference.starts_with("blockraft/") {
+        if REFERENCE_BYTES_MAX < reference.len() || Reserved::covers(reference) {
             let rule = format!("at most {REFERENCE_BYTES_MAX} bytes, and doesn't begin with blockraft/");
             return Err(Invalid.because(format!("the name of a published reference has {rule}")));
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Target};
+use blockraft_catalog::{Label, Reserved, Target};
 use blockraft_client::{Client, Consistency, GraphError, Import, Reference, ReferenceChange, Setting};
 use blockraft_graph::path::ContentPath;
 use blockraft_http::redirects_warnings;
@@ -478,10 +478,10 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 }
 
 /// The beginning of the names that the program uses itself.
-const RESERVED: &str = "blockraft/";
+const RESERVED: &str = Reserved::NAMESPACE;
 
 /// The beginning of the references that tell what is published under an IPNS name.
-const BINDINGS: &str = "blockraft/name/";
+const BINDINGS: &str = Reserved::IpnsName.prefix();
 
 /// How often a change is tried while others change the same reference.
 const ATTEMPTS_MAX: usize = 100;

@@ -1,0 +1,107 @@
+//! The references in which the program stores its own records.
+
+/// Declares the kinds in one table, so that none can be missing from a restore's list.
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $kind:ident = $name:literal, $on_restore:ident;)*) => {
+        /// A kind of reserved reference.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Reserved {
+            $($(#[$doc])* $kind,)*
+        }
+
+        impl Reserved {
+            const ALL: &[(Self, OnRestore)] = &[$((Self::$kind, OnRestore::$on_restore),)*];
+
+            /// The prefix of this kind's names. Without a final slash, it is the name of the kind's only reference.
+            #[must_use]
+            pub const fn prefix(self) -> &'static str {
+                match self {
+                    $(Self::$kind => concat!("blockraft/", $name),)*
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// The rounds, results and alarm of catalog comparisons.
+    Audit = "audit/", Dropped;
+    /// A revoked key. A restored cluster has a new certificate authority, which never signed it.
+    RevokedKey = "lost-key/", Dropped;
+    /// An HTTP token.
+    Token = "token/", KeptWithTokens;
+    /// The bytes that a token has uploaded.
+    TokenUsage = "usage/", KeptWithTokens;
+    /// The time of the last backup.
+    LastBackup = "backup", Kept;
+    /// What distinguishes this cluster's backups from those of an earlier cluster with the same id.
+    Formation = "formation", Kept;
+    /// The root of MFS.
+    MfsRoot = "files", Kept;
+    /// The members that wait to change MFS.
+    MfsQueue = "files-queue", Kept;
+    /// The times at which a user's reference changed.
+    ReferenceTimes = "ref-time/", Kept;
+    /// What an IPNS name is bound to.
+    IpnsName = "name/", Kept;
+    /// The head of a cluster setting.
+    Setting = "config/", Kept;
+    /// A part of a cluster setting's value.
+    SettingPart = "config-part/", Kept;
+    /// The digests of a member's own settings.
+    MemberSettings = "config-member/", Kept;
+    /// Marks a member that has sites to serve, but no gateway.
+    NoGateway = "no-gateway/", Kept;
+    /// The public address of a member's gateway.
+    Gateway = "gateway/", Kept;
+    /// Marks a member that fetches from the IPFS network.
+    Fetcher = "fetcher/", Kept;
+    /// A pin that is being fetched.
+    FetchJob = "fetch/", Kept;
+    /// Further details of a fetch job.
+    FetchNote = "fetch-note/", Kept;
+    /// The member whose turn it is to rebuild its catalog.
+    Rebuild = "rebuild", Kept;
+}
+
+/// What a restore or a takeover does with a kind of reserved reference.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnRestore {
+    /// The new cluster has it.
+    Kept,
+    /// The new cluster has it only if the operator asks for the tokens.
+    KeptWithTokens,
+    /// It is valid only in the old cluster.
+    Dropped,
+}
+
+impl Reserved {
+    /// The prefix of all reserved names.
+    pub const NAMESPACE: &str = "blockraft/";
+
+    /// Whether a name is reserved, possibly for a kind of a later release.
+    #[must_use]
+    pub fn covers(name: &str) -> bool {
+        name.starts_with(Self::NAMESPACE)
+    }
+}
+
+impl OnRestore {
+    /// The prefixes of the kinds that are treated this way.
+    pub fn prefixes(self) -> impl Iterator<Item = &'static str> {
+        Reserved::ALL.iter().filter(move |(_, on_restore)| *on_restore == self).map(|(kind, _)| kind.prefix())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{OnRestore, Reserved};
+
+    #[test]
+    fn dropping_one_kind_removes_no_other() {
+        for prefix in OnRestore::Dropped.prefixes().chain(OnRestore::KeptWithTokens.prefixes()) {
+            assert!(Reserved::covers(prefix));
+            assert_eq!(Reserved::ALL.iter().filter(|(kind, _)| kind.prefix().starts_with(prefix)).count(), 1);
+        }
+    }
+}
