@@ -33,6 +33,11 @@ async fn the_cluster_version_waits_for_the_last_member_and_then_rises_by_itself(
     assert_eq!(refused, Err(WriteError::MemberTooOld { node: old }));
     assert_eq!(cluster.node(leader).cluster_version(), ClusterVersion::Requests);
 
+    cluster.versions.set(leader, old, Some(10));
+    cluster.node(new).require_version(ClusterVersion::Upkeep).await.expect("release 0.3.0 is enough");
+    cluster.node(new).require_version(ClusterVersion::Hosting).await.expect_err("the leader refuses");
+    assert_eq!(cluster.node(new).cluster_version(), ClusterVersion::Upkeep);
+
     cluster.versions.set(leader, old, None);
     let has_risen = |id| cluster.node(id).cluster_version() == ClusterVersion::NEWEST;
     eventually("the raise", PATIENCE, || cluster.ids().all(has_risen).then_some(())).await;

@@ -39,11 +39,13 @@ pub enum BatchVersion {
     Bucket = 6,
     /// The cluster version, and the commands of [`ClusterVersion::Upkeep`].
     Upkeep = 7,
+    /// The commands of [`ClusterVersion::Hosting`].
+    Hosting = 8,
 }
 
 impl BatchVersion {
     /// The newest version that this release reads.
-    pub(crate) const NEWEST: Self = Self::Upkeep;
+    pub(crate) const NEWEST: Self = Self::Hosting;
 
     /// The oldest version that has the request.
     #[must_use]
@@ -62,6 +64,7 @@ impl BatchVersion {
             Self::Blocks | Self::Sessions | Self::Graphs | Self::GradualPins => ClusterVersion::Initial,
             Self::Requests | Self::Bucket => ClusterVersion::Requests,
             Self::Upkeep => ClusterVersion::Upkeep,
+            Self::Hosting => ClusterVersion::Hosting,
         }
     }
 
@@ -122,6 +125,7 @@ impl BatchVersion {
             | RequestCommand::RaiseVersion(
                 ClusterVersion::Initial | ClusterVersion::Requests | ClusterVersion::Upkeep,
             ) => Self::Upkeep,
+            RequestCommand::RaiseVersion(ClusterVersion::Hosting) => Self::Hosting,
             RequestCommand::AddPrivatePin(pin) | RequestCommand::AddPin(pin) | RequestCommand::PinLeaf(pin) => {
                 let NewPin { root, mode: Direct | Recursive, .. } = pin;
                 Self::of_root(root)

@@ -16,9 +16,11 @@ pub enum ClusterVersion {
     Requests = 6,
     /// All members run 0.3.0 or later.
     Upkeep = 7,
+    /// All members run 0.4.0 or later.
+    Hosting = 8,
 }
 
 impl ClusterVersion {
     /// The version of this release.
-    pub const NEWEST: Self = Self::Upkeep;
+    pub const NEWEST: Self = Self::Hosting;
 }

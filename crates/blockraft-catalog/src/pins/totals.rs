@@ -59,7 +59,8 @@ impl TotalsRecord {
         if let Some(first @ SHARES_VERSION..) = record.first().copied() {
             let (format, version) = match first {
                 SHARES_VERSION => (SHARES_VERSION, ClusterVersion::Requests),
-                _ => (ClusterVersion::Upkeep as u8, ClusterVersion::Upkeep),
+                _ if first == ClusterVersion::Upkeep as u8 => (first, ClusterVersion::Upkeep),
+                _ => (ClusterVersion::Hosting as u8, ClusterVersion::Hosting),
             };
             let ((totals, collects_since, shares, referrers), ledger) = match decode_as(format, record) {
                 Err(DecodeRecordError::Trailing { .. }) if format != SHARES_VERSION => decode_as(format, record)?,

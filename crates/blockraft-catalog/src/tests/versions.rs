@@ -7,7 +7,7 @@ use super::golden::hex;
 use super::gradual::{basic, carry_out, graph, leaf, link, node, pin_id};
 use super::history::{Log, image, name, open, pin_records, put, vertex};
 use super::snapshot::take_over;
-use crate::ClusterVersion::{Initial, Requests, Upkeep};
+use crate::ClusterVersion::{Hosting, Initial, Requests, Upkeep};
 use crate::RequestCommand::{AddPin, CommitFolders, Enable, FinishReplacement, RaiseVersion};
 use crate::pins::totals::TotalsRecord;
 use crate::record::DecodeRecordError;
@@ -34,8 +34,16 @@ fn the_version_only_rises_and_travels_in_a_record_that_earlier_releases_refuse()
     assert_eq!(log.any([alone(RaiseVersion(Upkeep))]).body[..], [7, 1, 0, 13, 7, 12, 2]);
     let mut record = pin_records(&catalog)[0].value.to_vec();
     assert_eq!(record, [7, 0, 0, 0, 0, 0, 0, 0, 0]);
-    record[0] = 8;
-    assert_eq!(TotalsRecord::decode(&record), Err(DecodeRecordError::Version { found: 8, supported: 7 }));
+
+    assert_eq!(log.any([alone(RaiseVersion(Hosting))]).body[..], [8, 1, 0, 13, 7, 12, 3]);
+    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    carry_out(&mut catalog, log.any([Hosting, Upkeep].map(|version| alone(RaiseVersion(version)))));
+    let mut copy = open(&MemoryTable::new());
+    take_over(&mut copy, &catalog);
+    assert_eq!(copy.reader().cluster_version().unwrap().value, Hosting);
+    assert_eq!(pin_records(&catalog)[0].value[..], [8, 0, 0, 0, 0, 0, 0, 0, 0]);
+    record[0] = 9;
+    assert_eq!(TotalsRecord::decode(&record), Err(DecodeRecordError::Version { found: 9, supported: 8 }));
 }
 
 #[test]

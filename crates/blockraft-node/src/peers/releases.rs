@@ -14,7 +14,7 @@ use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 
 use crate::driver::NodeDriver;
-use crate::plane::exchange_frame::{BUCKET_SINCE, GRADUAL_PINS_SINCE, REQUESTS_SINCE, UPKEEP_SINCE};
+use crate::plane::exchange_frame::{BUCKET_SINCE, GRADUAL_PINS_SINCE, HOSTING_SINCE, REQUESTS_SINCE, UPKEEP_SINCE};
 
 /// Looks at the members in force, as seen by this node.
 #[derive(Clone, Debug)]
@@ -40,8 +40,12 @@ impl Releases {
         if version <= self.version() {
             return None;
         }
-        const { assert!(matches!(ClusterVersion::NEWEST, ClusterVersion::Upkeep), "a new version needs its wire version") };
-        self.older_than(if version == ClusterVersion::Requests { REQUESTS_SINCE } else { UPKEEP_SINCE })
+        const { assert!(matches!(ClusterVersion::NEWEST, ClusterVersion::Hosting), "a new version needs its wire version") };
+        self.older_than(match version {
+            ClusterVersion::Requests => REQUESTS_SINCE,
+            ClusterVersion::Upkeep => UPKEEP_SINCE,
+            _ => HOSTING_SINCE,
+        })
     }
 
     /// The first member that isn't known to run a release with buckets.
@@ -57,6 +61,11 @@ impl Releases {
     /// Whether commands of [`ClusterVersion::Upkeep`] may be proposed.
     pub(crate) fn knows_upkeep(&self) -> bool {
         ClusterVersion::Upkeep <= self.version()
+    }
+
+    /// Whether commands of [`ClusterVersion::Hosting`] may be proposed.
+    pub(crate) fn knows_hosting(&self) -> bool {
+        ClusterVersion::Hosting <= self.version()
     }
 
     /// The cluster version that this node has applied.
@@ -98,7 +107,7 @@ impl Feature {
             BatchVersion::Blocks | BatchVersion::Sessions | BatchVersion::Graphs => None,
             BatchVersion::GradualPins => Some(Self::GradualPins),
             // The sender of any other command has applied its version, which a new leader may have yet to apply.
-            BatchVersion::Requests | BatchVersion::Upkeep => {
+            BatchVersion::Requests | BatchVersion::Upkeep | BatchVersion::Hosting => {
                 requests.iter().filter_map(raised_version).max().map(Self::Version)
             }
             BatchVersion::Bucket if has(proposes_bucket) => Some(Self::Buckets),
@@ -108,10 +117,13 @@ impl Feature {
     }
 }
 
-const fn raised_version(request: &AnyRequest) -> Option<ClusterVersion> {
+fn raised_version(request: &AnyRequest) -> Option<ClusterVersion> {
     match request.command {
         AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)) => Some(ClusterVersion::Requests),
-        AnyCommand::Graph(GraphCommand::Request(RequestCommand::RaiseVersion(_))) => Some(ClusterVersion::NEWEST),
+        // The command itself came with `Upkeep`.
+        AnyCommand::Graph(GraphCommand::Request(RequestCommand::RaiseVersion(version))) => {
+            Some(version.max(ClusterVersion::Upkeep))
+        }
         _ => None,
     }
 }

@@ -29,15 +29,32 @@ pub(crate) async fn finish_upgrade(releases: Arc<Releases>, writer: Writer) {
                     warn!(member = node.0, "upgrade_waits_for_member");
                     next_warning = Instant::now() + WARNING_PERIOD;
                 }
-                let _tried_again = raise(&releases, &writer, ClusterVersion::Requests).await;
+                let _tried_again = raise_highest(&releases, &writer, ClusterVersion::Requests).await;
             }
             Err(_) => {}
         }
     }
 }
 
+/// Commits the highest version that all members have, if that is at least `least`.
+pub(crate) async fn raise_highest(
+    releases: &Releases,
+    writer: &Writer,
+    least: ClusterVersion,
+) -> Result<(), WriteError> {
+    for version in [ClusterVersion::Hosting, ClusterVersion::Upkeep] {
+        if least < version {
+            match raise(releases, writer, version).await {
+                Err(WriteError::MemberTooOld { .. }) => {}
+                raised => return raised,
+            }
+        }
+    }
+    raise(releases, writer, least).await
+}
+
 /// Commits at least `version`. This node may have yet to apply the entry.
-pub(crate) async fn raise(releases: &Releases, writer: &Writer, version: ClusterVersion) -> Result<(), WriteError> {
+async fn raise(releases: &Releases, writer: &Writer, version: ClusterVersion) -> Result<(), WriteError> {
     if version <= releases.version() {
         return Ok(());
     }

@@ -147,7 +147,7 @@ fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, DecodeError> {
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=PARTS_SINCE;
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=HOSTING_SINCE;
 
 /// Since this version, a block's header may carry a checksum.
 pub(crate) const CHECKSUMS_SINCE: u16 = 2;
@@ -178,6 +178,9 @@ pub(crate) const UPKEEP_SINCE: u16 = 9;
 
 /// Since this version, large appends and forwards may be sent in parts.
 pub(crate) const PARTS_SINCE: u16 = 10;
+
+/// Since this version, a member knows [`ClusterVersion::Hosting`](blockraft_catalog::ClusterVersion::Hosting).
+pub(crate) const HOSTING_SINCE: u16 = 11;
 
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;

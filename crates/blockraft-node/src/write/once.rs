@@ -15,7 +15,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::answer::Written;
 use crate::node::Node;
-use crate::peers::upgrade::raise;
+use crate::peers::upgrade::raise_highest;
 use crate::read::read_error::ReadError;
 use crate::write::register::{OwnSession, Register};
 
@@ -108,11 +108,7 @@ impl Node {
         if version <= shared.releases.version() {
             return Ok(());
         }
-        let mut raised = raise(&shared.releases, &shared.writer, ClusterVersion::NEWEST).await;
-        if version < ClusterVersion::NEWEST && matches!(raised, Err(WriteError::MemberTooOld { .. })) {
-            raised = raise(&shared.releases, &shared.writer, version).await;
-        }
-        let old = match raised {
+        let old = match raise_highest(&shared.releases, &shared.writer, version).await {
             Err(WriteError::MemberTooOld { node }) => Some(node),
             Ok(()) | Err(WriteError::Unknown { .. }) => None,
             Err(error) => return Err(error),

@@ -20,6 +20,10 @@ fn the_newest_command_of_a_batch_decides_what_members_must_know() {
             Some(Feature::Version(ClusterVersion::Upkeep)),
         ),
         (vec![request(), RequestCommand::Enable.into()], Some(Feature::Version(ClusterVersion::Requests))),
+        (
+            vec![RequestCommand::RaiseVersion(ClusterVersion::Hosting).into()],
+            Some(Feature::Version(ClusterVersion::Hosting)),
+        ),
         (vec![gradual(), request()], None),
         (vec![cold(ColdChange::WantCheckpoint)], Some(Feature::GradualPins)),
         (vec![cold(ColdChange::Adopt), cold(ColdChange::Propose(Label::default()))], Some(Feature::Buckets)),
