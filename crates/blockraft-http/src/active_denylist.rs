@@ -59,6 +59,10 @@ impl Denylists {
         self.of_cluster.of_path(root, names).or_else(|| self.own.of_path(root, names))
     }
 
+    pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<Reason> {
+        self.of_cluster.of_name(name, names).or_else(|| self.own.of_name(name, names))
+    }
+
     pub(crate) fn of_block(&self, name: &Multihash) -> Option<Reason> {
         self.of_cluster.of_block(name).or_else(|| self.own.of_block(name))
     }

@@ -1,21 +1,24 @@
 //! Content that the gateway refuses to serve, as lists in the compact denylist format of IPFS tell.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use blockraft_blocks::cid::ParseCidError;
 use blockraft_blocks::multihash::ParseMultihashError;
-use blockraft_blocks::{Cid, CidTarget, Codec, HashCode, Multihash};
-use blockraft_graph::dag_jose;
+use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use bytes::Bytes;
 use multibase::Base;
 use thiserror::Error;
 
 use self::line::{Line, Reach, begins_like_rule, status_hint};
+use self::rules::{Number, Rules};
+use self::subject::{Subject, is_empty_content};
 
 mod line;
+mod rules;
+mod subject;
 
-/// Rules about blocks and paths. Of several matching rules the last one counts.
+/// Rules about blocks, IPNS names and paths. Of several matching rules the last one counts.
 ///
 /// The hint `gateway_status:451` or `gateway_status=451` behind a rule, or in the header of a list, makes legal reasons of a
 /// refusal. In paths, a space is written `%20`.
@@ -37,14 +40,16 @@ mod line;
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Denylist {
-    /// By the block at the start of a path.
-    rules: HashMap<CidTarget, Vec<Rule>>,
-    /// By the hash of a block's name, or of a path.
-    hashed: HashMap<Multihash, Verdict>,
+    /// By the hash of the whole path.
+    exact: Rules<()>,
+    /// By the hash of the block or name alone, with the beginning of the path below it.
+    beginnings: Rules<Box<[u8]>>,
+    /// By the hash that the list gives.
+    hashed: Rules<()>,
     /// The hash functions of `hashed`.
     functions: BTreeSet<HashCode>,
-    /// Rules read so far: the number of the next rule.
-    read: usize,
+    /// What each rule says, by number; `None` for an exception.
+    reasons: Vec<Option<Reason>>,
     /// The hash of the text, if that has rules.
     pub(crate) fingerprint: Option<Multihash>,
 }
@@ -66,56 +71,41 @@ pub enum Reason {
 pub struct ParseDenylistError {
     /// The number of the line, from 1.
     pub line: usize,
-    /// The line.
+    /// The line, shortened if it is long.
     pub text: String,
-}
-
-#[derive(Clone, Debug)]
-struct Rule {
-    /// Names below the block, joined by slashes.
-    path: Vec<u8>,
-    reach: Reach,
-    verdict: Verdict,
-}
-
-/// What a rule says, with the number of the rule.
-#[derive(Clone, Copy, Debug)]
-struct Verdict {
-    number: usize,
-    /// `None` if the content is served after all.
-    reason: Option<Reason>,
 }
 
 impl Denylist {
     /// The number of rules.
     #[must_use]
     pub const fn len(&self) -> usize {
-        self.read
+        self.reasons.len()
     }
 
     /// Whether everything is served.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
-        self.read == 0
+        self.reasons.is_empty()
     }
 
-    /// Why the content at the end of a path isn't served, if so.
+    /// Why the content at the end of a path isn't served, if so. Empty files and directories are always served.
     #[must_use]
     pub fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<Reason> {
         if self.is_empty() {
             return None;
         }
-        let path = names.join(b"/".as_slice());
-        let rules = self.rules.get(root.target()).into_iter().flatten();
-        let matching = rules.filter(|rule| match rule.reach {
-            Reach::Exact => rule.path == path,
-            Reach::Beginning => path.starts_with(&rule.path),
-        });
-        let texts = if self.hashed.is_empty() { Vec::new() } else { hashed_texts(root, &path) };
-        let hashed = texts.iter().flat_map(|text| self.functions.iter().map(|function| Multihash::of(*function, text)));
-        let hashed = hashed.filter_map(|hash| self.hashed.get(&hash));
-        let verdicts = matching.map(|rule| &rule.verdict).chain(hashed);
-        verdicts.max_by_key(|verdict| verdict.number).and_then(|verdict| verdict.reason)
+        self.reason(self.last_match(&Subject::of_cid(root), names)?).filter(|_| !is_empty_content(root))
+    }
+
+    /// Why a path below an IPNS name or a domain isn't served, if so. A rule for the name alone covers all paths.
+    pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<Reason> {
+        if self.is_empty() {
+            return None;
+        }
+        let subject = Subject::of_name(name);
+        // An exception for the name alone doesn't lift the denial of a path.
+        let of_whole = self.last_match(&subject, &[]).filter(|number| self.reason(*number).is_some());
+        self.reason(of_whole.max(self.last_match(&subject, names))?)
     }
 
     /// Why a block isn't served, if so.
@@ -124,30 +114,54 @@ impl Denylist {
         self.of_path(&Cid::v1(Codec::RAW, *name), &[])
     }
 
+    fn last_match(&self, subject: &Subject, names: &[Bytes]) -> Option<Number> {
+        let path = names.join(b"/".as_slice());
+        let texts = if self.functions.is_empty() { Vec::new() } else { subject.hashed_texts(&path) };
+        let hashes = texts.iter().flat_map(|text| self.functions.iter().map(|function| Multihash::of(*function, text)));
+        let whole = hashes.flat_map(|hash| self.hashed.matching(hash)).chain(self.exact.matching(subject.hash(&path)));
+        let beginnings = self.beginnings.matching(subject.hash(&[])).filter(|(_, start)| path.starts_with(start));
+        whole.map(|(number, ())| number).chain(beginnings.map(|(number, _)| number)).max()
+    }
+
+    fn reason(&self, number: Number) -> Option<Reason> {
+        *self.reasons.get(number as usize)?
+    }
+
     fn read(&mut self, line: &str, usual: Reason) -> Option<()> {
         let line = Line::parse(line)?;
         let Line { item, is_exception, status, .. } = line;
-        let reason = status.map_or(usual, reason_of);
-        let verdict = Verdict { number: self.read, reason: (!is_exception).then_some(reason) };
+        let number = Number::try_from(self.len()).ok()?;
         if let Some(hash) = item.strip_prefix("//") {
             let hash = hash_of(hash)?;
             self.functions.insert(hash.hash_code());
-            self.hashed.insert(hash, verdict);
+            self.hashed.push(&hash, number, ());
         } else if let Some(below) = item.strip_prefix("/ipfs/") {
             let (cid, path) = below.split_once('/').unwrap_or((below, ""));
-            let rules = line.readings(path)?.into_iter().map(|(path, reach)| Rule { path, reach, verdict });
+            let readings = line.readings(path)?;
             match cid.parse::<Cid>() {
-                Ok(cid) => self.rules.entry(cid.target().clone()).or_default().extend(rules),
+                Ok(cid) => self.add(&Subject::of_cid(&cid), readings, number),
                 // No such block can be here.
                 Err(ParseCidError::Multihash(ParseMultihashError::Unsupported(_))) => return Some(()),
                 Err(_) => return None,
             }
         } else {
-            // Mutable names aren't served at all.
-            return item.starts_with("/ipns/").then_some(());
+            let below = item.strip_prefix("/ipns/")?;
+            let (name, path) = below.split_once('/').unwrap_or((below, ""));
+            // Release 0.3.0 accepted any path here, and its lists must still load. An unclear denial covers the whole name.
+            let readings = line.readings(path).or_else(|| (!is_exception).then(|| vec![(Vec::new(), Reach::Exact)]));
+            self.add(&Subject::of_name(name), readings.unwrap_or_default(), number);
         }
-        self.read += 1;
+        self.reasons.push((!is_exception).then(|| status.map_or(usual, reason_of)));
         Some(())
+    }
+
+    fn add(&mut self, subject: &Subject, readings: Vec<(Vec<u8>, Reach)>, number: Number) {
+        for (path, reach) in readings {
+            match reach {
+                Reach::Exact => self.exact.push(&subject.hash(&path), number, ()),
+                Reach::Beginning => self.beginnings.push(&subject.hash(&[]), number, path.into()),
+            }
+        }
     }
 }
 
@@ -170,10 +184,13 @@ impl FromStr for Denylist {
         for (place, line) in lines().enumerate().skip(header_lines) {
             let line = line.trim();
             if !line.is_empty() && !line.starts_with('#') {
-                let wrong = || ParseDenylistError { line: place + 1, text: line.to_owned() };
+                let wrong = || ParseDenylistError { line: place + 1, text: shortened(line) };
                 list.read(line, usual).ok_or_else(wrong)?;
             }
         }
+        list.exact.sort();
+        list.beginnings.sort();
+        list.hashed.sort();
         list.fingerprint = (!list.is_empty()).then(|| Multihash::of(HashCode::Sha2_256, text.as_bytes()));
         Ok(list)
     }
@@ -194,32 +211,12 @@ fn hash_of(text: &str) -> Option<Multihash> {
     text.parse().ok()
 }
 
-/// The texts whose hashes stand for a path in a list.
-fn hashed_texts(root: &Cid, path: &[u8]) -> Vec<Vec<u8>> {
-    let multihash = match root.target() {
-        CidTarget::Stored(name) => name.as_bytes().to_vec(),
-        CidTarget::Inline(bytes) => [&[0][..], &varint(bytes.len() as u64), bytes].concat(),
-    };
-    let slash: &[u8] = if path.is_empty() { b"" } else { b"/" };
-    let mut texts = vec![[Base::Base58Btc.encode(&multihash).as_bytes(), slash, path].concat()];
-    // Older lists hash a CIDv1 with its codec, and a slash in any case. Every other codec leads to the same bytes.
-    for codec in CODECS.into_iter().filter(|codec| *codec != root.codec()).chain([root.codec()]) {
-        let cid = multibase::encode(Base::Base32Lower, [&[1][..], &varint(codec.0), &multihash].concat());
-        texts.push([cid.as_bytes(), b"/", path].concat());
-    }
-    texts
+fn shortened(line: &str) -> String {
+    let mut letters = line.chars();
+    let mut shown: String = letters.by_ref().take(SHOWN_LETTERS_MAX).collect();
+    shown.extend(letters.next().map(|_| '…'));
+    shown
 }
 
-fn varint(mut number: u64) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    while 0x80 <= number {
-        bytes.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    bytes.push(number as u8);
-    bytes
-}
-
-/// The codecs that are tried for older lists.
-const CODECS: [Codec; 7] =
-    [Codec::RAW, Codec::DAG_PB, Codec::DAG_CBOR, Codec::DAG_JSON, dag_jose::CODEC, Codec::CBOR, Codec::JSON];
+/// A list in another format, such as JSON, can be one line of megabytes.
+const SHOWN_LETTERS_MAX: usize = 200;

@@ -43,7 +43,7 @@ use crate::gateway::asked::Asked;
 use crate::gateway::content::{content, is_unixfs};
 use crate::gateway::fallback::{Fallback, fallback};
 use crate::gateway::form::{Form, is_record};
-use crate::gateway::named::{Named, linked_domain};
+use crate::gateway::named::{Named, check_denylist, linked_domain};
 use crate::gateway::origin::{FORWARDED_HOST, Origin, redirect_from_uri, root_of};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::Query;
@@ -94,15 +94,16 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
                     request.headers.insert(header::HOST, host);
                 }
                 let visibility = Visibility::of(&served, &request);
-                serve_root(&served, visibility, &root, Some(label), request).await.into_response()
+                serve_root(&served, visibility, &root, RootHost::Subdomain(label), request).await.into_response()
             }
             root => root.and_then(|root| origin.redirect_from_subdomain(&root, &request.uri)).into_response(),
         },
-        Some((_, Host::Site(reference))) => {
+        Some((origin, Host::Site(reference))) => {
+            let host = RootHost::Domain(origin.authority.host());
             site::ignore_dates(&mut request.headers);
             let mut response = match site::root(&served.node, reference).await {
                 // The operator chose the root, and no path leads above it.
-                Ok(root) => serve_root(&served, Visibility::All, &root, None, request).await.into_response(),
+                Ok(root) => serve_root(&served, Visibility::All, &root, host, request).await.into_response(),
                 Err(refusal) => refusal.into_response(),
             };
             site::limit_age(response.headers_mut(), Duration::ZERO);
@@ -116,16 +117,20 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
     response
 }
 
-/// Answers under an origin that belongs to one root. Only there can `_redirects` apply. `label` is the root in a host name.
+/// Answers under an origin that belongs to one root. Only there can `_redirects` apply.
 async fn serve_root(
     served: &Arc<Served>,
     visibility: Visibility,
     root: &Cid,
-    label: Option<&str>,
+    host: RootHost<'_>,
     request: Parts,
 ) -> Result<Response, Refusal> {
     let mut asked = Asked::below(root, request)?;
     let access = PublicBlocks::below(root, served, visibility).await?;
+    let (access, root) = match host {
+        RootHost::Subdomain(label) => (access, label.to_owned()),
+        RootHost::Domain(domain) => (access.named(domain, 0), root.to_string()),
+    };
     let wants_page = match asked.chosen.form {
         Form::Value(form) => form.is_common() && asked.query.get("format").is_none(),
         ref form => matches!(form, Form::Content),
@@ -146,11 +151,18 @@ async fn serve_root(
         },
         answered => answered?,
     };
-    let root = label.map_or_else(|| root.to_string(), str::to_owned);
     if let Ok(path) = HeaderValue::try_from(format!("/ipfs/{root}{}", asked.spelled)) {
         response.headers_mut().insert("x-ipfs-path", path);
     }
     Ok(response)
+}
+
+/// How a host name leads to a root.
+enum RootHost<'a> {
+    /// This label is the root's CID.
+    Subdomain(&'a str),
+    /// This domain is a site, or has a DNSLink record.
+    Domain(&'a str),
 }
 
 async fn serve(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
@@ -167,14 +179,20 @@ async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Res
         let name = request.uri.path().strip_prefix("/ipns/").unwrap_or_default().trim_end_matches('/');
         return Ok(record::serve(&served, name, &request).await);
     }
-    let named = match Named::resolve(&served.node, &request.uri).await {
+    let below = request.uri.path().strip_prefix("/ipns/").unwrap_or_default();
+    let (name, path) = below.split_at(below.find('/').unwrap_or(below.len()));
+    if let Err(refusal) = check_denylist(&served, name, path) {
+        return Ok(for_ttl(Err(refusal)));
+    }
+    let named = match Named::of(&served.node, name).await {
         Ok(named) => named,
         // The cause would tell the names of the cluster from others.
         Err(_) if visibility == Visibility::Shared => return Err(Refusal::unshared()),
         Err(refusal) if served.node.swarm().is_some() => return Ok(for_ttl(Err(refusal))),
         Err(refusal) => return Err(refusal),
     };
-    let access = PublicBlocks::below(&named.value.root, &served, visibility).await?;
+    let access =
+        PublicBlocks::below(&named.value.root, &served, visibility).await?.named(name, named.value.names.len());
     let host = Origin::of(&request, &served).map(|origin| origin.authority);
     let answered = if host.is_some_and(|host| served.hosts().find(host.host()) == Some(Host::Domain)) {
         // No content runs under the origin of such a domain.
@@ -188,6 +206,7 @@ async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Res
 
 /// Answers under a domain by its DNSLink record, and tells the TTL.
 async fn serve_domain(served: &Arc<Served>, domain: &str, mut request: Parts) -> Result<(Response, Duration), Refusal> {
+    check_denylist(served, domain, request.uri.path())?;
     // Anybody can write such a record, so the root is the client's choice.
     let visibility = Visibility::of(served, &request);
     let is_passing = |status| matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT);
@@ -202,9 +221,9 @@ async fn serve_domain(served: &Arc<Served>, domain: &str, mut request: Parts) ->
     };
     site::ignore_dates(&mut request.headers);
     let response = if value.names.is_empty() {
-        serve_root(served, visibility, &value.root, None, request).await?
+        serve_root(served, visibility, &value.root, RootHost::Domain(domain), request).await?
     } else {
-        let access = PublicBlocks::below(&value.root, served, visibility).await?;
+        let access = PublicBlocks::below(&value.root, served, visibility).await?.named(domain, value.names.len());
         answer(&access, &Asked::below_path(&value, request)?).await?
     };
     Ok((response, ttl))

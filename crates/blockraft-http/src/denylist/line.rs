@@ -30,7 +30,13 @@ impl<'a> Line<'a> {
         let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let item = first.trim_start_matches('!');
         let words = || rest.split_whitespace().take_while(|word| *word != "#");
-        let path = item.strip_prefix("/ipfs/").and_then(|below| below.split_once('/')).map_or("", |(_, path)| path);
+        // Release 0.3.0 accepted any words after a name, so they mustn't make its line unclear.
+        let of_name = item.strip_prefix("/ipns/").filter(|_| item == first && rest.len() + 4 <= TAIL_BYTES_MAX);
+        let path = item
+            .strip_prefix("/ipfs/")
+            .or(of_name)
+            .and_then(|below| below.split_once('/'))
+            .map_or("", |(_, path)| path);
         let ends_in_name = !path.is_empty() && !path.ends_with('*');
         let is_cut = ends_in_name && words().next().is_some_and(|word| !is_hint(word));
         let has_second =

@@ -14,6 +14,7 @@ use blockraft_node::swarm::{Swarm, SwarmError, SwarmErrorKind};
 use crate::gateway::html::encode;
 use crate::gateway::origin::{Origin, redirect};
 use crate::gateway::refusal::Refusal;
+use crate::served::Served;
 
 /// The name at the start of a path, resolved.
 #[derive(Debug)]
@@ -25,11 +26,6 @@ pub(crate) struct Named {
 }
 
 impl Named {
-    pub(crate) async fn resolve(node: &Node, uri: &Uri) -> Result<Self, Refusal> {
-        let name = uri.path().strip_prefix("/ipns/").and_then(|below| below.split('/').next()).unwrap_or_default();
-        Self::of(node, name).await
-    }
-
     pub(crate) async fn of(node: &Node, name: &str) -> Result<Self, Refusal> {
         let resolved = swarm_of(node)?.resolve(name, true).await.map_err(refusal)?;
         let value = resolved.path.parse().map_err(|error| {
@@ -45,6 +41,13 @@ impl Named {
         let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
         redirect(StatusCode::FOUND, &format!("/ipfs/{}{names}{rest}{query}", self.value.root))
     }
+}
+
+/// Refuses a denied name, or a denied percent-encoded path below it, before the name is resolved.
+pub(crate) fn check_denylist(served: &Served, name: &str, path: &str) -> Result<(), Refusal> {
+    // Any root will do to normalise the path.
+    let names = format!("ipfs://bafkqaaa{path}").parse::<ContentPath>().map(|path| path.names).unwrap_or_default();
+    served.denylist.current().of_name(name, &names).map_or(Ok(()), |reason| Err(Refusal::denied(reason)))
 }
 
 /// The host of a request that only a DNSLink record can give a meaning. The gateway's own paths keep theirs.

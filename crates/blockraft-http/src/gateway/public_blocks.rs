@@ -20,6 +20,8 @@ pub(crate) struct PublicBlocks {
     blocks: ReadAccess,
     served: Arc<Served>,
     visibility: Visibility,
+    /// The IPNS name or domain of the request, and the number of path segments in its value.
+    name: Option<(Arc<str>, usize)>,
 }
 
 /// A block that the client may not learn of.
@@ -40,7 +42,12 @@ impl PublicBlocks {
     pub(crate) async fn below(root: &Cid, served: &Arc<Served>, visibility: Visibility) -> Result<Self, AccessError> {
         require(visibility.includes_root(served, root).await)?;
         let blocks = ReadAccess { node: served.node.clone(), consistency: Consistency::default() };
-        Ok(Self { blocks, served: Arc::clone(served), visibility })
+        Ok(Self { blocks, served: Arc::clone(served), visibility, name: None })
+    }
+
+    /// Also applies the rules for a name, whose value ends `depth` path segments below the root.
+    pub(crate) fn named(self, name: &str, depth: usize) -> Self {
+        Self { name: Some((name.into(), depth)), ..self }
     }
 
     /// The length of a block; `None` for an absent block. The bytes aren't read.
@@ -64,12 +71,14 @@ impl PublicBlocks {
 
     /// Why the content at a path isn't served, if so.
     pub(crate) fn denial_of(&self, root: &Cid, names: &[Bytes]) -> Option<Reason> {
-        self.served.denylist.current().of_path(root, names)
+        let denied = self.served.denylist.current();
+        let by_name = || self.name.as_ref().and_then(|(name, depth)| denied.of_name(name, names.get(*depth..)?));
+        denied.of_path(root, names).or_else(by_name)
     }
 
     /// Why the bytes inside an identity CID aren't served, if so. No read of a block would tell.
     pub(crate) fn denial_of_inline(&self, cid: &Cid) -> Option<Reason> {
-        if cid.multihash().is_some() { None } else { self.denial_of(cid, &[]) }
+        if cid.multihash().is_some() { None } else { self.served.denylist.current().of_path(cid, &[]) }
     }
 
     async fn check(&self, names: &[Multihash]) -> Result<(), AccessError> {

@@ -11,7 +11,7 @@ use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use blockraft_graph::path::ContentPath;
 
 use crate::gateway::headers::{disposition, is_known};
-use crate::gateway::named::{refusal, swarm_of};
+use crate::gateway::named::{check_denylist, refusal, swarm_of};
 use crate::gateway::query::Query;
 use crate::gateway::refusal::Refusal;
 use crate::gateway::site::limit_age;
@@ -34,6 +34,7 @@ pub(crate) async fn serve(served: &Served, name: &str, request: &Parts) -> Respo
 }
 
 async fn find(served: &Served, name: &str, visibility: Visibility) -> Result<(Vec<u8>, Duration), Refusal> {
+    check_denylist(served, name, "")?;
     let swarm = swarm_of(&served.node)?;
     if name.contains('/') {
         return Err(Refusal::new(StatusCode::BAD_REQUEST, "an IPNS record has no paths: ask for the name alone"));

@@ -2,10 +2,12 @@
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use blockraft_graph::profile::Profile;
+use blockraft_node::swarm::Resolved;
 use multibase::Base;
 
 use crate::denylist::Reason;
 use crate::tests::denylist::{ROOT, reason};
+use crate::tests::fake_swarm::FakeSwarm;
 use crate::tests::site::Site;
 use crate::{Denylist, HttpConfig};
 
@@ -69,5 +71,59 @@ async fn identity_cids_are_denied_like_others() {
             assert_eq!(site.get(&format!("/ipfs/{path}"), &[]).await.status, 410, "{rule}: {path}");
         }
         assert_eq!(site.get("/ipfs/bafkqaaa", &[]).await.status, 200);
+    }
+}
+
+#[test]
+fn a_long_wrong_line_is_quoted_in_part() {
+    assert!("é".repeat(100_000).parse::<Denylist>().unwrap_err().to_string().len() < 1_000);
+}
+
+#[test]
+fn empty_content_is_never_denied() {
+    for cid in [
+        "bafkqaaa",
+        "bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku",
+        "QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH",
+        "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn",
+    ] {
+        assert_eq!(reason(&format!("/ipfs/{cid}").parse().unwrap(), cid), None, "{cid}");
+    }
+}
+
+#[test]
+fn a_name_is_denied_in_every_spelling() {
+    let cid = [&[1, 0x72, 0, 36, 8, 1, 18, 32][..], &[7; 32]].concat();
+    let [base32, base36] = [Base::Base32Lower, Base::Base36Upper].map(|base| multibase::encode(base, &cid));
+    let peer = Base::Base58Btc.encode(&cid[2..]);
+    let hashed = |text: &str| format!("//{}", Multihash::of(HashCode::Sha2_256, text.as_bytes()));
+    for (rules, names) in [
+        ([format!("/ipns/{base36}"), hashed(&peer), hashed(&format!("{base32}/"))], [&*peer, &*base32]),
+        (["/ipns/A.test/*.mp4".to_owned(), hashed("/ipns/a.test"), hashed("a.test/")], ["a.test", "A.TEST."]),
+    ] {
+        for rule in rules {
+            let list: Denylist = rule.parse().unwrap();
+            assert_eq!(names.map(|name| list.of_name(name, &["x".into()])), [Some(Reason::Choice); 2], "{rule}");
+            assert_eq!(list.of_name("b.test", &[]), None);
+        }
+    }
+}
+
+#[tokio::test]
+async fn rules_for_a_name_apply_on_every_route() {
+    let mut config = HttpConfig::new("1.2.3");
+    config.public_reads = true;
+    let site = Site::of(1, config).await;
+    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("d/a", "a"), ("d/b", "b")]).await);
+    let value = Resolved::new(format!("/ipfs/{root}/d"), std::time::Duration::ZERO);
+    swarm.state.lock().names.insert("a.test".to_owned(), Ok(value));
+    for (rule, others) in [("/ipns/a.test", 410), ("/ipns/a.test/a", 200)] {
+        site.denylist.replace(rule.parse().unwrap());
+        for (path, status) in [("/%61", 410), ("/?format=tar", 410), ("/b", others)] {
+            assert_eq!(site.get(&format!("/ipns/a.test{path}"), &[]).await.status, status, "{rule}: {path}");
+            assert_eq!(site.get(path, &["Host: a.test"]).await.status, status, "{rule}: {path}");
+        }
+        assert_eq!(site.get("/routing/v1/ipns/a.test", &[]).await.status, others);
+        assert_eq!(site.get(&format!("/ipfs/{root}/d/a"), &[]).await.status, 200);
     }
 }

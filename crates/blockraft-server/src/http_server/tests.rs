@@ -120,11 +120,11 @@ async fn a_running_gateway_obeys_the_settings_and_a_changed_denylist() {
         answer
     };
     assert!(get("localhost", "/routing/v1/providers/bafkqaaa").contains("/dns/one.example/tcp/443/tls/http"));
-    let served = get("bafkqaaa.ipfs.a.example", "/");
+    let served = get("bafkqaaton4.ipfs.a.example", "/");
     assert!(served.starts_with("HTTP/1.1 200") && served.contains("access-control-allow-origin"), "{served}");
-    fs::write(&list, "/ipfs/bafkqaaa").unwrap();
+    fs::write(&list, "/ipfs/bafkqaaton4").unwrap();
     let begun = Instant::now();
-    while !get("bafkqaaa.ipfs.a.example", "/").starts_with("HTTP/1.1 410") {
+    while !get("bafkqaaton4.ipfs.a.example", "/").starts_with("HTTP/1.1 410") {
         assert!(begun.elapsed() < Duration::from_secs(30), "the new list isn't obeyed");
     }
     server.shutdown().await.unwrap();
