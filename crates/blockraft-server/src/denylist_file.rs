@@ -5,12 +5,14 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use blockraft_http::{ActiveDenylist, Denylist};
 use blockraft_input::text;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
+
+use crate::durable_file;
 
 /// A file, and what is known about its versions.
 #[derive(Debug)]
@@ -20,6 +22,10 @@ pub(crate) struct DenylistFile {
     read: Option<Version>,
     /// The version at the last look.
     seen: Option<Version>,
+    /// Whether the file has been blank since the start.
+    is_blank: bool,
+    /// A file that tells later starts that the list wasn't always blank.
+    marker: Option<PathBuf>,
 }
 
 /// What differs after a write, and after a replacement by another file. Lists can be too long to compare.
@@ -34,7 +40,31 @@ impl DenylistFile {
     /// Reads the file for the first time.
     pub(crate) fn open(path: &Path) -> Result<(Self, Denylist), anyhow::Error> {
         let version = Version::of(path);
-        Ok((Self { path: path.to_owned(), read: version, seen: version }, read(path)?))
+        let list = read(path)?;
+        let file = Self { path: path.to_owned(), read: version, seen: version, is_blank: list.is_none(), marker: None };
+        Ok((file, list.unwrap_or_default()))
+    }
+
+    /// Refuses a blank file if this node had a list before, so that a restart doesn't lift its denials.
+    pub(crate) fn used_in(mut self, data_dir: &Path) -> Result<Self, anyhow::Error> {
+        let marker = data_dir.join("had-denylist");
+        ensure!(!(self.is_blank && marker.exists()), self.blank_message());
+        self.marker = Some(marker);
+        self.mark();
+        Ok(self)
+    }
+
+    fn mark(&self) {
+        if let Some(marker) = self.marker.as_ref().filter(|marker| !self.is_blank && !marker.exists())
+            && let Err(error) = durable_file::replace(marker, b"")
+        {
+            debug!(%error, "denylist_marker_not_written");
+        }
+    }
+
+    fn blank_message(&self) -> String {
+        let path = self.path.display();
+        format!("http_denylist, {path}, is empty: restore the list, or write a comment line (#) to deny nothing")
     }
 
     /// Makes each new list the active one, until the node ends.
@@ -52,6 +82,8 @@ impl DenylistFile {
         match self.look() {
             Some(Ok(list)) => {
                 let rules = list.len();
+                self.is_blank = false;
+                self.mark();
                 active.replace(list);
                 info!(rules, "http_denylist_read_again");
             }
@@ -66,7 +98,8 @@ impl DenylistFile {
         if core::mem::replace(&mut self.seen, version) != version || self.read == version {
             return None;
         }
-        let list = read(&self.path);
+        // A failed download leaves a blank file.
+        let list = read(&self.path).and_then(|list| list.with_context(|| self.blank_message()));
         self.read = version;
         (Version::of(&self.path) == version).then_some(list)
     }
@@ -80,10 +113,12 @@ impl Version {
     }
 }
 
-fn read(path: &Path) -> Result<Denylist, anyhow::Error> {
+/// `None` for a blank file.
+fn read(path: &Path) -> Result<Option<Denylist>, anyhow::Error> {
     let text = fs::File::open(path).and_then(|file| text::read(file, BYTES_MAX));
     let text = text.with_context(|| format!("reading http_denylist, {}", path.display()))?;
-    text.parse().with_context(|| format!("http_denylist, {}, can't be used", path.display()))
+    let list = (!text.trim().is_empty()).then(|| text.parse::<Denylist>()).transpose();
+    list.with_context(|| format!("http_denylist, {}, can't be used", path.display()))
 }
 
 /// Over ten million rules.

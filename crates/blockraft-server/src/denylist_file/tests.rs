@@ -35,5 +35,18 @@ fn a_changed_denylist_is_read_once_it_is_at_rest_and_a_broken_one_is_reported_on
     fs::remove_file(&path).unwrap();
     assert_eq!([look(), look(), look()], [None, Some(None), None]);
     fs::write(&path, "").unwrap();
+    assert_eq!([look(), look(), look()], [None, Some(None), None], "a failed download");
+    fs::write(&path, "# nothing").unwrap();
     assert_eq!([look(), look(), look()], [None, Some(Some(0)), None]);
+}
+
+#[test]
+fn a_node_starts_with_a_blank_denylist_only_if_it_never_had_a_list() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("denied.txt");
+    let starts = ["", "", "/ipns/a.test", " \n", "#"].map(|text| {
+        fs::write(&path, text).unwrap();
+        DenylistFile::open(&path).unwrap().0.used_in(folder.path()).is_ok()
+    });
+    assert_eq!(starts, [true, true, true, false, true]);
 }
