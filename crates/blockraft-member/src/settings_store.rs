@@ -22,6 +22,15 @@ pub trait Store: Sync {
     /// The references with a prefix, by name.
     fn list(&self, prefix: String) -> impl Future<Output = Result<Vec<(String, Cid)>, Self::Error>> + Send;
 
+    /// As [`list`](Self::list), but may skip names that begin with one of `_unwanted`.
+    fn list_others(
+        &self,
+        prefix: String,
+        _unwanted: &[String],
+    ) -> impl Future<Output = Result<Vec<(String, Cid)>, Self::Error>> + Send {
+        self.list(prefix)
+    }
+
     /// Returns whether the reference was as expected.
     fn change(&self, change: Change) -> impl Future<Output = Result<bool, Self::Error>> + Send;
 }
@@ -143,7 +152,7 @@ async fn remove_old_parts<S: Store>(store: &S, key: &str) -> Result<(), Failure<
     let end = Stored { generation: head.claimed, bytes: 0 }.prefix(key);
     let named: Vec<String> = head.value.iter().flatten().map(|run| run.prefix(key)).collect();
     let mut removals = Vec::new();
-    for (name, part) in store.list(format!("{PARTS}{key}/")).await.map_err(Failure::Store)? {
+    for (name, part) in store.list_others(format!("{PARTS}{key}/"), &named).await.map_err(Failure::Store)? {
         if name < end && !named.iter().any(|named| name.starts_with(named)) {
             removals.push(Change { name, expected: Some(part), target: None });
         }

@@ -5,6 +5,7 @@
 
 mod differences;
 pub(crate) mod follower;
+mod kept;
 mod operations;
 mod records;
 mod reporter;
@@ -16,5 +17,5 @@ pub use operations::{
     ClusterSettingError, add_sites, deny, get, is_pin_expiry_paused, list, replace_sites, set, unset,
 };
 
-/// The longest value in bytes.
+/// The longest denylist in bytes. Other values have at most 4 MiB.
 pub const VALUE_BYTES_MAX: usize = blockraft_member::settings_records::VALUE_BYTES_MAX;

@@ -11,6 +11,7 @@
 use blockraft_blocks::Cid;
 use serde::{Deserialize, Serialize};
 
+use crate::commands::cluster_version::ClusterVersion;
 use crate::references::reference::Target;
 use crate::references::reserved::Reserved;
 
@@ -66,6 +67,17 @@ pub fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
     (kept, rest)
 }
 
+/// The version that a cluster needs before this reference is changed, since an older member would ignore the setting.
+#[must_use]
+pub fn required_version(name: &str) -> Option<ClusterVersion> {
+    if name.starts_with(SETTINGS) {
+        return Some(ClusterVersion::Upkeep);
+    }
+    // A head never names a run with a missing part.
+    let number = usize::from_str_radix(name.strip_prefix(PARTS)?.rsplit('/').next()?, 16).ok()?;
+    (SHORT_VALUE_BYTES_MAX / PART_BYTES < number).then_some(ClusterVersion::Hosting)
+}
+
 /// The target with a record.
 ///
 /// # Panics
@@ -75,7 +87,10 @@ pub fn cid_of(record: &impl Serialize) -> Cid {
 }
 
 /// The longest value in bytes.
-pub const VALUE_BYTES_MAX: usize = 4 << 20;
+pub const VALUE_BYTES_MAX: usize = 64 << 20;
+
+/// The longest value that release 0.3.0 reads. Only a denylist may be longer.
+pub const SHORT_VALUE_BYTES_MAX: usize = 4 << 20;
 
 /// So many fit into a head.
 pub const RUNS_MAX: usize = 8;
@@ -94,7 +109,13 @@ pub const PIN_EXPIRY_PAUSED: &str = "pin_expiry_paused";
 
 #[cfg(test)]
 mod tests {
-    use super::{Head, RUNS_MAX, Stored, VALUE_BYTES_MAX, cid_of, reuse};
+    use super::{ClusterVersion, Head, RUNS_MAX, Stored, VALUE_BYTES_MAX, cid_of, required_version, reuse};
+
+    #[test]
+    fn parts_that_release_0_3_never_wrote_need_the_next_version() {
+        let of_part = |number| required_version(&Stored { generation: 7, bytes: 0 }.part_name("key", number));
+        assert_eq!([0, 33_554, 33_555].map(of_part), [None, None, Some(ClusterVersion::Hosting)]);
+    }
 
     #[test]
     fn appended_lines_cost_a_few_lines_each_and_the_head_stays_a_record() {

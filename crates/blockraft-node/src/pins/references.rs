@@ -2,9 +2,9 @@
 
 use std::time::SystemTime;
 
+use blockraft_catalog::settings_records::required_version;
 use blockraft_catalog::{
-    Author, ClusterVersion, GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage,
-    RequestCommand,
+    Author, GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage, RequestCommand,
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -16,7 +16,6 @@ use crate::node::Node;
 use crate::pins::reference_times::list_without_times;
 use crate::pins::wall_clock::milliseconds;
 use crate::read::read_error::ReadError;
-use crate::settings_gate::SETTINGS;
 use crate::write::once::foreign_outcome;
 
 /// Why a reference was not changed.
@@ -125,9 +124,8 @@ impl Node {
         turn: Option<Turn>,
         change: ReferenceChange,
     ) -> Result<Position, ReferenceError> {
-        // An older member would ignore the setting.
-        if change.name.as_str().starts_with(SETTINGS) {
-            self.require_version(ClusterVersion::Upkeep).await?;
+        if let Some(version) = required_version(change.name.as_str()) {
+            self.require_version(version).await?;
         }
         let mut command = RequestCommand::ChangeReference(change.clone());
         // A version takes its time from the author.

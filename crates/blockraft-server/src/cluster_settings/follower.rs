@@ -6,37 +6,27 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::{fs, io};
 
-use blockraft_catalog::Target;
 use blockraft_http::{ActiveDenylist, Hosts};
-use blockraft_member::settings_records::{Head, PART_BYTES, Stored, VALUE_BYTES_MAX};
+use blockraft_member::settings_records::{Head, Stored, VALUE_BYTES_MAX};
 use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
-use serde::{Deserialize, Serialize};
+use blockraft_types::LogIndex;
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
+use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+use crate::cluster_settings::kept::Kept;
 use crate::cluster_settings::reporter::Reporter;
 use crate::cluster_settings::sites::keep_sites;
-use crate::durable_file;
 use crate::settings::shared::{DENYLIST, SHARE, Shared, Values};
 
 /// A member's own settings, and the last known ones of the cluster.
 pub(crate) struct Known {
     own: Shared,
-    path: PathBuf,
+    data_dir: PathBuf,
     kept: Arc<Kept>,
-}
-
-/// The content of the file.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-struct Kept {
-    /// The index of the last change.
-    changed: u64,
-    values: Values,
 }
 
 pub(crate) struct Follower {
@@ -49,6 +39,8 @@ pub(crate) struct Follower {
     runs: BTreeMap<String, Vec<Stored>>,
     /// Whether the known denylist is in force.
     has_denylist: bool,
+    /// Whether any list of the cluster is in force, possibly an earlier one.
+    has_some_denylist: bool,
     /// Whether a change was obeyed without reading the other values.
     is_check_due: bool,
     in_force: Shared,
@@ -59,16 +51,9 @@ pub(crate) struct Follower {
 }
 
 impl Known {
-    /// Blocks on the file. Without a readable one, the catalog alone counts.
+    /// Blocks on the file.
     pub(crate) fn read(data_dir: &Path, own: Shared) -> Self {
-        let path = data_dir.join("cluster-settings");
-        let kept = match fs::read_to_string(&path) {
-            Ok(text) => toml::from_str(&text).map_err(|error| error.message().to_owned()),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Kept::default()),
-            Err(error) => Err(error.to_string()),
-        };
-        let kept = kept.inspect_err(|error| warn!(path = %path.display(), error, "cluster_settings_not_kept"));
-        Self { own, path, kept: Arc::new(kept.unwrap_or_default()) }
+        Self { own, data_dir: data_dir.to_owned(), kept: Arc::new(Kept::read(data_dir)) }
     }
 
     /// The policy to start the node with.
@@ -86,6 +71,7 @@ impl Follower {
             read: None,
             runs: BTreeMap::new(),
             has_denylist: false,
+            has_some_denylist: false,
             is_check_due: false,
             in_force: Shared { cold: known.cold(), collection: node.collection_policy(), ..Shared::default() },
             known,
@@ -96,7 +82,7 @@ impl Follower {
         };
         follower.look().await;
         if follower.read.is_none() {
-            follower.obey(Arc::clone(&follower.known.kept), BTreeMap::new()).await;
+            follower.obey(Kept::clone(&follower.known.kept), BTreeMap::new()).await;
         }
         follower
     }
@@ -143,7 +129,7 @@ impl Follower {
             // Only a leader can tell that the change is really gone, as after a forced recovery.
             let confirming = timeout(PATIENCE, self.node.count(Consistency::Linearizable));
             if self.node.current_leader().is_none() || !matches!(confirming.await, Ok(Ok(_))) {
-                self.watch.obeyed(found.applied);
+                self.admit_requests(found.applied);
                 return Ok(());
             }
             found = self.watch.look()?;
@@ -176,8 +162,8 @@ impl Follower {
             if !problems.is_empty() && self.watch.look()?.changed != found.changed {
                 return Ok(());
             }
-            self.obey(Arc::new(Kept { changed: found.changed.0, values }), problems).await;
             (self.read, self.runs) = (Some(found.changed.0), read);
+            self.obey(Kept { changed: found.changed.0, values }, problems).await;
         } else if core::mem::take(&mut self.is_check_due) {
             // No request waits now. The next look reports a damaged value, which a new member couldn't read.
             for (key, runs) in core::mem::take(&mut self.runs) {
@@ -187,50 +173,76 @@ impl Follower {
                 }
             }
         }
-        self.watch.obeyed(found.applied);
+        self.admit_requests(found.applied);
         Ok(())
     }
 
-    async fn text(&self, key: &str, runs: Vec<Stored>) -> Result<Option<String>, ReadError> {
-        let mut texts = Vec::new();
-        for run in runs {
-            texts.push(run.join(self.parts(key, run).await?));
+    /// A member that has no version of the cluster's denylist serves nothing, rather than everything.
+    fn admit_requests(&self, applied: LogIndex) {
+        // At the start, this is reached before the kept list is read.
+        let is_needed = self.known.kept.values.contains_key(DENYLIST) || self.unusable.borrow().contains(DENYLIST);
+        if self.has_some_denylist || !is_needed {
+            self.watch.obeyed(applied);
         }
-        Ok(texts.into_iter().collect())
     }
 
-    async fn parts(&self, key: &str, stored: Stored) -> Result<Vec<Target>, ReadError> {
-        let (mut parts, mut after) = (Vec::new(), None);
-        loop {
-            let page = self.node.references(stored.prefix(key), after, usize::MAX, Consistency::Local).await?.value;
-            parts.extend(page.references.into_iter().map(|(_, part)| part.target));
-            after = page.next;
-            if after.is_none() || VALUE_BYTES_MAX / PART_BYTES < parts.len() {
-                return Ok(parts);
+    /// `None` if a part is missing. Holds one page of parts at a time.
+    async fn text(&self, key: &str, runs: Vec<Stored>) -> Result<Option<String>, ReadError> {
+        let length = runs.iter().map(|run| run.bytes).fold(0, usize::saturating_add);
+        if VALUE_BYTES_MAX < length {
+            return Ok(None);
+        }
+        let mut bytes = Vec::with_capacity(length);
+        for run in runs {
+            let (end, mut after) = (bytes.len() + run.bytes, None);
+            loop {
+                let page = self.node.references(run.prefix(key), after, usize::MAX, Consistency::Local).await?.value;
+                for (_, part) in page.references {
+                    let Ok(part) = part.target.record::<Vec<u8>>() else { return Ok(None) };
+                    bytes.extend(part);
+                }
+                after = page.next;
+                if after.is_none() || end < bytes.len() {
+                    break;
+                }
+                yield_now().await;
+            }
+            if bytes.len() != end {
+                return Ok(None);
             }
         }
+        Ok(String::from_utf8(bytes).ok())
     }
 
-    async fn obey(&mut self, kept: Arc<Kept>, mut problems: BTreeMap<String, String>) {
+    async fn obey(&mut self, mut kept: Kept, mut problems: BTreeMap<String, String>) {
+        let (before, dir) = (Arc::clone(&self.known.kept), self.known.data_dir.clone());
+        let (denylist, has_denylist) = (self.denylist.clone(), self.has_denylist);
+        let work = spawn_blocking(move || {
+            let long = kept.take_long_denylist();
+            let written = if kept != *before || long.is_some() { kept.write(&dir, long.as_deref()) } else { Ok(()) };
+            let parsed = if has_denylist && before.values.get(DENYLIST) == kept.values.get(DENYLIST) {
+                Ok(())
+            } else {
+                kept.denylist(&dir, long.as_deref()).map(|list| denylist.replace_of_cluster(list))
+            };
+            (Arc::new(kept), written, parsed)
+        });
+        let (kept, written, parsed) =
+            work.await.unwrap_or_else(|error| (Arc::clone(&self.known.kept), Ok(()), Err(error.to_string())));
+        if let Err(error) = written {
+            warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
+            // The next change then reads and writes the list again.
+            self.runs.remove(DENYLIST);
+        }
+        self.has_denylist = parsed.is_ok();
+        match parsed {
+            Ok(()) => self.has_some_denylist = kept.values.contains_key(DENYLIST),
+            Err(problem) => drop(problems.insert(DENYLIST.to_owned(), problem)),
+        }
         let before = core::mem::replace(&mut self.known.kept, Arc::clone(&kept));
         let keys: BTreeSet<&String> = before.values.keys().chain(kept.values.keys()).collect();
         for key in keys.into_iter().filter(|key| before.values.get(*key) != kept.values.get(*key)) {
             info!(key, index = kept.changed, is_set = kept.values.contains_key(key), "cluster_setting_changed");
-        }
-        let (new, path, denylist) = (Arc::clone(&kept), self.known.path.clone(), self.denylist.clone());
-        let is_parsed = self.has_denylist && before.values.get(DENYLIST) == kept.values.get(DENYLIST);
-        let parsed = spawn_blocking(move || {
-            if new != before
-                && let Err(error) = durable_file::replace_toml(&path, &*new)
-            {
-                warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
-            }
-            let text = new.values.get(DENYLIST).map_or("", String::as_str);
-            is_parsed || text.parse().map(|list| denylist.replace_of_cluster(list)).is_ok()
-        });
-        self.has_denylist = parsed.await.unwrap_or(false);
-        if !self.has_denylist {
-            problems.insert(DENYLIST.to_owned(), "has a line that is no rule for this release".to_owned());
         }
         let (shared, unusable) = self.known.own.under(&kept.values);
         problems.extend(unusable);

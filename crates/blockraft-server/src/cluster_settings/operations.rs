@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Cid;
 use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
-use blockraft_member::settings_records::{PART_BYTES, PIN_EXPIRY_PAUSED, VALUE_BYTES_MAX};
+use blockraft_http::Denylist;
+use blockraft_member::settings_records::{PART_BYTES, PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
 use blockraft_member::settings_store::{self, Change, Failure, Found, Store};
 use blockraft_types::LogIndex;
 use thiserror::Error;
@@ -52,7 +53,16 @@ pub async fn deny(client: &Client, rules: &str) -> Result<(), ClusterSettingErro
         list.push('\n');
     }
     list.push_str(rules);
-    write(client, DENYLIST, found, valid(DENYLIST, &list)?).await
+    // The rules are valid alone. If they aren't after another rule, they have a header.
+    let list =
+        valid(DENYLIST, &list).map_err(|error| match format!("/ipfs/bafkqaaa\n{rules}").parse::<Denylist>() {
+            Ok(_) => error,
+            Err(wrong) => ClusterSettingError::Invalid(format!(
+                "line {} of the appended list belongs to a header: remove the header, including its `---`",
+                wrong.line.saturating_sub(1)
+            )),
+        })?;
+    write(client, DENYLIST, found, list).await
 }
 
 /// Like [`set`] for `http_sites`. Returns the hosts of the cluster's previous value that the new value drops.
@@ -162,9 +172,11 @@ fn text(found: &Found, key: &str) -> Result<String, ClusterSettingError> {
 }
 
 fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSettingError> {
-    if VALUE_BYTES_MAX < value.len() {
-        let most = VALUE_BYTES_MAX >> 20;
-        let problem = format!("a cluster holds at most {most} MiB for a setting: keep the rest in the members' files");
+    let bytes_max = if key == DENYLIST { VALUE_BYTES_MAX } else { SHORT_VALUE_BYTES_MAX };
+    if bytes_max < value.len() {
+        let most = bytes_max >> 20;
+        let problem =
+            format!("a cluster holds at most {most} MiB for this setting: keep the rest in the members' files");
         return Err(ClusterSettingError::Invalid(problem));
     }
     checked(key, value).map_err(ClusterSettingError::Invalid)
@@ -176,7 +188,7 @@ async fn read(client: &Client, key: &str) -> Result<Found, ClusterSettingError> 
 
 /// Fails if the key has changed since it was `found`.
 async fn write(client: &Client, key: &str, found: Found, value: &str) -> Result<(), ClusterSettingError> {
-    if key == PIN_EXPIRY_PAUSED && value == "true" {
+    if key == PIN_EXPIRY_PAUSED && value == "true" || SHORT_VALUE_BYTES_MAX < value.len() {
         refuse_old_members(client, &["0.1.", "0.2.", "0.3."]).await?;
     } else if found.record.is_none() {
         refuse_old_members(client, &["0.1.", "0.2."]).await?;
@@ -209,7 +221,11 @@ impl Store for References<'_> {
     }
 
     async fn list(&self, prefix: String) -> Result<Vec<(String, Cid)>, GraphError> {
-        let all = listed(self.0, &prefix, self.1).await?;
+        self.list_others(prefix, &[]).await
+    }
+
+    async fn list_others(&self, prefix: String, unwanted: &[String]) -> Result<Vec<(String, Cid)>, GraphError> {
+        let all = listed_skipping(self.0, &prefix, unwanted, self.1).await?;
         Ok(all.into_iter().map(|listed| (listed.name, listed.current.target)).collect())
     }
 
@@ -227,11 +243,24 @@ pub(super) async fn listed(
     prefix: &str,
     consistency: Consistency,
 ) -> Result<Vec<ListedReference>, GraphError> {
+    listed_skipping(client, prefix, &[], consistency).await
+}
+
+/// Reads at most one page of the names that begin with each of `unwanted`.
+async fn listed_skipping(
+    client: &Client,
+    prefix: &str,
+    unwanted: &[String],
+    consistency: Consistency,
+) -> Result<Vec<ListedReference>, GraphError> {
     let (mut all, mut after) = (Vec::new(), None::<String>);
     loop {
         let page = client.references(prefix, after.as_deref(), u32::MAX, consistency).await?;
         all.extend(page.references);
-        after = page.next;
+        after = page.next.map(|next| match unwanted.iter().find(|start| next.starts_with(*start)) {
+            Some(start) => next.max(format!("{start}{}", char::MAX)),
+            None => next,
+        });
         if after.is_none() || LISTED_MAX <= all.len() {
             return Ok(all);
         }

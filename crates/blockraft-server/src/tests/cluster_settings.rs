@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
-use blockraft_member::settings_records::PARTS;
+use blockraft_member::settings_records::{PARTS, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_node::swarm::Sharing;
 use blockraft_node::{CollectionMode, Consistency};
 use futures::FutureExt;
@@ -183,4 +183,37 @@ async fn a_cluster_without_settings_waits_for_no_lost_leader() {
     assert!(matches!(node.until_settings_hold().now_or_never(), Some(Ok(()))));
     drop(node);
     stop(servers).await;
+}
+
+#[tokio::test]
+async fn a_denylist_over_four_mebibytes_is_appended_to_and_survives_restarts() {
+    let (folder, [(_, first), (_, added)]) = (tempfile::tempdir().unwrap(), ["first", "added"].map(block));
+    let mut server = lone(folder.path()).start().await.unwrap();
+    let client = admin(&server).await;
+    set(&client, DENYLIST, &format!("{first}\n{}\n", "#".repeat(SHORT_VALUE_BYTES_MAX))).await.unwrap();
+    deny(&client, &added).await.unwrap();
+    set(&client, "collect", "off").await.unwrap();
+    assert_eq!([status(&server, &first).await, status(&server, &added).await], [410, 410]);
+    server.shutdown().await.unwrap();
+    server = lone(folder.path()).start().await.unwrap();
+    assert_eq!([status(&server, &first).await, status(&server, &added).await], [410, 410]);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_member_serves_nothing_until_it_can_read_a_denylist() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = lone(folder.path()).start().await.unwrap();
+    let client = admin(&server).await;
+    let (name, target) = (format!("{SETTINGS}{DENYLIST}"), "bafkqaaa".parse().ok());
+    client.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
+    until_status_says(&client, "node 1 can't use the cluster's http_denylist").await;
+    server.node().count(Consistency::Linearizable).await.unwrap();
+    assert!(server.node().until_settings_hold().now_or_never().is_none());
+    set(&client, DENYLIST, "/ipns/a.test\n/ipns/b.test").await.unwrap();
+    assert_eq!([status(&server, "/ipns/a.test").await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
+
+    let refusal = deny(&client, "name: more\n---\n/ipns/c.test").await.unwrap_err().to_string();
+    assert!(refusal.starts_with("line 1 of the appended list"), "{refusal}");
+    server.shutdown().await.unwrap();
 }

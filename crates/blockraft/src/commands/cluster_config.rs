@@ -1,8 +1,10 @@
 //! `blockraft config set`, `unset`, `get` and `ls`.
 
+use std::fmt::Display;
 use std::fs::File;
 use std::io;
 
+use blockraft_catalog::settings_records::SHORT_VALUE_BYTES_MAX;
 use blockraft_client::Client;
 use blockraft_input::text;
 use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX};
@@ -83,6 +85,9 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
             output.warn(format_args!("no longer served: {hosts}. Use --append to add a site and keep the others"));
         }
     } else {
+        if key == DENYLIST && (SHORT_VALUE_BYTES_MAX..=VALUE_BYTES_MAX).contains(&value.len()) {
+            output.remark("storing a long list can take minutes; the previous list applies until then");
+        }
         cluster_settings::set(client, key, &value).await.map_err(failure)?;
     }
     output.line(format_args!("{key}  set"), || json!({ "key": key, "outcome": "set" }))?;
@@ -108,12 +113,19 @@ async fn append(client: &Client, key: &str, value: &str, output: &mut Output) ->
 fn read_list(typed: &str) -> Result<String, Failure> {
     // UTF-16 takes twice the room.
     let bytes_max = 2 * VALUE_BYTES_MAX as u64 + 2;
+    let failed = |source: &dyn Display, error: io::Error| match error.kind() {
+        io::ErrorKind::FileTooLarge => {
+            Failure::usage(format!("a cluster holds a denylist of at most {} MiB", VALUE_BYTES_MAX >> 20))
+                .hint("keep the rest in the members' files")
+        }
+        _ => Failure::failed(format_args!("reading {source}"), &error),
+    };
     if typed == "-" {
-        return text::read(io::stdin(), bytes_max).map_err(|error| Failure::failed("reading standard input", &error));
+        return text::read(io::stdin(), bytes_max).map_err(|error| failed(&"standard input", error));
     }
     let file = path(typed).map_err(Failure::usage)?;
     let read = File::open(&file).and_then(|file| text::read(file, bytes_max));
-    read.map_err(|error| Failure::failed(format_args!("reading {}", file.display()), &error))
+    read.map_err(|error| failed(&file.display(), error))
 }
 
 async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Failure> {
