@@ -1,8 +1,9 @@
 //! Mixed releases: the cluster version, and payloads for commit 868a06d, which knows neither checksums nor shared frames.
 
 use blockraft_blocks::store::Lookup;
-use blockraft_blocks::{Block, BlockStore, HashCode};
-use blockraft_node::{ClusterVersion, WriteError};
+use blockraft_blocks::{Block, BlockStore, Codec, HashCode};
+use blockraft_catalog::Label;
+use blockraft_node::{ClusterVersion, Order, OrderError, WriteError};
 use blockraft_tests::{Cluster, PATIENCE, eventually};
 use blockraft_types::NodeId;
 
@@ -41,6 +42,23 @@ async fn the_cluster_version_waits_for_the_last_member_and_then_rises_by_itself(
     cluster.versions.set(leader, old, None);
     let has_risen = |id| cluster.node(id).cluster_version() == ClusterVersion::NEWEST;
     eventually("the raise", PATIENCE, || cluster.ids().all(has_risen).then_some(())).await;
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_pin_gets_new_metadata_beside_a_member_that_cannot_change_it_in_place() {
+    let (cluster, [leader, ..]) = Cluster::start_mixed(10).await;
+    let pins = cluster.node(leader).pin_set();
+    cluster.node(leader).put(block(1)).await.expect("stored");
+    let order = |keys: u8| {
+        let meta = (0..keys).map(|key| (Label::new(key.to_string()).expect("short"), Label::default()));
+        Order::new(block(1).cid(Codec::RAW), Label::default(), meta.collect(), 1).expect("valid")
+    };
+    assert!(matches!(pins.place(order(8)).await, Err(OrderError::Write(WriteError::MemberTooOld { .. }))));
+    let old = pins.place(order(1)).await.expect("placed");
+    pins.fill(old).await.expect("complete");
+    pins.place_instead(old, order(8)).await.expect_err("the old member can't read 8 keys");
+    assert_ne!(pins.place_instead(old, order(7)).await.expect("replaced"), old);
     cluster.stop().await;
 }
 

@@ -9,4 +9,5 @@ pub mod command;
 pub mod graph_command;
 pub mod names;
 
+pub(crate) mod pin_update;
 pub(crate) mod request_command;

@@ -128,6 +128,7 @@ pub use commands::cluster_version::ClusterVersion;
 pub use commands::command::{Command, Request};
 pub use commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
 pub use commands::names::Names;
+pub use commands::pin_update::PinUpdate;
 pub use commands::request_command::{Authored, NewPin, PinModes, PinNames, PinSelection, RequestCommand};
 pub use copies::pin_records::{PinRecord, PinRecordPage};
 pub use copies::snapshot::{
@@ -154,6 +155,7 @@ pub use outcomes::outcome::{Outcome, Settled};
 pub use owners::change::{OwnerChange, OwnerUpdate, Uploads};
 pub use owners::owner::{InvalidOwner, Owner};
 pub use owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage};
+pub use owners::waste::Waste;
 pub use pins::gradual::StepLimits;
 pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use pins::label::Label;

@@ -12,6 +12,7 @@ pub mod pin_reader;
 mod pin_write;
 pub mod root_reader;
 mod succession;
+mod updating;
 
 pub(crate) mod pin_root;
 pub(crate) mod pin_rules;

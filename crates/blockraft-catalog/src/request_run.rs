@@ -75,6 +75,9 @@ impl RequestRun<'_, '_> {
                 if ClusterVersion::Upkeep <= version && !pins.gradual.knows_upkeep() {
                     Backlog::begin(&mut pins.gradual.store, pins.dag, new_id)?;
                 }
+                if ClusterVersion::Hosting <= version && !pins.gradual.knows_hosting() {
+                    pins.gradual.convert_usage(pins.dag.view())?;
+                }
                 pins.gradual.raise_version(version);
                 pins.dag.raised = pins.dag.raised.max(version);
                 Ok(GraphOutcome::Enabled)
@@ -95,6 +98,7 @@ impl RequestRun<'_, '_> {
             RequestCommand::RemoveOwnPins(selection) => pins.remove(&selection, Whose::Own),
             RequestCommand::Lifetime(command) => pins.obey_lifetime(position, command),
             RequestCommand::SetExpiry(request) => pins.set_expiry(&request),
+            RequestCommand::UpdatePin(update) => pins.update(new_id, &update),
             RequestCommand::ReleasePin(pin) => pins.gradual.release(pins.dag, &pin),
             RequestCommand::Owner(owner, change) => pins.change_owner(position.index, &owner, change),
             RequestCommand::Refund { names, through } => pins.gradual.refund(pins.dag, &names, through),
@@ -123,7 +127,10 @@ impl RequestRun<'_, '_> {
 
     const fn concerns_owners(&self, command: &RequestCommand) -> bool {
         self.pins.gradual.author.is_some()
-            || matches!(command, RequestCommand::Lifetime(_) | RequestCommand::SetExpiry(_))
+            || matches!(
+                command,
+                RequestCommand::Lifetime(_) | RequestCommand::SetExpiry(_) | RequestCommand::UpdatePin(_)
+            )
             || matches!(command, RequestCommand::Owner(..) | RequestCommand::Refund { .. })
     }
 

@@ -36,5 +36,6 @@ mod size;
 mod snapshot;
 #[cfg(seeded_bugs)]
 mod teeth;
+mod updates;
 mod versions;
 mod wide;

@@ -138,8 +138,8 @@ pub use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, Catalog
 pub use blockraft_wire::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_wire::client::{
     ChangeMembersOutcome, Consistency, Cursor, Histogram, KeptVersions, ListedBlock, ListedReference, NodeStatus,
-    OpenImport, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes, UnpinExtents,
-    UnpinNames, UnpinOptions,
+    OpenImport, PinEdit, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes,
+    UnpinExtents, UnpinNames, UnpinOptions,
 };
 pub use blockraft_wire::client::{ListedOwner, OwnRemoval, OwnerUpdate};
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};

@@ -1,8 +1,9 @@
-//! Changes of a pin's expiry, and references that keep their versions pinned.
+//! Changes of a pin in place, and references that keep their versions pinned.
 
 use blockraft_blocks::Cid;
+use blockraft_wire::client::graph::NOTES_MAX;
 use blockraft_wire::client::reference::KeptVersions;
-use blockraft_wire::client::{GraphAnswer, GraphChange, GraphOperation, PinOptions};
+use blockraft_wire::client::{GraphAnswer, GraphChange, GraphOperation, PinEdit, PinOptions};
 
 use crate::client::Client;
 use crate::pin_set::PinSet;
@@ -21,7 +22,30 @@ impl PinSet {
         check(&options.name)?;
         let mut options = options.clone();
         options.meta.clear();
-        match self.client.change(GraphChange::SetExpiry(root.clone(), options, self.terms.clone())).await? {
+        self.change_existing(GraphChange::SetExpiry(root.clone(), options, self.terms.clone())).await
+    }
+
+    /// Changes the expiry, metadata or owner of an existing pin in place. Extent, name and spelling of `options` select
+    /// the pin. Tells whether there is such a pin.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`]. All members must run release 0.4.0.
+    pub async fn edit(&self, root: &Cid, options: &PinOptions, edit: &PinEdit) -> Result<bool, GraphError> {
+        check(&options.name)?;
+        let meta = edit.meta.as_deref().unwrap_or_default();
+        if NOTES_MAX < meta.len() {
+            return Err(GraphError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
+        }
+        let texts = meta.iter().flat_map(|note| [&note.key, &note.value]);
+        texts.chain(&edit.id).chain(edit.owner.iter().flatten()).try_for_each(|text| check(text))?;
+        let (mut options, owner) = (options.clone(), self.terms.owner.clone());
+        options.meta.clear();
+        self.change_existing(GraphChange::EditPin(root.clone(), options, owner, Box::new(edit.clone()))).await
+    }
+
+    async fn change_existing(&self, change: GraphChange) -> Result<bool, GraphError> {
+        match self.client.change(change).await? {
             Answered { answer: GraphAnswer::ExpirySet { existed }, .. } => Ok(existed),
             Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),
             Answered { node, .. } => Err(GraphError::Unexpected { node }),

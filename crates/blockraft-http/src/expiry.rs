@@ -1,21 +1,48 @@
 //! The expiry that a request gives its pins.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
-use blockraft_input::date;
+use blockraft_input::{date, duration};
+use blockraft_node::Order;
+
+/// The expiry from the values of the RPC's [`OPTIONS`].
+pub(crate) fn of_options(at: Option<&str>, within: Option<&str>) -> Result<Option<u64>, String> {
+    let [at_name, in_name] = OPTIONS;
+    match (at, within) {
+        (None, None) => Ok(None),
+        (Some(_), Some(_)) => Err(format!("send either {at_name} or {in_name}")),
+        // A query turns the unescaped `+` of an offset into a space.
+        (Some(text), None) => match text.rsplit_once(' ').filter(|_| date::parse(text).is_err()) {
+            Some((time, offset)) => parse(at_name, &format!("{time}+{offset}")).map(Some),
+            None => parse(at_name, text).map(Some),
+        },
+        (None, Some(text)) => {
+            let span = duration::parse_lifetime(text).map_err(|error| format!("{in_name}: {error}"))?;
+            let time = u64::try_from(now().saturating_add(span).as_millis()).ok();
+            let time = time.filter(|time| !span.is_zero() && *time < YEAR_10000);
+            time.map(Some).ok_or_else(|| format!("{in_name}: the duration must be above 0 and end by the year 9999"))
+        }
+    }
+}
 
 /// Parses a future time into milliseconds since 1970. The error names the option or key `name`.
 pub(crate) fn parse(name: &str, text: &str) -> Result<u64, String> {
     let (seconds, nanoseconds) = date::parse(text).map_err(|error| format!("{name}: {error}"))?;
     let time = u64::try_from(seconds).unwrap_or(0) * 1_000 + u64::from(nanoseconds.div_ceil(1_000_000));
-    if u128::from(time) <= SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() {
+    if u128::from(time) <= now().as_millis() {
         return Err(format!("{name}: the time has passed, by this node's clock; send a later one"));
     }
     Ok(time)
 }
 
-/// The option of the RPC.
-pub(crate) const OPTION: &str = "expire-at";
+fn now() -> Duration {
+    UNIX_EPOCH.elapsed().unwrap_or_default()
+}
+
+/// The options of the RPC.
+pub(crate) const OPTIONS: [&str; 2] = ["expire-at", "expire-in"];
 
 /// The key in the `meta` of an order.
-pub(crate) const META_KEY: &str = "blockraft.expires";
+pub(crate) const META_KEY: &str = Order::EXPIRY_KEY;
+
+const YEAR_10000: u64 = 253_402_300_800_000;

@@ -28,6 +28,24 @@ pub fn parse(text: &str) -> Result<Duration, ParseError> {
     Ok(Duration::new((sum / SECOND).try_into().map_err(|_| TOO_LONG)?, (sum % SECOND) as u32))
 }
 
+/// Parses the time until an expiry, where minutes must not be mistaken for months.
+///
+/// # Errors
+/// As [`parse`], or a smaller unit comes before a larger one, as in `5m7d`.
+pub fn parse_lifetime(text: &str) -> Result<Duration, ParseError> {
+    let units = text.split(|c: char| !c.is_alphabetic());
+    let is_calendar =
+        |unit: &str| matches!(unit.to_ascii_lowercase().trim_end_matches('s'), "mo" | "month" | "y" | "year");
+    if units.clone().any(is_calendar) {
+        return Err(ParseError("months and years vary in length: write days, such as 180d"));
+    }
+    let span = parse(text)?;
+    if !units.filter_map(nanoseconds).is_sorted_by(|first, second| second <= first) {
+        return Err(ParseError("write larger units first, as in 7d5m, where m means minutes"));
+    }
+    Ok(span)
+}
+
 /// Parses a duration for an option that counts in `unit`: with seconds, both `120` and `2m` give 120.
 ///
 /// # Errors

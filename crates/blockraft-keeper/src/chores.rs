@@ -3,7 +3,9 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::{GradualPin, GraphCommand, GraphOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand};
+use blockraft_catalog::{
+    ClusterVersion, GradualPin, GraphCommand, GraphOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand,
+};
 use tracing::info;
 
 use crate::host::{Filled, Host, KeeperError, Rows, read};
@@ -19,7 +21,7 @@ pub(crate) enum Chore {
     Measure,
     MeasureLarge,
     Convert,
-    /// Releases a pin of the mutable folders whose change broke off.
+    /// Releases a pin of the mutable folders, or an interim pin, whose change broke off.
     DropLeftover,
 }
 
@@ -58,6 +60,7 @@ impl Chore {
             Self::Release => pin.phase == PinPhase::Releasing,
             Self::Measure | Self::MeasureLarge => pin.needs_measuring(),
             Self::Convert => pin.needs_converting(),
+            Self::DropLeftover if pin.interim_for().is_some() => true,
             Self::DropLeftover => pin.is_of_folders() && pin.phase != PinPhase::Releasing,
         }
     }
@@ -100,7 +103,10 @@ impl Chore {
                 }
                 convert(&**host, id).await
             }
-            Self::DropLeftover => drop_leftover(&**host, id, &pin, memory).await,
+            Self::DropLeftover => match pin.interim_for() {
+                Some(original) => drop_interim(&**host, id, &pin, original, memory).await,
+                None => drop_leftover(&**host, id, &pin, memory).await,
+            },
         }
     }
 }
@@ -198,6 +204,27 @@ async fn drop_leftover(host: &dyn Host, id: PinId, pin: &GradualPin, memory: &Me
     host.commit(GraphCommand::ReleasePin { pin: id }).await.map(|_| Next::Done)
 }
 
+/// Merges an interim pin into the pin that it was to renew. Without that pin, it may be the only one, and stays.
+async fn drop_interim(
+    host: &dyn Host,
+    id: PinId,
+    interim: &GradualPin,
+    original: PinId,
+    memory: &Memory,
+) -> Result<Next, KeeperError> {
+    let (pin, version) =
+        read(host, move |rows| Ok((rows.gradual_pin(&original)?.value, rows.cluster_version()?.value))).await?;
+    let is_alike = |pin: &GradualPin| (&pin.owner, pin.root, pin.mode) == (&interim.owner, interim.root, interim.mode);
+    let Some(pin) = pin.filter(is_alike) else { return Ok(Next::Done) };
+    if version < ClusterVersion::Hosting
+        || pin.phase != PinPhase::Complete
+        || memory.progress.standstill(host.now()) < LEFTOVER_TIME
+    {
+        return Ok(Next::Stuck(LOOK));
+    }
+    host.commit(GraphCommand::Request(RequestCommand::ReplacePin { old: id, new: original })).await.map(|_| Next::Done)
+}
+
 /// The time between two looks at a pin that waits.
 const LOOK: Duration = Duration::from_secs(1);
 
@@ -207,7 +234,7 @@ const IDLE_TIME: Duration = Duration::from_secs(5);
 /// The time between two attempts on a malformed graph. Each attempt is an entry in the log.
 const UNFIT_REST: Duration = Duration::from_secs(60);
 
-/// The standstill after which a pin of the mutable folders counts as left over.
+/// The standstill after which an interim pin, or a pin of the mutable folders, counts as left over.
 const LEFTOVER_TIME: Duration = Duration::from_secs(10);
 const FILLING_LEFTOVER_TIME: Duration = Duration::from_secs(120);
 

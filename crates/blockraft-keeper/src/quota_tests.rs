@@ -8,8 +8,8 @@ use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_catalog::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS, Stored, cid_of};
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, AnyRequest, Author, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command,
-    GraphCommand, GraphOutcome, Label, Links, MemoryTable, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
-    PinId, PinMode, PinRoot, ReferenceChange, RequestCommand, Table, Target, Uploads, Vertex,
+    GraphCommand, GraphOutcome, Label, Links, MemoryTable, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerUpdate,
+    OwnerUsage, PinId, PinMode, PinRoot, ReferenceChange, RequestCommand, Table, Target, Uploads, Vertex,
 };
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Incarnation, Membership, NodeId, Position, Term,
@@ -166,6 +166,35 @@ fn an_order_waits_for_room_without_entries_and_another_pin_is_abandoned() {
         member.set_quota(1);
         turn();
         assert_eq!([member.usage().pins, member.usage().pinned_bytes], [u64::from(waits); 2]);
+    }
+}
+
+#[test]
+fn an_interim_pin_is_merged_into_its_original_and_stays_without_one() {
+    for has_original in [true, false] {
+        let member = Member::with_quota(9);
+        let add = |pin_name: &str, expires| {
+            let root = PinRoot::any(Vertex { multihash: name(1), codec: Codec::RAW });
+            let notes = Notes::new([(Label::new(ORDER_NOTE).unwrap(), Label::new("1 cid").unwrap())].into()).unwrap();
+            let request = NewPin::new(root, PinMode::Recursive, Label::new(pin_name).unwrap(), notes);
+            let mut author = Author::new(Some(owner()), 0);
+            author.expires = Some(expires);
+            member.apply(RequestCommand::PinLeaf(request).by(author));
+            PinId { opened: member.rows.state().position.index, number: 0 }
+        };
+        let original = add("lease", 10);
+        let interim = add(&format!("replacing {original}"), 20);
+        if !has_original {
+            member.apply(RequestCommand::ReleasePin(original));
+        }
+        member.apply(RequestCommand::RaiseVersion(ClusterVersion::Hosting));
+        let (host, mut memory) = (Arc::clone(&member) as Arc<dyn Host>, Memory::default());
+        for _ in 0..2 {
+            *member.now.lock() += Duration::from_secs(60);
+            Chore::DropLeftover.turn(&host, interim, &mut memory).now_or_never().unwrap().unwrap();
+        }
+        let left = if has_original { original } else { interim };
+        assert_eq!(member.rows.expiring(0..=u64::MAX, 9).unwrap(), [(20, left)]);
     }
 }
 

@@ -159,7 +159,7 @@ pub use blockraft_wire::client::graph::{PinExtent, Sweep};
 pub use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use blockraft_wire::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, StoreHealth};
-pub use blockraft_wire::client::{OpenImport, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
+pub use blockraft_wire::client::{OpenImport, PinEdit, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
 pub use blockraft_wire::client::{PinRow, PinRows, PinSearch};
 pub use cold::admin::BucketError;
 pub use cold::bucket::BucketOpener;

@@ -3,6 +3,7 @@
 pub(crate) mod attempt;
 pub(crate) mod beside_old;
 pub(crate) mod cover;
+pub(crate) mod editing;
 pub mod gradual_pins;
 pub mod graph;
 pub(crate) mod inline_roots;

@@ -155,7 +155,16 @@ fn texts(object: &Object<'_>) -> Vec<String> {
         Object::Expiry(root, name, terms) => {
             let mut texts = pin(root, Some(name));
             texts.extend(terms.owner.as_ref().map(|owner| format!("owner:{owner}")));
-            texts.push(terms.expires.map_or("expires:never".to_owned(), |time| format!("expires:{}", time / 1_000)));
+            texts.push(expiry(terms.expires));
+            texts
+        }
+        Object::Edit(root, name, owner, edit) => {
+            let mut texts = pin(root, Some(name));
+            texts.extend(owner.map(|owner| format!("owner:{owner}")));
+            texts
+                .extend(edit.owner.as_ref().map(|owner| format!("new-owner:{}", owner.as_deref().unwrap_or_default())));
+            texts.extend(edit.expires.map(expiry));
+            texts.extend(edit.meta.as_ref().map(|_| "meta".to_owned()));
             texts
         }
         Object::Rights(owner, update) => {
@@ -189,6 +198,10 @@ fn texts(object: &Object<'_>) -> Vec<String> {
         Object::Scope(AuditScope::AcceptCounts) => vec!["accept-counts".to_owned()],
         Object::Scope(_) => vec!["unknown".to_owned()],
     }
+}
+
+fn expiry(time: Option<u64>) -> String {
+    time.map_or("expires:never".to_owned(), |time| format!("expires:{}", time / 1_000))
 }
 
 const DONE: &str = "done";

@@ -91,6 +91,9 @@ fn needs_administrator(operation: &GraphOperation) -> bool {
 async fn in_session(served: &Served, turn: Turn, change: GraphChange, audit: &RequestRecord) -> Done {
     match change {
         GraphChange::SetExpiry(cid, pin, terms) => lifetimes::set_expiry(served, turn, &cid, &pin, &terms).await,
+        GraphChange::EditPin(cid, pin, owner, edit) => {
+            lifetimes::edit(served, turn, &cid, &pin, owner.as_deref(), &edit).await
+        }
         GraphChange::KeepVersions(name, versions) => lifetimes::keep(served, turn, name, versions).await,
         GraphChange::OpenImport => import_opened(served, served.node.open_import_in(turn).await),
         GraphChange::EndImport(import) => import_found(served, served.node.end_import_in(turn, import).await),

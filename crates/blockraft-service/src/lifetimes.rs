@@ -1,9 +1,9 @@
-//! Requests about the expiry of pins, and about the versions that references keep.
+//! Requests that change pins in place, or the versions that references keep.
 
 use blockraft_blocks::Cid;
 use blockraft_types::Turn;
 use blockraft_wire::client::reference::KeptVersions;
-use blockraft_wire::client::{GraphAnswer, PinOptions, PinTerms};
+use blockraft_wire::client::{GraphAnswer, PinEdit, PinOptions, PinTerms};
 
 use crate::operations::unread;
 use crate::owners::pin_set;
@@ -23,6 +23,22 @@ pub(crate) async fn set_expiry(
     };
     match setting.await {
         Ok(set) => Ok((set.position, GraphAnswer::ExpirySet { existed: set.value })),
+        Err(error) => refused(served, error),
+    }
+}
+
+pub(crate) async fn edit(
+    served: &Served,
+    turn: Turn,
+    root: &Cid,
+    options: &PinOptions,
+    owner: Option<&str>,
+    edit: &PinEdit,
+) -> Done {
+    let editing =
+        async { served.node.edit_pin_in(Some(turn), pin_set(served, owner)?.owner(), root, options, edit).await };
+    match Box::pin(editing).await {
+        Ok(edited) => Ok((edited.position, GraphAnswer::ExpirySet { existed: edited.value })),
         Err(error) => refused(served, error),
     }
 }

@@ -25,6 +25,7 @@ pub(crate) struct Pins {
     /// The pin of the folders' root, which no command releases.
     pub(crate) of_folders: Option<PinId>,
     pub(crate) knows_upkeep: bool,
+    pub(crate) knows_hosting: bool,
     /// For each kept reference, the number to keep and the versions, newest first. No command releases a version.
     pub(crate) kept: BTreeMap<Label, (usize, Vec<PinId>)>,
 }
@@ -38,6 +39,7 @@ impl Pins {
             released: None,
             of_folders: None,
             knows_upkeep: false,
+            knows_hosting: false,
             kept: BTreeMap::new(),
         }
     }
@@ -77,6 +79,10 @@ impl Pins {
 
     pub(crate) fn phase(&self, id: PinId) -> Option<PinPhase> {
         self.all.get(&id).map(|pin| pin.phase)
+    }
+
+    pub(crate) fn request(&mut self, id: PinId) -> Option<&mut PinRequest> {
+        self.all.get_mut(&id).map(|pin| &mut pin.request)
     }
 
     pub(crate) fn terms(&mut self, id: PinId) -> Option<&mut Terms> {

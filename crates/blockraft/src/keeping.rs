@@ -93,6 +93,8 @@ impl Keeping {
             let pinned = Tally::new(output.format()).of_pin(&self.client, root, pins.next()).await;
             if expires.is_some() && matches!(pinned, Some(Ok(PinOutcome::AlreadyPinned))) {
                 output.warn(expiry::only_extended(root));
+            } else if let (Some(time), Some(Ok(_))) = (expires, &pinned) {
+                output.remark(expiry::told(root, time));
             }
             if let Some(Err(error)) = pinned {
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));

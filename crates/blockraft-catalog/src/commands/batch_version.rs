@@ -84,8 +84,11 @@ impl BatchVersion {
         }
     }
 
-    fn of_graph(command: &GraphCommand) -> Self {
+    /// The oldest version that has the command.
+    #[must_use]
+    pub fn of_graph(command: &GraphCommand) -> Self {
         match command {
+            GraphCommand::OpenPin { notes, .. } if notes.needs_hosting() => Self::Hosting,
             GraphCommand::OpenPin { mode: Direct | Recursive, .. }
             | GraphCommand::AdvancePin { .. }
             | GraphCommand::ReleasePin { .. }
@@ -102,6 +105,16 @@ impl BatchVersion {
     #[must_use]
     pub fn of_request(command: &RequestCommand) -> Self {
         match command {
+            RequestCommand::Authored(command) if command.needs_hosting() => Self::Hosting,
+            RequestCommand::AddPrivatePin(NewPin { notes, .. })
+            | RequestCommand::AddPin(NewPin { notes, .. })
+            | RequestCommand::PinLeaf(NewPin { notes, .. })
+            | RequestCommand::SetExpiry(NewPin { notes, .. })
+            | RequestCommand::AbandonPin { notes, .. }
+                if notes.needs_hosting() =>
+            {
+                Self::Hosting
+            }
             RequestCommand::Enable
             | RequestCommand::OpenImport(ImportHolder::Client | ImportHolder::Node)
             | RequestCommand::AbandonPin { .. }
@@ -125,7 +138,9 @@ impl BatchVersion {
             | RequestCommand::RaiseVersion(
                 ClusterVersion::Initial | ClusterVersion::Requests | ClusterVersion::Upkeep,
             ) => Self::Upkeep,
-            RequestCommand::RaiseVersion(ClusterVersion::Hosting) => Self::Hosting,
+            RequestCommand::Owner(_, OwnerChange::Upload { .. } | OwnerChange::Discard { .. })
+            | RequestCommand::RaiseVersion(ClusterVersion::Hosting)
+            | RequestCommand::UpdatePin(_) => Self::Hosting,
             RequestCommand::AddPrivatePin(pin) | RequestCommand::AddPin(pin) | RequestCommand::PinLeaf(pin) => {
                 let NewPin { root, mode: Direct | Recursive, .. } = pin;
                 Self::of_root(root)

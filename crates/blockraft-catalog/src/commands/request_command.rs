@@ -7,6 +7,7 @@ use crate::callers::import_holder::ImportHolder;
 use crate::commands::author::Author;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::names::Names;
+use crate::commands::pin_update::PinUpdate;
 use crate::lifetimes::command::LifetimeCommand;
 use crate::owners::change::OwnerChange;
 use crate::owners::owner::Owner;
@@ -19,7 +20,7 @@ use crate::pins::pin_root::PinRoot;
 use crate::references::folders::FoldersCommit;
 use crate::references::reference::ReferenceChange;
 
-/// A command of release 0.2.0 or later. Those after `RaiseVersion` need [`ClusterVersion::Upkeep`].
+/// A command of release 0.2.0 or later. Those after `RaiseVersion` need at least [`ClusterVersion::Upkeep`].
 ///
 /// Each rule that depends on the state of a pin is decided when the command is applied. With a turn, a repetition has no
 /// effect and gets the outcome of the first execution; a repeated `AddPin` tells the pin as it is now.
@@ -121,6 +122,12 @@ pub enum RequestCommand {
     /// Give the author's pins with this root, mode and name the author's expiry. The outcome is `Done`, `PinAbsent`,
     /// `PinKept`, or `PinIncomplete` for an immediate pin without a complete gradual twin.
     SetExpiry(NewPin),
+    /// Change the expiry, metadata or owner of pins in place, from [`ClusterVersion::Hosting`] on. The pins keep their ids
+    /// and blocks, and wait for missing blocks. Like a new request, the command cancels their pending replacements.
+    ///
+    /// The outcome is `Done`, or nothing changes: `PinAbsent`, `PinKept`, `NotAllowed`, or `PinIncomplete` if there is
+    /// only an immediate pin. A new owner can cause `OwnerAbsent`, `OverQuota`, or `OtherNotes` if it has such a pin.
+    UpdatePin(Box<PinUpdate>),
 }
 
 /// A command about pins or references, with its author.
@@ -177,6 +184,7 @@ carried! {
     Publish { import: ImportId, change: ReferenceChange } { import, change },
     Lifetime(LifetimeCommand) (command),
     SetExpiry(NewPin) (request),
+    UpdatePin(Box<PinUpdate>) (update),
 }
 
 impl RequestCommand {
@@ -191,6 +199,23 @@ impl RequestCommand {
 }
 
 impl Authored {
+    /// Whether the carried command needs [`ClusterVersion::Hosting`].
+    pub(crate) fn needs_hosting(&self) -> bool {
+        match &self.command {
+            Carried::UpdatePin(_) => true,
+            Carried::AddPin(pin) | Carried::PinLeaf(pin) | Carried::SetExpiry(pin) => pin.notes.needs_hosting(),
+            Carried::AbandonPin { notes, .. } => notes.needs_hosting(),
+            Carried::RemovePins(_)
+            | Carried::RemoveOwnPins(_)
+            | Carried::ReleasePin(_)
+            | Carried::ReplacePin { .. }
+            | Carried::FinishReplacement { .. }
+            | Carried::ChangeReference(_)
+            | Carried::Publish { .. }
+            | Carried::Lifetime(_) => false,
+        }
+    }
+
     pub(crate) const fn is_idempotent(&self) -> bool {
         matches!(self.command, Carried::AbandonPin { .. } | Carried::ReleasePin(_) | Carried::FinishReplacement { .. })
     }

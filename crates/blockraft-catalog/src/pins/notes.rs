@@ -20,13 +20,30 @@ pub struct Notes(BTreeMap<Label, Label>);
 pub struct TooManyNotes;
 
 impl Notes {
-    /// Checks the number and the length of the notes.
+    /// Checks the number and the length of the notes. The [`ORDER_NOTE`] doesn't count.
     ///
     /// # Errors
     /// More than [`NOTES_MAX`] notes, or more than [`NOTES_BYTES_MAX`] bytes.
     pub fn new(notes: BTreeMap<Label, Label>) -> Result<Self, TooManyNotes> {
-        let bytes: usize = notes.iter().map(|(key, value)| key.as_str().len() + value.as_str().len()).sum();
-        if NOTES_MAX < notes.len() || NOTES_BYTES_MAX < bytes { Err(TooManyNotes) } else { Ok(Self(notes)) }
+        if fit(notes.iter().filter(|(key, _)| key.as_str() != ORDER_NOTE)) {
+            Ok(Self(notes))
+        } else {
+            Err(TooManyNotes)
+        }
+    }
+
+    /// Whether releases before [`Hosting`](crate::ClusterVersion::Hosting), which count the [`ORDER_NOTE`], reject the notes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needs_hosting(&self) -> bool {
+        !fit(self.0.iter())
+    }
+
+    /// The user's notes of `meta`, with the [`ORDER_NOTE`] of these notes.
+    pub(crate) fn with_meta(&self, meta: &Self) -> Self {
+        let order = self.0.iter().filter(|(key, _)| key.as_str() == ORDER_NOTE);
+        let meta = meta.0.iter().filter(|(key, _)| key.as_str() != ORDER_NOTE);
+        Self(meta.chain(order).map(|(key, value)| (key.clone(), value.clone())).collect())
     }
 
     /// Whether each note of `others` is among these notes.
@@ -57,8 +74,7 @@ impl Notes {
     }
 
     fn pin_in_word(&self, word: usize) -> Option<PinId> {
-        let (opened, number) = self.order_word(word)?.split_once('.')?;
-        Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
+        parse_id(self.order_word(word)?)
     }
 
     /// All notes.
@@ -82,12 +98,25 @@ impl From<Notes> for BTreeMap<Label, Label> {
     }
 }
 
+fn fit<'a>(notes: impl Iterator<Item = (&'a Label, &'a Label)> + Clone) -> bool {
+    let bytes: usize = notes.clone().map(|(key, value)| key.as_str().len() + value.as_str().len()).sum();
+    notes.count() <= NOTES_MAX && bytes <= NOTES_BYTES_MAX
+}
+
+/// Parses a pin id as it is displayed. Public only for the node.
+#[doc(hidden)]
+#[must_use]
+pub fn parse_id(text: &str) -> Option<PinId> {
+    let (opened, number) = text.split_once('.')?;
+    Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
+}
+
 /// The key of the note about an order. Its words are the time in milliseconds, the CID, and the id of a replaced pin if any.
 /// If the order only carries on the replacement of another pin, the id of that pin follows.
 pub const ORDER_NOTE: &str = "blockraft.order";
 
-/// The most notes of a pin.
+/// The most notes of a pin, apart from the [`ORDER_NOTE`].
 pub const NOTES_MAX: usize = 8;
 
-/// The most bytes of all notes of a pin.
+/// The most bytes of these notes.
 pub const NOTES_BYTES_MAX: usize = 1_024;

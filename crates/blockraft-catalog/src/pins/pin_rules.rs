@@ -140,7 +140,11 @@ impl PinRules<'_, '_> {
             return Ok(GraphOutcome::PinAbsent);
         }
         let is_complete = self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.phase == PinPhase::Complete);
-        if is_complete && old != new { self.gradual.release(self.dag, old) } else { Ok(GraphOutcome::PinIncomplete) }
+        if !is_complete || old == new {
+            return Ok(GraphOutcome::PinIncomplete);
+        }
+        self.inherit_from_interim(old, new)?;
+        self.gradual.release(self.dag, old)
     }
 
     pub(crate) fn remove(&mut self, selection: &PinSelection, whose: Whose) -> Result<GraphOutcome, RowError> {

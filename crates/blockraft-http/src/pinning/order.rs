@@ -78,6 +78,7 @@ pub(crate) fn refusal_of(error: OrderError, cid: &Cid) -> Refusal {
                 format!("this pin will be removed once its replacement is complete; to keep the pin, {advice}");
             Refusal::new(StatusCode::CONFLICT, details)
         }
+        OrderError::Pin(PinError::Gone { .. }) => Refusal::new(StatusCode::NOT_FOUND, error.to_string()),
         OrderError::Pin(PinError::OverQuota) => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
         OrderError::Pin(PinError::NotAllowed | PinError::OwnerAbsent) => {
             Refusal::new(StatusCode::FORBIDDEN, error.to_string())

@@ -10,7 +10,7 @@ use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
 use blockraft_node::request_record::RequestRecord;
 use blockraft_node::swarm::Swarm;
-use blockraft_node::{Consistency, Node, PinSet};
+use blockraft_node::{Account, Consistency, Node, PinSet};
 use bytes::Bytes;
 use futures::FutureExt;
 use serde_json::Value;
@@ -40,6 +40,7 @@ pub(crate) struct Call {
     /// For the audit log. Its objects are the arguments.
     pub(crate) record: RequestRecord,
     pub(crate) deadline: Deadline,
+    account: Option<Arc<Account>>,
     late: LateFailure,
     headers: HeaderMap,
     pub(crate) body: Pieces,
@@ -57,6 +58,7 @@ impl Call {
         let body = until_revoked(body, &served.node, &caller);
         let patience = if parts.extensions.get::<Hurried>().is_some() { HURRIED_PATIENCE } else { UPLOAD_PATIENCE };
         Self {
+            account: caller.account(&served.node),
             served,
             query,
             caller,
@@ -106,24 +108,30 @@ impl Call {
     pub(crate) fn paid_access(&self) -> PaidAccess {
         PaidAccess {
             access: self.access().stored(),
-            account: self.caller.account(self.node()),
+            account: self.account.clone(),
             pins: self.caller.pins(self.node()),
         }
     }
 
     /// Likewise, for an upload that ends with pins if `pins` holds.
     pub(crate) fn pinning_access(&self, pins: bool) -> Result<PaidAccess, Failure> {
-        if !pins && self.query.bytes(expiry::OPTION).next().is_some() {
-            return Err(Failure::bad_request("option expire-at needs a pin; ask for one, or leave the option out"));
+        if !pins && let Some(name) = expiry::OPTIONS.iter().find(|name| self.query.bytes(name).next().is_some()) {
+            return Err(Failure::bad_request(format!(
+                "option {name} needs a pin; ask for one, or leave the option out"
+            )));
         }
         Ok(PaidAccess { pins: self.pins()?, ..self.paid_access() })
     }
 
     /// The pins of the caller.
     pub(crate) fn pins(&self) -> Result<PinSet, Failure> {
-        let text = self.query.bytes(expiry::OPTION).next().map(String::from_utf8_lossy);
-        let expires = text.map(|text| expiry::parse(expiry::OPTION, &text)).transpose();
-        Ok(self.caller.pins(self.node()).expiring(expires.map_err(Failure::bad_request)?))
+        Ok(self.caller.pins(self.node()).expiring(self.expiry()?))
+    }
+
+    /// The requested expiry of pins.
+    pub(crate) fn expiry(&self) -> Result<Option<u64>, Failure> {
+        let [at, within] = expiry::OPTIONS.map(|name| self.query.bytes(name).next().map(String::from_utf8_lossy));
+        expiry::of_options(at.as_deref(), within.as_deref()).map_err(Failure::bad_request)
     }
 
     pub(crate) fn cid_text(&self) -> Result<CidText, Failure> {
@@ -153,7 +161,7 @@ impl Call {
         let (late, deadline, record) = (self.late, self.deadline.clone(), self.record);
         let (upload, rest) = (Upload::of(&self.headers, self.body.clone())?, self.body);
         stream(late, Form::Lines, |output| {
-            let command = deadline.bound(command(upload, output));
+            let command = Account::refund_on_failure(self.account, Box::pin(deadline.bound(command(upload, output))));
             async move {
                 let done = command.await;
                 record.end(|| outcome(&done));

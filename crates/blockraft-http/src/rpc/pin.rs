@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, PinRoot, Vertex};
+use blockraft_catalog::{ClusterVersion, Label, ORDER_NOTE, PinRoot, Vertex};
 use blockraft_node::swarm::SHARED_PREFIX;
-use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
+use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions, WriteError};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{Call, json};
 use crate::rpc::cid_text::{CidText, cid_of};
 use crate::rpc::descent::{Descent, Repeats};
@@ -30,10 +31,18 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     let options = pins::options(extent, call.query.text("name"))?;
     let (paths, progress) = (call.query.some_arguments()?, call.query.flag("progress", false)?);
     let adder = PinAdder::of(&call)?;
+    let may_renew = call.expiry()?.is_some() && options.name.is_empty() && extent == PinExtent::Recursive;
     call.stream(Form::Lines, |output| async move {
         let (mut pinned, mut blocks) = (Vec::new(), 0_u64);
+        let mut failures = BatchFailures::of(paths.len());
         for path in paths {
-            let cid = block_at(&access, &path).await?;
+            let Some(cid) = failures.note(&path, block_at(&access, &path).await)? else { continue };
+            let adding = async {
+                if may_renew && Box::pin(renew_unnamed_request(&adder, &set, &cid, &options)).await? {
+                    return Ok(());
+                }
+                adder.add(&cid, &options).await
+            };
             let watch = async {
                 loop {
                     sleep(PROGRESS_PERIOD).await;
@@ -41,21 +50,44 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
                     output.line_if_room(&json!({ "Progress": blocks + held }));
                 }
             };
-            tokio::select! {
-                added = adder.add(&cid, &options) => added?,
+            let added = tokio::select! {
+                added = adding => added,
                 never = watch, if progress => never,
-            }
+            };
+            let Some(()) = failures.note(&path, added)? else { continue };
             if progress {
                 blocks += held_blocks(&set, &cid, &options).await;
             }
             pinned.push(text.text(&cid));
         }
+        failures.finish()?;
         if progress {
             return output.line(&json!({ "Pins": pinned, "Progress": blocks })).await;
         }
         output.line(&json!({ "Pins": pinned })).await
     })
     .await
+}
+
+/// Renews the caller's expiring unnamed request to `/pins`, if there is one. Returns whether no other pin is needed.
+async fn renew_unnamed_request(
+    adder: &PinAdder,
+    set: &PinSet,
+    cid: &Cid,
+    options: &PinOptions,
+) -> Result<bool, Failure> {
+    let own = own_pins(set, cid).await?;
+    if !own.iter().any(|pin| pin.name.as_str() == ORDER_NOTE && pin.expires.is_some()) {
+        return Ok(false);
+    }
+    adder.add(cid, &options.clone().named(ORDER_NOTE)).await?;
+    // Without an owner, the request may be that of another user, who can delete it.
+    Ok(set.owner().is_some() && !own.iter().any(|pin| pin.name.as_str().is_empty()))
+}
+
+/// The pins of `cid` that have the caller's owner, or none like the caller.
+async fn own_pins(set: &PinSet, cid: &Cid) -> Result<Vec<PinInfo>, Failure> {
+    Ok(set.of(cid).await?.into_iter().filter(|pin| pin.owner.as_ref() == set.owner()).collect())
 }
 
 /// The number of blocks that a pin holds so far; 0 if unknown.
@@ -80,10 +112,16 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     let (options, mut seen) = (UnpinOptions::new(extents).exact_cid(), BTreeSet::new());
     for cid in &roots {
         let is_repeated = !seen.insert(PinRoot::for_cid(cid).vertex());
-        match set.remove_audited(None, PinRoot::for_cid(cid), &options, &call.record).await.map(|answer| answer.value) {
+        let removed = match call.node().require_version(ClusterVersion::Upkeep).await {
+            Ok(()) => set.remove_own_in(None, PinRoot::for_cid(cid), &options).await.map(|answer| answer.value.widest),
+            // There are no owners yet.
+            Err(WriteError::MemberTooOld { .. }) => set.remove(cid, &options).await.map(|answer| answer.value),
+            Err(error) => Err(error.into()),
+        };
+        match removed {
             Ok(Some(_)) => {}
             Ok(None) | Err(PinError::Kept) if is_repeated => {}
-            Ok(None) => return Err(not_pinned()),
+            Ok(None) => return Err(not_pinned(&set, cid).await),
             Err(PinError::PinnedRecursively) => return Err(pinned_recursively(cid)),
             Err(error) => return Err(error.into()),
         }
@@ -94,7 +132,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
 
 /// Fails if the catalog would now refuse to unpin `cid`.
 async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExtents) -> Result<(), Failure> {
-    let (pins, mut widest) = (set.of(cid).await?, None);
+    let (pins, mut widest) = (own_pins(set, cid).await?, None);
     for pin in &pins {
         if let Some(name) = pin.name.kept_reference().and_then(|name| Label::new(name).ok())
             && let Some(retention) = node.retention(name).await?.value
@@ -105,15 +143,22 @@ async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExt
         widest = widest.max(Some(pin.extent));
     }
     match widest {
-        None if pins.is_empty() => Err(not_pinned()),
+        None if pins.is_empty() => Err(not_pinned(set, cid).await),
         None => Err(PinError::Kept.into()),
         Some(PinExtent::Recursive) if extents == UnpinExtents::DirectUnlessRecursive => Err(pinned_recursively(cid)),
         Some(_) => Ok(()),
     }
 }
 
-/// IPFS Cluster and other programs compare the whole text.
-fn not_pinned() -> Failure {
+async fn not_pinned(set: &PinSet, cid: &Cid) -> Failure {
+    if set.owner().is_none()
+        && let Some(owner) = set.of(cid).await.unwrap_or_default().into_iter().find_map(|pin| pin.owner)
+    {
+        return Failure::new(format!(
+            "only owners have pinned {cid}, such as {owner}; `blockraft pin rm --owner` removes an owner's pins"
+        ));
+    }
+    // IPFS Cluster and other programs compare the whole text.
     Failure::new("not pinned or pinned indirectly")
 }
 
@@ -126,13 +171,15 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
     let (paths, unpins) = (call.query.some_arguments()?, call.query.flag("unpin", true)?);
     let [old, new] = paths.as_slice() else { return Err(Failure::bad_request("an old and a new root are required")) };
     let (old, new) = (block_at(&access, old).await?, block_at(&access, new).await?);
-    let mut before = set.of(&old).await?;
-    before.retain(|pin| pin.owner.as_ref() == set.owner() && pin.name.kept_reference().is_none());
+    let mut before = own_pins(&set, &old).await?;
+    before.retain(|pin| pin.name.kept_reference().is_none());
     if !before.iter().any(PinInfo::keeps_graph) {
         return Err(Failure::new("'from' cid was not recursively pinned already"));
     }
     before.retain(|pin| pin.extent == PinExtent::Recursive);
-    for pin in &before {
+    let asked = call.expiry()?;
+    for pin in &mut before {
+        pin.expires = asked.or(pin.expires);
         let options = pins::options(PinExtent::Recursive, Some(pin.name.as_str()))?;
         PinAdder::of(&call)?.expiring(pin.expires).add(&new, &options).await?;
     }

@@ -222,21 +222,20 @@ async fn a_replacement_has_a_new_id_and_the_old_pin_goes() {
     let site = Site::new().await;
     let (old, new) =
         (site.add(b"the old file, with many bytes").await.cid, site.add(b"the new file, with many bytes").await.cid);
-    let mut known = order(&site, json!({ "cid": old.to_string(), "name": "site" })).await;
-    for pin in [
-        json!({ "cid": new.to_string(), "name": "site", "meta": {} }),
-        // The same root and name, with other metadata.
-        json!({ "cid": new.to_string(), "name": "site", "meta": { "version": "2" } }),
-    ] {
-        let id = known["requestid"].as_str().unwrap().to_owned();
-        let replaced = read(&send(&site, "POST", &format!("/pins/{id}"), &pin).await, 202);
-        assert_eq!((&replaced["status"], &replaced["pin"]), (&json!("pinned"), &pin));
-        assert_ne!(replaced["requestid"], known["requestid"]);
-        // The old pin goes once the new one is complete.
-        outlast(&site, "GET", &format!("/pins/{id}"), &Value::Null, 200).await;
-        assert_eq!(get(&site, "/pins").await["results"], json!([replaced]));
-        known = replaced;
-    }
+    let known = order(&site, json!({ "cid": old.to_string(), "name": "site" })).await;
+    let mut pin = json!({ "cid": new.to_string(), "name": "site", "meta": {} });
+    let mut replaced = read(&send(&site, "POST", &address_of(&known), &pin).await, 202);
+    assert_eq!((&replaced["status"], &replaced["pin"]), (&json!("pinned"), &pin));
+    assert_ne!(replaced["requestid"], known["requestid"]);
+    // The old pin goes once the new one is complete.
+    outlast(&site, "GET", &address_of(&known), &Value::Null, 200).await;
+    assert_eq!(get(&site, "/pins").await["results"], json!([replaced]));
+
+    // With the same root and name, only the metadata changes.
+    pin["meta"] = (0..8).map(|key| (key.to_string(), "x".repeat(127))).collect();
+    replaced["pin"] = pin.clone();
+    assert_eq!(read(&send(&site, "POST", &address_of(&replaced), &pin).await, 202), replaced);
+    assert_eq!(get(&site, "/pins").await["results"], json!([replaced]));
     let absent = send(&site, "POST", "/pins/99999.0", &json!({ "cid": new.to_string() })).await;
     assert_eq!(read(&absent, 404)["error"]["reason"], "NOT_FOUND");
 }
@@ -297,13 +296,13 @@ async fn bad_requests_say_what_is_wrong() {
         assert!(refused["error"]["details"].as_str().unwrap().contains(reason), "{target}: {refused}");
     }
     let cid = site.add_block(Codec::RAW, "x").await.to_string();
-    let many: serde_json::Map<String, Value> = (0..8).map(|key| (key.to_string(), json!("x"))).collect();
+    let many: serde_json::Map<String, Value> = (0..9).map(|key| (key.to_string(), json!("x"))).collect();
     for (body, reason) in [
         (json!({}), "missing field `cid`"),
         (json!({ "cid": "x" }), "not a valid CID"),
         (json!({ "cid": cid, "name": "x".repeat(256) }), "at most 255 bytes"),
         (json!({ "cid": cid, "meta": { "x": "y".repeat(256) } }), "at most 255 bytes"),
-        (json!({ "cid": cid, "meta": many }), "at most 7 keys"),
+        (json!({ "cid": cid, "meta": many }), "at most 8 keys"),
         (json!({ "cid": cid, "meta": { "blockraft.order": "x" } }), "taken"),
         (json!({ "cid": cid, "name": "x".repeat(70_000) }), "at most 65536 bytes"),
     ] {

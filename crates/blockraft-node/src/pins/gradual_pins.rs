@@ -6,9 +6,10 @@
 use core::time::Duration;
 
 use blockraft_blocks::Multihash;
+use blockraft_catalog::batch_version::BatchVersion;
 use blockraft_catalog::{
-    GradualPin, GraphCommand, GraphOutcome, Hold, Label, Lack, ListedPin, Missing, Notes, PinCursor, PinId, PinMode,
-    PinPage, Vertex,
+    ClusterVersion, GradualPin, GraphCommand, GraphOutcome, Hold, Label, Lack, ListedPin, Missing, Notes, PinCursor,
+    PinId, PinMode, PinPage, Vertex,
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -80,6 +81,9 @@ impl Node {
     pub(crate) async fn graph_command(&self, command: GraphCommand) -> Result<(GraphOutcome, Position), WriteError> {
         if let Some(node) = self.shared.releases.without_gradual_pins() {
             return Err(WriteError::MemberTooOld { node });
+        }
+        if BatchVersion::of_graph(&command) == BatchVersion::Hosting {
+            Box::pin(self.require_version(ClusterVersion::Hosting)).await?;
         }
         let done = self.shared.writer.run(command).await?;
         let position = done.settled.position;

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    ClusterVersion, GraphOutcome, Label, LifetimeCommand, PinRoot, ReferenceChange, RequestCommand, Retention, Target,
+    ClusterVersion, GraphOutcome, Label, LifetimeCommand, ReferenceChange, RequestCommand, Retention, Target,
     VERSIONS_MAX,
 };
 use blockraft_member::consistency::Consistency;
@@ -16,7 +16,6 @@ use crate::answer::Answer;
 use crate::node::Node;
 use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
-use crate::pins::options::new_pin;
 use crate::pins::pin_set::PinSet;
 use crate::pins::wall_clock::milliseconds;
 use crate::read::read_error::ReadError;
@@ -33,7 +32,7 @@ impl PinSet {
         root: &Cid,
         options: &PinOptions,
     ) -> Result<Answer<bool>, PinError> {
-        let command = RequestCommand::SetExpiry(new_pin(PinRoot::for_cid(root), options)?);
+        let command = RequestCommand::SetExpiry(self.existing(root, options, None).await?);
         self.node.require_version(ClusterVersion::Upkeep).await?;
         match self.request(turn, command).await? {
             (GraphOutcome::Done, position) => Ok(Answer { value: true, position }),

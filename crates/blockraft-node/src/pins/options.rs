@@ -10,17 +10,21 @@ use blockraft_wire::client::{PinOptions, UnpinExtents, UnpinNames, UnpinOptions}
 use crate::pins::graph::PinError;
 
 pub(crate) fn new_pin(root: PinRoot, options: &PinOptions) -> Result<NewPin, PinError> {
+    let notes = notes_of(&options.meta)?;
+    let mut request = NewPin::new(root, mode_of(options.extent), label(&options.name)?, notes);
+    (request.is_exact, request.is_exclusive) = (options.is_exact, options.is_exclusive);
+    Ok(request)
+}
+
+pub(crate) fn notes_of(meta: &[Note]) -> Result<Notes, PinError> {
     let mut notes = BTreeMap::new();
-    for Note { key, value } in &options.meta {
+    for Note { key, value } in meta {
         if key == ORDER_NOTE {
             return Err(invalid(format_args!("the key {ORDER_NOTE} is taken; use another")));
         }
         notes.insert(label(key)?, label(value)?);
     }
-    let notes = Notes::new(notes).map_err(invalid)?;
-    let mut request = NewPin::new(root, mode_of(options.extent), label(&options.name)?, notes);
-    (request.is_exact, request.is_exclusive) = (options.is_exact, options.is_exclusive);
-    Ok(request)
+    Notes::new(notes).map_err(invalid)
 }
 
 pub(crate) fn selection(root: PinRoot, options: &UnpinOptions) -> Result<PinSelection, PinError> {
@@ -61,7 +65,7 @@ fn label(text: &str) -> Result<Label, PinError> {
     Label::new(text).map_err(invalid)
 }
 
-fn invalid(reason: impl Display) -> PinError {
+pub(crate) fn invalid(reason: impl Display) -> PinError {
     PinError::Options { reason: reason.to_string() }
 }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
 use blockraft_catalog::{FOLDERS_PIN, Label, Notes, ORDER_NOTE, PinId, PinRoot};
 use blockraft_member::write_error::WriteError;
@@ -38,8 +37,8 @@ pub enum OrderError {
     /// The metadata has the key [`ORDER_NOTE`].
     #[error("the key {ORDER_NOTE} of `meta` is taken; use another")]
     KeyTaken,
-    /// The metadata leaves no room for the note about the order.
-    #[error("`meta` has at most {} keys, and {} bytes in all", NOTES_MAX - 1, NOTES_BYTES_MAX - OWN_BYTES_MAX)]
+    /// The metadata is too large.
+    #[error("`meta` has at most {NOTES_MAX} keys, and {NOTES_BYTES_MAX} bytes in all")]
     TooMuchMeta,
     /// This pin has the root and the name, and other metadata.
     #[error("pin {0} has this root and name with other metadata: replace that pin, or choose another name")]
@@ -62,6 +61,10 @@ pub enum OrderError {
 }
 
 impl Order {
+    /// The metadata key in which clients of a pinning service state the expiry. Public only for the front ends.
+    #[doc(hidden)]
+    pub const EXPIRY_KEY: &str = "blockraft.expires";
+
     /// An order from the time `milliseconds` since 1970. The name may be empty.
     ///
     /// # Errors
@@ -75,7 +78,7 @@ impl Order {
         }
         let order = Self { cid, name, meta, milliseconds, fetch: None, heir_of: None };
         // Any order has room for the id of a replaced pin.
-        order.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))?;
+        order.longest_notes()?;
         Ok(order)
     }
 
@@ -91,6 +94,16 @@ impl Order {
 
     pub(crate) fn has_meta_of(&self, pin: &PinInfo) -> bool {
         pin.meta().eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())))
+    }
+
+    /// Whether the order asks for this pin's metadata again, perhaps with another expiry.
+    pub(crate) fn repeats(&self, pin: &PinInfo) -> bool {
+        let counts = |(key, _): &(&str, &str)| *key != Self::EXPIRY_KEY;
+        pin.meta().filter(counts).eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())).filter(counts))
+    }
+
+    pub(crate) fn longest_notes(&self) -> Result<Notes, OrderError> {
+        self.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))
     }
 
     pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, OrderError> {
@@ -141,6 +154,3 @@ pub(crate) fn label(text: &str) -> Result<Label, OrderError> {
 
 /// The name in the catalog for orders without a name.
 pub(crate) const NAMELESS: &str = "blockraft.order";
-
-/// The most bytes of the note about an order.
-const OWN_BYTES_MAX: usize = ORDER_NOTE.len() + LABEL_BYTES_MAX;

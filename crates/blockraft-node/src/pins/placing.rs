@@ -93,7 +93,7 @@ impl PinSet {
             // An order that reaches the catalog cancels the claims on its pin, so a refusal comes before.
             let mut alike =
                 known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&order.cid)));
-            if !alike.clone().any(|pin| order.has_meta_of(pin))
+            if !alike.clone().any(|pin| order.repeats(pin))
                 && let Some(pin) = alike.find_map(PinInfo::order_id)
             {
                 return Err(OrderError::OtherMeta(pin));
@@ -107,7 +107,7 @@ impl PinSet {
             // A collection may have taken the stand-in of an identity CID before the pin was open.
             self.prepare_root(&order.cid).await?;
             if opened.existed {
-                if self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.has_meta_of(&pin)) {
+                if self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.repeats(&pin)) {
                     return Err(OrderError::OtherMeta(opened.pin));
                 }
                 if !cancels_claims && let Some(successor) = self.successor_of(opened.pin, replaces).await? {

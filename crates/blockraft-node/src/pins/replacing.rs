@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{PinId, PinRoot};
+use blockraft_catalog::{ClusterVersion, GraphOutcome, PinId, PinMode, PinRoot, PinUpdate, RequestCommand};
 use blockraft_keeper::finish_replacement;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use crate::gc::scoped_import::ScopedImport;
+use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
 use crate::pins::keeper::KeeperHost;
 use crate::pins::order::{Order, OrderError, label};
@@ -25,13 +26,26 @@ impl PinSet {
     /// The work goes on after the call, and the leader finishes it. If the new pin existed before and lacks blocks, repeat
     /// the call once they are there. The new pin has the owner of the old pin.
     ///
+    /// An order with the root and name of `old` changes its metadata and expiry in place, and returns `old`, once all
+    /// members run release 0.4.0.
+    ///
     /// # Errors
     /// See [`OrderError`].
     pub async fn place_instead(&self, old: PinId, order: Order) -> Result<PinId, OrderError> {
-        let owner = self.get(old, Consistency::Linearizable).await?.ok_or(PinError::Gone { pin: old })?.owner;
-        let (pins, (tell, told)) = (Self { owner, ..self.clone() }, oneshot::channel());
+        let pin = self.get(old, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
+        let pin = pin.ok_or(PinError::Gone { pin: old })?;
+        let (pins, (tell, told)) = (Self { owner: pin.owner.clone(), ..self.clone() }, oneshot::channel());
+        let is_update = is_same_pin(&order, &pin)
+            && !(order.has_meta_of(&pin) && pin.expires == self.expires)
+            && match self.node.require_version(ClusterVersion::Hosting).await {
+                Err(WriteError::MemberTooOld { .. }) if !order.longest_notes()?.needs_hosting() => false,
+                raised => raised.map(|()| true)?,
+            };
         tokio::spawn(async move {
-            let begun = match pins.begin_replacement(old, &order).await {
+            if is_update {
+                return drop(tell.send(Box::pin(pins.update(old, pin, &order)).await));
+            }
+            let begun = match pins.begin_replacement(old, pin, &order).await {
                 Ok(begun) => begun,
                 Err(error) => return drop(tell.send(Err(error))),
             };
@@ -52,16 +66,28 @@ impl PinSet {
         }
     }
 
-    fn begin_replacement<'a>(&'a self, id: PinId, order: &'a Order) -> BoxFuture<'a, Result<Begun, OrderError>> {
+    async fn update(&self, id: PinId, pin: PinInfo, order: &Order) -> Result<PinId, OrderError> {
+        let mut update = PinUpdate::new(pin.owner, pin.root, PinMode::Recursive, pin.name);
+        (update.id, update.expires, update.meta) = (Some(id), Some(self.expires), Some(order.notes(None)?));
+        match self.request(None, RequestCommand::UpdatePin(Box::new(update))).await?.0 {
+            GraphOutcome::Done => self.fetch_missing(order, id).await.map(|_| id),
+            GraphOutcome::PinAbsent => Err(PinError::Gone { pin: id }.into()),
+            outcome => Err(refusal(outcome).into()),
+        }
+    }
+
+    fn begin_replacement<'a>(
+        &'a self,
+        id: PinId,
+        old: PinInfo,
+        order: &'a Order,
+    ) -> BoxFuture<'a, Result<Begun, OrderError>> {
         Box::pin(async move {
-            let old = self.get(id, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
-            let old = old.ok_or(PinError::Gone { pin: id })?;
             let import = ScopedImport::open(self.node.clone()).await.map_err(PinError::from)?;
             let heir = order.inheriting(id);
             let (mut order, mut replaces, mut interim) = (order, Some(id), None);
-            // The catalog knows a pin by root and name, so another pin holds the blocks while the old one goes.
-            let is_same = old.root.matches(&PinRoot::for_cid(&order.cid)) && old.ordered_name() == order.name.as_str();
-            if is_same && !order.has_meta_of(&old) {
+            // A member of 0.3.0 can't change a pin in place, so another pin holds the blocks while the old one goes.
+            if is_same_pin(order, &old) && !order.has_meta_of(&old) {
                 self.settle(&old).await;
                 // The new pins inherit the claim of the old pin, unless that claim was cancelled.
                 let claimed = match old.notes.replaced_pin() {
@@ -145,6 +171,10 @@ impl PinSet {
     async fn replaced(&self, old: PinId, new: PinId) -> Result<Vec<PinId>, ReadError> {
         self.node.shared.reader.read_aside(move |rows| rows.replaced_pins(old, new)).await
     }
+}
+
+fn is_same_pin(order: &Order, old: &PinInfo) -> bool {
+    old.root.matches(&PinRoot::for_cid(&order.cid)) && old.ordered_name() == order.name.as_str()
 }
 
 /// A replacement whose new pin is open.

@@ -26,18 +26,22 @@ impl Node {
     /// [unknown](WriteError::Unknown) only if no leader answers within the time of a request.
     pub async fn put_many_once(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
         let (node, count) = (self.clone(), blocks.len());
-        let written = driven(async move { node.put_in_own_session(blocks).await }).await;
+        let written = driven(async move { node.put_in_own_session(&node.shared.put_session, blocks).await }).await;
         written.unwrap_or_else(|error| vec![Err(error); count])
     }
 
-    async fn put_in_own_session(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+    pub(crate) async fn put_in_own_session(
+        &self,
+        own: &OwnSession,
+        blocks: Vec<Block>,
+    ) -> Vec<Result<Written, WriteError>> {
         let mut results = vec![Err(WriteError::SessionExpired); blocks.len()];
         for (blocks, results) in blocks.chunks(TURNS_MAX).zip(results.chunks_mut(TURNS_MAX)) {
             let is_due = |result: &Result<Written, WriteError>| *result == Err(WriteError::SessionExpired);
             while results.iter().any(is_due) {
                 let due = blocks.iter().cloned().zip(&mut *results).filter(|(_, result)| is_due(result));
                 let (blocks, places): (Vec<Block>, Vec<_>) = due.unzip();
-                let written = match self.own_session(&self.shared.put_session).await {
+                let written = match self.own_session(own).await {
                     Ok(register) => {
                         let begun = register.begin(blocks.len()).await;
                         let written = self.put_many_in(begun.turn(), blocks).await;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_catalog::{
-    GraphOutcome, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinNames, PinPhase, PinRoot,
+    GraphOutcome, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinNames, PinPhase, PinRoot, PinUpdate,
 };
 use blockraft_types::Position;
 
@@ -55,6 +55,38 @@ impl Oracle {
             }
         }
         if pins.is_empty() { GraphOutcome::PinAbsent } else { GraphOutcome::Done }
+    }
+
+    /// Simulated updates name an id and keep the metadata, and a new owner has no quota.
+    pub(super) fn update_pin(&mut self, place: PinId, update: &PinUpdate) -> GraphOutcome {
+        let author = &self.tenancy.author.owner;
+        if author.is_some() && (*author != update.owner || update.new_owner.is_some()) {
+            return GraphOutcome::NotAllowed;
+        }
+        let mut alike = Vec::from_iter(self.pins().visible_to(None).map(|(id, pin)| (id, pin.request.clone())));
+        alike.retain(|(_, pin)| pin.root.matches(&update.root) && pin.mode == update.mode && pin.name == update.name);
+        let Some(&(id, _)) = alike.iter().find(|(id, pin)| Some(*id) == update.id && pin.owner == update.owner) else {
+            return GraphOutcome::PinAbsent;
+        };
+        if update.name == Label::folders_pin() || update.name.kept_reference().is_some() {
+            return GraphOutcome::PinKept;
+        }
+        if let Some(owner) = update.new_owner.clone().filter(|owner| *owner != update.owner) {
+            if alike.iter().any(|(_, pin)| pin.owner == owner) {
+                return GraphOutcome::OtherNotes;
+            }
+            if owner.as_ref().is_some_and(|owner| !self.accounts().rights.contains_key(owner)) {
+                return GraphOutcome::OwnerAbsent;
+            }
+            if let Some(request) = self.dag.gradual.request(id) {
+                request.owner = owner;
+            }
+        }
+        if let Some(terms) = self.dag.gradual.terms(id) {
+            terms.expires = update.expires.unwrap_or(terms.expires);
+            (terms.requested, terms.heir, terms.is_given_up, terms.waits) = (Some(place), None, false, true);
+        }
+        GraphOutcome::Done
     }
 
     /// Looks at every kept reference after every command, where a catalog notes which one is due.

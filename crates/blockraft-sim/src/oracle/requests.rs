@@ -69,6 +69,7 @@ impl Oracle {
             RequestCommand::Refund { names, through } => self.refund(names, *through),
             RequestCommand::Lifetime(command) => self.obey_lifetime(position, command),
             RequestCommand::SetExpiry(request) => self.set_expiry(request),
+            RequestCommand::UpdatePin(update) => self.update_pin(PinId { opened: position.index, number }, update),
             RequestCommand::ReleasePin(pin) => self.rules().remove_gradual(*pin),
             RequestCommand::RemoveOwnPins(selection) => self.rules().remove(selection, Reach::Own),
             RequestCommand::Enable => GraphOutcome::Enabled,
@@ -99,11 +100,12 @@ impl Oracle {
                 Some(PinPhase::Complete) => GraphOutcome::PinComplete,
                 Some(PinPhase::Filling | PinPhase::Releasing) => GraphOutcome::PinIncomplete,
             },
-            RequestCommand::RaiseVersion(ClusterVersion::Upkeep) => {
+            RequestCommand::RaiseVersion(ClusterVersion::Hosting) => {
                 if !self.pins().knows_upkeep && self.pins().is_used() {
                     self.marks.push(Mark::RaisedAmidPins);
                 }
                 self.dag.gradual.knows_upkeep = true;
+                self.dag.gradual.knows_hosting = true;
                 GraphOutcome::Enabled
             }
             RequestCommand::Publish { import, change } => {
@@ -123,7 +125,13 @@ impl Oracle {
     fn recall(&mut self, turn: Option<&Turn>, command: &RequestCommand, first: Settled) -> GraphOutcome {
         let code = first.outcome;
         if code == Outcome::Nothing
-            && matches!(command, RequestCommand::Owner(..) | RequestCommand::Lifetime(_) | RequestCommand::SetExpiry(_))
+            && matches!(
+                command,
+                RequestCommand::Owner(..)
+                    | RequestCommand::Lifetime(_)
+                    | RequestCommand::SetExpiry(_)
+                    | RequestCommand::UpdatePin(_)
+            )
         {
             return GraphOutcome::Done;
         }

@@ -140,7 +140,7 @@ impl KeeperHost {
 
     pub(crate) async fn raise_version(self) {
         while !self.knows_upkeep() {
-            drop(self.commit(GraphCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::Upkeep))).await);
+            drop(self.commit(GraphCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::Hosting))).await);
             self.sleep(Duration::from_secs(1)).await;
         }
     }

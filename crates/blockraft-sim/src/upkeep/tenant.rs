@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{
     Author, GraphCommand, Label, LifetimeCommand, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, PinMode, PinModes,
-    PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, RequestCommand, Target, Vertex,
+    PinNames, PinPhase, PinRoot, PinSelection, PinUpdate, ReferenceChange, RequestCommand, Target, Vertex,
 };
 use blockraft_keeper::{ClockHost, Host, Replica};
 use futures::future::join_all;
@@ -61,6 +61,13 @@ async fn act(host: &KeeperHost) -> Option<()> {
             Some(old) => RequestCommand::FinishReplacement { old, new: *new },
             None => RequestCommand::ReplacePin { old: pick()?.0, new: *new },
         },
+        (5, Some((id, pin))) if pin.owner.is_some() && id.opened.0.is_multiple_of(2) => {
+            let mut update = PinUpdate::new(pin.owner.clone(), pin.spelled_root(), pin.mode, pin.name.clone());
+            (update.id, update.expires) = (Some(*id), host.author.as_ref().map(|author| author.expires));
+            let is_transfer = pin.phase == PinPhase::Complete && id.opened.0.is_multiple_of(4);
+            update.new_owner = is_transfer.then(|| Owner::new(WITHOUT_QUOTA).ok());
+            RequestCommand::UpdatePin(Box::new(update))
+        }
         (5, Some((_, pin))) => {
             RequestCommand::SetExpiry(NewPin::new(pin.spelled_root(), pin.mode, pin.name.clone(), Notes::default()))
         }

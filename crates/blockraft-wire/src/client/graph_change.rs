@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::cid_bytes;
 use crate::client::owner::{OwnerUpdate, PinTerms};
+use crate::client::pin_edit::PinEdit;
 use crate::client::pin_options::{PinOptions, UnpinOptions};
 use crate::client::reference::ReferenceChange;
 
@@ -39,4 +40,6 @@ pub enum GraphChange {
     SetExpiry(#[serde(with = "cid_bytes")] Cid, PinOptions, PinTerms),
     /// Set how many versions the reference with this name keeps.
     KeepVersions(String, u8),
+    /// Change a pin of this owner, or a pin without an owner, in place. The answer is that of [`SetExpiry`](Self::SetExpiry).
+    EditPin(#[serde(with = "cid_bytes")] Cid, PinOptions, Option<String>, Box<PinEdit>),
 }

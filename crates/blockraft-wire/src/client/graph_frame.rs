@@ -71,6 +71,10 @@ impl GraphRequest {
                 | GraphChange::RemoveOwner(name) => name.len(),
                 GraphChange::RemovePinsOf(..) => 0,
                 GraphChange::SetExpiry(_, options, _) => options.name.len(),
+                GraphChange::EditPin(_, options, _, edit) => {
+                    check_notes(edit.meta.as_deref().unwrap_or_default())?;
+                    options.name.len()
+                }
                 GraphChange::KeepVersions(name, _) => name.len(),
                 GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => change.name.len(),
                 GraphChange::OpenImport | GraphChange::EndImport(_) | GraphChange::RemovePins(..) => 0,

@@ -6,13 +6,13 @@ mod long;
 pub(crate) mod outcome;
 mod renewal;
 mod root_list;
-
-use std::time::{Duration, UNIX_EPOCH};
+mod values;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::Owner;
 use blockraft_client::{
-    Client, CoveringPin, GraphError, NamedPin, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents, UnpinOptions,
+    Client, CoveringPin, GraphError, NamedPin, PinEdit, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents,
+    UnpinOptions,
 };
 use blockraft_files::{Keeping, resolve};
 use blockraft_graph::path::ContentPath;
@@ -34,7 +34,6 @@ use crate::interrupt::{await_imports_of, interruptible};
 use crate::output::{Format, Output};
 use crate::reach::Reach;
 use crate::removals::{Removals, is_same_root};
-use crate::span;
 use crate::tally::Tally;
 use crate::typed;
 use crate::versions::remark_on_keeper;
@@ -55,6 +54,13 @@ pub(crate) enum PinCommand {
     },
     /// List all pins, or the pins that cover certain blocks
     Ls(PinLsArguments),
+    /// Change the owner or the metadata of pins in place
+    Edit {
+        #[command(flatten)]
+        values: values::NewValues,
+        #[command(flatten)]
+        pins: PinArguments,
+    },
     /// Change when pins expire
     Expire {
         /// A duration such as 30d, a date such as 2040-01-31T12:00:00Z, or never
@@ -71,7 +77,7 @@ pub(crate) enum PinCommand {
 #[derive(Debug, Args)]
 pub(crate) struct PinAddArguments {
     /// Metadata for the pins, up to 8 times; `pin ls CID` shows it
-    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_meta)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = values::parse_meta)]
     meta: Vec<(String, String)>,
     /// Let the pins expire: after a duration such as 30d, or at a date. Never shortens an existing pin's lifetime
     #[arg(long, value_name = "WHEN", value_parser = expiry::parse)]
@@ -144,11 +150,7 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
         PinCommand::Add(PinAddArguments { meta, expires, fetch, origins, pins }) => {
             let expires = expires.and_then(|Expiry(time)| time);
             typed::check_label(pins.name.as_deref().unwrap_or_default()).map_err(Failure::usage)?;
-            for (key, value) in &meta {
-                if meta.iter().rfind(|(later, _)| later == key).is_some_and(|(_, last)| last != value) {
-                    output.warn(escaped(format_args!("--meta {key}={value} is dropped: a key keeps its last value")));
-                }
-            }
+            values::warn_of_repeated_keys("--meta", &meta, output);
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             let options = meta.into_iter().fold(options, |options, (key, value)| options.with_meta(key, value));
             if !fetch && origins.is_empty() {
@@ -157,7 +159,7 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             if ORIGINS_MAX < origins.len() {
                 return Err(Failure::usage(format!("a fetch has at most {ORIGINS_MAX} origins")));
             }
-            let (client, roots) = roots_of(&pins).await?;
+            let (client, roots, skipped) = roots_of(&pins, output).await?;
             let exit = interruptible(fetch::add(
                 &client,
                 &pins.pin_set(&client).expiring(expires),
@@ -169,18 +171,22 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             ))
             .await;
             client.close().await;
-            exit
+            Ok(exit?.max(skipped))
         }
         PinCommand::Expire { when: Expiry(time), overdue: true, pins } => {
             let client = pins.connection.connect().await?;
             require_owner(&client, pins.owner.as_ref()).await?;
-            let exit = renewal::renew_overdue(&pins.pin_set(&client).expiring(time), output).await;
+            let exit = renewal::renew_overdue(&pins.pin_set(&client), time, output).await;
             client.close().await;
             exit
         }
         PinCommand::Expire { when: Expiry(time), overdue: false, pins } => {
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             change(pins, Change::Expire(options, time), output).await
+        }
+        PinCommand::Edit { values, pins } => {
+            let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
+            change(pins, Change::Edit(options, values.into_edit(output)), output).await
         }
         PinCommand::Rm { nameless, pins } => {
             let extents = if pins.direct { UnpinExtents::Only(PinExtent::Direct) } else { UnpinExtents::Widest };
@@ -210,22 +216,32 @@ impl PinArguments {
 enum Change {
     Add(PinOptions, Option<u64>),
     Expire(PinOptions, Option<u64>),
+    Edit(PinOptions, PinEdit),
     Remove(UnpinOptions),
 }
 
-/// The client, and the CIDs of the roots.
-async fn roots_of(arguments: &PinArguments) -> Result<(Client, Vec<Cid>), Failure> {
+/// The client, the CIDs of the roots, and the exit code for the paths that don't resolve.
+async fn roots_of(arguments: &PinArguments, output: &mut Output) -> Result<(Client, Vec<Cid>, Exit), Failure> {
     let paths = if arguments.cids.is_empty() { root_list::read().await? } else { arguments.cids.clone() };
     let client = arguments.connection.connect().await?;
-    let mut roots = Vec::new();
+    let (mut roots, mut exit) = (Vec::new(), Exit::Done);
     for path in paths {
-        roots.push(resolved(&client, path).await?);
+        match resolved(&client, path).await {
+            Ok(cid) => roots.push(cid),
+            Err(failure) => exit = exit.max(output.skip(failure)?),
+        }
     }
-    Ok((client, roots))
+    Ok((client, roots, exit))
 }
 
 async fn change(arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
-    let (client, roots) = roots_of(&arguments).await?;
+    let (client, roots, skipped) = roots_of(&arguments, output).await?;
+    // A removal can't be undone, so a mistyped argument cancels all of it.
+    if skipped != Exit::Done && matches!(change, Change::Remove(_)) {
+        output.remark("No pin was removed.");
+        client.close().await;
+        return Ok(skipped);
+    }
     let (mut exit, mut is_incomplete) = (Exit::Done, false);
     let (pins, reach) = (arguments.pin_set(&client), Reach::default());
     let mut cids = core::pin::pin!(reach.while_there(&roots));
@@ -235,10 +251,13 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
             Change::Expire(options, time) => pins.clone().expiring(*time).set_expiry(cid, options).await.map(|found| {
                 exit = exit.max(if found { Exit::Done } else { Exit::Absent });
                 if let Some(time) = time.filter(|_| found) {
-                    let left = Duration::from_millis(time).saturating_sub(UNIX_EPOCH.elapsed().unwrap_or_default());
-                    output.remark(format_args!("The pin of {cid} expires in {}.", span::human(left.as_secs())));
+                    output.remark(expiry::told(cid, time));
                 }
                 if found { "expiry set" } else { "not pinned" }
+            }),
+            Change::Edit(options, edit) => pins.edit(cid, options, edit).await.map(|found| {
+                exit = exit.max(if found { Exit::Done } else { Exit::Absent });
+                if found { "changed" } else { "not pinned" }
             }),
             Change::Add(options, expires) => {
                 let pins = pins.clone().expiring(*expires);
@@ -255,6 +274,8 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
                 }
                 if expires.is_some() && matches!(pinned, Ok(PinOutcome::AlreadyPinned)) {
                     output.warn(expiry::only_extended(cid));
+                } else if let (Some(time), Ok(_)) = (expires, &pinned) {
+                    output.remark(expiry::told(cid, *time));
                 }
                 pinned.map(word_of)
             }
@@ -272,7 +293,7 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
     if let (Change::Remove(_), [cid], Exit::Done | Exit::Failed) = (&change, &roots[..], exit) {
         remark_on_keeper(&client, cid, output).await;
     }
-    if exit == Exit::Absent && matches!(change, Change::Expire(..)) {
+    if exit == Exit::Absent && matches!(change, Change::Expire(..) | Change::Edit(..)) {
         output.flush()?;
         renewal::suggest_options(&pins, &roots, output).await;
     }
@@ -284,7 +305,7 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
         bucket::warn_of_troubles(&client, output).await;
     }
     client.close().await;
-    Ok(exit)
+    Ok(exit.max(skipped))
 }
 
 /// Removes pins of one root, and names them. Returns their widest extent.
@@ -405,7 +426,13 @@ async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<E
     let client = arguments.connection.connect().await?;
     let mut exit = Exit::Done;
     for path in &arguments.cids {
-        let cid = resolved(&client, path.clone()).await?;
+        let cid = match resolved(&client, path.clone()).await {
+            Ok(cid) => cid,
+            Err(failure) => {
+                exit = exit.max(output.skip(failure)?);
+                continue;
+            }
+        };
         if !list_cover(&client, &cid, &arguments, output).await? {
             let under = if arguments.name.is_some() { " under such a name" } else { "" };
             output.complain(format_args!("{cid} is not pinned{under}"));
@@ -414,7 +441,7 @@ async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<E
             if let Some((sentence, _)) = fetch::describe(&client, &cid, PinExtent::Recursive, name).await {
                 output.warn(escaped(format_args!("a pin waits for {cid}: {sentence}")));
             }
-            exit = Exit::Absent;
+            exit = exit.max(Exit::Absent);
         }
     }
     client.close().await;
@@ -495,17 +522,6 @@ fn print_cover(
     output.line(parts.join("  "), object)
 }
 
-fn parse_meta(text: &str) -> Result<(String, String), String> {
-    match text.split_once('=') {
-        Some(("blockraft.expires", _)) => Err("this key sets an expiry only over HTTP; use --expires".to_owned()),
-        None | Some(("", _)) => Err("metadata has the form KEY=VALUE".to_owned()),
-        Some((key, value)) if NAME_BYTES_MAX < key.len().max(value.len()) => {
-            Err(format!("a key or a value has at most {NAME_BYTES_MAX} bytes"))
-        }
-        Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
-    }
-}
-
 /// Parses the name of a pin.
 fn parse_name(text: &str) -> Result<String, String> {
     match text.len() {
@@ -535,6 +551,7 @@ Examples:
   blockraft pin add --name backup bafybei…
   blockraft pin add --expires 30d bafybei…
   blockraft pin expire never bafybei…        prints `CID  expiry set`; exit code 3 if not pinned
+  blockraft pin edit --set-owner alice --name backup bafybei…
   blockraft pin add < roots.txt              one CID or path per line
   blockraft pin add --fetch bafybei…         missing blocks come from the IPFS network
   blockraft pin ls

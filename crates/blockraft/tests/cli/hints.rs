@@ -120,7 +120,7 @@ fn the_documented_transfer_to_an_owner_keeps_name_metadata_and_other_pins() {
     let section = page.split("\n## ").find(|section| section.starts_with("Transfer a pin")).unwrap();
     let commands = Vec::from_iter(section.lines().filter_map(|line| line.trim().strip_prefix("$ ")));
     let (said, is_same, is_readable) = transfer(&commands.join("\n"));
-    assert_eq!((removed(&said).len(), is_same, is_readable), (1, true, true), "{said}");
+    assert_eq!((removed(&said).len(), is_same, is_readable), (0, true, true), "{said}");
 }
 
 /// The negative control is the recipe of release 0.3.0.

@@ -37,6 +37,43 @@ fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
 }
 
 #[test]
+fn every_route_renews_an_unnamed_request_in_place_without_quota() {
+    let (node, local) = LoneNode::start_with_http();
+    let cid = node.put(b"lease");
+    let token = node.run(&["token", "add", "laptop", "--owner", "alice"]);
+    let alice = HttpClient::at(local.address).with_token(token.text().trim());
+    let until = |year: u32| json!({ "cid": cid, "meta": { "blockraft.expires": format!("{year}-01-01") } });
+    let id = local.request("POST /pins", Some(&until(2100))).done().remove(0)["requestid"].take();
+    wait_until("the pin", PATIENCE, || local.request("GET /pins", None).done()[0]["count"] == 1);
+    node.done(&["pin", "edit", "--set-owner", "alice", &cid]);
+    node.done(&["owner", "set", "alice", "--quota", "1"]);
+    let assert_ends = |year: u32| {
+        let pin = alice.request("GET /pins", None).done().remove(0)["results"][0].take();
+        assert_eq!((&pin["requestid"], &pin["info"]["expires"]), (&id, &json!(format!("{year}-01-01T00:00:00Z"))));
+        assert_eq!(node.done(&["pin", "ls", "--long"]).len(), 1);
+    };
+    alice.request(&format!("POST /pins/{}", id.as_str().unwrap()), Some(&until(2099))).done();
+    assert_ends(2099);
+    alice.request("POST /pins", Some(&until(2101))).done();
+    assert_ends(2101);
+    alice.rpc(&format!("pin/add?arg={cid}&expire-at=2102-01-01T01:00:00+01:00")).done();
+    assert_ends(2102);
+    alice.rpc(&format!("pin/update?arg={cid}&arg={cid}&expire-at=2103-01-01")).done();
+    alice.rpc(&format!("pin/add?arg={cid}&expire-in=1h")).done();
+    assert_ends(2103);
+    let said = node.run(&["pin", "expire", "2104-01-01", "--owner", "alice", &cid]).stderr;
+    assert!(said.contains("at 2104-01-01T00:00:00Z"), "{said}");
+    assert_ends(2104);
+
+    node.done(&["config", "set", "pin_expiry_paused", "true"]);
+    node.done(&["pin", "expire", "1ms", "--owner", "alice", &cid]);
+    node.done(&["pin", "expire", "2105-01-01", "--overdue"]);
+    node.done(&["pin", "edit", "--set-meta", "app=wiki", "--owner", "alice", &cid]);
+    assert_ends(2105);
+    assert_eq!(node.done(&["pin", "ls", &cid])[0]["meta"], json!({ "app": "wiki" }));
+}
+
+#[test]
 fn a_restored_root_has_its_owners_and_expiries_and_a_plain_pin_for_a_removed_owner() {
     let node = LoneNode::start();
     let cid = node.put(b"five!");

@@ -98,6 +98,20 @@ fn changes_in_a_session_are_written_as_ever() {
             &[7, 4, 1, 0x55, 0, 0, 2, 2, 1, b'n', 1, 1, 4, 1, 0x55, 0, 0, 1, 1, b'o'],
         ),
         (GraphChange::SetOwner("o".into(), update), &[8, 1, b'o', 1, 1, 9, 1, 0, 1, 1, b'g', 1, 1, b'r']),
+        (
+            GraphChange::EditPin(
+                root.clone(),
+                PinOptions::default(),
+                None,
+                Box::new(crate::client::PinEdit {
+                    id: Some("i".into()),
+                    expires: Some(Some(9)),
+                    meta: Some(PinOptions::default().with_meta("k", "v").meta),
+                    owner: Some(None),
+                }),
+            ),
+            &[12, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 0, 1, 1, b'i', 1, 1, 9, 1, 1, 1, b'k', 1, b'v', 1, 0],
+        ),
         (GraphChange::RemoveOwner("o".into()), &[9, 1, b'o']),
         (
             GraphChange::SetExpiry(root, PinOptions::default(), PinTerms::default()),

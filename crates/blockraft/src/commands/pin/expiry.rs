@@ -5,6 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use blockraft_blocks::Cid;
 use blockraft_input::{date, duration};
 
+use crate::span;
+
 /// Milliseconds since 1970; `None` for never.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Expiry(pub(crate) Option<u64>);
@@ -18,10 +20,17 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
     if text.trim().eq_ignore_ascii_case("never") {
         return Ok(Expiry(None));
     }
-    let time = match (date::parse(text), duration::parse(text)) {
+    let time = match (date::parse(text), duration::parse_lifetime(text)) {
         (Ok((seconds, nanoseconds)), _) => Duration::new(u64::try_from(seconds).unwrap_or(0), nanoseconds),
         // A number alone may mean a year, days or a Unix time.
         (_, Ok(span)) if text.trim().ends_with(char::is_alphabetic) => now.saturating_add(span),
+        (_, Err(error))
+            if text.trim().starts_with(char::is_numeric)
+                && text.contains(char::is_alphabetic)
+                && !text.contains(['-', ':']) =>
+        {
+            return Err(error.to_string());
+        }
         _ => return Err("expected a duration such as 30d, a date such as 2030-01-31T12:00:00Z, or never".to_owned()),
     };
     if time <= now {
@@ -29,6 +38,12 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
     }
     let time = u64::try_from(time.as_millis()).ok().filter(|time| *time < YEAR_10000);
     time.map(|time| Expiry(Some(time))).ok_or_else(|| "the time is beyond the year 9999; write never".to_owned())
+}
+
+/// Says when a pin expires, so that a mistaken unit is noticed.
+pub(crate) fn told(cid: &Cid, time: u64) -> String {
+    let left = Duration::from_millis(time).saturating_sub(UNIX_EPOCH.elapsed().unwrap_or_default());
+    format!("The pin of {cid} expires in {}, at {}.", span::human(left.as_secs()), span::utc(time / 1_000))
 }
 
 /// The warning for `--expires` on a pin that already exists.
@@ -56,5 +71,11 @@ mod tests {
         assert_eq!(parse("1970-01-02"), Some(Expiry(Some(86_400_000))));
         assert_eq!(parse("Never"), Some(Expiry(None)));
         assert_eq!(["2030", "0s", "1970-01-01", "1969-01-01", "", "9999999d"].map(parse), [None; 6]);
+        assert_eq!(parse("1d5m"), Some(Expiry(Some(86_710_000))));
+        for (text, advice) in
+            [("5m7d", "larger units first"), ("6M", "minutes or months"), ("3 months", "180d"), ("1y", "180d")]
+        {
+            assert!(parse_at(text, Duration::ZERO).unwrap_err().contains(advice), "{text}");
+        }
     }
 }

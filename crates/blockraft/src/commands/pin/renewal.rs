@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinRoot;
-use blockraft_client::{GraphError, PinExtent, PinOptions, PinRow, PinSearch, PinSet};
+use blockraft_client::{GraphError, PinEdit, PinExtent, PinOptions, PinRow, PinSearch, PinSet};
 use blockraft_input::shown::escaped;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::json;
@@ -19,14 +19,23 @@ pub(super) fn is_overdue(pin: &PinRow) -> bool {
     pin.expires.is_some_and(|end| end <= UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
 }
 
-/// Gives each overdue pin the expiry of `pins`. A set without an owner renews the pins of all owners.
-pub(super) async fn renew_overdue(pins: &PinSet, output: &mut Output) -> Result<Exit, Failure> {
+/// Gives each overdue pin the expiry `time`. A set without an owner renews the pins of all owners.
+pub(super) async fn renew_overdue(pins: &PinSet, time: Option<u64>, output: &mut Output) -> Result<Exit, Failure> {
     let failed = |error| Failure { exit: of_graph(&error), ..Failure::failed("renewing overdue pins", &error) };
     let renewals = rows(pins).try_filter(|pin| std::future::ready(is_overdue(pin))).map_ok(|pin| async move {
         let mut options = PinOptions::new(pin.extent).named(pin.name.as_str());
         options.is_exact = true;
         let owned = pin.owner.iter().map(String::as_str).fold(pins.clone(), PinSet::of_owner);
-        Ok((owned.set_expiry(&pin.cid, &options).await?, pin))
+        // An unnamed pin and an unnamed pin request of one CID differ only in their ids.
+        if pin.name.is_empty() {
+            let mut edit = PinEdit::default();
+            (edit.id, edit.expires) = (pin.id.clone(), Some(time));
+            match owned.edit(&pin.cid, &options, &edit).await {
+                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => {}
+                existed => return Ok((existed?, pin)),
+            }
+        }
+        Ok((owned.expiring(time).set_expiry(&pin.cid, &options).await?, pin))
     });
     let (mut renewals, mut count, mut exit) = (Box::pin(renewals.try_buffered(REQUESTS_MAX)), 0_u64, Exit::Done);
     while let Some((existed, pin)) = renewals.try_next().await.map_err(failed)? {
@@ -42,9 +51,9 @@ pub(super) async fn renew_overdue(pins: &PinSet, output: &mut Output) -> Result<
     Ok(exit)
 }
 
-/// Says which options select the pins of `roots`, after `pin expire` has missed one.
+/// Says which options select the pins of `roots`, after `pin expire` or `pin edit` has missed one.
 pub(super) async fn suggest_options(pins: &PinSet, roots: &[Cid], output: &Output) {
-    output.remark("hint: `pin expire` needs the pin's own --owner, --name and --direct; `pin ls --long` shows them");
+    output.remark("hint: this command needs the pin's own --owner, --name and --direct; `pin ls --long` shows them");
     let [root] = roots else { return };
     let vertex = PinRoot::for_cid(root).vertex();
     let found = rows(pins).try_filter(|pin| std::future::ready(PinRoot::for_cid(&pin.cid).vertex() == vertex));

@@ -1,0 +1,40 @@
+//! A change of an existing pin.
+
+use serde::{Deserialize, Serialize};
+
+use crate::owners::owner::Owner;
+use crate::pins::label::Label;
+use crate::pins::notes::Notes;
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+
+/// Selects pins for [`UpdatePin`](crate::RequestCommand::UpdatePin), and gives their new values. `None` keeps a value.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PinUpdate {
+    /// The current owner.
+    pub owner: Option<Owner>,
+    /// The root. Pins whose root [matches](PinRoot::matches) are selected.
+    pub root: PinRoot,
+    /// The extent.
+    pub mode: PinMode,
+    /// The name; may be empty.
+    pub name: Label,
+    /// Restricts the selection to the pin with this id.
+    pub id: Option<PinId>,
+    /// The new expiry in milliseconds since 1970, or `Some(None)` for none.
+    pub expires: Option<Option<u64>>,
+    /// The new metadata. The pin keeps its own [`ORDER_NOTE`](crate::ORDER_NOTE).
+    pub meta: Option<Notes>,
+    /// The new owner, or `Some(None)` for none. Only an author without an owner may set it.
+    pub new_owner: Option<Option<Owner>>,
+}
+
+impl PinUpdate {
+    /// An update without new values.
+    #[must_use]
+    pub const fn new(owner: Option<Owner>, root: PinRoot, mode: PinMode, name: Label) -> Self {
+        Self { owner, root, mode, name, id: None, expires: None, meta: None, new_owner: None }
+    }
+}

@@ -1,0 +1,119 @@
+//! Changes pins in place, and recognises the interim pins that earlier cluster versions use instead.
+
+use crate::commands::pin_update::PinUpdate;
+use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::owners::record::{OwnerRecord, SHARED_PREFIX};
+use crate::pins::claims::Claims;
+use crate::pins::gradual_pin::{GradualPin, PinPhase};
+use crate::pins::notes::parse_id;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_rules::PinRules;
+use crate::storage::keys::Kind;
+use crate::storage::moment::RowError;
+use crate::storage::record::encode;
+
+impl PinRules<'_, '_> {
+    /// Applies the [`UpdatePin`](crate::RequestCommand::UpdatePin) at `place`.
+    pub(crate) fn update(&mut self, place: PinId, update: &PinUpdate) -> Result<GraphOutcome, RowError> {
+        let (author, owner) = (self.gradual.owner(), update.owner.as_ref());
+        if !self.gradual.knows_hosting() || (author.is_some() && (author != owner || update.new_owner.is_some())) {
+            return Ok(GraphOutcome::NotAllowed);
+        }
+        let mut pins = self.gradual.named(self.dag, owner, update.root, update.mode, &update.name)?;
+        pins.retain(|(id, _)| update.id.is_none_or(|wanted| wanted == *id));
+        if pins.is_empty() {
+            let is_plain = owner.is_none() && update.id.is_none() && update.name.as_str().is_empty();
+            let has_immediate = is_plain && self.dag.has_pin(update.root.vertex, update.mode)?;
+            return Ok(if has_immediate { GraphOutcome::PinIncomplete } else { GraphOutcome::PinAbsent });
+        }
+        if pins.iter().any(|(_, pin)| pin.is_of_folders() || pin.name.kept_reference().is_some()) {
+            return Ok(GraphOutcome::PinKept);
+        }
+        let mut receiver = None;
+        if let Some(new_owner) = update.new_owner.as_ref().filter(|new_owner| **new_owner != update.owner) {
+            for (_, pin) in &pins {
+                if !self
+                    .gradual
+                    .named(self.dag, new_owner.as_ref(), pin.spelled_root(), pin.mode, &pin.name)?
+                    .is_empty()
+                {
+                    return Ok(GraphOutcome::OtherNotes);
+                }
+            }
+            if let Some(new_owner) = new_owner {
+                let Some(record) = self.gradual.owner_record(self.dag.view(), new_owner)? else {
+                    return Ok(GraphOutcome::OwnerAbsent);
+                };
+                if update.name.as_str().starts_with(SHARED_PREFIX) && !record.may_share {
+                    return Ok(GraphOutcome::NotAllowed);
+                }
+                receiver = Some((new_owner, record));
+            }
+        }
+        for (id, pin) in &pins {
+            self.rewrite(*id, pin, &pin.updated(place, update))?;
+        }
+        // The price of a pin depends on the receiver's other pins, so only the write itself tells it.
+        if let Some((new_owner, before)) = receiver
+            && self.gradual.owner_record(self.dag.view(), new_owner)?.is_some_and(|after| outgrows(&before, &after))
+        {
+            for (id, pin) in pins.iter().rev() {
+                self.rewrite(*id, &pin.updated(place, update), pin)?;
+            }
+            return Ok(GraphOutcome::OverQuota);
+        }
+        Ok(GraphOutcome::Done)
+    }
+
+    /// If `old` is an interim pin for `new`, gives `new` the longer life of the two.
+    pub(crate) fn inherit_from_interim(&mut self, old: &PinId, new: &PinId) -> Result<(), RowError> {
+        if self.gradual.knows_hosting()
+            && let Some(interim) = self.gradual.pin(self.dag, old)?.filter(|pin| pin.interim_for() == Some(*new))
+            && let Some(pin) = self.gradual.pin(self.dag, new)?
+            && pin.owner == interim.owner
+            && !pin.lasts_until(interim.expires)
+        {
+            self.gradual.set_pin(self.dag, new, &GradualPin { expires: interim.expires, ..pin })?;
+        }
+        Ok(())
+    }
+
+    fn rewrite(&mut self, id: PinId, before: &GradualPin, after: &GradualPin) -> Result<(), RowError> {
+        if before.owner != after.owner {
+            let store = &mut self.gradual.store;
+            store.take(Kind::Roots, store.keys.root_of(before));
+            store.add(Kind::Roots, store.keys.root_of(after), encode(&id));
+            self.gradual.changed.push(id);
+        }
+        self.gradual.write_pin(self.dag.view(), id, Some(before), Some(after))
+    }
+}
+
+impl GradualPin {
+    /// The replaced pin, if this pin was opened only to hold its blocks while it got other metadata.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn interim_for(&self) -> Option<PinId> {
+        let id = parse_id(self.name.as_str().strip_prefix("replacing ")?)?;
+        (self.phase != PinPhase::Releasing && self.notes.ordered_at().is_some()).then_some(id)
+    }
+
+    fn updated(&self, place: PinId, update: &PinUpdate) -> Self {
+        let mut pin = self.clone();
+        pin.expires = update.expires.unwrap_or(pin.expires);
+        if let Some(meta) = &update.meta {
+            pin.notes = pin.notes.with_meta(meta);
+        }
+        if let Some(owner) = update.new_owner.as_ref().filter(|owner| **owner != self.owner) {
+            // The former owner's request must not take a direct pin of the new owner.
+            (pin.owner, pin.stopped_at, pin.terms.replaces_direct) = (owner.clone(), None, None);
+        }
+        (pin.claims, pin.terms.waits) = (Claims { cancelled: Some(place), renewed: None }, true);
+        pin
+    }
+}
+
+fn outgrows(before: &OwnerRecord, after: &OwnerRecord) -> bool {
+    (before.usage.bytes() < after.usage.bytes() && after.exceeds_quota())
+        || after.pins_max().is_some_and(|pins_max| pins_max < after.usage.pins)
+}

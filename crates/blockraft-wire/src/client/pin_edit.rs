@@ -1,0 +1,27 @@
+//! New values for an existing pin.
+
+use blockraft_frames::bounded;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::client::pin_options::{NOTES_MAX, Note};
+
+/// What to change in a pin. `None` keeps a value.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PinEdit {
+    /// Change only the pin with this id, as a pin search returns it.
+    pub id: Option<String>,
+    /// The new expiry in milliseconds since 1970, or `Some(None)` for none.
+    pub expires: Option<Option<u64>>,
+    /// The metadata that replaces all present metadata.
+    #[serde(deserialize_with = "bounded_meta")]
+    pub meta: Option<Vec<Note>>,
+    /// The new owner, or `Some(None)` for none.
+    pub owner: Option<Option<String>>,
+}
+
+fn bounded_meta<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Note>>, D::Error> {
+    #[derive(Deserialize)]
+    struct Meta(#[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<Note>);
+    Ok(Option::<Meta>::deserialize(deserializer)?.map(|meta| meta.0))
+}
