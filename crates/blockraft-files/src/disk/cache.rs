@@ -1,7 +1,8 @@
 //! Remembers the CIDs of added files, so that the next run reads only changed files.
 //!
 //! The file has a header, a record for each added file, and the SHA-256 multihash of the records. A record is a row of
-//! fields, each behind one byte with its length: key, total size, CID, the names of all blocks, and an empty field.
+//! fields, each behind one byte with its length: key, total size, CID, the names of all blocks, and an empty field. The
+//! key is a multihash. If recent runs didn't meet the file, one more byte counts them.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::{self, File};
@@ -21,20 +22,28 @@ use crate::disk::unfinished::Unfinished;
 use crate::offload::offload;
 use crate::tree::TreeOptions;
 
-/// The files of the last run of [`insert_changed`](crate::disk::insert_changed).
+/// The files of the last runs of [`insert_changed`](crate::disk::insert_changed).
 ///
-/// A file counts as unchanged if its path in the tree, its inode, length, modification time and change time, and the
-/// options are the same. Memory holds the names of all blocks.
+/// A file counts as unchanged if its path below the top folder, its inode, length, modification time and change time, and
+/// the options are the same. Memory holds the names of all blocks.
 #[derive(Debug)]
 pub struct FileCache {
     path: PathBuf,
-    /// The records of the last run, without their keys.
-    known: HashMap<Bytes, Bytes>,
-    /// The records of this run.
-    met: Vec<u8>,
+    /// The records of earlier runs.
+    known: HashMap<Bytes, Record>,
+    /// The records of the files that this run has read.
+    added: Vec<u8>,
     /// Nanoseconds since 1970.
     pub(crate) opened: i128,
     reused: (u64, u64),
+}
+
+#[derive(Debug)]
+struct Record {
+    /// All fields but the key.
+    fields: Bytes,
+    /// How many earlier runs added records without meeting this file. `None` once this run has met it.
+    missed: Option<u8>,
 }
 
 impl FileCache {
@@ -48,7 +57,7 @@ impl FileCache {
         let path = path.to_owned();
         let open = move || Ok((read(&path)?, fs::canonicalize(path)?));
         let opening: io::Result<_> = offload(open).await;
-        opening.map(|(known, path)| Self { path, known, met: Vec::new(), opened, reused: (0, 0) })
+        opening.map(|(known, path)| Self { path, known, added: Vec::new(), opened, reused: (0, 0) })
     }
 
     /// Forgets the files of which `access` lacks a block. Call it before adding to a store, and in a cluster inside of
@@ -60,7 +69,7 @@ impl FileCache {
     pub async fn forget_missing<A: BlockAccess + ?Sized>(&mut self, access: &A) -> Result<(), AccessError> {
         let (mut asked, mut lacking) = (Vec::new(), HashSet::new());
         for (key, record) in &self.known {
-            for name in fields(&mut record.clone()).skip(2) {
+            for name in fields(&mut record.fields.clone()).skip(2) {
                 match Multihash::from_bytes(&name) {
                     Ok(name) => asked.push((key.clone(), name)),
                     Err(_) => drop(lacking.insert(key.clone())),
@@ -81,17 +90,29 @@ impl FileCache {
         self.reused
     }
 
-    /// Replaces the cache on the disk by the files of this run.
+    /// Writes the cache to the disk. Call it after a failed run too.
+    ///
+    /// A file is forgotten once three runs have read other files without meeting it.
     ///
     /// # Errors
     ///
     /// The file can't be written, and keeps its content.
     pub async fn save(self) -> io::Result<()> {
         offload(move || {
+            // Only a run that makes the cache grow has to make it shrink.
+            let (step, mut records) = (u8::from(!self.added.is_empty()), self.added);
+            for (key, record) in self.known {
+                match record.missed.map_or(0, |missed| missed.saturating_add(step)) {
+                    0 => push_field(&mut records, &key),
+                    MISSED_MAX.. => continue,
+                    missed => push_field(&mut records, &[&key[..], &[missed]].concat()),
+                }
+                records.extend_from_slice(&record.fields);
+            }
             let copy = Unfinished::beside(&self.path);
-            let (mut file, sum) = (File::create_new(copy.path())?, digest(&self.met));
+            let (mut file, sum) = (File::create_new(copy.path())?, digest(&records));
             file.set_permissions(fs::metadata(&self.path)?.permissions())?;
-            io::copy(&mut HEADER.chain(&*self.met).chain(sum.as_bytes()), &mut file)?;
+            io::copy(&mut HEADER.chain(&*records).chain(sum.as_bytes()), &mut file)?;
             file.sync_all()?;
             fs::rename(copy.path(), &self.path)
         })
@@ -104,20 +125,21 @@ impl FileCache {
         let changed = i128::from(status.ctime()) * 1_000_000_000 + i128::from(status.ctime_nsec());
         let is_coarse = status.ctime_nsec() % 10_000_000 == 0;
         let is_settled = changed + if is_coarse { COARSE_TICK } else { FINE_TICK } < self.opened;
-        let file = (&found.in_tree, status.ino(), bytes, found.own, changed);
+        // Snapshots of one folder have different names.
+        let below = found.in_tree.slice(found.in_tree.iter().position(|byte| *byte == b'/').unwrap_or(0)..);
+        let file = (below, status.ino(), bytes, found.own, changed);
         // If a release prints these values differently, the files are read once more.
         let facts = format!("{file:?} {:?} {:?}", options.recipe(), options.stored_metadata(found.own));
         is_settled.then(|| digest(facts.as_bytes()))
     }
 
     pub(super) fn reuse(&mut self, key: &Multihash, file_size: u64) -> Option<AddedFile> {
-        let record = self.known.get(key.as_bytes())?;
-        let mut rest = record.clone();
+        let record = self.known.get_mut(key.as_bytes())?;
+        let mut rest = record.fields.clone();
         let mut values = fields(&mut rest);
         let total_size = u64::from_be_bytes(values.next()?.as_ref().try_into().ok()?);
         let cid = Cid::from_bytes(&values.next()?).ok()?;
-        push_field(&mut self.met, key.as_bytes());
-        self.met.extend_from_slice(record);
+        record.missed = None;
         self.reused = (self.reused.0 + 1, self.reused.1 + file_size);
         Some(AddedFile { cid, file_size, total_size })
     }
@@ -125,13 +147,13 @@ impl FileCache {
     pub(super) fn remember(&mut self, key: &Multihash, file: &AddedFile, blocks: &[Multihash]) {
         let (size, cid) = (file.total_size.to_be_bytes(), file.cid.to_bytes());
         for field in [key.as_bytes(), &size, &cid].into_iter().chain(blocks.iter().map(Multihash::as_bytes)) {
-            push_field(&mut self.met, field);
+            push_field(&mut self.added, field);
         }
-        push_field(&mut self.met, &[]);
+        push_field(&mut self.added, &[]);
     }
 }
 
-fn read(path: &Path) -> io::Result<HashMap<Bytes, Bytes>> {
+fn read(path: &Path) -> io::Result<HashMap<Bytes, Record>> {
     let foreign = || io::Error::new(io::ErrorKind::InvalidData, "the file is no cache of added files");
     let mut file = File::options().read(true).append(true).create(true).open(path)?;
     if !file.metadata()?.is_file() {
@@ -143,13 +165,15 @@ fn read(path: &Path) -> io::Result<HashMap<Bytes, Bytes>> {
         return Err(foreign());
     }
     file.read_to_end(&mut rest)?;
-    let sum = rest.split_off(rest.len().saturating_sub(digest(&[]).as_bytes().len()));
+    let sum = rest.split_off(rest.len().saturating_sub(DIGEST_BYTES));
     let mut rest = if digest(&rest).as_bytes() == sum { Bytes::from(rest) } else { Bytes::new() };
     let record = || {
-        let key = fields(&mut rest).next()?;
+        let mut key = fields(&mut rest).next()?;
+        let missed = Some(key.get(DIGEST_BYTES).copied().unwrap_or(0));
+        key.truncate(DIGEST_BYTES);
         let from = rest.clone();
         fields(&mut rest).for_each(drop);
-        Some((key, from.slice(..from.len() - rest.len())))
+        Some((key, Record { fields: from.slice(..from.len() - rest.len()), missed }))
     };
     Ok(from_fn(record).collect())
 }
@@ -182,6 +206,11 @@ fn digest(bytes: &[u8]) -> Multihash {
 }
 
 const HEADER: &[u8] = b"blockraft added files 1\n";
+
+/// The length of a SHA-256 multihash.
+const DIGEST_BYTES: usize = 34;
+
+const MISSED_MAX: u8 = 3;
 
 const ASKED_AT_ONCE: usize = 1_024;
 

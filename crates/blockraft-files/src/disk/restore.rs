@@ -7,28 +7,30 @@
 use std::collections::HashSet;
 use std::error::Error;
 use std::ffi::OsStr;
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, Seek, SeekFrom, Write};
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
 use blockraft_graph::metadata::Metadata;
+use bytes::Bytes;
 use futures::StreamExt;
+use futures::stream::{self, BoxStream};
 use rustix::fs::OFlags;
 use thiserror::Error;
 use tokio::task::yield_now;
 
 use crate::access::BlockAccess;
-use crate::cat::cat;
+use crate::cat::{CatError, cat};
 use crate::disk::free_name::rename_if_free;
 use crate::disk::partial::{Likeness, Partial};
-use crate::disk::stamp::{FolderStamps, early_mode, stamp, stamp_time};
+use crate::disk::stamp::{FolderStamps, early_mode, is_stamped, stamp, stamp_time, unlock_folder};
 use crate::disk::unfinished::Unfinished;
 use crate::list::{ListError, list};
-use crate::offload::{SHORT_BYTES_MAX, offload_if};
+use crate::offload::{SHORT_BYTES_MAX, offload, offload_if};
 use crate::resolve::{Content, open_with_metadata};
 
 /// The fate of a file or link at the target. A folder is never replaced.
@@ -121,7 +123,8 @@ pub async fn restore<A: BlockAccess + ?Sized>(
         Ok(_) | Err(_) => {}
     }
     let copy = Unfinished::beside(target);
-    let (mut restored, stamps) = Restoring { access: &access, watch, resuming: None }.all(root, copy.path()).await?;
+    let (mut restored, stamps) =
+        Restoring { access: &access, watch, resuming: None }.all(root, copy.path(), &mut Err).await?;
     restored.has_skipped_metadata |= !stamps.apply();
     rename(copy.path(), target, existing).inspect_err(|_| stamps.unlock())?;
     Ok(restored)
@@ -130,12 +133,12 @@ pub async fn restore<A: BlockAccess + ?Sized>(
 /// As [`restore`], but writes at `target` itself, and completes what is there. After a failure, all written bytes stay.
 ///
 /// Files on the disk are compared with the graph, mostly by the hashes of its leaves. A file that is the beginning of the
-/// graph's file grows. `existing` decides about files and links with other content, and a replaced one is removed at once.
-/// Entries that the graph lacks stay.
+/// graph's file grows. `existing` decides about files and links with other content. A replaced file is removed when the
+/// first new bytes have arrived. Entries that the graph lacks stay, and a file never changes under its other hard links.
 ///
 /// # Errors
 ///
-/// [`RestoreError`].
+/// [`RestoreError`] for the first entry that fails. [`resume_with`] can continue with the others.
 pub async fn resume<A: BlockAccess + ?Sized>(
     access: &A,
     root: Cid,
@@ -143,8 +146,26 @@ pub async fn resume<A: BlockAccess + ?Sized>(
     existing: Existing,
     watch: &(dyn Fn(u64) + Send + Sync),
 ) -> Result<Restored, RestoreError> {
+    resume_with(access, root, target, existing, watch, &mut Err).await
+}
+
+/// As [`resume`], but passes the error of each entry below `target` to `skip`, and continues if that returns `Ok`.
+///
+/// The result counts only complete entries.
+///
+/// # Errors
+///
+/// The error that `skip` returns, that of `target` itself, or [`RestoreError::TooManyEntries`].
+pub async fn resume_with<A: BlockAccess + ?Sized>(
+    access: &A,
+    root: Cid,
+    target: &Path,
+    existing: Existing,
+    watch: &(dyn Fn(u64) + Send + Sync),
+    skip: &mut (dyn FnMut(RestoreError) -> Result<(), RestoreError> + Send),
+) -> Result<Restored, RestoreError> {
     let restoring = Restoring { access: &access, watch, resuming: Some(existing) };
-    let (mut restored, stamps) = restoring.all(root, target).await?;
+    let (mut restored, stamps) = restoring.all(root, target, skip).await?;
     restored.has_skipped_metadata |= !stamps.apply();
     Ok(restored)
 }
@@ -163,7 +184,12 @@ enum Made {
 }
 
 impl Restoring<'_> {
-    async fn all(&self, root: Cid, path: &Path) -> Result<(Restored, FolderStamps), RestoreError> {
+    async fn all(
+        &self,
+        root: Cid,
+        path: &Path,
+        skip: &mut (dyn FnMut(RestoreError) -> Result<(), RestoreError> + Send),
+    ) -> Result<(Restored, FolderStamps), RestoreError> {
         let (mut restored, mut stamps) = (Restored::default(), FolderStamps::default());
         let mut entries = 0_u64;
         let mut folders = Vec::new();
@@ -179,7 +205,10 @@ impl Restoring<'_> {
             });
             let mut made = std::pin::pin!(made.buffer_unordered(ENTRIES_AT_ONCE));
             while let Some(made) = made.next().await {
-                restored.count(made?, &mut folders);
+                match made {
+                    Ok(made) => restored.count(made, &mut folders),
+                    Err(error) => skip(error)?,
+                }
                 entries += 1;
                 if ENTRIES_MAX < entries {
                     return Err(RestoreError::TooManyEntries);
@@ -215,9 +244,9 @@ impl Restoring<'_> {
             Codec::RAW => (Content::File { bytes: 0 }, Metadata::NONE),
             _ => open_with_metadata(self.access, &cid).await.map_err(|error| unreadable(&path, error))?,
         };
-        let made = match self.complete(&content, metadata, &cid, &path).await? {
-            Some(made) => made,
-            None => self.create(content, metadata, cid, &path).await?,
+        let made = match (self.resuming, self.resuming.and_then(|_| fs::symlink_metadata(&path).ok())) {
+            (Some(existing), Some(found)) => self.complete(content, metadata, cid, &path, &found, existing).await?,
+            _ => self.create(content, metadata, cid, &path, Existing::Kept).await?,
         };
         let is_stamped = match made {
             Made::File { .. } => stamp(&path, metadata),
@@ -227,55 +256,87 @@ impl Restoring<'_> {
         Ok((made, !is_stamped))
     }
 
-    /// Nothing may be at `path`, not even a link.
-    async fn create(&self, content: Content, metadata: Metadata, cid: Cid, path: &Path) -> Result<Made, RestoreError> {
+    /// Fails if a file or link is at `path` and is to be kept.
+    async fn create(
+        &self,
+        content: Content,
+        metadata: Metadata,
+        cid: Cid,
+        path: &Path,
+        existing: Existing,
+    ) -> Result<Made, RestoreError> {
         let failed = |source| RestoreError::Write { path: path.to_owned(), source };
+        let clear = || if existing == Existing::Replaced { fs::remove_file(path).map_err(failed) } else { Ok(()) };
         match content {
             Content::Directory => {
                 DirBuilder::new().mode(early_mode(metadata, 0o777)).create(path).map_err(failed)?;
                 Ok(Made::Folder(path.to_owned(), cid, metadata))
             }
             Content::Symlink { target } => {
+                clear()?;
                 std::os::unix::fs::symlink(OsStr::from_bytes(&target), path).map_err(failed)?;
                 Ok(Made::Link)
             }
             Content::File { .. } => {
+                // An unreadable file must neither remove the old one nor appear as an empty one.
+                let mut pieces = cat(self.access, cid, 0..u64::MAX).boxed();
+                let first = pieces.next().await.transpose().map_err(|error| unreadable(path, error))?;
+                clear()?;
                 let mode = early_mode(metadata, 0o666);
                 let file = File::options().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
-                self.fill(file, cid, path, 0).await
+                let pieces = stream::iter(first.map(Ok)).chain(pieces).boxed();
+                self.fill(file, pieces, path, 0).await
             }
         }
     }
 
-    /// Completes the entry that an earlier run has left at `path`. `None` if the entry has to be created.
+    /// Completes or replaces the entry that was `found` at `path`.
     async fn complete(
         &self,
-        content: &Content,
+        content: Content,
         metadata: Metadata,
-        cid: &Cid,
+        cid: Cid,
         path: &Path,
-    ) -> Result<Option<Made>, RestoreError> {
+        found: &fs::Metadata,
+        mut existing: Existing,
+    ) -> Result<Made, RestoreError> {
         let failed = |source| RestoreError::Write { path: path.to_owned(), source };
-        let Some(existing) = self.resuming else { return Ok(None) };
-        let Ok(found) = fs::symlink_metadata(path) else { return Ok(None) };
-        match content {
-            Content::Directory if found.is_dir() => return Ok(Some(Made::Folder(path.into(), cid.clone(), metadata))),
+        let is_shared = 1 < found.nlink();
+        let may_stamp = !is_shared || is_stamped(found, metadata);
+        match &content {
+            Content::Directory if found.is_dir() => {
+                unlock_folder(path, found, metadata);
+                return Ok(Made::Folder(path.into(), cid, metadata));
+            }
             Content::Symlink { target } if found.is_symlink() => {
                 if fs::read_link(path).map_err(failed)?.as_os_str().as_bytes() == target {
-                    return Ok(Some(Made::Link));
+                    if may_stamp {
+                        return Ok(Made::Link);
+                    }
+                    existing = Existing::Replaced;
                 }
             }
             Content::File { .. } if found.is_file() => {
                 let (mut options, length) = (File::options(), found.len());
                 options.custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed());
                 let partial = Partial { file: options.read(true).open(path).map_err(failed)?.into(), length };
-                let likeness = partial.compare(self.access, cid).await.map_err(failed)?;
+                let likeness = partial.compare(self.access, &cid).await.map_err(failed)?;
                 match likeness.map_err(|error| unreadable(path, error))? {
-                    Likeness::Whole => return Ok(Some(Made::File { bytes: length, found: length })),
+                    Likeness::Whole => {
+                        if !may_stamp {
+                            replace_by_copy(partial, path, found).await.map_err(failed)?;
+                        }
+                        return Ok(Made::File { bytes: length, found: length });
+                    }
                     Likeness::Beginning => {
-                        let mut file = options.write(true).open(path).map_err(failed)?;
+                        let mut file = if is_shared || found.permissions().readonly() {
+                            replace_by_copy(partial, path, found).await.map_err(failed)?
+                        } else {
+                            options.write(true).open(path).map_err(failed)?
+                        };
                         file.seek(SeekFrom::Start(length)).map_err(failed)?;
-                        return self.fill(file, cid.clone(), path, length).await.map(Some);
+                        let pieces = cat(self.access, cid, length..u64::MAX).boxed();
+                        return self.fill(file, pieces, path, length).await;
                     }
                     Likeness::Other => {}
                 }
@@ -284,15 +345,20 @@ impl Restoring<'_> {
         }
         match existing {
             Existing::Kept => Err(RestoreError::OtherContent { path: path.to_owned() }),
-            Existing::Replaced => fs::remove_file(path).map(|()| None).map_err(failed),
+            Existing::Replaced => self.create(content, metadata, cid, path, existing).await,
         }
     }
 
     /// Writes the bytes behind the `found` ones.
-    async fn fill(&self, mut file: File, cid: Cid, path: &Path, found: u64) -> Result<Made, RestoreError> {
+    async fn fill(
+        &self,
+        mut file: File,
+        mut pieces: BoxStream<'_, Result<Bytes, CatError>>,
+        path: &Path,
+        found: u64,
+    ) -> Result<Made, RestoreError> {
         let failed = |source| RestoreError::Write { path: path.to_owned(), source };
         let mut bytes = found;
-        let mut pieces = cat(self.access, cid, found..u64::MAX).boxed();
         while let Some(piece) = pieces.next().await {
             let piece = piece.map_err(|error| unreadable(path, error))?;
             let length = piece.len();
@@ -318,6 +384,15 @@ impl Restored {
             Made::Folder(path, cid, metadata) => folders.push((path, cid, metadata)),
         }
     }
+}
+
+/// Replaces a file by a copy without other hard links, and returns the copy open for writing.
+async fn replace_by_copy(old: Partial, path: &Path, found: &fs::Metadata) -> io::Result<File> {
+    let copy = Unfinished::beside(path);
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(copy.path())?;
+    let file = offload(move || io::copy(&mut (&*old.file).take(old.length), &mut file).map(|_| file)).await?;
+    let _has_no_modes = file.set_permissions(Permissions::from_mode(found.mode() & 0o777));
+    fs::rename(copy.path(), path).map(|()| file)
 }
 
 /// Gives the finished copy its name. A file that appeared meanwhile is kept, too.

@@ -1,7 +1,7 @@
 //! Gives restored files, links and folders their stored modes and times.
 
 use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use blockraft_graph::metadata::Metadata;
@@ -54,6 +54,20 @@ pub(super) fn stamp_time(path: &Path, metadata: Metadata) -> bool {
         last_modification: Timespec { tv_sec: seconds, tv_nsec: nanoseconds.into() },
     };
     utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW).is_ok()
+}
+
+/// Whether an entry already has its stored mode and time.
+pub(super) fn is_stamped(found: &fs::Metadata, metadata: Metadata) -> bool {
+    let time = (found.mtime(), found.mtime_nsec());
+    metadata.modified.is_none_or(|stored| time == (stored.seconds, i64::from(stored.nanoseconds)))
+        && (found.is_symlink() || permissions(metadata).is_none_or(|mode| found.mode() & 0o7777 == mode & 0o1777))
+}
+
+/// Makes an existing folder writable if it gets a stored mode afterwards. If that fails, writing reports the cause.
+pub(super) fn unlock_folder(path: &Path, found: &fs::Metadata, metadata: Metadata) {
+    if permissions(metadata).is_some() && found.mode() & 0o700 != 0o700 {
+        let _left = fs::set_permissions(path, Permissions::from_mode(found.mode() | 0o700));
+    }
 }
 
 /// The mode of an entry while it is written: others can read it only if they can in the end.

@@ -1,8 +1,8 @@
 //! Adding with a cache, and restoring into a partly written folder.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::ErrorKind;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, HashCode, Multihash};
@@ -10,7 +10,7 @@ use blockraft_graph::profile::{Leaves, Profile};
 use futures::FutureExt;
 use tempfile::TempDir;
 
-use crate::disk::{Existing, FileCache, RestoreError, add_path, insert_changed, restore, resume};
+use crate::disk::{Existing, FileCache, RestoreError, add_path, insert_changed, restore, resume, resume_with};
 use crate::tests::store::{Counted, SMALL};
 use crate::{BlockSink, HashOnly, TreeBuilder, TreeOptions, write};
 
@@ -120,6 +120,52 @@ async fn other_content_is_replaced_only_on_request_and_no_link_is_followed() {
         assert!(matches!(go_on(Existing::Replaced).await, Err(RestoreError::OtherKind { .. })));
         assert_eq!(fs::read(path.join("below/long")).unwrap(), b"");
     }
+}
+
+#[tokio::test]
+async fn a_cache_survives_a_new_top_name_and_empty_runs_but_forgets_in_the_end() {
+    let (store, (_folder, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL));
+    let renamed = path.with_file_name("new");
+    let add = async |path: &Path| add_cached(&store, path, options, i128::MAX).await;
+    add(&path).await;
+    fs::rename(&path, &renamed).unwrap();
+    fs::create_dir(&path).unwrap();
+    assert_eq!([add(&path).await, add(&path).await, add(&path).await, add(&renamed).await], [0, 0, 0, 3]);
+    for (runs, reused) in [(0..2, 3), (2..4, 3), (4..7, 0)] {
+        for run in runs {
+            fs::write(path.join(format!("{run}")), "other").unwrap();
+            add(&path).await;
+        }
+        assert_eq!(add(&renamed).await, reused);
+    }
+}
+
+#[tokio::test]
+async fn a_skipped_file_is_left_out_and_the_others_are_written() {
+    let (store, (_folder, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL));
+    let (root, copy) = (add_path(&store, &path, options, &|_| {}).await.unwrap().cid, path.with_file_name("copy"));
+    store.remove(&Multihash::of(HashCode::Sha2_256, b"123")).await;
+    let restored = resume_with(&store, root, &copy, Existing::Kept, &|_| {}, &mut |_| Ok(())).boxed().await.unwrap();
+    fs::remove_file(path.join("short")).unwrap();
+    assert_eq!((restored.files, cid_of(&copy, options).await), (3, cid_of(&path, options).await));
+}
+
+#[tokio::test]
+async fn read_only_entries_are_updated_and_other_hard_links_keep_their_bytes_and_modes() {
+    let (store, (folder, path), options) = (Counted::new(), original(), TreeOptions::new(SMALL).preserve_mode(true));
+    let (root, copy) = (add_path(&store, &path, options, &|_| {}).await.unwrap().cid, path.with_file_name("copy"));
+    let old = folder.path().join("old");
+    fs::create_dir_all(old.join("below")).unwrap();
+    fs::create_dir_all(copy.join("below")).unwrap();
+    for (name, text) in [("short", "123"), ("below/long", "abcdefg")] {
+        fs::write(old.join(name), text).unwrap();
+        fs::set_permissions(old.join(name), Permissions::from_mode(0o400)).unwrap();
+        fs::hard_link(old.join(name), copy.join(name)).unwrap();
+    }
+    fs::set_permissions(&copy, Permissions::from_mode(0o500)).unwrap();
+    let before = cid_of(&old, options).await;
+    assert_eq!(resume(&store, root.clone(), &copy, Existing::Kept, &|_| {}).await.unwrap().found_bytes, 10);
+    assert_eq!([cid_of(&old, options).await, cid_of(&copy, options).await], [before, root]);
 }
 
 const LONG: &str = "abcdefghijklmnopqrstuvwxyz";
