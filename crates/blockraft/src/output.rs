@@ -72,6 +72,15 @@ impl Output {
         let _nobody_reads = writeln!(io::stderr(), "warning: {}", visible(message));
     }
 
+    /// Reports the failure of one item, and returns its exit code. Fails if the other items would fail too.
+    pub(crate) fn skip(&mut self, failure: Failure) -> Result<Exit, Failure> {
+        if matches!(failure.exit, Exit::Unreachable | Exit::ClosedPipe) {
+            return Err(failure);
+        }
+        self.report(&failure);
+        Ok(failure.exit)
+    }
+
     /// Reports the failure that ends the command.
     pub(crate) fn report(&mut self, failure: &Failure) {
         if failure.exit == Exit::ClosedPipe {

@@ -11,6 +11,7 @@ use blockraft_server::typed as rules;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 
+use crate::exit::Failure;
 use crate::output::Output;
 
 /// A path without stray spaces, quotes and line ends, unless it exists only with them.
@@ -86,6 +87,14 @@ pub(crate) fn without_secrets(mut error: clap::Error) -> clap::Error {
         }
     }
     error
+}
+
+/// Refuses a second mention of standard input, which would be read as an empty file.
+pub(crate) fn check_stdin_once(paths: &[PathBuf]) -> Result<(), Failure> {
+    if 1 < paths.iter().filter(|path| matches!(path.to_str(), Some("-" | "/dev/stdin"))).count() {
+        return Err(Failure::usage("standard input can be read only once: name it once"));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -93,13 +93,15 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     if arguments.reference.is_some() && 1 < paths.len() && !arguments.wrap_with_directory {
         return Err(Failure::usage("a reference names one CID: add --wrap-with-directory, or name one path"));
     }
-    if 1 < paths.iter().filter(|path| ["-", "/dev/stdin"].map(Path::new).contains(&path.as_path())).count() {
-        return Err(Failure::usage("standard input can be read only once: name it once"));
-    }
+    typed::check_stdin_once(&paths)?;
     let options = arguments.shape.options()?.wrap(arguments.wrap_with_directory).include_hidden(arguments.hidden);
-    let bytes = total_bytes(&paths, options).await?.filter(|_| arguments.cache.is_none());
+    let bytes = total_bytes(&paths, options).await?;
+    if bytes.is_none() && (arguments.shape.preserve_mode || arguments.shape.preserve_mtime) {
+        output.warn("standard input and pipes have no mode or time to preserve; set them with --mode and --mtime");
+    }
+    let bytes = bytes.filter(|_| arguments.cache.is_none());
     let mut cache = match &arguments.cache {
-        Some(path) => Some(open_cache(path, &paths, arguments.hidden).await?),
+        Some(path) => Some(open_cache(path, &paths, &arguments).await?),
         None => None,
     };
     let client = if arguments.only_hash { None } else { Some(arguments.connection.connect().await?) };
@@ -137,6 +139,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
             if let Some(keeping) = keeping {
                 keeping.abandon().await;
             }
+            save_cache(cache, output).await;
             return Err(failure);
         }
     };
@@ -148,15 +151,10 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     if let (Some(client), Some(_), Exit::Done) = (&client, &arguments.reference, exit) {
         site::warn(client, &entries, output).await;
     }
-    if let Some(cache) = cache {
-        let (files, bytes) = cache.reused();
-        if !arguments.quiet {
-            output.remark(format_args!("Unchanged files: {files} ({})", size::human(bytes)));
-        }
-        if let Err(error) = cache.save().await {
-            output.warn(format_args!("the next run reads the changed files again: writing the cache: {error}"));
-        }
+    if let Some((files, bytes)) = cache.as_ref().map(FileCache::reused).filter(|_| !arguments.quiet) {
+        output.remark(format_args!("Unchanged files: {files} ({})", size::human(bytes)));
     }
+    save_cache(cache, output).await;
     print(&entries, &arguments, output)?;
     if let Some(client) = client {
         client.close().await;
@@ -177,21 +175,35 @@ async fn has_lost_blocks(client: &Client) -> bool {
     healths(client, &client.status_all().await).await.values().flatten().any(|health| 0 < health.unrepairable)
 }
 
-async fn open_cache(cache: &Path, paths: &[PathBuf], hidden: bool) -> Result<FileCache, Failure> {
+async fn open_cache(cache: &Path, paths: &[PathBuf], arguments: &AddArguments) -> Result<FileCache, Failure> {
     if cache == Path::new("-") || paths.iter().all(|path| path == Path::new("-")) {
         return Err(Failure::usage("--cache doesn't work with standard input").hint("write --cache FILE DIRECTORY"));
     }
     let place = || Some(absolute(cache).ok()?.parent()?.canonicalize().ok()?.join(cache.file_name()?));
     let place = cache.canonicalize().ok().or_else(place).unwrap_or_default();
-    let is_added = |below: &Path| hidden || below.iter().all(|name| !name.as_encoded_bytes().starts_with(b"."));
-    if paths.iter().flat_map(|path| path.canonicalize()).any(|path| place.strip_prefix(path).is_ok_and(is_added)) {
-        return Err(
-            Failure::usage("the cache would be added too, and change the CID").hint("put it in another directory")
-        );
+    let is_added =
+        |below: &Path| arguments.hidden || below.iter().all(|name| !name.as_encoded_bytes().starts_with(b"."));
+    let is_in_tree = |place: &Path| {
+        paths.iter().flat_map(|path| path.canonicalize()).any(|path| place.strip_prefix(path).is_ok_and(is_added))
+    };
+    let misplaced = |message| Err(Failure::usage(message).hint("put it in another directory"));
+    if is_in_tree(&place) {
+        return misplaced("the cache would be added too, and change the CID");
+    }
+    if arguments.shape.preserve_mtime && place.parent().is_some_and(is_in_tree) {
+        return misplaced("with --preserve-mtime, writing the cache would change its directory's time and the CID");
     }
     FileCache::open(cache).await.map_err(|error| {
         Failure::failed(format_args!("opening {}", escaped(cache.display())), &error).hint("give --cache a new file")
     })
+}
+
+async fn save_cache(cache: Option<FileCache>, output: &Output) {
+    if let Some(cache) = cache
+        && let Err(error) = cache.save().await
+    {
+        output.warn(format_args!("the next run reads the changed files again: writing the cache: {error}"));
+    }
 }
 
 /// The bytes of all files below `paths`; unknown with standard input or a pipe.

@@ -133,7 +133,7 @@ async fn meet(member: &Member, shown: &Credentials, cluster: ClusterId) -> Resul
     // The member checks the client's certificate last, and reports the result over the connection.
     let proven = connection.prove().await;
     connection.close().await;
-    proven.map_err(|_| failed("it refuses certificates of the new authority"))
+    proven.map_err(|error| failed(&format!("presenting a certificate of the new CA: {}", causes(&error))))
 }
 
 const WITH_A_SECRET: &str = "\

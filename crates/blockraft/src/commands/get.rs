@@ -112,13 +112,17 @@ async fn get_content(
     let access = arguments.consistency.access(&client);
     let existing = if arguments.force { Existing::Replaced } else { Existing::Kept };
     let getting = async {
+        let mut exit = Exit::Done;
         for path in paths {
-            match to {
-                Some(_) if to_stdout => content::print(&access, path, output).await?,
-                to => content::write(&access, path, to, existing, arguments.resumes, output).await?,
+            let got = match to {
+                Some(_) if to_stdout => content::print(&access, path, output).await,
+                to => content::write(&access, path, to, existing, arguments.resumes, output).await,
+            };
+            if let Err(failure) = got {
+                exit = exit.max(output.skip(failure)?);
             }
         }
-        Ok(Exit::Done)
+        Ok(exit)
     };
     // Standard output needs no cleaning up, and a full pipe would delay the signal.
     let exit = if to_stdout { getting.await? } else { interruptible(getting).await? };

@@ -71,10 +71,14 @@ async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<Exit
             Ok(()) => "ended",
             Err(GraphError::ImportExpired) if all => continue,
             Err(GraphError::ImportExpired) => {
-                exit = Exit::Absent;
+                exit = exit.max(Exit::Absent);
                 "not open"
             }
-            Err(error) => return Err(failure(&error)),
+            Err(error) => {
+                let failure = failure(&error);
+                exit = exit.max(output.skip(Failure { message: format!("{id}: {}", failure.message), ..failure })?);
+                continue;
+            }
         };
         output.line(format_args!("{id}  {word}"), || json!({ "id": id.to_string(), "outcome": word }))?;
     }

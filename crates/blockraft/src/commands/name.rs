@@ -109,6 +109,9 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
             )));
         }
     }
+    if ttl.is_some_and(|ttl| lifetime.unwrap_or(DEFAULT_LIFETIME) < ttl) {
+        output.warn("--ttl is lowered to the record's lifetime; raise that with --lifetime");
+    }
     let mut times = RecordTimes::default();
     (times.lifetime, times.ttl, times.sequence, times.allows_offline) = (*lifetime, *ttl, *sequence, *allow_offline);
     let IpnsKey { id, .. } = keys.publish(key, reference, times).await.map_err(|error| match &error {
@@ -130,6 +133,9 @@ fn parse_time(text: &str) -> Result<Duration, String> {
     let time = duration::parse(text)?;
     if time.subsec_nanos() == 0 { Ok(time) } else { Err("expected whole seconds".to_owned()) }
 }
+
+/// What a node uses without --lifetime.
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(48 * 3_600);
 
 const AFTER_HELP: &str = "\
 Examples:

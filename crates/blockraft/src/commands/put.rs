@@ -210,6 +210,7 @@ impl std::fmt::Display for Total {
 }
 
 fn check(arguments: &PutArguments) -> Result<(), Failure> {
+    typed::check_stdin_once(&arguments.files)?;
     match arguments.chunk {
         Some(0) => Err(Failure::usage("--chunk must be at least 1 byte")),
         Some(_) if arguments.codec != Codec::RAW => {

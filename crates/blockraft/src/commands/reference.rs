@@ -18,6 +18,7 @@ use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::{Format, Output};
 use crate::removals::Removals;
 use crate::tally::Tally;
+use crate::span::utc;
 use crate::typed;
 use crate::versions::{self, Staging};
 
@@ -188,23 +189,6 @@ async fn times(client: &Client, name: &str, consistency: Consistency) -> Result<
     Ok(records.filter_map(|record| Target(record.target).record::<(u64, u64)>().ok()).collect())
 }
 
-/// Formats seconds since 1970 as RFC 3339.
-fn utc(time: u64) -> String {
-    let (mut year, mut month, mut days) = (1970_u32, 1, time / 86_400);
-    loop {
-        let length = match month {
-            2 => 28 + u64::from(year.is_multiple_of(if year.is_multiple_of(100) { 400 } else { 4 })),
-            4 | 6 | 9 | 11 => 30,
-            _ => 31,
-        };
-        if days < length || 9999 < year {
-            let (day, hour, minute, second) = (days + 1, time / 3_600 % 24, time / 60 % 60, time % 60);
-            return format!("{year}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z");
-        }
-        (year, month, days) = (year + month / 12, month % 12 + 1, days - length);
-    }
-}
-
 async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Failure> {
     let RefSetArguments { name, cid, expect, new, no_pin, connection } = arguments;
     let client = connection.connect().await?;
@@ -325,10 +309,7 @@ async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, 
                 )?;
                 exit = exit.max(if before.is_some() { Exit::Done } else { Exit::Absent });
             }
-            Err(failure) => {
-                output.complain(&failure.message);
-                exit = exit.max(failure.exit);
-            }
+            Err(failure) => exit = exit.max(output.skip(failure)?),
         }
     }
     warn_of_published(&client, &deleted, output).await;

@@ -46,6 +46,7 @@ fn options_without_a_possible_effect_are_refused() {
         ("--cid-version 0 --hash blake3", "--cid-version 1"),
         ("--chunker fastcdc", "rabin-MIN-AVG-MAX"),
         ("--cache here", "would be added too"),
+        ("--cache .here --preserve-mtime", "its directory's time"),
         ("--cache -", "--cache FILE"),
         ("--inline-limit 64", "--inline"),
         ("--raw-leaves --preserve-mode", "leave --raw-leaves out"),

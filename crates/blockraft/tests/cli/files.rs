@@ -41,6 +41,26 @@ fn a_cache_outlasts_a_collection_and_a_broken_copy_is_completed() {
 }
 
 #[test]
+fn one_bad_file_or_path_does_not_stop_the_others() {
+    let node = LoneNode::start();
+    let long = make_tree(&node.folder().join("tree"));
+    let root = node.run(&["add", "-Q", "--no-pin", "tree"]).text().trim().to_owned();
+    assert_eq!(node.run(&["rm", HELLO]).code, 0);
+    let read = |path| fs::read(node.folder().join(path)).ok();
+
+    let got = node.run(&["get", &format!("{root}/below"), &format!("{root}/long")]);
+    assert!(got.code == 3 && got.stderr.contains("writing below/hello: "), "{}", got.stderr);
+    assert!(read("long").unwrap() == long);
+    let got = node.run(&["get", "--continue", &format!("{root}/"), "-o", "copy"]);
+    assert!(got.code == 3 && got.stderr.contains("1 entry failed"), "{}", got.stderr);
+    assert!(read("copy/below/hello").is_none() && read("copy/below/link").unwrap() == long);
+
+    let put = node.run(&["put", "-q", "typo", "tree/below/hello"]);
+    assert_eq!((put.code, put.text().trim()), (1, HELLO));
+    assert_eq!(node.run(&["put", "-", "-"]).code, 2);
+}
+
+#[test]
 fn a_folder_is_added_listed_read_and_got_back() {
     let node = LoneNode::start();
     let long = make_tree(&node.folder().join("tree"));

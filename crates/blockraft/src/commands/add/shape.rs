@@ -52,10 +52,10 @@ pub(super) struct ShapeArguments {
     max_hamt_fanout: Option<u64>,
     /// Store the mode of each file and directory
     #[arg(long, help_heading = HEADING)]
-    preserve_mode: bool,
+    pub(super) preserve_mode: bool,
     /// Store the modification time of each file, directory and link
     #[arg(long, help_heading = HEADING)]
-    preserve_mtime: bool,
+    pub(super) preserve_mtime: bool,
     /// Store this mode for all files and directories, such as 0755
     #[arg(long, value_parser = parse_mode, conflicts_with = "preserve_mode", help_heading = HEADING)]
     mode: Option<u32>,

@@ -4,14 +4,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_client::ClientAccess;
-use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume};
+use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume_with};
 use blockraft_files::{cat, resolve};
 use blockraft_graph::path::ContentPath;
 use blockraft_input::shown::escaped;
 use futures::StreamExt;
 use serde_json::json;
 
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 use crate::file_failure::file_failure;
 use crate::output::{Format, Output};
 use crate::progress::Progress;
@@ -46,8 +46,18 @@ pub(super) async fn write(
     let progress = Progress::new(None, output.format());
     let access = access.clone().reading_ahead();
     let watch = |bytes| progress.advance(bytes);
+    let (mut skipped, mut exit, mut hint) = (0_u64, Exit::Done, None);
+    let mut skip = |error: RestoreError| {
+        let failure = failure(to, &name, &error);
+        if failure.exit == Exit::Unreachable || is_disk_unusable(&error) {
+            return Err(error);
+        }
+        progress.suspend(|| output.complain(&failure.message));
+        (skipped, exit, hint) = (skipped + 1, exit.max(failure.exit), hint.take().or(failure.hint));
+        Ok(())
+    };
     let restored = if resumes {
-        resume(&access, root, to, existing, &watch).await
+        resume_with(&access, root, to, existing, &watch, &mut skip).await
     } else {
         restore(&access, root, to, existing, &watch).await
     };
@@ -63,15 +73,33 @@ pub(super) async fn write(
     if has_skipped_metadata {
         output.remark("Some stored modes or times weren't applied. Setuid and setgid never are.");
     }
+    if 0 < skipped {
+        let noun = if skipped == 1 { "entry" } else { "entries" };
+        return Err(Failure {
+            exit,
+            message: format!("{} is incomplete: {skipped} {noun} failed", escaped(&to)),
+            hint,
+        });
+    }
     match output.format() {
         Format::Text => Ok(()),
         Format::Json => output.line("", || json!({ "path": shown, "output": to, "files": files, "bytes": bytes })),
     }
 }
 
+/// Whether the remaining entries would fail in the same way.
+fn is_disk_unusable(error: &RestoreError) -> bool {
+    let kinds = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded, io::ErrorKind::ReadOnlyFilesystem];
+    matches!(error, RestoreError::Write { source, .. } if kinds.contains(&source.kind()))
+}
+
 /// The failure to write the file or folder `name` as `target`.
 fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
-    let attempt = |path: &Path| format!("writing {}", escaped(path.display()));
+    // The unfinished copy beside the target is gone, so entries are named by their final paths.
+    let attempt = |path: &Path| {
+        let path: PathBuf = target.iter().chain(path.iter().skip(target.iter().count())).collect();
+        format!("writing {}", escaped(path.display()))
+    };
     let failure = Failure::failed(attempt(target), error);
     match error {
         RestoreError::FileExists => failure.hint("replace it with --force, or name another place with --output"),

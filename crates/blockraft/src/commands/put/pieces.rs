@@ -78,8 +78,14 @@ pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<Files, Failure>
             bytes = None;
             continue;
         }
-        let failed = |error| Failure::failed(format_args!("putting {}", escaped(path.display())), &error);
-        let metadata = fs::metadata(path).map_err(failed)?;
+        let metadata = match fs::metadata(path) {
+            Ok(metadata) => metadata,
+            Err(error) if 1 < paths.len() => {
+                sources.push(Source::Unreadable(path.clone(), error));
+                continue;
+            }
+            Err(error) => return Err(Failure::failed(format_args!("putting {}", escaped(path.display())), &error)),
+        };
         if metadata.is_dir() && !recursive {
             let hint = "--recursive puts every file below it";
             let message = format!("putting {}: it is a directory", escaped(path.display()));
