@@ -1,20 +1,30 @@
-//! Two Kubos use the pinning service as two owners, and one clears its list.
+//! Kubo as the client of owners: one of two clears its pin list, and one works close to its quota.
 
 use std::collections::BTreeSet;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use xtask::live::wait;
 
 use crate::clients::kubo::output;
+use crate::clients::rpc::Rpc;
+use crate::clients::stage::{NODES, Stage};
 use crate::clients::swarm::content;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::scene::{LOOPBACK, Scene};
 use crate::clients::swarm::steps::Steps;
+use crate::reply::Reply;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let scene = Scene::open(plan, LOOPBACK, "")?;
     steps.run("one of two owners clears its list", ("two Kubos", 0), || clear_one_list(plan, &scene));
-    scene.close()
+    scene.close()?;
+    steps.run("an owner at 90 % of its quota", ("Kubo", 0), || nearly_full(plan));
+    Ok(())
 }
 
 fn clear_one_list(plan: &Plan<'_>, scene: &Scene) -> Result<()> {
@@ -46,6 +56,59 @@ fn clear_one_list(plan: &Plan<'_>, scene: &Scene) -> Result<()> {
     Ok(())
 }
 
+/// An owner renews all pins, has an upload refused, and uploads a small file. Its public pin stays public throughout.
+fn nearly_full(plan: &Plan<'_>) -> Result<()> {
+    // Without this setting, a gateway on loopback would serve private content too.
+    let stage = Stage::open(plan.programs, &plan.folder.join("defaults"), "http_public_shared = true\n")?;
+    let token = stage.members.blockraft("token add cat --owner cat --share --quota 10MiB".split(' '))?;
+    let user = User::at(Peer::start(&plan.folder.join("kubo-cat"), Role::Direct)?, &stage.api(0)?, &token)?;
+    let (node, file) = (Rpc(stage.api_address(0)?), plan.folder.join("upload"));
+    let add = |bytes: usize, option: &str| {
+        fs::write(&file, content::random(bytes)?)?;
+        let auth = format!("--api-auth=bearer:{}", user.token);
+        user.peer.ipfs_at(node, &[&auth, "add", "-Q", option, &file.to_string_lossy()])
+    };
+    let pin = |name: &str| {
+        let cid = add(3 << 20, "--pin=false")?;
+        user.remote(&["add", "--name", name, &cid]).map(|_| cid)
+    };
+    let roots = [pin("public/site")?, pin("photos")?, pin("mail")?];
+    let gateways = (0..NODES).map(|place| stage.gateway_address(place)).collect::<Result<Vec<_>>>()?;
+    let expect = |cid: &str, expected: u16| {
+        gateways.iter().try_for_each(|gateway| {
+            let status = Reply::fetch(*gateway, &format!("GET /ipfs/{cid}"))?.status;
+            ensure!(status == expected, "{gateway} returns {status} for {cid}, not {expected}");
+            anyhow::Ok(())
+        })
+    };
+    let leaf = content::links(node, &roots[0], "")?.pop().context("the file has one block")?;
+    wait::until(PATIENCE, || expect(&leaf, 200).ok()).context("the public pin isn't served")?;
+    expect(&roots[1], 401)?;
+
+    let work = || {
+        user.renew_all(node)?;
+        ensure!(user.list()? == BTreeSet::from(roots.clone()), "a renewal changed the pin list");
+        // With small blocks, the first batches fit and are charged.
+        let refusal = add(2 << 20, "--chunker=size-1024").err().context("the quota doesn't hold")?;
+        ensure!(format!("{refusal:#}").contains("quota"), "the refusal names another cause: {refusal:#}");
+        add(900 << 10, "--pin=true").context("a small file after the refusal")
+    };
+    thread::scope(|scope| {
+        let (working, ended) = mpsc::channel::<()>();
+        let read = || expect(&leaf, 200);
+        let reader = scope.spawn(move || {
+            while ended.recv_timeout(Duration::from_millis(2)) == Err(RecvTimeoutError::Timeout) {
+                read()?;
+            }
+            read()
+        });
+        let worked = work();
+        drop(working);
+        worked.and(reader.join().ok().context("the reader panicked")?)
+    })?;
+    expect(&roots[0], 200)
+}
+
 /// A Kubo with a token for the pinning service of one node.
 struct User {
     peer: Peer,
@@ -56,9 +119,32 @@ impl User {
     fn start(plan: &Plan<'_>, scene: &Scene, name: &str, place: usize) -> Result<Self> {
         let rights = if plan.plants(Control::NoOwners) { ["--scope", "pin"] } else { ["--owner", name] };
         let line = ["token", "add", name, "--quota", "10MiB"].into_iter().chain(rights);
-        let (token, peer) = (scene.stage.members.blockraft(line)?.trim().to_owned(), scene.peer(Role::Direct)?);
-        peer.ipfs(&["pin", "remote", "service", "add", "cluster", &scene.stage.api(place)?, &token])?;
+        Self::at(scene.peer(Role::Direct)?, &scene.stage.api(place)?, &scene.stage.members.blockraft(line)?)
+    }
+
+    fn at(peer: Peer, service: &str, token: &str) -> Result<Self> {
+        let token = token.trim().to_owned();
+        peer.ipfs(&["pin", "remote", "service", "add", "cluster", service, &token])?;
         Ok(Self { peer, token })
+    }
+
+    /// Sets and then extends the expiry of each pin. Kubo has no command that replaces a pin request.
+    fn renew_all(&self, node: Rpc) -> Result<()> {
+        let send = |line: &str, body: &str| {
+            let request = format!("{line} | Authorization: Bearer {}", self.token);
+            let reply = Reply::send(node.0, &request, body.as_bytes(), PATIENCE)?;
+            ensure!(reply.status < 300, "{line}: {} {}", reply.status, String::from_utf8_lossy(&reply.body));
+            anyhow::Ok(serde_json::from_slice::<Value>(&reply.body)?)
+        };
+        for expiry in ["2100-01-01T00:00:00Z", "2200-01-01T00:00:00Z"] {
+            for old in send("GET /pins", "")?["results"].as_array().context("no pin list")? {
+                let (id, mut pin) = (old["requestid"].as_str().unwrap_or_default(), old["pin"].clone());
+                pin["meta"] = json!({ "blockraft.expires": expiry });
+                let new = send(&format!("POST /pins/{id}"), &pin.to_string())?;
+                ensure!(new["status"] == "pinned" && new["pin"]["meta"] == pin["meta"], "not renewed: {new}");
+            }
+        }
+        Ok(())
     }
 
     /// Lets the cluster fetch a file. All pins have the same name.

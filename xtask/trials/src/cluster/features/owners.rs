@@ -1,5 +1,6 @@
-//! Owners over HTTP: shared content, foreign pins, quotas, expiry and kept versions.
+//! Owners over HTTP: shared content, foreign pins, quotas, renewals, expiry and kept versions.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -7,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::control::Control;
 use crate::cluster::features::orders::poll;
-use crate::cluster::model::endpoint::{Endpoint, first, text, unless};
+use crate::cluster::model::endpoint::{Endpoint, Unavailable, first, text, unless};
 use crate::cluster::model::graph::Graph;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::pin;
@@ -16,11 +17,14 @@ use crate::cluster::model::world::{Case, Fact, Feature, Script, World};
 /// Each case has owners of its own, and leaves pins for the recount.
 pub(crate) const FEATURE: Feature = Feature {
     name: "owners",
+    prepare: before_upgrade,
     scripts: &[
         |case| upgraded(case, apart),
         |case| upgraded(case, expiring),
         |case| upgraded(case, limited),
         |case| upgraded(case, deployed),
+        |case| upgraded(case, nearly_full),
+        |case| upgraded(case, after_upgrade),
     ],
     key: "owner",
     observe,
@@ -28,7 +32,7 @@ pub(crate) const FEATURE: Feature = Feature {
     ..Feature::EMPTY
 };
 
-/// Older members refuse owners, so the scripts have their turn after the upgrade.
+/// Older members refuse owners or have other rules, so the scripts have their turn after the upgrade.
 fn upgraded(case: &mut Case<'_>, script: Script) -> Result<()> {
     if case.world.is_upgrade && case.is_under_load {
         case.took_effect();
@@ -94,6 +98,45 @@ fn limited(case: &mut Case<'_>) -> Result<()> {
     ann.add(case, ADD, files[2].bytes(), &[&high, &two, &three])
 }
 
+/// At 90 % of its quota, an owner pins its root again, renews that pin, has an upload refused, and uploads a small file.
+fn nearly_full(case: &mut Case<'_>) -> Result<()> {
+    let ann = User::new(case, "ann", " --quota 100000")?;
+    let [large, small] = [90, 9].map(|count| Graph::leaf(format!("{:1000}", case.name).repeat(count)));
+    let (plain, named, last) =
+        (ann.pin(case, &large, ""), ann.pin(case, &large, &case.name), ann.pin(case, &small, ""));
+    ann.add(case, ADD, large.bytes(), &[&plain])?;
+    ann.request_pin(case, &large, &[&plain, &named])?;
+    ann.renew(case)?;
+    case.reach(&[&plain, &named])?;
+    ann.exceed_quota(case)?;
+    let is_disturbed = case.is_under_load && case.world.has_faults;
+    ann.add(case, ADD, small.bytes(), &[&plain, &named, &last]).map_err(|error| {
+        // A fault can keep the node from refunding the refused upload.
+        if is_disturbed && format!("{error:#}").contains("quota") { error.context(Unavailable) } else { error }
+    })
+}
+
+/// Leaves usage that the older release has counted: two pins of one root, and a refused upload.
+fn before_upgrade(case: &mut Case<'_>) -> Result<()> {
+    if !case.world.is_upgrade {
+        return Ok(());
+    }
+    let made = User::new(case, "early", " --quota 30000");
+    let Some(ann) = unless(&["runs a release that doesn't support"], made)? else { return Ok(()) };
+    let file = Graph::leaf(format!("{:10000}", case.name));
+    let (plain, named) = (ann.pin(case, &file, ""), ann.pin(case, &file, &case.name));
+    ann.add(case, ADD, file.bytes(), &[&plain])?;
+    ann.request_pin(case, &file, &[&plain, &named])?;
+    ann.exceed_quota(case)?;
+    case.world.records().notes.insert(EARLY_TOKEN, (Instant::now()..Instant::now(), ann.token));
+    Ok(())
+}
+
+fn after_upgrade(case: &mut Case<'_>) -> Result<()> {
+    let note = case.world.records().notes.get(EARLY_TOKEN).cloned();
+    note.map_or(Ok(()), |(_, token)| User { name: "early".to_owned(), token }.renew(case))
+}
+
 /// A move of the reference and the release of the oldest version are one step.
 fn deployed(case: &mut Case<'_>) -> Result<()> {
     let site = format!("site-{}", case.name);
@@ -143,8 +186,8 @@ fn check(world: &World, facts: &Facts) -> Result<()> {
     world.endpoints().iter().try_for_each(|at| recount(world, at, facts).with_context(|| format!("node {}", at.node)))
 }
 
-/// Compares each usage with the sizes of the clients' own graphs. All garbage is collected, so only a broken upload may
-/// still be charged.
+/// Compares each usage with the sizes of the clients' own graphs, of which each counts once per owner. All garbage is
+/// collected, so only a broken upload may still be charged.
 fn recount(world: &World, at: &Endpoint, facts: &Facts) -> Result<()> {
     let (owners, records) = (at.cli("owner ls")?, world.records());
     for name in records.owners.keys() {
@@ -152,9 +195,12 @@ fn recount(world: &World, at: &Endpoint, facts: &Facts) -> Result<()> {
     }
     for owner in &owners {
         let (name, mut pins, mut bytes) = (text(&owner["name"]), 0_usize, 0_usize);
+        let mut roots = BTreeSet::new();
         for [root, ..] in facts.keys().filter(|key| pin::owner(key) == Some(name)).filter_map(|key| pin::parts(key)) {
             pins += 1;
-            bytes += records.sizes.get(root).with_context(|| format!("no client made {root}"))?;
+            if roots.insert(root) {
+                bytes += records.sizes.get(root).with_context(|| format!("no client made {root}"))?;
+            }
         }
         let broken = records.owners.get(name).copied().unwrap_or_default();
         let is_settled = owner["uploaded_bytes"].as_u64().is_some_and(|charged| charged <= broken as u64);
@@ -184,6 +230,36 @@ impl User {
 
     fn pin(&self, case: &Case<'_>, graph: &Graph, name: &str) -> Fact {
         case.pin(graph, &pin::owned(name, &self.name))
+    }
+
+    /// Creates a pin request with the name of the case, for blocks that are pinned already.
+    fn request_pin(&self, case: &mut Case<'_>, graph: &Graph, state: &[&Fact]) -> Result<()> {
+        let pin =
+            json!({ "cid": graph.root.to_string(), "name": case.name, "meta": { EXPIRES: "2100-01-01T00:00:00Z" } });
+        case.allow(state);
+        self.send(case, 202, "POST /pins", &pin.to_string())?;
+        poll("the pin request stays incomplete", || Ok(self.send(case, 200, "GET /pins", "")?["count"] == 1))?;
+        case.reach(state)
+    }
+
+    /// Gives the only pin request a later expiry. The model allows no state without the pin, or with another one.
+    fn renew(&self, case: &mut Case<'_>) -> Result<()> {
+        let old = self.send(case, 200, "GET /pins", "")?["results"][0].clone();
+        let mut pin = old["pin"].clone();
+        pin["meta"][EXPIRES] = json!("2200-01-01T00:00:00Z");
+        self.send(case, 202, &format!("POST /pins/{}", text(&old["requestid"])), &pin.to_string())?;
+        let listed = self.send(case, 200, "GET /pins", "")?;
+        ensure!(listed["count"] == 1 && listed["results"][0]["pin"] == pin, "the pin isn't renewed: {listed}");
+        Ok(())
+    }
+
+    /// Uploads a DAG of about 30,000 bytes. Its first batch of blocks has 8,192 bytes, and is charged before the refusal.
+    fn exceed_quota(&self, case: &mut Case<'_>) -> Result<()> {
+        let file: Vec<u8> = (0..400).flat_map(|chunk| format!("{chunk:4}{:28}", case.name).into_bytes()).collect();
+        case.world.records().owners.insert(self.name.clone(), file.len());
+        let upload = self.upload(case, &format!("{ADD}&chunker=size-32&max-file-links=400"), &file);
+        ensure!(unless(&["quota"], upload)?.is_none(), "the quota doesn't hold");
+        Ok(())
     }
 
     fn has_pins(&self, case: &mut Case<'_>) -> Result<bool> {
@@ -223,4 +299,6 @@ impl User {
 }
 
 const ADD: &str = "add?cid-version=1";
+const EXPIRES: &str = "blockraft.expires";
+const EARLY_TOKEN: &str = "owners";
 const LIFE: Duration = Duration::from_secs(3);
