@@ -13,9 +13,10 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use blockraft_catalog::Reference;
 use blockraft_node::Consistency;
-use blockraft_node::token::{is_owned, parse};
+use blockraft_node::token::parse;
 use tokio::time::Instant;
 
+use crate::access::authorization::{bearer, may_be_of_owner};
 use crate::admission::is_local;
 use crate::audit;
 use crate::caller::{Caller, Reach, is_forwarded};
@@ -23,6 +24,8 @@ use crate::owner_access::allows_route;
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
 use crate::token::Token;
+
+mod authorization;
 
 /// The clients that may use routes, beside programs on this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +95,7 @@ async fn caller(
 ) -> Result<Caller, (StatusCode, &'static str)> {
     let headers = &request.headers;
     // Also on this machine: an owner that clears its list mustn't remove the pins of all.
-    if audience == Audience::Holders && bearer(headers).is_some_and(is_owned) {
+    if audience == Audience::Holders && may_be_of_owner(request) {
         return holder(served, audience, request).await;
     }
     // A public site often stands behind a proxy, whose requests can look like those of this machine.
@@ -138,7 +141,7 @@ fn has_known_host(served: &Served, headers: &HeaderMap) -> bool {
 async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<Caller, (StatusCode, &'static str)> {
     let unknown = (StatusCode::UNAUTHORIZED, "the token is unknown, revoked or expired\n");
     let text = bearer(&request.headers).ok_or((StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
-    let Some((name, secret)) = parse(text) else { return Err(unknown) };
+    let (name, secret) = parse(text).ok_or((StatusCode::UNAUTHORIZED, MALFORMED))?;
     let valid = |reference: Reference| {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         Token::from_target(&reference.target).ok().filter(|token| token.is_proven_by(secret) && !token.has_ended(now))
@@ -165,12 +168,6 @@ fn trusts_replica(served: &Served, audience: Audience, request: &Parts) -> bool 
     matches!(request.method, Method::GET | Method::HEAD) && (is_diagnostic || has_lease)
 }
 
-/// Browsers send `Basic` along with requests of any page, and never add `Bearer` on their own.
-fn bearer(headers: &HeaderMap) -> Option<&str> {
-    let (scheme, text) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    scheme.eq_ignore_ascii_case("bearer").then(|| text.trim())
-}
-
 async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'static str)) -> Response {
     drain_refused(headers, body).await;
     let mut response = (status, text).into_response();
@@ -187,6 +184,9 @@ async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'
 const TOKEN_LEASE: Duration = Duration::from_secs(30);
 
 const UNVERIFIED: &str = "this node can't verify the token with a quorum now; retry later, or use another node\n";
+
+const MALFORMED: &str =
+    "the token is malformed: send the whole text that begins with blockraft_, without quotes or a prefix\n";
 
 const OTHER_SCHEME: &str = "send the token as `Authorization: Bearer TOKEN`; with `ipfs`, as --api-auth bearer:TOKEN\n";
 

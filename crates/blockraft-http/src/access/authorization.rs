@@ -1,0 +1,51 @@
+//! Finds the token of a request, also if the client sent it incorrectly.
+
+use axum::http::HeaderMap;
+use axum::http::header::AUTHORIZATION;
+use axum::http::request::Parts;
+use blockraft_node::token::parse;
+use multibase::Base;
+
+/// Browsers send `Basic` along with requests of any page, and never add `Bearer` on their own.
+pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
+    credentials(headers.get(AUTHORIZATION)?.to_str().ok()?, "bearer")
+}
+
+/// Whether the client may have meant to send an owner's token. Such a request must never count as one without a token.
+///
+/// Other credentials don't match: pinning clients insist on sending some token, and proxies forward their own passwords.
+pub(crate) fn may_be_of_owner(request: &Parts) -> bool {
+    let Parts { headers, uri, .. } = request;
+    headers.get_all(AUTHORIZATION).iter().any(|value| resembles_owners(&String::from_utf8_lossy(value.as_bytes())))
+        || headers.values().any(|value| has_owners_secret(value.as_bytes()))
+        || uri.query().is_some_and(|query| has_owners_secret(query.as_bytes()))
+}
+
+fn resembles_owners(header: &str) -> bool {
+    if let Some((_, secret)) = credentials(header, "bearer").and_then(parse) {
+        // The secret of an operator's token has only hexadecimal digits.
+        return secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_hexdigit());
+    }
+    if let Some(Ok(login)) = credentials(header, "basic").map(|text| Base::Base64.decode(text.trim_end_matches('='))) {
+        return has_owners_secret(&login);
+    }
+    let header = header.to_ascii_lowercase();
+    // An unset shell variable leaves only the scheme.
+    let is_blank =
+        header.contains("bearer") && header.split([' ', ':', '"', '\'']).all(|word| matches!(word, "" | "bearer"));
+    is_blank || header.contains("blockraft_")
+}
+
+fn credentials<'a>(header: &'a str, scheme: &str) -> Option<&'a str> {
+    header.split_once(' ').filter(|(sent, _)| sent.eq_ignore_ascii_case(scheme)).map(|(_, text)| text.trim())
+}
+
+fn has_owners_secret(text: &[u8]) -> bool {
+    let mut secrets = text.windows(OWNED.len() + SECRET_DIGITS).filter_map(|window| window.strip_prefix(OWNED));
+    secrets.any(|digits| digits.iter().all(u8::is_ascii_hexdigit))
+}
+
+/// The start of the secret in an owner's token.
+const OWNED: &[u8] = b"owned_";
+
+const SECRET_DIGITS: usize = 64;
