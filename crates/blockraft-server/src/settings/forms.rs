@@ -133,7 +133,12 @@ pub(super) fn sites<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, BTreeMap
         }
     };
     let mut sites = BTreeMap::new();
-    for pair in value::list(&text) {
+    // Spaces separate sites too, but the name of a reference may contain them.
+    let pairs = value::list(&text).flat_map(|item| {
+        let has_several = 1 < item.split_whitespace().filter(|word| word.contains('=')).count();
+        item.split(move |letter: char| has_several && letter.is_whitespace()).filter(|pair| !pair.is_empty())
+    });
+    for pair in pairs {
         let pair = pair.split_once('=').map(|(host, name)| (value::clean(host), value::clean(name)));
         if pair.is_none_or(|(host, name)| sites.insert(host.to_owned(), name.to_owned()).is_some()) {
             return Err(Error::custom("must be HOST=REFERENCE,HOST=REFERENCE, with each host once"));

@@ -103,7 +103,10 @@ fn lists_and_tables_have_commas_in_variables() {
     let from_variables = read(gateway, &variables).expect("valid");
     assert_eq!(from_variables, read(&format!("{gateway}{file}"), &[]).expect("valid"));
     assert_ne!(from_variables, read(gateway, &[]).expect("valid"));
-    for wrong in ["b.example", "b.example=b,b.example=c"] {
+    let sites = |text| read(gateway, &[("HTTP_SITES", text)]).expect("valid");
+    assert_eq!(sites("b.example=b  c.example=c"), sites("b.example=b,c.example=c"));
+    assert_ne!(sites("b.example=my blog"), sites("b.example=my"));
+    for wrong in ["b.example", "b.example = b c.example = c", "b.example=b,b.example=c"] {
         assert!(read(gateway, &[("HTTP_SITES", wrong)]).expect_err("wrong").contains("BLOCKRAFT_HTTP_SITES"));
     }
 }
