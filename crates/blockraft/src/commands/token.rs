@@ -95,8 +95,14 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         (update.grant, update.may_share) = (references, share.then_some(true));
         let before = find_owner(&client, owner).await.map_err(|error| pin::failure(&error))?;
         let text = http_tokens::add_for(&client, &name, grant, owner.clone(), update).await.map_err(failure)?;
-        if before.is_none() {
-            remark_on_new(owner, quota, output);
+        match (before, quota) {
+            (None, _) => remark_on_new(owner, quota, output),
+            (Some(before), Some(quota)) if before.quota != Some(quota) => output.warn(format_args!(
+                "the quota of {owner} changed from {} to {}, for all its tokens",
+                before.quota.map_or_else(|| "unlimited".to_owned(), size::human),
+                size::human(quota)
+            )),
+            (Some(_), _) => {}
         }
         text
     } else {

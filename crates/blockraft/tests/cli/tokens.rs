@@ -22,6 +22,8 @@ fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
     run("pin ls --owner alic", 3, "no owner alic");
     run("token add b --owner alic --ref www", 0, "alic is new, and has no quota");
     run("owner set a --quota 1", 0, "a is new.");
+    run("token add c --owner a --quota 2", 0, "changed from 1 B to 2 B");
+    assert!(!run("token add d --owner a --quota 2", 0, "").contains("changed"));
     assert!(!run("owner set alic --no-ref www --no-ref typo", 0, "had no reference typo").contains("www"));
     run("pin add CID --owner alice", 0, "  pinned");
     run("pin add CID", 0, "  pinned");
