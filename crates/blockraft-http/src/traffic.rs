@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use axum::Router;
 use axum::extract::Request;
 use axum::http::StatusCode;
+use axum::http::header::HOST;
+use axum::http::uri::Authority;
 use axum::middleware::{Next, from_fn};
 use blockraft_node::request_record::Log;
 use tokio::time::Instant;
@@ -51,6 +53,10 @@ impl Traffic {
                 let pending = Pending { counters: traffic.of(route_of(path)), begun: Instant::now(), status: None };
                 let record = audit::begin(Log::Requests, request.extensions(), || format!("{method} {path}"));
                 if record.is_on() {
+                    // HTTP/2 has the host in the URI.
+                    let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
+                    record
+                        .at_host(host.or_else(|| request.uri().authority().map(Authority::as_str)).unwrap_or_default());
                     request.extensions_mut().insert(Logged(record.clone()));
                 }
                 let response = next.run(request).await;

@@ -32,6 +32,7 @@ struct Facts {
     begun: Instant,
     who: String,
     from: Option<IpAddr>,
+    host: Option<String>,
     action: String,
     objects: Vec<String>,
     /// The outcomes of the first objects. The others have `outcome`.
@@ -53,6 +54,7 @@ impl RequestRecord {
                 begun: Instant::now(),
                 who: "anonymous".to_owned(),
                 from,
+                host: None,
                 action: shown(&action()),
                 objects: Vec::new(),
                 outcomes: Vec::new(),
@@ -71,6 +73,11 @@ impl RequestRecord {
     /// Names the authenticated caller.
     pub fn by(&self, who: impl FnOnce() -> String) {
         self.change(|facts| facts.who = shown(&who()));
+    }
+
+    /// Names the host of an HTTP request, for the request log.
+    pub fn at_host(&self, host: &str) {
+        self.change(|facts| facts.host = Some(shown(host)));
     }
 
     /// Replaces the objects.
@@ -123,8 +130,8 @@ impl Facts {
                 info!(target: AUDIT_TARGET, ?who, ?action, ?objects, ?outcome, owners, from, "audited");
             }
             Some(Log::Requests) => {
-                let ms = self.begun.elapsed().as_millis();
-                debug!(target: REQUESTS_TARGET, ?who, ?action, ?objects, ?outcome, from, ms, "requested");
+                let (ms, host) = (self.begun.elapsed().as_millis(), self.host.as_ref().map(field::debug));
+                debug!(target: REQUESTS_TARGET, ?who, ?action, ?objects, ?outcome, from, ms, host, "requested");
             }
             None => {}
         }

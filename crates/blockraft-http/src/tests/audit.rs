@@ -69,16 +69,21 @@ async fn a_removed_order_is_logged_with_its_root_and_name() {
 }
 
 #[tokio::test]
-async fn a_removal_names_the_owners_that_lost_pins() {
+async fn a_removal_spares_the_pins_of_owners_and_names_one() {
     let (trace, _traced) = Trace::at(Level::INFO);
     let site = Site::new().await;
     let (node, cid) = (&site.access.node, site.add_block(Codec::RAW, "kept").await);
     let alice: Owner = "alice".parse().unwrap();
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
     node.pin_set().of_owner(alice).add(&cid, &PinOptions::default()).await.unwrap();
-    assert_eq!(ask(site.api, "POST", &format!("/api/v0/pin/rm?arg={cid}"), &[]).await.status, 200);
-    let line = format!(r#"who="local" action="pin/rm" objects=["{cid}"] outcome="done" owners=["alice"]"#);
-    assert_eq!(trace.lines("audited"), [line]);
+    node.pin_set().add(&cid, &PinOptions::default()).await.unwrap();
+    for status in [200, 500] {
+        assert_eq!(ask(site.api, "POST", &format!("/api/v0/pin/rm?arg={cid}"), &[]).await.status, status);
+        assert_eq!(node.pin_set().of(&cid).await.unwrap().len(), 1);
+    }
+    let lines = trace.lines("audited");
+    assert_eq!(lines[0], format!(r#"who="local" action="pin/rm" objects=["{cid}"] outcome="done""#));
+    assert!(lines[1].contains("only owners have pinned") && lines[1].contains("alice"), "{lines:?}");
 }
 
 #[tokio::test]
@@ -115,13 +120,14 @@ async fn the_logs_hold_no_secret_and_no_forged_line() {
     let secret = text.rsplit('_').next().unwrap();
     secure.post(&text, &format!("pin/rm?arg=a%22%0Ab&arg={text}&key={secret}"), b"").await;
     secure.post(&text, &format!("config?arg={secret}"), b"").await;
-    secure.ask(secure.site.gateway, "GET", &format!("/ipfs/{text}?key={secret}"), &[]).await;
+    secure.ask(secure.site.gateway, "GET", &format!("/ipfs/{text}?key={secret}"), &["Host: www.example"]).await;
     let (audited, requested) = (trace.lines("audited").concat(), trace.lines("requested"));
     assert!(audited.contains(r#"objects=["a\"\nb", "blockraft_ci_…"]"#), "{audited}");
     assert_eq!(requested.len(), 3, "{requested:?}");
     assert!(requested[0].starts_with(r#"who="token:ci" action="POST /api/v0/pin/rm" objects=["a"#), "{requested:?}");
     let refused = r#"who="anonymous" action="GET /ipfs/blockraft_ci_…" objects=[] outcome="401""#;
     assert!(requested[2].starts_with(refused), "{requested:?}");
+    assert!(requested[2].ends_with(r#"host="www.example""#), "{requested:?}");
     assert!(!(audited + &requested.concat()).contains(secret));
 }
 
