@@ -16,7 +16,7 @@ use crate::swarm::{SwarmError, unexpected};
 
 /// The IPNS keys of the members, as they were when [`Client::key_set`] asked. Ask again after a change.
 ///
-/// No call overwrites a key. Only the client `admin` may store, export and remove keys, and publish and unpublish names.
+/// No call overwrites a key. Only the client `admin` may store, export, rename and remove keys, and publish and unpublish names.
 ///
 /// # Examples
 /// ```
@@ -224,7 +224,26 @@ impl KeySet {
             let reason = format!("the key {name:?} publishes the reference {reference:?}: unpublish the name first");
             return Err(SwarmError::Invalid { reason });
         }
-        let change = self.at_all(key.id.clone(), &key.holders, &SwarmOperation::RemoveKey(name.to_owned())).await;
+        self.at_holders(key, &SwarmOperation::RemoveKey(name.to_owned())).await
+    }
+
+    /// Renames a key at all members that hold it under the old name. Its IPNS name stays the same, and stays published.
+    ///
+    /// # Errors
+    ///
+    /// [`SwarmError`], if another key has the new name, or no member is known to have renamed the key.
+    pub async fn rename(&self, old: &str, new: &str) -> Result<KeyChange, SwarmError> {
+        let (key, new) = (self.get(shared(old)?)?, shared(new)?);
+        if let Some(taken) =
+            self.list.keys.iter().find(|other| other.name.as_deref() == Some(new) && other.id != key.id)
+        {
+            return Err(SwarmError::Invalid { reason: format!("the key {new:?} exists, as {}", taken.id) });
+        }
+        self.at_holders(key, &SwarmOperation::RenameKey { old: old.to_owned(), new: new.to_owned() }).await
+    }
+
+    async fn at_holders(&self, key: &ClusterKey, request: &SwarmOperation) -> Result<KeyChange, SwarmError> {
+        let change = self.at_all(key.id.clone(), &key.holders, request).await;
         match key.holders.iter().find_map(|node| change.left.get(node)) {
             Some(error) if change.changed.is_empty() => Err(error.clone()),
             _ => Ok(change),

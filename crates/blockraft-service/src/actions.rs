@@ -11,7 +11,7 @@ use blockraft_wire::client::graph::{CollectPurpose, Vertex};
 use blockraft_wire::client::swarm::SwarmOperation;
 use blockraft_wire::client::{
     AnyRequest, AuditScope, BucketOperation, DumpOperation, GraphChange, GraphOperation, Inspection, Operation,
-    OwnerUpdate, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
+    OwnerUpdate, PinEdit, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
 };
 
 /// A request as the logs describe it.
@@ -38,6 +38,7 @@ pub(crate) enum Object<'a> {
     Rights(&'a str, &'a OwnerUpdate),
     Name(&'a str),
     Expiry(&'a Cid, &'a str, &'a PinTerms),
+    Edit(&'a Cid, &'a str, Option<&'a str>, &'a PinEdit),
     Versions(&'a str, u8),
     Names([&'a str; 2]),
     Reference(&'a ReferenceChange),
@@ -129,6 +130,9 @@ fn in_session(change: &GraphChange) -> Action<'_> {
             about("pin/add", Object::Pin(root, Some(&options.name)))
         }
         GraphChange::SetExpiry(root, pin, terms) => audited("pin/set-expiry", Object::Expiry(root, &pin.name, terms)),
+        GraphChange::EditPin(root, pin, owner, edit) => {
+            audited("pin/edit", Object::Edit(root, &pin.name, owner.as_deref(), edit))
+        }
         GraphChange::KeepVersions(name, versions) => audited("ref/keep", Object::Versions(name, *versions)),
         GraphChange::OpenImport => plain("import/open"),
         GraphChange::EndImport(_) => plain("import/end"),
@@ -192,6 +196,7 @@ fn swarm(operation: &SwarmOperation) -> Action<'_> {
         }
         SwarmOperation::ExportKey(name) => audited("key/export", Object::Name(name)),
         SwarmOperation::RemoveKey(name) => audited("key/rm", Object::Name(name)),
+        SwarmOperation::RenameKey { old, new } => audited("key/rename", Object::Names([old, new])),
         SwarmOperation::Publish { key, reference, .. } | SwarmOperation::PublishWith { key, reference, .. } => {
             audited("name/publish", Object::Names([key, reference]))
         }

@@ -58,6 +58,7 @@ const fn needs_administrator(operation: &SwarmOperation) -> bool {
         SwarmOperation::AddKey(..)
             | SwarmOperation::ExportKey(_)
             | SwarmOperation::RemoveKey(_)
+            | SwarmOperation::RenameKey { .. }
             | SwarmOperation::Publish { .. }
             | SwarmOperation::PublishWith { .. }
             | SwarmOperation::SetPeerKey(_)
@@ -166,6 +167,7 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
         }
         SwarmOperation::AddKey(name, key) => swarm.add_key(&name, key.map(|key| key.expose().to_vec())).await,
         SwarmOperation::RemoveKey(name) => swarm.remove_key(&name).await,
+        SwarmOperation::RenameKey { old, new } => swarm.rename_key(&old, &new).await,
         SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds } => {
             let (lifetime, ttl) = (lifetime_seconds.map(Duration::from_secs), ttl_seconds.map(Duration::from_secs));
             swarm.publish(&key, &reference, Publishing::new(lifetime, ttl)).await

@@ -130,6 +130,11 @@ impl Swarm for Running {
         Ok(describe(Some(name), id, None))
     }
 
+    async fn rename_key(&self, old: &str, new: &str) -> Result<SwarmKey, SwarmError> {
+        let (old, owned) = (old.to_owned(), new.to_owned());
+        self.publisher.store_key(new, move |keys| keys.rename(&old, &owned)).await
+    }
+
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError> {
         // Connections to routers belong to the runtime of the caller.
         let (publisher, key, reference) = (self.publisher.clone(), key.to_owned(), reference.to_owned());
@@ -143,6 +148,14 @@ impl Swarm for Running {
             (Err(_), Some(id)) => self.publisher.unpublish(None, id).await,
             (Err(error), None) => Err(error),
         }
+    }
+
+    async fn resolve_offline(&self, name: &str) -> Result<Resolved, SwarmError> {
+        let invalid = || Invalid.because(format!("only IPNS names such as k51… resolve offline, not {name:?}"));
+        let absent = || Absent.because(format!("could not resolve name: this cluster doesn't publish {name}"));
+        let (node, id) = (&self.share.node, parse_id(name).ok_or_else(invalid)?);
+        let bound = Bound::read(node, id, Consistency::Linearizable).await?.ok_or_else(absent)?;
+        Ok(Resolved::new(bound.current(node).await?.value, bound.binding.ttl()))
     }
 
     async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError> {

@@ -58,6 +58,11 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// Deletes a key from this node. The key must not be published.
     async fn remove_key(&self, name: &str) -> Result<SwarmKey, SwarmError>;
 
+    /// Renames a key at this node, unless another key has the new name. A published key stays published.
+    async fn rename_key(&self, _old: &str, _new: &str) -> Result<SwarmKey, SwarmError> {
+        Err(SwarmErrorKind::Failed.because("this swarm can't rename keys"))
+    }
+
     /// Publishes a reference under a key, from now on, and waits for the first record in the DHT. Every member with the
     /// key follows the changes of the reference.
     ///
@@ -70,6 +75,11 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// Follows an IPNS name or a DNSLink domain, without `/ipns/`, to a path under `/ipfs/`. The cluster's own names
     /// resolve without the network. Other answers may come from a cache, if `may_be_cached`.
     async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError>;
+
+    /// Resolves an IPNS name that this cluster publishes. All other names are [absent](SwarmErrorKind::Absent).
+    async fn resolve_offline(&self, _name: &str) -> Result<Resolved, SwarmError> {
+        Err(SwarmErrorKind::Off.because("this swarm can't resolve names offline"))
+    }
 
     /// The value of an IPNS name, which may be another name, and the signed record.
     async fn record(&self, _name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {

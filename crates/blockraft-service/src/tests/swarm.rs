@@ -209,7 +209,8 @@ async fn only_the_administrator_publishes_unpublishes_and_sets_a_peer_id() {
         allows_offline: true,
     };
     let identity = SwarmOperation::SetPeerKey(PrivateKey::new(vec![1]).unwrap());
-    for request in [publish, offline, identity, SwarmOperation::Unpublish("site".into())] {
+    let rename = SwarmOperation::RenameKey { old: "a".into(), new: "b".into() };
+    for request in [publish, offline, identity, rename, SwarmOperation::Unpublish("site".into())] {
         assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(forbidden.clone()));
         assert!(ask_as(&service, "admin", request).await.is_ok());
     }

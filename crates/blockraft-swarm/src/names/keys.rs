@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
-use libp2p::identity::Keypair;
+use libp2p::identity::{Keypair, PublicKey};
 use parking_lot::Mutex;
 
 use crate::names::key_format::decode;
@@ -17,8 +17,8 @@ use crate::names::key_format::decode;
 #[derive(Debug)]
 pub(crate) struct Keys {
     folder: PathBuf,
-    /// Held during a change.
-    turn: Mutex<()>,
+    /// Held during a change. Caches the public keys by name, so that storing a key doesn't read all the others.
+    turn: Mutex<BTreeMap<String, PublicKey>>,
     is_changed: AtomicBool,
 }
 
@@ -83,10 +83,24 @@ impl Keys {
     }
 
     pub(crate) fn remove(&self, name: &str) -> Result<(), SwarmError> {
-        let path = self.path(not_own(name)?)?;
+        let (path, mut cache) = (self.path(not_own(name)?)?, self.turn.lock());
+        cache.remove(name);
         fs::remove_file(&path)
             .and_then(|()| File::open(&self.folder)?.sync_all())
             .map_err(|error| failed(&path, &error))
+    }
+
+    pub(crate) fn rename(&self, old: &str, new: &str) -> Result<Keypair, SwarmError> {
+        let (from, to, mut cache) = (self.path(not_own(old)?)?, self.path(not_own(new)?)?, self.turn.lock());
+        let key = self.get(old)?;
+        if old != new && to.exists() {
+            return Err(Invalid.because(format!("key with name '{new}' already exists")));
+        }
+        cache.retain(|name, _| name != old && name != new);
+        fs::rename(&from, &to)
+            .and_then(|()| File::open(&self.folder)?.sync_all())
+            .map_err(|error| failed(&from, &error))?;
+        Ok(key)
     }
 
     fn names(&self) -> Result<impl Iterator<Item = String>, SwarmError> {
@@ -100,13 +114,19 @@ impl Keys {
             Some(bytes) => bytes,
             None => Keypair::generate_ed25519().to_protobuf_encoding().map_err(|error| Failed.from_error(&error))?,
         };
-        let ((key, bytes), _turn) = (decode(&bytes)?, self.turn.lock());
-        let all = self.all()?;
-        if all.get(name).is_some_and(|known| known.public() == key.public()) {
+        let ((key, bytes), mut all) = (decode(&bytes)?, self.turn.lock());
+        let (public, read) = (key.public(), |name: &str| self.get(name).ok().map(|key| key.public()));
+        if read(name).as_ref() == Some(&public) {
             return Ok(key);
         }
+        // An operator may have added, removed or replaced files, so the directory is listed and a match is read again.
+        let mut cached = core::mem::take(&mut *all);
+        cached.retain(|_, known| *known != public);
+        let found =
+            self.names()?.filter_map(|name| cached.remove(&name).or_else(|| read(&name)).map(|known| (name, known)));
+        all.extend(found.take(KEYS_MAX + 1));
         // The key of the peer id may have a second name, under which other members hold the key.
-        if let Some((known, _)) = all.iter().find(|(name, known)| *name != OWN && known.public() == key.public()) {
+        if let Some((known, _)) = all.iter().find(|(name, known)| *name != OWN && **known == public) {
             return Err(Invalid.because(format!("this key is here already, as {known}")));
         }
         self.create(name, &bytes, all.len()).map(|()| key)
@@ -161,13 +181,21 @@ impl Keys {
     }
 
     fn path(&self, name: &str) -> Result<PathBuf, SwarmError> {
-        let is_plain = !name.contains(|letter: char| letter == '/' || letter.is_control());
-        if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.starts_with('.') {
-            return Ok(self.folder.join(name));
-        }
-        let rule = "bytes, no slash or control character, and no dot in front";
-        Err(Invalid.because(format!("the name of a key has 1 to {NAME_BYTES_MAX} {rule}")))
+        check_key_name(name).map(|()| self.folder.join(name))
     }
+}
+
+/// Checks that a key can have this name.
+///
+/// # Errors
+/// The name is empty or too long, begins with a dot, or contains a slash or a control character.
+pub fn check_key_name(name: &str) -> Result<(), SwarmError> {
+    let is_plain = !name.contains(|letter: char| letter == '/' || letter.is_control());
+    if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.starts_with('.') {
+        return Ok(());
+    }
+    let rule = "bytes, no slash or control character, and no dot in front";
+    Err(Invalid.because(format!("the name of a key has 1 to {NAME_BYTES_MAX} {rule}")))
 }
 
 fn not_own(name: &str) -> Result<&str, SwarmError> {
@@ -189,3 +217,6 @@ const KEYS_MAX: usize = 1_000;
 
 /// More than an RSA key of 8,192 bits has.
 const KEY_BYTES_MAX: u64 = 8 << 10;
+
+#[cfg(test)]
+mod tests;

@@ -92,6 +92,13 @@ pub enum SwarmOperation {
     },
     /// Make this the key `self`, and keep the former key under another name.
     SetPeerKey(PrivateKey),
+    /// Rename a key.
+    RenameKey {
+        /// The current name.
+        old: String,
+        /// A name that no other key has.
+        new: String,
+    },
 }
 
 /// The answer to a [`SwarmOperation`]. The order of the variants is part of the wire format.

@@ -29,6 +29,8 @@ pub(crate) enum KeyCommand {
     List(ConnectionArguments),
     /// Copy keys to the members that do not have them
     Copy(CopyArguments),
+    /// Rename a key on all members. Its IPNS name stays the same
+    Rename(RenameArguments),
     /// Delete a key from all members
     Rm(RmArguments),
 }
@@ -76,6 +78,18 @@ pub(crate) struct CopyArguments {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct RenameArguments {
+    /// The current name of the key
+    #[arg(value_parser = typed::name::<String>)]
+    name: String,
+    /// The new name
+    #[arg(value_parser = typed::name::<String>)]
+    new_name: String,
+    #[command(flatten)]
+    keys: KeysArguments,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct RmArguments {
     /// The name of the key
     #[arg(value_parser = typed::name::<String>)]
@@ -118,6 +132,10 @@ pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit
         KeyCommand::List(connection) => with_keys(&connection, async |keys| list(&keys, output)).await,
         KeyCommand::Copy(CopyArguments { name, connection }) => {
             with_keys(&connection, async |keys| copy(&keys, name.as_deref(), output).await).await
+        }
+        KeyCommand::Rename(RenameArguments { name, new_name, keys }) => {
+            let renamed = keys.with(async |keys| keys.rename(&name, &new_name).await.map_err(failure)).await?;
+            report(&new_name, "renamed", &renamed, &format!("rename {}", shell_word(&name)), output)
         }
         KeyCommand::Rm(RmArguments { name, keys }) => {
             let removed = keys.with(async |keys| keys.remove(&name).await.map_err(failure)).await?;

@@ -34,10 +34,6 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ),
     ("filestore", NO_FILESTORE),
     ("id, diag, ping, stats, repo stat", "use `blockraft status`"),
-    (
-        "key rename",
-        "use `blockraft key export NAME --output FILE`, then `blockraft key import NAME FILE` with the new name",
-    ),
     ("key rotate", "a node keeps its peer id; for a new IPNS name, use `blockraft key gen NAME`"),
     ("key sign, key verify", "keys only sign IPNS records; `blockraft key export NAME` gives a key to other programs"),
     ("name get, name inspect", "records aren't shown; `blockraft name resolve NAME` prints the value of a name"),
@@ -125,6 +121,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("key import", "--allow-any-key-type --format -f", KEY_FORMAT),
     ("key list", "-l", KEY_LIST),
     ("key ls", "-l", KEY_LIST),
+    ("key rename", "--force -f", "no command overwrites a key; first run `blockraft key rm NAME`"),
     ("key rm", "-l", KEY_LIST),
     ("ls", SURPLUS, FOLDER),
     ("ls", "--headers --long -l --resolve-type --size --stream -s", FOLDER),

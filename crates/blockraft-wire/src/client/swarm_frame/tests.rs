@@ -64,6 +64,7 @@ fn requests_have_golden_bytes() {
             &[11, 1, b'a', 1, b'r', 1, 9, 0, 1, 7, 1],
         ),
         (SwarmOperation::SetPeerKey(PrivateKey::new(vec![200]).unwrap()), &[12, 1, 200]),
+        (SwarmOperation::RenameKey { old: "a".into(), new: "b".into() }, &[13, 1, b'a', 1, b'b']),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [&[0, 0, 16], golden].concat());

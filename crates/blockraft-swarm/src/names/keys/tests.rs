@@ -1,0 +1,25 @@
+//! Changes of the key files.
+
+use std::fs;
+
+use crate::names::keys::Keys;
+
+#[test]
+fn a_rename_overwrites_nothing_and_duplicates_are_found_after_every_change() {
+    let directory = tempfile::tempdir().unwrap();
+    let (keys, _) = Keys::open(directory.path()).unwrap();
+    let [a, b] = ["a", "b"].map(|name| keys.add(name, None).unwrap().public());
+    for (old, new) in [("a", "b"), ("a", "self"), ("self", "c"), ("a", "../c"), ("absent", "c")] {
+        assert!(keys.rename(old, new).is_err(), "{old} {new}");
+    }
+    for (old, new) in [("a", "a"), ("a", "c"), ("b", "a")] {
+        keys.rename(old, new).unwrap();
+    }
+    assert_eq!(["c", "a"].map(|name| keys.get(name).unwrap().public()), [a, b]);
+    let bytes = keys.export("a").unwrap();
+    assert!(keys.add("twin", Some(bytes.clone())).unwrap_err().message.ends_with("as a"));
+    fs::write(directory.path().join("keys/a"), "damaged").unwrap();
+    keys.add("other", None).unwrap();
+    assert!(keys.turn.lock().contains_key("a"), "an unrelated file was read again");
+    keys.add("twin", Some(bytes)).unwrap();
+}
