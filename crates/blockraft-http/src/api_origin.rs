@@ -97,4 +97,5 @@ fn preflight(request: &HeaderMap) -> Response {
         .into_response()
 }
 
-const EXPOSED: &str = "Blockraft-Position, Retry-After, X-Chunked-Output, X-Content-Length, X-Stream-Output";
+const EXPOSED: &str =
+    "Blockraft-Ignored, Blockraft-Position, Retry-After, X-Chunked-Output, X-Content-Length, X-Stream-Output";

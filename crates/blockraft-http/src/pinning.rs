@@ -71,6 +71,11 @@ async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Nex
     if !caller.may(scope) {
         return Err(Refusal::new(StatusCode::FORBIDDEN, format!("this needs a token with the scope {scope}")));
     }
+    if !parts.method.is_safe() && parts.uri.query().is_some_and(|query| !query.is_empty()) {
+        return Err(Refusal::bad_request(
+            "this request takes no query parameters; a pin's fields belong in the JSON body",
+        ));
+    }
     Ok(next.run(Request::from_parts(parts, body)).await)
 }
 
@@ -147,7 +152,7 @@ async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusa
     let order = Posted::parse(&bytes, node, caller)?;
     if let Some(account) = caller.account(node) {
         account.pay_for_roots(std::slice::from_ref(&order.cid)).await.map_err(|error| match error {
-            ChargeError::UsedUp { .. } | ChargeError::OverQuota => {
+            ChargeError::UsedUp { .. } | ChargeError::OverQuota | ChargeError::TooMuchGarbage => {
                 Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string())
             }
             error => error.into(),

@@ -26,6 +26,7 @@ mod add_limits;
 mod add_lines;
 mod add_options;
 mod audit;
+mod batch_failures;
 mod block;
 mod call;
 mod car;
@@ -53,6 +54,7 @@ mod paid_access;
 mod part_headers;
 mod pin;
 mod pin_adder;
+mod pin_name;
 mod pinned_upload;
 mod pins;
 mod query;
@@ -101,6 +103,7 @@ async fn answer(
     let call = Call::new(served, caller, record.clone(), query, Request::from_parts(parts, body));
     let rest = call.body.clone();
     let file_name = call.query.text("filename").map(str::to_owned);
+    let ignored = COMMANDS.get(command).and_then(|signature| signature.ignored(&call.query));
     let answered = admit(command, call, lacks_swarm).await;
     match &answered {
         _ if lacks_swarm => record.end(|| "refused: no swarm".to_owned()),
@@ -109,6 +112,9 @@ async fn answer(
         Ok(_) | Err(_) => record.end(|| audit::outcome(&answered)),
     }
     let mut response = answered.unwrap_or_else(IntoResponse::into_response);
+    if let Some(Ok(names)) = ignored.map(HeaderValue::try_from) {
+        response.headers_mut().insert("blockraft-ignored", names);
+    }
     if let Some(name) = file_name.filter(|_| matches!(command, "cat" | "get") && response.status().is_success()) {
         // Browsers save the answer, and never show a stranger's file at the address of the RPC.
         let value = HeaderValue::try_from(disposition("attachment", &name));
@@ -138,12 +144,13 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
     };
     signature.count_arguments(&call.query)?;
     match command {
-        "add" => add::add(call).await,
+        "add" => add::add(pin_name::checked(call, "pin-name").await?).await,
         "block/get" => block::get(call).await,
         "block/put" => block::put(call).await,
         "block/rm" => block::rm(call).await,
         "block/stat" => block::stat(call).await,
         "cat" => cat::cat(call).await,
+        "commands" => Ok(about::commands()),
         "config/show" => Ok(about::config(&call)),
         "dag/export" => car::export(call).await,
         "dag/get" => dag::get(call).await,
@@ -168,10 +175,12 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         "id" => about::id(&call),
         "key/gen" => key::generate(call).await,
         "key/list" | "key/ls" => key::ls(call).await,
+        "key/rename" => key::rename(call).await,
+        "key/rm" => key::rm(call).await,
         "ls" => ls::ls(call).await,
         "name/publish" => name::publish(call).await,
         "name/resolve" => name::resolve(call).await,
-        "pin/add" => pin::add(call).await,
+        "pin/add" => pin::add(pin_name::checked(call, "name").await?).await,
         "pin/ls" => pin::ls(call).await,
         "pin/remote/service/ls" => Ok(about::remote_services()),
         "pin/rm" => pin::rm(call).await,
@@ -210,6 +219,7 @@ fn takes_list(command: &str) -> bool {
             | "dag/resolve"
             | "dag/stat"
             | "get"
+            | "key/rm"
             | "ls"
             | "pin/add"
             | "pin/ls"

@@ -10,8 +10,23 @@ pub(crate) fn passes(query: &str, parts: &[&str], protocol: &str) -> bool {
 }
 
 fn takes(filter: &str, known: &[&str]) -> bool {
-    let (unwanted, wanted): (Vec<&str>, Vec<&str>) = filter.split(',').partition(|name| name.starts_with('!'));
+    // The specification compares names without case. An empty filter is no filter.
+    let filter = filter.to_ascii_lowercase();
+    let (unwanted, wanted): (Vec<&str>, Vec<&str>) =
+        filter.split(',').map(str::trim).filter(|name| !name.is_empty()).partition(|name| name.starts_with('!'));
     let is_unwanted = unwanted.iter().any(|name| known.contains(&name.trim_start_matches('!')));
     let is_wanted = wanted.is_empty() || wanted.iter().any(|name| known.contains(name));
     is_wanted && !is_unwanted
+}
+
+#[cfg(test)]
+mod tests {
+    use super::passes;
+
+    #[test]
+    fn filters_ignore_case_and_empty_names() {
+        for (filter, is_passed) in [("", true), ("TCP", true), ("!TCP", false), ("!udp,", true), ("udp,", false)] {
+            assert_eq!(passes(&format!("filter-addrs={filter}"), &["ip4", "tcp"], "any"), is_passed, "{filter}");
+        }
+    }
 }

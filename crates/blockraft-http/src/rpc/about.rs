@@ -1,13 +1,16 @@
-//! What the node says of itself: `version`, `id`, `repo/version`, `config/show` and `pin/remote/service/ls`.
+//! What the node says of itself: `version`, `id`, `commands`, `repo/version`, `config/show` and `pin/remote/service/ls`.
+
+use std::collections::BTreeSet;
 
 use axum::response::Response;
 use multibase::Base;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::own_addresses::with_peer_id;
 use crate::routing::gateways;
 use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
+use crate::rpc::options::{COMMANDS, Treatment};
 
 pub(crate) fn version(call: &Call) -> Response {
     let config = &call.served.config;
@@ -34,6 +37,24 @@ pub(crate) fn id(call: &Call) -> Result<Response, Failure> {
         "AgentVersion": concat!("blockraft/", env!("CARGO_PKG_VERSION")),
         "Protocols": status.protocols,
     })))
+}
+
+/// The supported commands and options. IPFS WebUI looks here before it calls a command.
+pub(crate) fn commands() -> Response {
+    json(&command_tree("ipfs", ""))
+}
+
+/// `prefix` is the command's path with a trailing slash, or empty for the root.
+fn command_tree(name: &str, prefix: &str) -> Value {
+    let children: BTreeSet<_> =
+        COMMANDS.keys().filter_map(|path| path.strip_prefix(prefix)?.split('/').next()).collect();
+    let children = children.into_iter().map(|child| command_tree(child, &format!("{prefix}{child}/")));
+    let rules = COMMANDS.get(prefix.trim_end_matches('/')).into_iter().flat_map(|signature| &signature.options);
+    let options = rules.filter(|rule| matches!(rule.treatment, Treatment::Honoured | Treatment::Inert)).map(|rule| {
+        let names = [&[rule.name], rule.aliases.as_slice()].concat();
+        json!({ "Names": names })
+    });
+    json!({ "Name": name, "Subcommands": Vec::from_iter(children), "Options": Vec::from_iter(options) })
 }
 
 /// The part of Kubo's configuration by which programs find the node.

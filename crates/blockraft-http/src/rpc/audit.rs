@@ -38,14 +38,14 @@ fn is_audited(command: &str) -> Option<bool> {
         "block/rm" | "pin/rm" | "pin/update" | "repo/gc" | "files/chroot" | "files/rm" => true,
         // These can replace content.
         "files/cp" | "files/mv" | "files/write" => true,
-        "key/gen" | "name/publish" | "swarm/connect" | "swarm/disconnect" => true,
+        "key/gen" | "key/rename" | "key/rm" | "name/publish" | "swarm/connect" | "swarm/disconnect" => true,
         "add" | "block/put" | "dag/import" | "dag/put" | "pin/add" => false,
         "files/chcid" | "files/chmod" | "files/mkdir" | "files/touch" => false,
         "block/get" | "block/stat" | "cat" | "dag/export" | "dag/get" | "dag/resolve" | "dag/stat" | "files/flush"
         | "files/ls" | "files/read" | "files/stat" | "get" | "id" | "key/list" | "key/ls" | "ls" | "name/resolve"
         | "pin/ls" | "pin/verify" | "refs" | "refs/local" | "repo/stat" | "repo/verify" | "repo/version"
         | "resolve" | "stats/repo" | "swarm/peers" | "version" => false,
-        "config/show" | "pin/remote/service/ls" | "stats/bw" => false,
+        "commands" | "config/show" | "pin/remote/service/ls" | "stats/bw" => false,
         _ => return None,
     })
 }

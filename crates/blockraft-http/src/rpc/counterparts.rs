@@ -23,7 +23,10 @@ pub(crate) fn advice(command: &str) -> Option<&'static str> {
 
 /// Whether only a node with a swarm serves the command.
 pub(crate) fn needs_swarm(command: &str) -> bool {
-    matches!(command, "key/gen" | "name/publish" | "name/resolve" | "swarm/connect" | "swarm/disconnect")
+    matches!(
+        command,
+        "key/gen" | "key/rename" | "key/rm" | "name/publish" | "name/resolve" | "swarm/connect" | "swarm/disconnect"
+    )
 }
 
 pub(crate) const NO_SWARM: &str =
@@ -53,6 +56,6 @@ const COUNTERPARTS: [(&[&str], &str); 15] = [
         &["routing", "dht", "provide", "bitswap"],
         "the settings in docs/use/swarm.md share and announce content, and the gateway answers at /routing/v1",
     ),
-    (&["cid", "multibase", "commands"], "the command needs no node: run the command without --api"),
+    (&["cid", "multibase", "commands/completion"], "the command needs no node: run the command without --api"),
     (&["p2p", "pubsub"], "there is no equivalent command"),
 ];

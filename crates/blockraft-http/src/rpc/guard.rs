@@ -66,7 +66,9 @@ pub(crate) fn scope_of(command: &str) -> Scope {
         "files/chcid" | "files/chmod" | "files/mv" | "files/rm" | "files/touch" => Scope::Pin,
         "add" | "block/put" | "dag/import" | "dag/put" => Scope::Write,
         "pin/add" | "pin/rm" | "pin/update" => Scope::Pin,
-        "config/show" | "name/resolve" | "pin/remote/service/ls" | "stats/bw" | "swarm/peers" => Scope::Read,
+        "commands" | "config/show" | "name/resolve" | "pin/remote/service/ls" | "stats/bw" | "swarm/peers" => {
+            Scope::Read
+        }
         command if !COMMANDS.contains_key(command) && counterparts::advice(command).is_some() => Scope::Read,
         // New commands as well, until they get a scope here.
         _ => Scope::Admin,

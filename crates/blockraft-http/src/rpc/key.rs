@@ -1,10 +1,12 @@
-//! The node's keys for IPNS: `key/gen` and `key/ls`.
+//! The node's keys for IPNS: `key/gen`, `key/ls`, `key/rename` and `key/rm`.
 
 use axum::response::Response;
-use blockraft_node::swarm::SwarmKey;
+use blockraft_node::swarm::{Swarm, SwarmKey};
 use multibase::Base;
 use serde_json::json;
 
+use crate::rpc::audit::outcome;
+use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{Call, json};
 use crate::rpc::cid_text::base_named;
 use crate::rpc::failure::Failure;
@@ -26,6 +28,53 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
         told.push(json!({ "Name": key.name, "Id": text.text(&key)? }));
     }
     Ok(json(&json!({ "Keys": told })))
+}
+
+pub(crate) async fn rename(call: Call) -> Result<Response, Failure> {
+    let (text, force, swarm) = (NameText::of(&call.query)?, call.query.flag("force", false)?, call.swarm()?);
+    let (names, keys) = (call.query.some_arguments()?, swarm.keys().await?);
+    let [old, new] = names.as_slice() else { return Err(Failure::bad_request("an old and a new name are required")) };
+    changeable(&keys, old)?;
+    let overwrites = force && old != new && changeable(&keys, new).is_ok();
+    if overwrites {
+        remove(&*swarm, &keys, new).await?;
+    }
+    let key = swarm.rename_key(old, new).await?;
+    Ok(json(&json!({ "Was": old, "Now": new, "Id": text.text(&key)?, "Overwrite": overwrites })))
+}
+
+/// A key that can't be removed doesn't stop the others.
+pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
+    let (text, swarm) = (NameText::of(&call.query)?, call.swarm()?);
+    let (names, keys) = (call.query.some_arguments()?, swarm.keys().await?);
+    let (mut removed, mut failures) = (Vec::new(), BatchFailures::of(names.len()));
+    for name in &names {
+        let result = remove(&*swarm, &keys, name).await;
+        call.record.end_object(&outcome(&result));
+        if let Some(key) = failures.note(name, result)? {
+            removed.push(json!({ "Name": name, "Id": text.text(&key)? }));
+        }
+    }
+    failures.finish()?;
+    Ok(json(&json!({ "Keys": removed })))
+}
+
+/// Kubo's clients have no command to unpublish a name: removing the key does that.
+async fn remove(swarm: &dyn Swarm, keys: &[SwarmKey], name: &str) -> Result<SwarmKey, Failure> {
+    let key = changeable(keys, name)?;
+    // The name of `self` stays published, even if that key has a second name.
+    if key.reference.is_some() && keys.iter().filter(|other| other.id == key.id).count() == 1 {
+        swarm.unpublish(name).await?;
+    }
+    Ok(swarm.remove_key(name).await?)
+}
+
+fn changeable<'a>(keys: &'a [SwarmKey], name: &str) -> Result<&'a SwarmKey, Failure> {
+    if name == OWN_KEY {
+        return Err(Failure::new("the key self is the node's peer ID, and can't be removed or renamed"));
+    }
+    let found = keys.iter().find(|key| key.name.as_deref() == Some(name));
+    found.ok_or_else(|| Failure::new(format!("no key named {name} was found")))
 }
 
 /// The option `ipns-base`.

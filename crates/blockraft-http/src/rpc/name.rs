@@ -13,6 +13,7 @@ use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::{block_at, resolved};
 use crate::rpc::key::{NameText, OWN_KEY};
+use crate::rpc::output::Form;
 
 /// Sets the key's reference, and publishes the reference.
 pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
@@ -96,7 +97,19 @@ pub(crate) async fn resolve(call: Call) -> Result<Response, Failure> {
     let name = call.query.arguments().find(|name| !name.is_empty()).map_or_else(|| swarm.status().id, str::to_owned);
     let name = name.strip_prefix("/ipns/").unwrap_or(&name);
     let patience = Deadline::after(call.query.duration("dht-timeout")?.filter(|time| !time.is_zero()));
-    let path = patience.bound(resolved(&*swarm, name, !call.query.flag("nocache", false)?)).await?;
+    let (may_be_cached, is_stream) = (!call.query.flag("nocache", false)?, call.query.flag("stream", false)?);
+    let path = if call.query.flag("offline", false)? || call.query.flag("local", false)? {
+        let (name, rest) = name.split_at(name.find('/').unwrap_or(name.len()));
+        match swarm.resolve_offline(name).await {
+            // As in Kubo. IPFS WebUI takes an empty stream for an unpublished key, and lists no key after an error.
+            Err(error) if error.kind == SwarmErrorKind::Absent && is_stream => {
+                return call.stream(Form::Lines, |_| async { Ok(()) }).await;
+            }
+            found => found?.path + rest,
+        }
+    } else {
+        patience.bound(resolved(&*swarm, name, may_be_cached)).await?
+    };
     let root = path.strip_prefix("/ipfs/").and_then(|below| below.split('/').next());
     let respelled = root.and_then(|root| Some(path.replacen(root, &text.text(&root.parse().ok()?), 1)));
     Ok(json(&json!({ "Path": respelled.unwrap_or(path) })))

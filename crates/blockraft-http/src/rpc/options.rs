@@ -17,7 +17,7 @@ pub(crate) struct Signature {
 #[derive(Clone, Debug)]
 pub(crate) struct Rule {
     pub(crate) name: &'static str,
-    aliases: Vec<&'static str>,
+    pub(crate) aliases: Vec<&'static str>,
     pub(crate) treatment: Treatment,
 }
 
@@ -27,6 +27,8 @@ pub(crate) enum Treatment {
     /// With the harmless values between bars; `None` for false and 0.
     Refused(Option<&'static str>),
     Inert,
+    /// Accepted because clients send it by default, and reported like an unknown option.
+    Ignored,
 }
 
 impl Signature {
@@ -50,10 +52,25 @@ impl Signature {
                         "option {name} is not supported here with this value; leave it out"
                     )));
                 }
-                Treatment::Inert => {}
+                Treatment::Inert | Treatment::Ignored => {}
             }
         }
         Ok(options.into_iter().chain(sent.bytes("arg").map(|argument| ("arg", argument))).collect())
+    }
+
+    /// The first unknown and ignored options of a request, as the value of a header.
+    pub(crate) fn ignored(&self, sent: &Query) -> Option<String> {
+        // Reads need the network only to resolve a name.
+        let has_name = sent.arguments().any(|path| path.starts_with("/ipns/"));
+        let has_no_effect = |rule: &Rule| match rule.treatment {
+            Treatment::Ignored => true,
+            Treatment::Inert => has_name && matches!(rule.name, "offline" | "local"),
+            Treatment::Honoured | Treatment::Refused(_) => false,
+        };
+        let is_ignored = |name: &&str| *name != "arg" && self.rule(name).is_none_or(has_no_effect);
+        let shown = |name: &str| name.escape_default().take(NAME_BYTES_MAX).collect::<String>();
+        let names = Vec::from_iter(sent.pairs().map(|(name, _)| name).filter(is_ignored).take(IGNORED_MAX).map(shown));
+        (!names.is_empty()).then(|| names.join(", "))
     }
 
     /// Refuses surplus arguments.
@@ -88,6 +105,7 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, Signature>> {
                 ("honoured", None) => Treatment::Honoured,
                 ("refused", harmless) => Treatment::Refused(harmless),
                 ("inert", None) => Treatment::Inert,
+                ("ignored", None) => Treatment::Ignored,
                 _ => return None,
             };
             signature.options.push(Rule { name: names.next()?, aliases: names.collect(), treatment });
@@ -104,3 +122,7 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, Signature>> {
 /// All commands by name.
 pub(crate) static COMMANDS: LazyLock<BTreeMap<&str, Signature>> =
     LazyLock::new(|| parse(include_str!("options.txt")).expect("every test of the RPC reads the table"));
+
+/// Proxies limit the size of response headers.
+const IGNORED_MAX: usize = 16;
+const NAME_BYTES_MAX: usize = 40;

@@ -11,7 +11,8 @@ use crate::rpc::call::{Call, json};
 use crate::rpc::failure::Failure;
 
 pub(crate) fn peers(call: &Call) -> Result<Response, Failure> {
-    let tells_direction = call.query.flag("direction", false)? | call.query.flag("verbose", false)?;
+    let is_verbose = call.query.flag("verbose", false)?;
+    let tells_direction = call.query.flag("direction", false)? || is_verbose;
     let identifies = call.query.flag("identify", false)?;
     let mut peers = call.node().swarm().map(|swarm| swarm.peers()).unwrap_or_default();
     peers.sort_unstable_by(|one, other| (&one.address, &one.id).cmp(&(&other.address, &other.id)));
@@ -19,6 +20,10 @@ pub(crate) fn peers(call: &Call) -> Result<Response, Failure> {
         let mut told = json!({ "Addr": peer.address, "Peer": peer.id });
         if tells_direction {
             told["Direction"] = if peer.is_inbound { INBOUND } else { OUTBOUND }.into();
+        }
+        if is_verbose {
+            // Kubo's text for an unmeasured latency. IPFS WebUI fails without the field.
+            told["Latency"] = "n/a".into();
         }
         if identifies {
             // The node keeps nothing else of what a peer says of itself.
@@ -37,9 +42,10 @@ pub(crate) fn bandwidth(call: &Call) -> Response {
     json(&json!({ "TotalIn": fetched, "TotalOut": served, "RateIn": rate_in, "RateOut": rate_out }))
 }
 
-/// As in Kubo, one address of each peer has to work.
+/// As in Kubo, one address of each peer has to work. An unreachable peer doesn't stop the others.
 pub(crate) async fn connect(call: Call) -> Result<Response, Failure> {
     let (swarm, mut lines) = (call.swarm()?, Vec::new());
+    let (mut failures, mut is_invalid) = (Vec::new(), true);
     for (peer, addresses) in by_peer(&call)? {
         let (mut connected, mut errors) = (None, Vec::new());
         for address in addresses {
@@ -53,11 +59,15 @@ pub(crate) async fn connect(call: Call) -> Result<Response, Failure> {
         }
         let Some(id) = connected else {
             let reasons: Vec<&str> = errors.iter().map(|error| error.message.as_str()).collect();
-            let message = format!("connect {peer} failure: {}", reasons.join("; "));
-            let is_invalid = errors.iter().all(|error| error.kind == SwarmErrorKind::Invalid);
-            return Err(if is_invalid { Failure::bad_request(message) } else { Failure::new(message) });
+            failures.push(format!("connect {peer} failure: {}", reasons.join("; ")));
+            is_invalid &= errors.iter().all(|error| error.kind == SwarmErrorKind::Invalid);
+            continue;
         };
         lines.push(format!("connect {id} success"));
+    }
+    if !failures.is_empty() {
+        let message = [failures, lines].concat().join("; ");
+        return Err(if is_invalid { Failure::bad_request(message) } else { Failure::new(message) });
     }
     Ok(json(&json!({ "Strings": lines })))
 }

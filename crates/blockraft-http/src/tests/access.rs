@@ -3,14 +3,16 @@
 use std::io;
 
 use blockraft_blocks::Codec;
-use blockraft_catalog::ReferenceChange;
-use blockraft_node::Consistency;
+use blockraft_catalog::{Label, ReferenceChange};
+use blockraft_node::{Consistency, OwnerUpdate};
+use multibase::Base;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use crate::caller::Reach;
 use crate::tests::audit::Trace;
 use crate::tests::client::{ask, exchange, request};
+use crate::tests::owners::{User, owned_token};
 use crate::tests::secure::{Secure, token, upload};
 use crate::tests::site::Site;
 use crate::tests::tls;
@@ -260,4 +262,52 @@ async fn operators_see_the_insecure_mode_the_certificate_and_refusals() {
         assert!(metrics.text().contains(sample), "{sample}");
     }
     assert!(secure.ask(secure.site.api, "GET", "/overview", &[]).await.text().contains("\"insecure\":true"));
+}
+
+#[tokio::test]
+async fn a_mistyped_or_misplaced_owners_token_is_refused_where_no_token_is_needed() {
+    let mut config = HttpConfig::new("1.2.3");
+    config.insecure = true;
+    let site = Site::of(1, config).await;
+    let token = owned_token(&site.access.node, "alice", "alice", OwnerUpdate::default()).await;
+    let mistakes = [
+        format!("Authorization: Bearer bearer:{token}"),
+        format!("Authorization: Bearer \"{token}\""),
+        format!("Authorization: Bearer {token}\u{a0}"),
+        format!("Authorization: Bearer {}", token.to_uppercase()),
+        format!("Authorization: Bearer {}", token.replace("owned", "ownd")),
+        format!("Authorization: Bearer {}", &token[1..]),
+        format!("Authorization: Bearer any\r\nAuthorization: Bearer {token}"),
+        format!("Authorization: {token}"),
+        format!("Authorization: Basic {token}"),
+        format!("Authorization: Basic {}", Base::Base64Pad.encode(format!("alice:{token}"))),
+        format!("Authorisation: Bearer {token}"),
+        "Authorization: Bearer blockraft_alice_".to_owned(),
+        "Authorization: Bearer ".to_owned(),
+    ];
+    // A local program, and a remote client of an insecure node.
+    for sender in ["Accept: */*", "Via: 1.1 proxy"] {
+        for (method, path) in [("GET", "/pins"), ("POST", "/api/v0/pin/ls"), ("GET", "/references")] {
+            assert_eq!(ask(site.api, method, path, &[sender]).await.status, 200);
+            assert_eq!(ask(site.api, method, &format!("{path}?token={token}"), &[sender]).await.status, 401);
+            for mistake in &mistakes {
+                assert_eq!(ask(site.api, method, path, &[sender, mistake]).await.status, 401, "{path} {mistake}");
+            }
+        }
+    }
+    assert!(site.ask_api("/pins", &[&mistakes[0]]).await.text().contains("malformed"));
+    assert_eq!(site.ask_api("/pins", &["Authorization: Basic YTpi"]).await.status, 200);
+}
+
+#[tokio::test]
+async fn an_owner_names_a_pin_after_a_reference_only_with_the_grant() {
+    let (site, mut update) = (Site::new().await, OwnerUpdate::default());
+    update.grant.push(Label::new("blog").unwrap());
+    let (alice, cid) = (User::new(&site, "alice", update).await, site.add_block(Codec::RAW, "here").await);
+    for command in ["add?pin-name".to_owned(), format!("pin/add?arg={cid}&n")] {
+        for (reference, status) in [("www", 403), ("blog", 200)] {
+            let answer = alice.call(&format!("{command}=blockraft/ref/{reference}"), b"file").await;
+            assert_eq!(answer.status, status, "{command}: {}", answer.text());
+        }
+    }
 }

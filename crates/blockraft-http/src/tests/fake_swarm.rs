@@ -62,6 +62,13 @@ impl FakeSwarm {
         self.source.blocks.send_modify(|blocks| blocks.push(Block::hash(HashCode::Sha2_256, text.as_bytes().to_vec())));
     }
 
+    fn change_key(&self, name: &str, change: impl FnOnce(&mut SwarmKey)) -> SwarmKey {
+        let mut state = self.state.lock();
+        let key = state.keys.iter_mut().find(|key| key.name.as_deref() == Some(name)).unwrap();
+        change(key);
+        key.clone()
+    }
+
     pub(crate) fn origins(&self) -> Vec<String> {
         self.source.origins.lock().clone()
     }
@@ -132,8 +139,17 @@ impl Swarm for FakeSwarm {
         panic!("no private key leaves over HTTP")
     }
 
-    async fn remove_key(&self, _: &str) -> Result<SwarmKey, SwarmError> {
-        panic!("no key is removed over HTTP")
+    async fn remove_key(&self, name: &str) -> Result<SwarmKey, SwarmError> {
+        let removed = self.change_key(name, |key| assert_eq!(key.reference, None, "a published key was removed"));
+        self.state.lock().keys.retain(|key| key.name != removed.name);
+        Ok(removed)
+    }
+
+    async fn rename_key(&self, old: &str, new: &str) -> Result<SwarmKey, SwarmError> {
+        if old != new && self.state.lock().keys.iter().any(|key| key.name.as_deref() == Some(new)) {
+            return Err(SwarmErrorKind::Invalid.because("already exists"));
+        }
+        Ok(self.change_key(old, |key| key.name = Some(new.to_owned())))
     }
 
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError> {
@@ -147,8 +163,12 @@ impl Swarm for FakeSwarm {
         Ok(key.clone())
     }
 
-    async fn unpublish(&self, _: &str) -> Result<SwarmKey, SwarmError> {
-        panic!("no name is withdrawn over HTTP")
+    async fn unpublish(&self, name: &str) -> Result<SwarmKey, SwarmError> {
+        Ok(self.change_key(name, |key| key.reference = None))
+    }
+
+    async fn resolve_offline(&self, name: &str) -> Result<Resolved, SwarmError> {
+        if name == "Own" { self.resolve(name, true).await } else { Err(SwarmErrorKind::Absent.because("offline")) }
     }
 
     async fn record(&self, name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {

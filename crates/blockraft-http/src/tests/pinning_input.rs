@@ -76,3 +76,11 @@ async fn no_filter_is_dropped_or_misread() {
         assert_eq!(get(&site, &format!("/pins?status=queued,pinning,pinned&{query}")).await["count"], count, "{query}");
     }
 }
+
+#[tokio::test]
+async fn a_change_with_query_parameters_is_refused() {
+    let site = Site::new().await;
+    let pin = json!({ "cid": site.add_block(Codec::RAW, "x").await.to_string() });
+    assert_eq!(send(&site, "POST", "/pins?expire-in=1h", &pin).await.status, 400);
+    assert_eq!(get(&site, "/pins?status=queued,pinning,pinned").await["count"], 0);
+}

@@ -156,7 +156,7 @@ async fn keys_connections_and_the_texts_of_troubles_need_an_administrator() {
     let node = &secure.site.access.node;
     let (pin, admin) =
         (token(node, "a", Scope::Pin, None, None).await, token(node, "b", Scope::Admin, None, None).await);
-    let closed = ["key/gen", "name/publish", "swarm/connect", "swarm/disconnect"];
+    let closed = ["key/gen", "key/rename", "key/rm", "name/publish", "swarm/connect", "swarm/disconnect"];
     for command in closed.iter().chain(&["name/resolve"]) {
         let answer = secure.post(&pin, command, b"").await;
         assert!(answer.status == 501 && answer.text().contains("docs/use/swarm.md"), "{command}: {}", answer.text());

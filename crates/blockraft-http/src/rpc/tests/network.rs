@@ -118,11 +118,13 @@ async fn the_node_tells_its_peer_and_changes_its_connections() {
         served.post(&format!("swarm/connect?{quic}&{tcp}")).await.json()["Strings"],
         json!(["connect Alice success"])
     );
-    let peers = json!([{ "Addr": "/ip4/192.0.2.7/tcp/1", "Peer": "Alice", "Direction": 2 }]);
+    let peers = json!([{ "Addr": "/ip4/192.0.2.7/tcp/1", "Peer": "Alice", "Direction": 2, "Latency": "n/a" }]);
     assert_eq!(served.post("swarm/peers?v").await.json()["Peers"], peers);
     for line in ["disconnect Alice success", "disconnect Alice failure: not connected"] {
         assert_eq!(served.post(&format!("swarm/disconnect?{tcp}")).await.json()["Strings"], json!([line]));
     }
+    let partly = served.post(&format!("swarm/connect?{quic}&arg=/ip4/192.0.2.8/tcp/1/p2p/Bob")).await.failure();
+    assert!(partly.ends_with("connect Bob success"), "{partly}");
 }
 
 #[tokio::test]
@@ -205,4 +207,27 @@ async fn names_resolve_alone_and_in_paths() {
     assert_eq!(served.post("cat?arg=/ipns/Own/a").await.text(), "hello");
     assert!(served.post("get?arg=/ipns/Own/a").await.body.starts_with(b"a\0"));
     assert_eq!(served.post("name/resolve?arg=other").await.failure(), "no record of other");
+    assert_eq!(served.post("name/resolve?arg=/ipns/Own/a&offline&stream").await.json()["Path"], format!("{root}/a"));
+    assert_eq!(served.post("name/resolve?arg=other&offline").await.failure(), "offline");
+    let unpublished = served.post("name/resolve?arg=other&offline&stream").await;
+    assert!(unpublished.status == 200 && unpublished.body.is_empty(), "{unpublished:?}");
+}
+
+#[tokio::test]
+async fn keys_are_renamed_and_removed_and_a_refusal_loses_none() {
+    let served = serve().await;
+    let swarm = FakeSwarm::attach(&served.node);
+    swarm.state.lock().keys.extend(["a", "b", "c"].map(key));
+    served.post("name/publish?arg=bafkqaaa&key=a").await.json();
+    for refused in ["a&arg=b", "absent&arg=b&force", "self&arg=b&force", "a&arg=self&force", "a"] {
+        served.post(&format!("key/rename?arg={refused}")).await.failure();
+    }
+    assert_eq!(served.post("key/rename?arg=a&arg=a&force").await.json()["Overwrite"], false);
+    assert_eq!(swarm.state.lock().keys.len(), 4);
+    let renamed = json!({ "Was": "a", "Now": "b", "Id": key("a").id, "Overwrite": true });
+    assert_eq!(served.post("key/rename?arg=a&arg=b&f").await.json(), renamed);
+    assert_eq!(served.post("key/rm?arg=b").await.json(), json!({ "Keys": [{ "Name": "b", "Id": key("a").id }] }));
+    let failure = served.post("key/rm?arg=self&arg=b&arg=c").await.failure();
+    assert!(failure.starts_with("1 of 3 arguments") && failure.ends_with("no key named b was found"), "{failure}");
+    assert_eq!(swarm.state.lock().keys.len(), 1);
 }

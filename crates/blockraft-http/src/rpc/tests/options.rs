@@ -24,7 +24,7 @@ async fn every_line_of_the_table_holds() {
             let seen = signature.admit(&Query::parse(&option)).map(|query| query.pairs().count()).ok();
             match rule.treatment {
                 Treatment::Honoured => assert_eq!(seen, Some(1), "{command}?{option}"),
-                Treatment::Inert => assert_eq!(seen, Some(0), "{command}?{option}"),
+                Treatment::Inert | Treatment::Ignored => assert_eq!(seen, Some(0), "{command}?{option}"),
                 Treatment::Refused(_) => {
                     let refusal = served.post(&format!("{command}?{option}")).await.failure();
                     assert!(refusal.contains(&format!("option {} is not supported", rule.name)), "{refusal}");
@@ -94,4 +94,39 @@ async fn a_timeout_holds_behind_the_first_line() {
         "x".repeat(1000)
     );
     assert!(served.exchange(request.as_bytes()).await.text().contains("context deadline exceeded"));
+}
+
+#[tokio::test]
+async fn unknown_options_are_reported_and_dangerous_ones_are_refused() {
+    let served = serve().await;
+    let added = served.upload("add?pin=false&colour=red&quiet&fast-provide-wait&a%0Ab", &[("", b"x")]).await;
+    assert!(added.head.contains(r"colour, fast-provide-wait, a\nb"), "{}", added.head);
+    assert!(!served.post("cat?arg=bafkqaaa&stream-channels").await.head.to_lowercase().contains("blockraft-ignored"));
+    for command in
+        ["repo/gc?dry-run", "pin/rm?arg=bafkqaaa&owner=alice", "pin/rm?arg=bafkqaaa&name=a", "add?expires=1h"]
+    {
+        assert!(served.post(command).await.failure().contains("not supported"), "{command}");
+    }
+    assert_eq!(served.post("repo/stat").await.json()["NumObjects"], 1);
+}
+
+#[tokio::test]
+async fn the_command_tree_has_the_commands_of_the_table() {
+    let tree = serve().await.post("commands").await.json();
+    for command in COMMANDS.keys() {
+        let found = command.split('/').try_fold(&tree, |parent, name| {
+            parent["Subcommands"].as_array()?.iter().find(|child| child["Name"] == name)
+        });
+        assert!(found.is_some_and(|found| found["Options"][0]["Names"][0].is_string()), "{command}");
+    }
+}
+
+#[tokio::test]
+async fn a_bad_argument_does_not_stop_the_other_pins() {
+    let served = serve().await;
+    let stopped = served.post(&format!("pin/add?{}arg=bafkqaaa", "arg=bad&".repeat(16))).await.failure();
+    assert!(stopped.starts_with("stopped after 16 failures"), "{stopped}");
+    let failure = served.post("pin/add?arg=bad&arg=bafkqaaa").await.failure();
+    assert!(failure.starts_with("1 of 2 arguments succeeded; failed: invalid path"), "{failure}");
+    served.post("pin/ls?arg=bafkqaaa").await.json();
 }

@@ -18,6 +18,11 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let reader = scene.peer(Role::Seeker)?;
     steps.run("id, swarm and ping", ("Kubo", 0), || peers(&scene, &reader));
     steps.run("key and name commands", ("Kubo", 1), || commands(&scene, &reader));
+    steps.run("key rename and key rm", ("Kubo", 0), || {
+        let (ours, kubos) = (key_changes(&reader, scene.nodes[1])?, key_changes(&reader, reader.rpc)?);
+        ensure!(ours == kubos, "the node printed {ours:?}, and Kubo {kubos:?}");
+        Ok(())
+    });
     steps.run("a key from Kubo, with its sequence", ("Kubo", 2), || imported_key(plan, &scene, &reader));
     let cast = scene.stage.cast()?;
     steps.run("name follows ref set, leader killed", ("Kubo", cast.own), || {
@@ -73,6 +78,28 @@ fn commands(scene: &Scene, reader: &Peer) -> Result<()> {
     let path = reader.ipfs_at(scene.nodes[2], &["name", "resolve", &name])?;
     ensure!(path == format!("/ipfs/{cid}"), "another node resolves the name to {path}");
     Ok(())
+}
+
+/// The output of each command without the random IPNS names, or `None` for a failure.
+fn key_changes(client: &Peer, server: Rpc) -> Result<Vec<Option<String>>> {
+    let run = |line: &str| client.ipfs_at(server, &Vec::from_iter(line.split(' ')));
+    let (id, _) = (run("key gen one")?, run("key gen two")?);
+    let lines = [
+        "name resolve --offline --stream ID",
+        "name resolve --offline ID",
+        "name publish --allow-offline --key=one /ipfs/bafkqaaa",
+        "key rename one two",
+        "key rename one one",
+        "key rename --force one self",
+        "key rename self three",
+        "key rename one three",
+        "key rename --force three two",
+        "name resolve --offline --stream ID",
+        "key rm self",
+        "key rm -l two",
+        "key rm two",
+    ];
+    Ok(lines.map(|line| run(&line.replace("ID", &id)).ok().map(|text| text.replace(&id, "ID"))).into())
 }
 
 /// Kubo publishes with a high sequence number, the nodes resolve that record, and then they take the key over.

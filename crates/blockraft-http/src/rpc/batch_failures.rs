@@ -1,0 +1,44 @@
+//! Lets a command continue after a failed argument, and reports all failures in its one error.
+
+use crate::rpc::failure::Failure;
+
+pub(crate) struct BatchFailures {
+    arguments: usize,
+    failures: Vec<Failure>,
+}
+
+impl BatchFailures {
+    pub(crate) const fn of(arguments: usize) -> Self {
+        Self { arguments, failures: Vec::new() }
+    }
+
+    /// Returns `None` for a failed argument, and an error if the command must stop.
+    pub(crate) fn note<T>(&mut self, argument: &str, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+        match result {
+            Ok(value) => return Ok(Some(value)),
+            // Clients match on Kubo's messages.
+            Err(failure) if self.arguments == 1 => return Err(failure),
+            Err(failure) if failure.message().contains(argument) => self.failures.push(failure),
+            Err(failure) => self.failures.push(failure.about(argument)),
+        }
+        if self.failures.len() == FAILURES_MAX {
+            self.report(&format!("stopped after {FAILURES_MAX} failures, without trying later arguments"))?;
+        }
+        Ok(None)
+    }
+
+    pub(crate) fn finish(mut self) -> Result<(), Failure> {
+        let summary = format!("{} of {} arguments succeeded", self.arguments - self.failures.len(), self.arguments);
+        self.report(&summary)
+    }
+
+    /// The last failure decides the status code.
+    fn report(&mut self, summary: &str) -> Result<(), Failure> {
+        let Some(last) = self.failures.pop() else { return Ok(()) };
+        let earlier: String = self.failures.iter().flat_map(|failure| ["; failed: ", failure.message()]).collect();
+        Err(last.about(&format!("{summary}{earlier}; failed")))
+    }
+}
+
+/// Limits the message, and the time that a command spends on an outage.
+const FAILURES_MAX: usize = 16;

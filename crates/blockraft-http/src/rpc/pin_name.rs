@@ -1,0 +1,21 @@
+//! Reserves the pin name of a reference's versions for the owners that may update the reference.
+
+use blockraft_catalog::VERSION_PINS;
+use blockraft_node::Consistency;
+
+use crate::rpc::call::Call;
+use crate::rpc::failure::Failure;
+
+/// Passes the call on if its caller may use the pin name in `option`.
+pub(crate) async fn checked(call: Call, option: &str) -> Result<Call, Failure> {
+    let reference = call.query.text(option).and_then(|name| name.strip_prefix(VERSION_PINS));
+    if let (Some(reference), Some(owner)) = (reference, call.caller.owner()) {
+        let record = call.node().owner(owner, Consistency::default()).await?.value;
+        if !record.is_some_and(|record| record.references.iter().any(|granted| granted.as_str() == reference)) {
+            return Err(Failure::forbidden(format!(
+                "this pin name is reserved for versions of the reference {reference:?}; choose another name"
+            )));
+        }
+    }
+    Ok(call)
+}
