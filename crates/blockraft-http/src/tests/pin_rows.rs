@@ -32,6 +32,10 @@ async fn pins_are_paged_counted_searched_and_removed_one_by_one() {
     assert_eq!(names(&stuck), json!(["lost"]));
     assert!(stuck["pins"][0]["reason"].as_str().unwrap().contains(absent), "{stuck}");
 
+    let by_cid = get(&site, &format!("/page/pins?search=+{cid}")).await;
+    let rest = get(&site, &format!("/page/pins?search={cid}&after={}", by_cid["next"].as_str().unwrap())).await;
+    assert_eq!(json!([names(&by_cid)[0], names(&rest), rest["next"]]), json!(["Pin-50.", ["Pin-0."], null]));
+
     let found = get(&site, "/page/pins?search=pIN-7").await;
     assert_eq!(names(&found), json!(["Pin-7."]));
     let row = format!("/page/pins/{}", found["pins"][0]["id"].as_str().unwrap());
@@ -39,7 +43,7 @@ async fn pins_are_paged_counted_searched_and_removed_one_by_one() {
         assert_eq!(send(&site, "DELETE", &row, &Value::Null).await.status, status);
     }
     assert_eq!(get(&site, "/pins").await["count"], 50);
-    for query in ["after=zz", "stuck=1", "owner=ann"] {
+    for query in ["after=zz", "after=root-1", "stuck=1", "owner=ann"] {
         assert_eq!(send(&site, "GET", &format!("/page/pins?{query}"), &Value::Null).await.status, 400);
     }
 }

@@ -2,7 +2,8 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{CatalogReader, PinId, PinPage, PinPlace, PinQuery, PinRoot};
+use blockraft_blocks::Cid;
+use blockraft_catalog::{CatalogReader, PinId, PinNames, PinPage, PinPlace, PinQuery, PinRoot};
 use blockraft_member::consistency::Consistency;
 use blockraft_wire::client::{PinRow, PinRows, PinSearch};
 use tokio::time::{Instant, timeout_at};
@@ -48,20 +49,36 @@ impl PinSet {
 
     /// A page of a search with the facts for people, as of now. `None` if `search.after` is no place.
     ///
+    /// If the text is a CID, the pins of that root come first, in either CID version.
+    ///
     /// # Errors
     /// See [`ReadError`].
     pub async fn rows(&self, search: &PinSearch, limit: usize) -> Result<Option<Answer<PinRows>>, ReadError> {
-        let after = search.after.as_deref().map(PinPlace::parse);
+        let listed = search.after.as_deref().map_or(Some(0), |after| after.strip_prefix(BY_ROOT)?.parse().ok());
+        let by_root: Option<(Cid, usize)> = search.text.trim().parse().ok().zip(listed);
+        let after = search.after.as_deref().filter(|_| by_root.is_none()).map(PinPlace::parse);
         if after == Some(None) {
             return Ok(None);
         }
         let mut query = PinQuery::default();
         query.name = Some(search.text.clone()).filter(|text| !text.is_empty());
         (query.is_partial, query.ignores_case, query.is_complete) = (true, true, search.is_stuck.then_some(false));
-        let page = self.search(&query, after.flatten(), limit, Consistency::Linearizable).await?;
+        let (mut pins, limit) = (Vec::new(), limit.max(1));
+        if let Some((cid, listed)) = &by_root {
+            let of_root = self.pins_named(PinRoot::any(PinRoot::for_cid(cid).vertex()), PinNames::All).await?.value;
+            let unmatched = of_root.into_iter().rev().filter(|pin| !query.takes_name(pin.ordered_name()));
+            pins.extend(unmatched.skip(*listed).take(limit));
+            self.restore_cids(&mut pins).await?;
+        }
+        let page = self.search(&query, after.flatten(), limit - pins.len(), Consistency::Linearizable).await?;
         let (mut rows, deadline) = (PinRows::default(), Instant::now() + DEFECTS_TIME);
-        rows.next = page.value.next.map(|next| next.to_string());
-        for pin in page.value.items {
+        if let Some((_, listed)) = by_root.filter(|_| pins.len() == limit) {
+            rows.next = Some(format!("{BY_ROOT}{}", listed + limit));
+        } else {
+            rows.next = page.value.next.map(|next| next.to_string());
+            pins.extend(page.value.items);
+        }
+        for pin in pins {
             let mut row = row_of(&pin);
             if let Some(id) = pin.id.filter(|_| !pin.is_complete) {
                 let obstacle = self.obstacle(id, deadline).await?;
@@ -113,6 +130,9 @@ fn row_of(pin: &PinInfo) -> PinRow {
     row.is_complete = pin.is_complete;
     row
 }
+
+/// Marks a cursor among the pins of one root. The number of pins listed so far follows.
+const BY_ROOT: &str = "root-";
 
 /// How long a page may read blocks in search of malformed ones.
 const DEFECTS_TIME: Duration = Duration::from_secs(3);
