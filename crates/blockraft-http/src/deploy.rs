@@ -17,6 +17,7 @@ use serde_json::json;
 use crate::audit::Audited;
 use crate::caller::Caller;
 use crate::node_access::NodeAccess;
+use crate::references::history;
 use crate::rpc::failure::Failure;
 use crate::rpc::guard::distrust;
 use crate::rpc::json::json as answer;
@@ -25,7 +26,7 @@ use crate::site_check::redirects_warnings;
 use crate::token::Scope;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
-    Router::new().route("/references/{*name}", put(deploy))
+    Router::new().route("/references/{*name}", put(deploy).get(history))
 }
 
 async fn deploy(

@@ -15,13 +15,11 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::get;
-use blockraft_catalog::Label;
-use blockraft_catalog::dump::LAST_BACKUP;
-use blockraft_node::{Consistency, Node};
 use tokio::time::timeout;
 
 use crate::metrics::page::{Measured, page};
 use crate::metrics::usage::PinCount;
+use crate::overview::last_backup;
 use crate::served::Served;
 use crate::tls::Tls;
 
@@ -51,12 +49,6 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
     };
     let page = page(env!("CARGO_PKG_VERSION"), &node.status(), &measured);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)
-}
-
-/// The time of the last backup, in seconds since 1970.
-async fn last_backup(node: &Node) -> Option<u64> {
-    let read = timeout(DISK_PATIENCE, node.reference(Label::new(LAST_BACKUP).ok()?, Consistency::Local)).await;
-    read.ok()?.ok()?.value?.target.record().ok()
 }
 
 /// How long a scrape waits for the catalog.

@@ -1,31 +1,36 @@
 //! The state of the cluster as this node sees it, for the web page: members, lag, space, certificates, bucket and swarm.
 
 pub(crate) mod bucket;
+mod owners;
 mod swarm;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use blockraft_node::{Reserve, Status, StoreStatus};
+use blockraft_catalog::Label;
+use blockraft_catalog::dump::LAST_BACKUP;
+use blockraft_node::{Consistency, Node, Reserve, Status, StoreStatus};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use crate::caller::Caller;
 use crate::served::{HttpConfig, Served};
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
-    Router::new().route("/overview", get(overview))
+    Router::new().route("/overview", get(overview)).route("/page/owners", get(owners::list))
 }
 
 async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extension<Caller>) -> Response {
     let (node, status) = (&served.node, served.node.status());
     let applied = status.last_applied().index;
     let ends = node.certificate_ends();
-    let health = node.health().await;
+    let (health, last_backup) = tokio::join!(node.health(), last_backup(node));
     let mut body = json!({
         "release": env!("CARGO_PKG_VERSION"),
         "cluster": status.identity.cluster.to_string(),
@@ -42,6 +47,7 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
         "unrepairable": health.unrepairable,
         "lacks_copies": health.lacks_copies,
         "last_scrub": health.last_scrub,
+        "last_backup": last_backup,
         "snapshot_blocks": health.snapshot_blocks,
         "store": store_word(status.exchange.store),
         "behind": status.commit_index().0.saturating_sub(applied.0),
@@ -50,7 +56,7 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
         "certificate_ends": ends.map(|ends| ends.node.as_secs()),
         "authority_ends": ends.map(|ends| ends.authority.as_secs()),
         "insecure": served.config.insecure,
-        "members": members(&status, &node.full_members()),
+        "members": members(&served, &status),
     });
     if let Some(bucket) = bucket::describe(&node.bucket_status(), &caller) {
         body["bucket"] = bucket;
@@ -60,6 +66,12 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
     }
     ([(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")], body.to_string())
         .into_response()
+}
+
+/// The time of the last backup, in seconds since 1970.
+pub(crate) async fn last_backup(node: &Node) -> Option<u64> {
+    let read = timeout(READ_TIMEOUT, node.reference(Label::new(LAST_BACKUP).ok()?, Consistency::Local)).await;
+    read.ok()?.ok()?.value?.target.record().ok()
 }
 
 /// The gateway for links of the page; `None` if the gateway is off, or if links would need a token.
@@ -83,7 +95,8 @@ pub(crate) const fn store_word(store: StoreStatus) -> &'static str {
 }
 
 /// The members, in the order of their ids. Only the leader knows the lag.
-fn members(status: &Status, full: &[NodeId]) -> Vec<Value> {
+fn members(served: &Served, status: &Status) -> Vec<Value> {
+    let (full, names) = (served.node.full_members(), served.member_names.borrow().clone());
     let membership = &status.driver.core.membership;
     let mut ids: Vec<NodeId> = membership.voters.keys().chain(membership.outgoing.keys()).copied().collect();
     ids.extend(membership.learners.keys());
@@ -98,12 +111,16 @@ fn members(status: &Status, full: &[NodeId]) -> Vec<Value> {
             (false, true) => "leaving",
             (false, false) => "learner",
         };
+        let is_connected = peer.is_some_and(|peer| peer.connected.is_some());
+        let release = served.node.release_of(id).filter(|_| is_connected);
         json!({
             "node": id.0,
+            "name": names.get(&id),
+            "release": if id == status.node() { Some(env!("CARGO_PKG_VERSION")) } else { release },
             "kind": kind,
             "full": full.contains(&id),
             "address": address.or_else(|| Some(peer?.address.as_ref()?.to_string())),
-            "connected": id == status.node() || peer.is_some_and(|peer| peer.connected.is_some()),
+            "connected": id == status.node() || is_connected,
             "round_trip_ms": peer.and_then(|peer| peer.path).map(|path| path.round_trip.as_secs_f64() * 1e3),
             "lag_entries": debt.map(|debt| debt.entries),
             "lag_bytes": debt.map(|debt| debt.bytes),
@@ -111,3 +128,6 @@ fn members(status: &Status, full: &[NodeId]) -> Vec<Value> {
     };
     ids.into_iter().map(member).collect()
 }
+
+/// A slow disk must not hold up diagnostics.
+const READ_TIMEOUT: Duration = Duration::from_millis(500);

@@ -30,6 +30,9 @@ impl File {
         let text = if status == StatusCode::OK { self.text } else { "" };
         let mut response = (status, HEADERS, [(header::CONTENT_TYPE, self.media_type)], text).into_response();
         response.headers_mut().extend(HeaderValue::try_from(etag).map(|etag| (header::ETAG, etag)));
+        if self.path == PREVIEW {
+            response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(PREVIEW_POLICY));
+        }
         response
     }
 }
@@ -48,6 +51,12 @@ const HEADERS: [(header::HeaderName, &str); 4] = [
     (header::CACHE_CONTROL, "no-cache"),
 ];
 
+const PREVIEW: &str = "/page/preview.html";
+
+/// The frame for stored content has an opaque origin, and can load nothing but the page's own scripts.
+const PREVIEW_POLICY: &str = "sandbox allow-scripts; default-src 'none'; script-src 'self'; style-src 'unsafe-inline' \
+    data:; img-src data:; font-src data:; form-action 'none'; base-uri 'none'; frame-ancestors 'self'";
+
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
 const FILES: &[File] = &[
@@ -64,4 +73,9 @@ const FILES: &[File] = &[
     File { path: "/page/upload.js", media_type: SCRIPT, text: include_str!("page/upload.js") },
     File { path: "/page/names.js", media_type: SCRIPT, text: include_str!("page/names.js") },
     File { path: "/page/pins.js", media_type: SCRIPT, text: include_str!("page/pins.js") },
+    File { path: "/page/sites.js", media_type: SCRIPT, text: include_str!("page/sites.js") },
+    File { path: "/page/owners.js", media_type: SCRIPT, text: include_str!("page/owners.js") },
+    File { path: "/page/preview.js", media_type: SCRIPT, text: include_str!("page/preview.js") },
+    File { path: "/page/sandbox.js", media_type: SCRIPT, text: include_str!("page/sandbox.js") },
+    File { path: PREVIEW, media_type: "text/html; charset=utf-8", text: include_str!("page/preview.html") },
 ];

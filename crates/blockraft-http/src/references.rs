@@ -1,13 +1,15 @@
 //! The references of users, for the web page.
 
+use std::collections::BTreeMap;
+use std::iter::once;
 use std::sync::Arc;
 
-use axum::extract::{RawQuery, State};
+use axum::extract::{Path, RawQuery, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use blockraft_catalog::{Label, ReferencePage, Reserved};
+use blockraft_catalog::{Label, Reference, ReferencePage, Reserved, Target};
 use blockraft_node::{Consistency, Node, Owner, ReadError};
 use serde_json::{Value, json};
 
@@ -36,8 +38,12 @@ async fn list(
     };
     // The program's own references hold tokens, among other records.
     let shown = page.references.iter().filter(|(name, _)| !Reserved::covers(name.as_str()));
+    let hosts = served.hosts();
     let shown: Vec<Value> = shown
-        .map(|(name, reference)| json!({ "name": name.as_str(), "cid": reference.target.0.to_string() }))
+        .map(|(name, reference)| {
+            let sites = hosts.sites().filter(|(_, served)| *served == name.as_str()).map(|(host, _)| host);
+            json!({ "name": name.as_str(), "cid": reference.target.0.to_string(), "hosts": Vec::from_iter(sites) })
+        })
         .collect();
     // A cursor would tell the name of such a reference. The next name of a user comes behind all of them.
     let next = page.next.map(|next| {
@@ -45,6 +51,48 @@ async fn list(
     });
     let body = json!({ "references": shown, "next": next });
     Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
+}
+
+/// The targets of a reference, the current one first. To an owner, the references of others don't exist.
+pub(crate) async fn history(
+    State(served): State<Arc<Served>>,
+    Path(name): Path<String>,
+    Extension(caller): Extension<Caller>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Failure> {
+    let (node, name) = (&served.node, Label::new(name).map_err(|error| Failure::bad_request(error.to_string()))?);
+    let mut found = node.reference(name.clone(), Consistency::default()).await?.value;
+    if let Some(owner) = caller.owner() {
+        let record = node.owner(owner, Consistency::Local).await?.value;
+        found = found.filter(|_| record.is_some_and(|record| record.references.contains(&name)));
+    }
+    let Some(reference) = found.filter(|_| !Reserved::covers(name.as_str())) else {
+        return Ok(answer(StatusCode::NOT_FOUND, &Failure::new("there is no such reference").to_json()));
+    };
+    if query.is_some_and(|query| !query.is_empty()) {
+        return Err(Failure::bad_request("GET takes no parameters; use PUT to change the reference"));
+    }
+    let mut times = BTreeMap::new();
+    if let Some(name) = name.times_reference() {
+        let records = node.reference(name, Consistency::Local).await?.value.into_iter().flat_map(targets);
+        times.extend(records.filter_map(|(record, _)| record.record::<(u64, u64)>().ok()));
+    }
+    let mut versions = Vec::new();
+    for (Target(cid), index) in targets(reference) {
+        let is_pinned = node.pin_set().of(&cid).await?.iter().any(|pin| {
+            let is_visible = caller.owner().is_none_or(|owner| pin.owner.as_ref() == Some(owner));
+            pin.keeps_graph() && (is_visible || pin.name.kept_reference() == Some(name.as_str()))
+        });
+        versions.push(json!({ "cid": cid.to_string(), "time": times.get(&index), "pinned": is_pinned }));
+    }
+    let body = json!({ "versions": versions });
+    Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
+}
+
+/// Each target with the log index that set it.
+fn targets(reference: Reference) -> Vec<(Target, u64)> {
+    let all = once((reference.target, reference.set)).chain(reference.history);
+    all.map(|(target, set)| (target, set.index.0)).collect()
 }
 
 /// The references that an owner may move. They fit on one page.

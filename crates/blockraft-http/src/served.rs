@@ -1,5 +1,6 @@
 //! The state that all handlers share.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -71,6 +72,7 @@ pub(crate) struct Served {
     pub(crate) denylist: ActiveDenylist,
     /// The hosts in force. Those in `config` are empty.
     pub(crate) hosts: RwLock<watch::Receiver<Arc<Hosts>>>,
+    pub(crate) member_names: watch::Sender<BTreeMap<NodeId, String>>,
     /// Whether the gateway's address speaks TLS.
     pub(crate) has_tls_at_gateway: bool,
     /// The pins of the Pinning Service API that this node works on.

@@ -1,5 +1,6 @@
 //! The HTTP server of a node: an API, and a gateway with an address of its own.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,6 +8,7 @@ use std::time::Instant;
 
 use axum::Router;
 use blockraft_node::Node;
+use blockraft_types::NodeId;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
@@ -120,6 +122,7 @@ impl Server {
                 hosts: watch::channel(Arc::new(std::mem::take(&mut config.hosts))).1.into(),
                 has_tls_at_gateway: is_for_others && config.tls.is_some(),
                 config,
+                member_names: watch::Sender::default(),
                 filling: Default::default(),
                 walk: Default::default(),
                 tokens_confirmed: Default::default(),
@@ -154,6 +157,13 @@ impl Server {
     /// Makes the gateway go by the latest of `hosts`, in place of those of the configuration.
     pub fn follow_hosts(&self, hosts: watch::Receiver<Arc<Hosts>>) {
         *self.served.hosts.write() = hosts;
+    }
+
+    /// The members' names in `/overview`. Only for `blockraft-server`, which knows them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn member_names(&self) -> watch::Sender<BTreeMap<NodeId, String>> {
+        self.served.member_names.clone()
     }
 
     /// Serves until the node stops.

@@ -1,9 +1,10 @@
 //! The HTTP server of a node, as the settings say, and its certificate, which is read again when the files change.
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
@@ -11,11 +12,13 @@ use blockraft_http::{ActiveDenylist, Hosts, HttpConfig, Server, Tls};
 use blockraft_input::text;
 use blockraft_node::Node;
 use blockraft_transport_quic::pki::files::read_secret;
+use blockraft_types::NodeId;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use crate::formation::names::MemberNames;
 use crate::settings::Beside;
 use crate::side_threads::SideThreads;
 
@@ -29,6 +32,7 @@ pub(crate) struct Http {
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
 pub(crate) async fn start(
     node: &Node,
+    data_dir: &Path,
     beside: &Beside,
     denylist: ActiveDenylist,
     hosts: watch::Receiver<Arc<Hosts>>,
@@ -39,6 +43,7 @@ pub(crate) async fn start(
         false => bind(node, beside, denylist).await?,
     };
     server.follow_hosts(hosts);
+    let names = server.member_names();
     let (api, gateway) = (server.api_address(), server.gateway_address());
     let serving = node.task_watch().endless("http", server.run());
     if api.or(gateway).is_none() {
@@ -47,10 +52,25 @@ pub(crate) async fn start(
         return Ok(Http { api, gateway, threads: None });
     }
     let threads = SideThreads::run(serving).context("starting the threads for HTTP")?;
+    threads.handle().spawn(name_members(node.clone(), data_dir.to_owned(), names));
     if let Some(certificate) = certificate {
         threads.handle().spawn(node.task_watch().endless("http certificate", certificate.keep()));
     }
     Ok(Http { api, gateway, threads: Some(threads) })
+}
+
+/// Keeps the members' names up to date, since a replacement gives a name another id.
+async fn name_members(node: Node, data_dir: PathBuf, shown: watch::Sender<BTreeMap<NodeId, String>>) {
+    let mut memberships = node.memberships();
+    loop {
+        let (membership, data_dir) = (memberships.borrow_and_update().membership.clone(), data_dir.clone());
+        if let Ok(Ok(names)) = spawn_blocking(move || MemberNames::read(&data_dir, &membership)).await {
+            shown.send_replace(names.members().map(|(name, node)| (node, name.to_owned())).collect());
+        }
+        if memberships.changed().await.is_err() {
+            return;
+        }
+    }
 }
 
 /// Checks the settings for HTTP, and the files that they name.

@@ -2,7 +2,8 @@
 //
 // FOLDER must not exist yet. Another member is killed after the first step, and the page has to say so.
 // PINS is the number of pins for the list, at least 120. OWNER_TOKEN is a token of the owner "ann" with a quota of 1 MiB.
-// PICTURE names a file for a picture of the page.
+// She may set the reference ann-site. The site www keeps three versions, and the cluster has a backup.
+// PICTURE names a file for a picture of the overview. FOLDER gets screenshots of all views at both widths.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -13,6 +14,8 @@ import { join } from 'node:path'
 import { chromium } from 'playwright-core'
 
 const PATIENCE_MS = 30_000
+const MARKUP = '"><img src=x onerror=alert(1)>'
+const SCREENS = { phone: { width: 390, height: 844 }, desktop: { width: 1280, height: 720 } }
 const MANY = 130
 const PINS = Number(process.env.PINS ?? 120)
 
@@ -50,7 +53,12 @@ const page = browser.pages()[0] ?? await browser.newPage()
 const complaints = []
 page.on('pageerror', (error) => complaints.push(error.message))
 page.on('dialog', (dialog) => complaints.push(`a dialog: ${dialog.message()}`))
+page.on('response', (response) => {
+  if (response.url().includes('intruder')) complaints.push(`a preview reached ${response.url()}`)
+})
 page.on('console', (message) => {
+  // The browser must refuse the requests and handlers of the previewed site.
+  if (message.text().includes('intruder') || /sandbox\.js|preview\.html|about:srcdoc/.test(message.location().url)) return
   if (/Content Security Policy/.test(message.text())) complaints.push(message.text())
 })
 
@@ -60,11 +68,11 @@ const saved = async (act) => {
   assert.equal(await download.failure(), null)
   return { name: download.suggestedFilename(), path: await download.path() }
 }
-const rows = page.locator('#pins tbody tr')
+const rows = page.locator('#pin-list tbody tr')
 const search = async (text, count) => {
-  await page.getByLabel('Search pins by name').fill(text)
+  await page.getByLabel('Search pins by name or CID').fill(text)
   await page.waitForFunction(([text, count]) => {
-    const found = [...document.querySelectorAll('#pins tbody a')]
+    const found = [...document.querySelectorAll('#pin-list tbody a')]
     return found.length === count && found.every((link) => link.textContent.includes(text.toLowerCase()))
   }, [text, count])
 }
@@ -72,24 +80,85 @@ const post = async (path, body, headers) => {
   const answer = await fetch(`${url}${path}`, { method: 'POST', body, headers })
   const text = await answer.text()
   assert.ok(answer.ok, text)
+  return text
 }
 const add = (name, text, headers) => {
   const form = new FormData()
   form.append('file', new Blob([text]), 'file')
   return post(`/api/v0/add?cid-version=1&pin-name=${name}`, form, headers)
 }
+const go = async (name) => {
+  await page.locator('#views').getByRole('link', { name }).click()
+  await page.getByRole('heading', { name, level: 1 }).waitFor()
+}
+/** Stores a site that tries to use the API, and returns its CID. */
+const deploy = async (name, heading, headers) => {
+  const call = `${url}/api/v0/files/mkdir?arg=/intruder`
+  const form = new FormData()
+  for (const [path, text] of Object.entries({
+    'index.html': `<!doctype html><link rel="stylesheet" href="s.css"><img id="logo" src="logo.svg"><h1>${heading}</h1>
+      <form method="post" action="${call}"><button>Send</button></form><a href="${url}/overview?intruder" target="_top">Leave</a>
+      <p style="background: url(${url}/overview?intruder)" onclick="this.textContent = 'ran'">inert</p>
+      <script>
+        Promise.allSettled([fetch('${call}', { method: 'POST', mode: 'no-cors' }), fetch('${url}/overview?intruder')]).then(([, read]) => {
+          document.querySelector('p').textContent = 'read ' + read.status + ', opener ' + opener
+        })
+      </script>`,
+    's.css': 'h1 { color: rgb(0, 90, 160) }',
+    'logo.svg': '<svg xmlns="http://www.w3.org/2000/svg" width="40" height="40"><circle cx="20" cy="20" r="20"/></svg>'
+  })) form.append('file', new Blob([text]), path)
+  const added = await post('/api/v0/add?cid-version=1&pin=false&wrap-with-directory=true', form, headers)
+  const cid = JSON.parse(added.trim().split('\n').at(-1)).Hash
+  const answer = await fetch(`${url}/references/${encodeURIComponent(name)}?cid=${cid}`, { method: 'PUT', headers })
+  assert.ok(answer.ok, await answer.text())
+  return cid
+}
+const liveCid = async () => (await (await fetch(`${url}/references`)).json()).references.find(({ name }) => name === 'www').cid
+const sandbox = page.frameLocator('#site iframe')
+const previewed = sandbox.frameLocator('iframe')
+const assertStyled = async (frame, heading) => {
+  await frame.getByRole('heading', { name: heading }).waitFor()
+  await (await (await frame.locator('h1').elementHandle()).ownerFrame()).waitForLoadState()
+  assert.equal(await frame.locator('h1').evaluate((h1) => getComputedStyle(h1).color), 'rgb(0, 90, 160)')
+  assert.equal(await frame.locator('#logo').evaluate((logo) => logo.naturalWidth), 40)
+}
+const assertConfined = async () => {
+  for (const text of ['inert', 'Send', 'Leave']) await previewed.getByText(text).click({ noWaitAfter: true })
+  await previewed.getByText('inert').waitFor()
+  // Even a script in the outer frame would get nowhere.
+  const outcomes = await sandbox.locator('body').evaluate((_, url) => Promise.all([
+    async () => sessionStorage.length,
+    async () => parent.sessionStorage.length,
+    () => fetch(`${url}/overview?intruder`, { mode: 'no-cors' })
+  ].map((attempt) => attempt().then(() => 'allowed', () => 'refused'))), url)
+  assert.deepEqual(outcomes, ['refused', 'refused', 'refused'])
+  assert.equal(browser.pages().length, 1)
+}
+const rollBack = async () => {
+  await button('Roll back').first().click()
+  await button('Make this version live').click()
+}
+const assertFits = async (name) => {
+  for (const [screen, size] of Object.entries(SCREENS)) {
+    await page.setViewportSize(size)
+    await page.screenshot({ path: join(folder, `${name}-${screen}.png`) })
+    const outside = await page.locator('body *').evaluateAll((all) =>
+      all.filter((one) => one.getBoundingClientRect().right > innerWidth).map((one) => one.outerHTML.slice(0, 80)))
+    assert.deepEqual(outside, [], `${name} on a ${screen}`)
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} on a ${screen}`)
+  }
+}
 const steps = {
   async 'the page shows all members' () {
     await page.goto(url)
     await page.getByText('All 3 members reachable').waitFor()
-    if (process.env.PICTURE) {
-      await rows.first().waitFor()
-      await page.locator('#references').getByRole('link', { name: 'www', exact: true }).waitFor()
-      await page.screenshot({ path: process.env.PICTURE, fullPage: true })
-    }
+    await page.locator('#summary').getByText(/just now|ago$/).waitFor()
+    await page.locator('[data-label=Version]').getByText(/^\d+\.\d+/).nth(2).waitFor()
+    if (process.env.PICTURE) await page.screenshot({ path: process.env.PICTURE, fullPage: true })
   },
 
   async 'a dropped folder is stored' () {
+    await go('Files')
     const { x, y, width, height } = await page.locator('#drop').boundingBox()
     const mouse = await browser.newCDPSession(page)
     for (const type of ['dragEnter', 'dragOver', 'drop']) {
@@ -151,7 +220,9 @@ const steps = {
 
   async 'the pin is listed, removed and set again' () {
     const cid = await page.locator('#uploaded-cid').textContent()
+    await go('Pins')
     await rows.filter({ hasText: cid }).waitFor()
+    await page.goBack()
     const opened = page.locator('#browser')
     await opened.getByRole('button', { name: 'Unpin', exact: true }).click()
     await button('Remove the pin').click()
@@ -167,6 +238,7 @@ const steps = {
     await page.locator('#folders').getByRole('link', { name: 'album', exact: true }).click()
     await page.locator('#browser nav').getByText('album').waitFor()
     await page.locator('#browser').getByRole('link', { name: 'notes.txt', exact: true }).waitFor()
+    await go('Sites')
     await page.locator('#references').getByRole('link', { name: 'www', exact: true }).waitFor()
   },
 
@@ -180,6 +252,7 @@ const steps = {
     await Promise.all(Array.from({ length: 16 }, async () => {
       while (next < PINS) await add(`bulk-${next}.`, `bulk ${next++}`)
     }))
+    await go('Pins')
     await page.reload()
     await rows.nth(49).waitFor()
     const first = await rows.getByRole('link').allTextContents()
@@ -217,6 +290,80 @@ const steps = {
     await rows.getByText(`blocks are missing, such as ${cid}`).waitFor()
   },
 
+  async 'a site is previewed, and the preview reaches nothing' () {
+    for (const heading of ['First', 'Second']) await deploy('www', heading)
+    await go('Sites')
+    await page.getByText('www.localhost').waitFor()
+    await assertStyled(previewed, 'Second')
+    await assertConfined()
+    await button('Preview').nth(1).click()
+    await assertStyled(previewed, 'First')
+  },
+
+  async 'a site opens at the gateway, where its script cannot use the API' () {
+    const [tab] = await Promise.all([browser.waitForEvent('page'), page.getByRole('link', { name: 'Open', exact: true }).first().click()])
+    await tab.getByText('read rejected, opener null').waitFor()
+    await assertStyled(tab, 'Second')
+    await tab.close()
+    assert.doesNotMatch(await post('/api/v0/files/ls'), /intruder/)
+  },
+
+  async 'a rollback works, but never overwrites an unseen deploy' () {
+    const [second, third] = [await liveCid(), await deploy('www', 'Third')]
+    await rollBack()
+    await page.getByText('Someone else has deployed').waitFor()
+    assert.equal(await liveCid(), third)
+    await rollBack()
+    await assertStyled(previewed, 'Second')
+    assert.equal(await liveCid(), second)
+  },
+
+  async 'the live pin is marked, and found by its CID' () {
+    await go('Pins')
+    await page.getByLabel('Only stuck pins').uncheck()
+    await search('www', 3)
+    const cid = await liveCid()
+    assert.ok((await rows.filter({ has: page.getByText('live', { exact: true }) }).innerText()).includes(cid))
+    await page.getByLabel('Search pins by name or CID').fill(cid)
+    await rows.nth(1).waitFor({ state: 'detached' })
+    await rows.getByText(cid).waitFor()
+  },
+
+  async 'every view shows markup as text, and fits a phone and a desktop' () {
+    const name = `${MARKUP}${'W'.repeat(60)}`
+    const cid = await deploy(`${name}/?#%`, 'Markup')
+    await add(encodeURIComponent(name), 'markup')
+    await post(`/api/v0/files/cp?arg=/ipfs/${cid}&arg=/${encodeURIComponent(name)}`)
+    // These names can't be set over HTTP, so they are put into the node's responses.
+    for (const [path, change] of Object.entries({
+      '/overview': ({ members }) => members.forEach((member) => { member.name = MARKUP }),
+      '/references': ({ references }) => references.forEach(({ hosts }) => hosts.length && hosts.push(MARKUP)),
+      '/page/owners': ({ owners }) => owners.push({ name, used: 95, quota: 100, pins: 1, references: [name] })
+    })) {
+      await page.route(({ pathname }) => pathname === path, async (route) => {
+        const json = await (await fetch(route.request().url())).json()
+        change(json)
+        await route.fulfill({ json })
+      })
+    }
+    await page.reload()
+    for (const view of ['Overview', 'Sites', 'Files', 'Pins', 'Owners']) {
+      await page.setViewportSize(SCREENS.phone)
+      await go(view)
+      await page.locator('.view:visible').getByText(MARKUP).first().waitFor()
+      if (['Sites', 'Files'].includes(view)) await page.getByRole('link', { name }).click()
+      if (view === 'Sites') await assertStyled(previewed, 'Markup')
+      if (view === 'Files') {
+        await button('Preview').click()
+        await assertStyled(page.frameLocator('#browser iframe').frameLocator('iframe'), 'Markup')
+      }
+      await assertFits(view)
+      assert.equal(await page.locator('img[src=x]').count(), 0)
+    }
+    await page.getByRole('row', { name: 'ann-site' }).getByText('0 B of 1.0 MiB').waitFor()
+    await page.unrouteAll({ behavior: 'wait' })
+  },
+
   async 'an owner sees its own pins and its usage' () {
     const token = process.env.OWNER_TOKEN
     // Behind a proxy, requests from this machine need a token too.
@@ -232,6 +379,21 @@ const steps = {
     await button('Unpin of-ann').click()
     await button('Remove the pin').click()
     await page.getByText('0 pins · ann uses 0 B').waitFor()
+  },
+
+  async 'an owner previews and rolls back only its own site, and signs out' () {
+    for (const heading of ['Old', 'New']) await deploy('ann-site', heading, { Authorization: `Bearer ${process.env.OWNER_TOKEN}` })
+    await go('Sites')
+    await assertStyled(previewed, 'New')
+    await assertConfined()
+    assert.deepEqual(await page.locator('#views a:visible, #references a').allTextContents(), ['Sites', 'Files', 'Pins', 'ann-site'])
+    await rollBack()
+    await assertStyled(previewed, 'Old')
+    await assertFits('owner')
+    await page.goto(`${url}/#sites/www`)
+    await page.getByText('there is no such reference').waitFor()
+    await button('Sign out').click()
+    await page.locator('#token').waitFor()
   },
 
   async 'no script of a file ran, and nothing broke' () {

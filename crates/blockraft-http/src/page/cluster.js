@@ -1,25 +1,31 @@
 // Members, lag and space, asked for every two seconds, and what an operator should do about trouble.
 
 import { bucketParts } from './bucket.js'
-import { byId, count, element, figure, size } from './elements.js'
+import { ago, badge, byId, count, element, figure, isOwner, note, size, table, visible } from './elements.js'
+import { identify } from './owners.js'
 import { send } from './server.js'
 import { swarmParts } from './swarm.js'
 
 const PAUSE_MS = 2000
 const PATIENCE_MS = 5000
 const DAYS_MIN = 90
+/** As in the alert BlockraftBackupOld. */
+const BACKUP_SECONDS_MAX = 36 * 3600
+const COLUMNS = ['Member', 'State', 'Role', 'Version', 'Round trip', 'Lag (entries)']
 
-/** What the node said last. */
-export const known = { gateway: null }
+let tellGateway
+/** Resolves to the gateway's URL, or to null if links can't use the gateway. */
+export const gateway = new Promise((resolve) => { tellGateway = resolve })
 
 export async function watch () {
   // An owner may see nothing of the whole cluster.
-  while (!document.body.classList.contains('owned')) {
+  while (!isOwner()) {
     if (!document.hidden) {
       try {
-        const answer = await send('/overview', { signal: AbortSignal.timeout(PATIENCE_MS) })
+        const answer = await send('/overview', { timeout: PATIENCE_MS })
         show(await answer.json())
       } catch (error) {
+        if (error.status === 403) await identify().catch(() => {})
         lost(error)
       }
     }
@@ -28,9 +34,10 @@ export async function watch () {
 }
 
 function show (state) {
-  Object.assign(known, state)
-  byId('node-name').textContent = `node ${state.node}`
-  document.title = `blockraft · node ${state.node}`
+  tellGateway(state.gateway)
+  const own = nameOf(state.members.find((member) => member.node === state.node) ?? state)
+  byId('node-name').textContent = `${own} · ${state.release}`
+  document.title = `blockraft · ${own}`
   const away = state.members.filter((member) => !member.connected)
   const problems = problemsOf(state, away)
   const answering = state.members.length - away.length
@@ -38,24 +45,33 @@ function show (state) {
     ? `${answering} of ${count(state.members.length, 'member')} reachable`
     : problems.length ? 'Needs attention' : state.members.length === 1 ? 'Single node running' : `All ${state.members.length} members reachable`)
   tell(problems)
-  replace(byId('space'), [
-    figure('Blocks', state.blocks.toLocaleString('en')),
-    figure('Stored', size(state.bytes)),
-    figure('Free on this node', size(state.free_bytes)),
-    figure('Damaged here', state.damaged.toLocaleString('en')),
-    figure('Repaired here', state.repaired.toLocaleString('en')),
-    figure('Last scrub here', state.last_scrub == null
-      ? 'none yet'
-      : new Date(state.last_scrub * 1000).toLocaleDateString('en', { dateStyle: 'medium' }))
+  const leader = state.members.find((member) => member.node === state.leader)
+  replace(byId('summary'), [
+    tile('Members', `${answering} of ${state.members.length} up`, leader ? `Leader: ${nameOf(leader)}` : 'No leader'),
+    tile('Stored', size(state.bytes), count(state.blocks, 'block')),
+    tile('Free space', size(state.free_bytes), 'on this node'),
+    state.last_backup == null
+      ? tile('Last backup', 'none yet', 'Run: blockraft backup create')
+      : tile('Last backup', ago(state.last_backup), new Date(state.last_backup * 1000).toLocaleString('en', { dateStyle: 'medium', timeStyle: 'short' }))
   ])
-  replace(byId('members').tBodies[0], state.members.map((member) => row(member, state)))
+  replace(byId('space'), [
+    figure('Block store', state.store),
+    figure('Damaged copies', state.damaged.toLocaleString('en')),
+    figure('Repaired copies', state.repaired.toLocaleString('en')),
+    figure('Last scrub', state.last_scrub == null ? 'none yet' : ago(state.last_scrub))
+  ])
+  replace(byId('members'), [table('members', COLUMNS, state.members.map((member) => row(member, state)))])
   const others = state.members.length > 1 && state.leader !== state.node
   byId('lag-note').textContent = others && state.leader
-    ? `Only the leader, node ${state.leader}, reports the replication lag of other members.`
+    ? 'Only the leader reports the replication lag of other members.'
     : ''
   showSection('swarm', state.swarm, swarmParts)
   showSection('bucket', state.bucket, bucketParts)
 }
+
+const nameOf = ({ node, name }) => name ? visible(name) : `Node ${node}`
+
+const tile = (name, value, detail) => figure(name, element('span', {}, value, note(detail)))
 
 function lost (error) {
   health('bad', 'Node unreachable')
@@ -67,7 +83,7 @@ function lost (error) {
 /** A section exists only while the node tells facts for it. */
 function showSection (id, facts, partsOf) {
   if (!facts) return byId(id)?.remove()
-  if (!byId(id)) byId('lag-note').after(element('div', { id, className: id, role: 'group', 'aria-labelledby': `${id}-title` }))
+  if (!byId(id)) byId('node').after(element('section', { id, className: id, 'aria-labelledby': `${id}-title` }))
   replace(byId(id), partsOf(facts))
 }
 
@@ -77,18 +93,21 @@ function row (member, state) {
   const lag = isHere ? state.behind : member.lag_entries
   const behind = member.node === state.leader ? '0' : lag == null ? '–' : lag.toLocaleString('en')
   const bytes = lag && member.lag_bytes ? element('span', { className: 'quiet small block' }, `up to ${size(member.lag_bytes)}`) : null
-  const trip = member.round_trip_ms == null || !member.connected ? '' : `, ${member.round_trip_ms.toFixed(1)} ms`
-  return element('tr', { className: member.connected ? '' : 'away' },
-    element('th', { scope: 'row' }, `Node ${member.node}`, element('span', { className: 'quiet small block' }, member.address ?? '')),
-    element('td', {},
-      element('span', { className: member.connected ? 'state good' : 'state bad' }, member.connected ? 'reachable' : 'unreachable'),
-      element('span', { className: 'quiet small block' }, `${role}${member.full ? ', disk full' : ''}${isHere ? ', this node' : trip}`)),
-    element('td', { className: 'number' }, behind, bytes))
+  const detail = [member.name && `node ${member.node}`, member.address && visible(member.address)].filter(Boolean).join(' · ')
+  return [
+    [nameOf(member), isHere ? badge('this node') : null, note(detail)],
+    [element('span', { className: member.connected ? 'state good' : 'state bad' }, member.connected ? 'reachable' : 'unreachable'),
+      note(member.full && 'disk full', 'bad')],
+    role,
+    member.release ?? '–',
+    member.round_trip_ms == null || !member.connected ? '–' : `${member.round_trip_ms.toFixed(1)} ms`,
+    [behind, bytes]
+  ]
 }
 
 /** Pairs of what is wrong and what to do. */
 function problemsOf (state, away) {
-  const problems = away.map(({ node }) => [`Node ${node} is unreachable.`,
+  const problems = away.map((member) => [`${nameOf(member)} is unreachable.`,
     'Restart it, and it will catch up automatically. If its disk is lost, replace the member.'])
   if (!state.leader) {
     problems.unshift(['The cluster has no leader, so it can’t accept writes.',
@@ -100,8 +119,8 @@ function problemsOf (state, away) {
     failed: ['A disk write on this node failed.', 'Check the disk, then restart the node. Replace the member if the disk is failing.']
   }
   if (stores[state.store]) problems.push(stores[state.store])
-  for (const { node } of state.members.filter((member) => member.full && member.node !== state.node)) {
-    problems.push([`The disk of node ${node} is full.`, stores.full[1]])
+  for (const full of state.members.filter((member) => member.full && member.node !== state.node)) {
+    problems.push([`${nameOf(full)} has a full disk.`, stores.full[1]])
   }
   if (state.unrepairable) {
     problems.push([`This node can’t find an intact copy of ${count(state.unrepairable, 'block')}.`, 'Start the members that are down, then run: blockraft scrub'])
@@ -114,6 +133,9 @@ function problemsOf (state, away) {
   }
   if (state.spare_voter === false) {
     problems.push(['One more failure would stop writes until a member has caught up.', 'Start the members that are down, and don’t stop any others.'])
+  }
+  if (state.last_backup != null && Date.now() / 1000 - state.last_backup > BACKUP_SECONDS_MAX) {
+    problems.push(['The last backup is more than 36 hours old.', 'Check the job that runs: blockraft backup create'])
   }
   if (state.insecure) {
     problems.push(['Authentication is off: anyone who can reach this node can read, write and delete data.', 'Use a certificate and tokens, and remove http_insecure from blockraft.toml.'])

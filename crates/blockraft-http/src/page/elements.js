@@ -78,3 +78,45 @@ export function size (bytes) {
 }
 
 export const count = (number, one, many = `${one}s`) => `${number.toLocaleString('en')} ${number === 1 ? one : many}`
+
+const UNITS = [[86_400, 'day'], [3600, 'hour'], [60, 'minute'], [1, 'second']]
+
+export function span (seconds) {
+  const [length, unit] = UNITS.find(([length]) => length <= seconds) ?? UNITS.at(-1)
+  return count(Math.max(0, Math.round(seconds / length)), unit)
+}
+
+/** How long ago a Unix time was, with the date as a tooltip. */
+export const ago = (time) => element('span', { title: new Date(time * 1000).toLocaleString('en') },
+  Date.now() / 1000 - time < 60 ? 'just now' : `${span(Date.now() / 1000 - time)} ago`)
+
+export const short = (cid) => cid.length > 20 ? `${cid.slice(0, 10)}…${cid.slice(-6)}` : cid
+
+export function decoded (name) {
+  try {
+    return decodeURIComponent(name)
+  } catch {
+    return name
+  }
+}
+
+export const isOwner = () => document.body.classList.contains('owned')
+
+export const note = (text, kind = 'quiet') => text ? element('span', { className: `${kind} small block` }, text) : null
+
+export const badge = (text, kind = 'quiet') => element('span', { className: `badge ${kind}` }, text)
+
+/** A table whose rows become cards on a narrow screen. A cell is a child or a list of children. */
+export const table = (kind, columns, rows) => element('table', { className: `cards ${kind}` },
+  element('thead', {}, element('tr', {}, ...columns.map((name) => name ? element('th', { scope: 'col' }, name) : element('td')))),
+  element('tbody', {}, ...rows.map((cells) => element('tr', {}, ...cells.map((cell, at) =>
+    element(at ? 'td' : 'th', at ? { 'data-label': columns[at] } : { scope: 'row' }, ...[cell].flat()))))))
+
+/** Shows a dialog, and returns whether the user agreed. */
+export async function confirmed (id) {
+  const dialog = byId(id)
+  dialog.returnValue = ''
+  dialog.showModal()
+  await new Promise((resolve) => dialog.addEventListener('close', resolve, { once: true }))
+  return dialog.returnValue === 'yes'
+}

@@ -1,9 +1,9 @@
 // The browser of files: a folder in pages, with downloads. The address of the page holds the path.
 
-import { known } from './cluster.js'
-import { addressOf, button, byId, copyButton, count, element, failure, renew, size, visible } from './elements.js'
+import { addressOf, button, byId, copyButton, count, decoded, element, failure, renew, short, size, visible } from './elements.js'
 import { pinButton } from './pins.js'
-import { call, lines, save, token } from './server.js'
+import { openLink, preview } from './preview.js'
+import { call, lines, save } from './server.js'
 
 const PAGE = 100
 const FOLDER = 1
@@ -16,7 +16,7 @@ let wanted = 0
 export async function showAddress () {
   let path
   try {
-    path = location.hash.replace(/^#\/?/, '').split('/').filter(Boolean).map(decodeURIComponent)
+    path = location.hash.split('/').slice(1).filter(Boolean).map(decodeURIComponent)
   } catch {
     path = []
   }
@@ -40,19 +40,11 @@ function pathOf (text) {
   return url ? segments(url.slice(1).join('')).map(decoded) : segments(text.replace(/^\/ipfs\//, ''))
 }
 
-function decoded (name) {
-  try {
-    return decodeURIComponent(name)
-  } catch {
-    return name
-  }
-}
-
 async function show (path, offset) {
   const turn = ++wanted
   const browser = byId('browser')
   if (!path.length) {
-    renew(browser, element('p', { className: 'quiet' }, 'Upload something, open a pin below, or enter a CID.'))
+    renew(browser, element('p', { className: 'quiet' }, 'Upload something, open a pin, or enter a CID.'))
     return
   }
   const loading = setTimeout(() => renew(browser, trail(path), element('p', { className: 'quiet' }, 'Loading…')), 150)
@@ -95,14 +87,16 @@ function trail (path) {
   return element('nav', { 'aria-label': 'Path' }, element('ol', { className: 'trail' }, ...steps))
 }
 
-const short = (cid) => cid.length > 20 ? `${cid.slice(0, 10)}…${cid.slice(-6)}` : cid
-
 function actions (path, cid, isFile) {
   const name = path.at(-1)
   return element('div', { className: 'actions' },
     element('code', { className: 'cid' }, cid),
     element('div', { className: 'row' },
-      isFile ? openLink(cid, name) : null,
+      button('Preview', ({ target }) => {
+        target.closest('.actions').append(preview(path))
+        target.disabled = true
+      }),
+      openLink(path),
       isFile ? download('cat', path, name) : download('get', path, `${name}.tar`, 'Download as .tar'),
       copyButton(cid),
       pinButton(cid)))
@@ -117,16 +111,6 @@ const download = (what, path, name, text = 'Download', label = text) => button(t
   }
   target.disabled = false
 }, { ariaLabel: label })
-
-/** Files of strangers open at the gateway's address, from where their scripts can't call the node. */
-function openLink (cid, name) {
-  if (!known.gateway || token()) return null
-  const gateway = new URL(known.gateway)
-  if (['0.0.0.0', '[::]'].includes(gateway.hostname)) gateway.hostname = location.hostname
-  gateway.pathname = `/ipfs/${cid}`
-  gateway.searchParams.set('filename', name)
-  return element('a', { className: 'button', href: gateway.href, target: '_blank', rel: 'noopener noreferrer', ariaLabel: `Open ${visible(name)} in a new tab` }, 'Open')
-}
 
 function listing (path, entries, offset, more) {
   if (!entries.length) return element('p', { className: 'quiet' }, offset ? 'No more entries.' : 'This directory is empty.')

@@ -1,7 +1,7 @@
-// What has a name that outlasts its CID: the mutable folders, and the references.
+// The top directory of MFS.
 
 import { addressOf, button, byId, element, failure, renew, visible } from './elements.js'
-import { call, lines, send } from './server.js'
+import { call, lines } from './server.js'
 
 const SHOWN = 100
 const FOLDER = 1
@@ -24,25 +24,5 @@ export async function showFolders () {
         button('Refresh', showFolders, { ariaLabel: 'Refresh MFS' })))
   } catch (error) {
     renew(place, failure(error, showFolders))
-  }
-}
-
-/** Shows a further page behind the references that are `known`. */
-export async function showReferences (known = [], after = null) {
-  const place = byId('references')
-  try {
-    const { references, next } = await (await send(after === null ? '/references' : `/references?${new URLSearchParams({ after })}`)).json()
-    const all = [...known, ...references]
-    if (next !== null && !references.length) return await showReferences(all, next)
-    const reference = ({ name, cid }) => element('li', {}, element('div', {},
-      element('a', { href: addressOf([cid]) }, visible(name)),
-      element('span', { className: 'cid quiet small block' }, cid)))
-    renew(place,
-      all.length
-        ? element('ul', { className: 'pins' }, ...all.map(reference))
-        : element('p', { className: 'quiet' }, 'No references yet.', element('span', { className: 'common' }, ' Try blockraft add DIRECTORY --ref NAME.')),
-      next === null ? null : button('Show more references', () => showReferences(all, next)))
-  } catch (error) {
-    renew(place, failure(error, () => showReferences()))
   }
 }

@@ -1,12 +1,38 @@
-// The entry of the page: starts its parts.
+// The entry of the page: starts its parts, and shows the view that the address names.
 
 import { watch } from './cluster.js'
-import { byId, failure } from './elements.js'
+import { byId, decoded, failure, isOwner } from './elements.js'
 import { openText, showAddress } from './files.js'
-import { showFolders, showReferences } from './names.js'
+import { showFolders } from './names.js'
+import { showOwners } from './owners.js'
 import { acceptSearches, showPins } from './pins.js'
-import { reason } from './server.js'
+import { reason, signOut, token } from './server.js'
+import { showSites } from './sites.js'
 import { acceptUploads } from './upload.js'
+
+const VIEWS = new Map([
+  ['overview', () => {}],
+  ['sites', showSites],
+  ['files', () => { showAddress(); if (!isOwner()) showFolders() }],
+  ['pins', () => showPins()],
+  ['owners', () => showOwners()]
+])
+
+/** Addresses are `#VIEW`, `#sites/NAME`, and `#/CID/PATH` for files. */
+function navigate () {
+  const [first, name = ''] = location.hash.slice(1).split('/')
+  let view = location.hash.startsWith('#/') ? 'files' : VIEWS.has(first) ? first : 'overview'
+  if (isOwner() && ['overview', 'owners'].includes(view)) view = 'pins'
+  if (byId(`${view}-view`).hidden) window.scrollTo(0, 0)
+  for (const link of byId('views').children) {
+    const isCurrent = link.dataset.view === view
+    byId(`${link.dataset.view}-view`).hidden = !isCurrent
+    link.ariaCurrent = isCurrent ? 'page' : null
+    if (isCurrent) byId('title').textContent = link.textContent
+  }
+  if (document.activeElement?.closest('[hidden]')) byId('title').focus()
+  VIEWS.get(view)(decoded(name))
+}
 
 acceptUploads()
 acceptSearches()
@@ -14,7 +40,10 @@ byId('open').addEventListener('submit', (event) => {
   event.preventDefault()
   openText(byId('path').value)
 })
-window.addEventListener('hashchange', showAddress)
+window.addEventListener('hashchange', navigate)
+document.addEventListener('owner-known', navigate)
+byId('sign-out').hidden = !token()
+byId('sign-out').addEventListener('click', signOut)
 document.addEventListener('pins-changed', showAddress)
 // A download that failed at once leaves its reason in the frame; a saved one leaves nothing.
 byId('download').addEventListener('load', ({ target }) => {
@@ -22,7 +51,4 @@ byId('download').addEventListener('load', ({ target }) => {
   if (text) byId('browser').prepend(failure(new Error(reason(0, text))))
 })
 watch()
-showAddress()
-showFolders()
-showReferences()
-showPins()
+navigate()

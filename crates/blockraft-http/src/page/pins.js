@@ -1,12 +1,13 @@
 // The pins of the cluster: listed, set and removed.
 
-import { addressOf, button, byId, count, element, failure, renew, size, visible } from './elements.js'
+import { addressOf, badge, button, byId, confirmed, count, element, failure, isOwner, note, renew, size, span, table, visible } from './elements.js'
+import { showOwnUsage } from './owners.js'
 import { call, send } from './server.js'
+import { versionsOf } from './sites.js'
 
 const ROWS = 50
 const TYPING_MS = 200
-const COLUMNS = ['Name', 'Owner', 'Size', 'Age', 'Expires', 'State']
-const UNITS = [[86_400, 'day'], [3600, 'hour'], [60, 'minute'], [1, 'second']]
+const COLUMNS = ['Name', 'Owner', 'Size', 'Age', 'Expires', 'State', '']
 
 /** The start of each page behind the first, up to the shown page. */
 let trail = []
@@ -27,7 +28,7 @@ export function acceptSearches () {
 export async function showPins (starts = []) {
   loading.abort()
   const { signal } = loading = new AbortController()
-  const list = byId('pins')
+  const list = byId('pin-list')
   const filter = { search: byId('pin-search').value, stuck: byId('pin-stuck').checked }
   list.ariaBusy = true
   try {
@@ -40,10 +41,13 @@ export async function showPins (starts = []) {
       found.push(...page.pins)
       after = page.next
     } while (after && found.length < ROWS)
+    const names = [...new Set(found.map((pin) => pin.reference))].filter(Boolean)
+    const live = new Map(await Promise.all(names.map(async (name) => [name, (await versionsOf(name).catch(() => []))[0]?.cid])))
+    signal.throwIfAborted()
     trail = starts
     const nothing = starts.length ? 'No more pins.' : filter.search || filter.stuck ? 'No pin matches.' : 'Nothing is pinned yet. Files that you upload here are pinned automatically.'
     renew(list,
-      found.length ? table(found) : element('p', { className: 'quiet' }, nothing),
+      found.length ? table('pin-rows', COLUMNS, found.map((pin) => row(pin, live))) : element('p', { className: 'quiet' }, nothing),
       (after || starts.length) && element('div', { className: 'row pages' },
         button('Previous pins', () => showPins(starts.slice(0, -1)), { disabled: !starts.length }),
         button('Next pins', () => showPins([...starts, after]), { disabled: !after })))
@@ -55,7 +59,7 @@ export async function showPins (starts = []) {
 }
 
 function summarize ({ total, unfinished, owner }) {
-  document.body.classList.toggle('owned', Boolean(owner))
+  if (owner) showOwnUsage(owner)
   const text = [
     total != null && count(total, 'pin'),
     unfinished && `${unfinished.toLocaleString('en')} incomplete`,
@@ -64,47 +68,36 @@ function summarize ({ total, unfinished, owner }) {
   if (byId('pin-summary').textContent !== text) byId('pin-summary').textContent = text
 }
 
-const table = (pins) => element('table', { className: 'pin-rows' },
-  element('thead', {}, element('tr', {}, ...COLUMNS.map((name) => element('th', { scope: 'col' }, name)), element('td'))),
-  element('tbody', {}, ...pins.map(row)))
-
-function row ({ id, cid, type, name, owner, bytes, created, expires, state, reason, reference }) {
+function row ({ id, cid, type, name, owner, bytes, created, expires, state, reason, reference }, live) {
   const now = Date.now() / 1000
   const title = visible(reference ?? (name || cid))
-  const note = (text, kind = 'quiet') => text ? element('span', { className: `${kind} small block` }, text) : null
-  const cell = (value, shown = String) => element('td', {}, value == null ? '–' : shown(value))
+  const cell = (value, shown = String) => value == null ? '–' : shown(value)
   const remove = () => unpin([name && title, owner && `owned by ${owner}`, cid].filter(Boolean).join(' '), 'Only this pin will be removed.',
     () => send(`/page/pins/${id}`, { method: 'DELETE' }))
-  return element('tr', {},
-    element('th', { scope: 'row' },
+  return [
+    [
       element('a', { href: addressOf([cid]), className: name ? '' : 'cid' }, title),
-      note(name && cid, 'cid quiet'), note(type === 'direct' && 'Direct pin (this block only)'), note(reason && visible(reason), 'bad')),
+      live.get(reference) ? (live.get(reference) === cid ? badge('live', 'good') : badge('earlier version')) : null,
+      note(name && cid, 'cid quiet'), note(type === 'direct' && 'Direct pin (this block only)'), note(reason && visible(reason), 'bad')
+    ],
     cell(owner),
     cell(bytes, size),
     cell(created, () => span(now - created)),
     cell(expires, () => expires <= now ? 'expired' : `in ${span(expires - now)}`),
-    element('td', {}, element('span', { className: `state ${{ pinned: 'good', stuck: 'bad' }[state] ?? 'quiet'}` }, state)),
-    element('td', {}, reference == null ? button('Unpin', remove, { ariaLabel: `Unpin ${title}` }) : note('Used by a reference')))
-}
-
-function span (seconds) {
-  const [length, unit] = UNITS.find(([length]) => length <= seconds) ?? UNITS.at(-1)
-  return count(Math.max(0, Math.round(seconds / length)), unit)
+    element('span', { className: `state ${{ pinned: 'good', stuck: 'bad' }[state] ?? 'quiet'}` }, state),
+    reference == null ? button('Unpin', remove, { ariaLabel: `Unpin ${title}` }) : note('Used by a reference')
+  ]
 }
 
 /** Asks before `remove` runs. */
 async function unpin (what, extent, remove) {
-  const dialog = byId('unpin-dialog')
   byId('unpin-text').textContent = what
   byId('unpin-extent').textContent = extent
-  dialog.returnValue = ''
-  dialog.showModal()
-  await new Promise((resolve) => dialog.addEventListener('close', resolve, { once: true }))
-  if (dialog.returnValue !== 'remove') return
+  if (!await confirmed('unpin-dialog')) return
   try {
     await remove()
   } catch (error) {
-    byId('pins').prepend(failure(error))
+    byId(byId('pins-view').hidden ? 'browser' : 'pin-list').prepend(failure(error))
     return
   }
   await showPins(trail)
@@ -112,7 +105,7 @@ async function unpin (what, extent, remove) {
 }
 
 const unpinAll = (cid) => unpin(cid,
-  document.body.classList.contains('owned') ? 'All your pins of this CID will be removed.' : 'All pins of this CID will be removed, whatever their name or owner.',
+  isOwner() ? 'All your pins of this CID will be removed.' : 'All pins of this CID will be removed, except those of owners. Remove those in the pin list.',
   () => call('pin/rm', { arg: cid }))
 
 /** A button that pins, or says that a pin is there. */

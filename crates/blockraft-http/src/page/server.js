@@ -7,8 +7,14 @@ const TOKEN = 'blockraft-token'
 export const token = () => sessionStorage.getItem(TOKEN)
 export const authorization = () => token() ? { Authorization: `Bearer ${token()}` } : {}
 
+export function signOut () {
+  sessionStorage.removeItem(TOKEN)
+  location.reload()
+}
+
 /** The question under way, or its answer "no": the page doesn't ask twice. */
 let asking = null
+let wasAccepted = false
 
 /** Asks the user for a token; several requests share the question. */
 export function askForToken () {
@@ -18,8 +24,11 @@ export function askForToken () {
     byId('token').value = ''
     dialog.addEventListener('close', () => {
       const given = byId('token').value.trim()
+      // Nothing that an earlier token has loaded may stay on the page.
+      if (given && wasAccepted) location.reload()
       if (given) sessionStorage.setItem(TOKEN, given)
       if (given) asking = null
+      byId('sign-out').hidden = !token()
       resolve(Boolean(given))
     }, { once: true })
     dialog.showModal()
@@ -28,19 +37,20 @@ export function askForToken () {
 }
 
 /** Sends a request, and fails with what the node says. */
-export async function send (path, options = {}) {
+export async function send (path, { timeout, ...options } = {}) {
   for (;;) {
     let answer
     const used = token()
     try {
-      answer = await fetch(path, { ...options, headers: authorization() })
+      answer = await fetch(path, { signal: timeout && AbortSignal.timeout(timeout), ...options, headers: authorization() })
     } catch (error) {
-      if (error.name === 'AbortError') throw error
+      if (['AbortError', 'TimeoutError'].includes(error.name)) throw error
       throw new Error('This node is unreachable. Restart it, or open the page of another member.')
     }
+    wasAccepted ||= answer.ok
     if (answer.ok) return answer
     if (answer.status === 401 && (token() !== used || await askForToken())) continue
-    throw new Error(reason(answer.status, await answer.text()))
+    throw Object.assign(new Error(reason(answer.status, await answer.text())), { status: answer.status })
   }
 }
 

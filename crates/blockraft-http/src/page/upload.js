@@ -22,6 +22,7 @@ export function acceptUploads () {
   document.addEventListener('drop', async ({ dataTransfer }) => {
     const entries = [...dataTransfer.items].map((item) => item.webkitGetAsEntry()).filter(Boolean)
     if (!entries.length) return
+    if (byId('files-view').hidden) location.hash = addressOf([])
     begin('Reading the directory…')
     try {
       await upload((await Promise.all(entries.map((entry) => filesOf(entry, '')))).flat())

@@ -107,7 +107,15 @@ async fn an_owner_neither_sees_nor_changes_the_things_of_others() {
     assert_eq!(scene.state().await, before);
 
     // The control: a token without an owner.
-    for line in ["GET /pins", "GET /references", "GET /page/pins", "pin/ls", "files/ls"] {
+    for line in [
+        "GET /pins",
+        "GET /references",
+        "GET /references/secret",
+        "GET /page/owners",
+        "GET /page/pins",
+        "pin/ls",
+        "files/ls",
+    ] {
         assert_eq!(scene.attempt(&scene.admin, line).await.1, Some("told"), "{line}");
     }
     for line in ["DELETE /pins/ID", "files/mkdir?arg=/a", "PUT /references/secret?cid=LEAF"] {
@@ -161,7 +169,9 @@ const ROUTES: &[(&str, &str, Statuses)] = &[
     ("/overview", "/overview", &[("GET", 403)]),
     ("/api/v0/{*command}", "/api/v0/unheard/of", &[("POST", 403)]),
     ("/references", "/references", &[("GET", 200)]),
-    ("/references/{*name}", "/references/secret?cid=LEAF&expect=none", &[("PUT", 403)]),
+    ("/references/{*name}", "/references/secret?cid=LEAF&expect=none", &[("GET", 404), ("PUT", 403)]),
+    ("/references/{*name}", "/references/secret", &[("GET", 404), ("PUT", 403)]),
+    ("/page/owners", "/page/owners", &[("GET", 403)]),
     ("/pins", "/pins", &[("GET", 200), ("POST", 202)]),
     ("/pins", "/pins?cid=ROOT", &[("GET", 200), ("POST", 202)]),
     ("/pins", "/pins?name=secret", &[("GET", 200), ("POST", 202)]),
@@ -224,6 +234,9 @@ const COMMANDS: Statuses = &[
     ("key/gen?arg=a", 403),
     ("key/list", 403),
     ("key/ls", 403),
+    ("key/rename?arg=a&arg=b", 403),
+    ("key/rm?arg=a", 403),
+    ("commands", 403),
     ("name/publish?arg=LEAF", 403),
     ("swarm/connect", 403),
     ("swarm/disconnect", 403),

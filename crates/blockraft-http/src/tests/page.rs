@@ -2,9 +2,12 @@
 
 use blockraft_blocks::Codec;
 use blockraft_catalog::{Label, ReferenceChange, Target};
-use serde_json::Value;
+use blockraft_node::OwnerUpdate;
+use serde_json::{Value, json};
 
 use crate::tests::client::ask;
+use crate::tests::owners::User;
+use crate::tests::pinning::read;
 use crate::tests::secure::{Secure, token};
 use crate::tests::site::{SMALL, Site};
 use crate::{HttpConfig, Scope};
@@ -58,6 +61,7 @@ async fn the_overview_tells_of_members_and_space() {
     assert_eq!(overview["store"], "working");
     assert_eq!(overview["gateway"], format!("http://{}", site.gateway));
     assert_eq!(overview["members"][0]["connected"], true);
+    assert_eq!(overview["members"][0]["release"], env!("CARGO_PKG_VERSION"));
 
     let lonely = Site::of(3, HttpConfig::new("1.2.3")).await;
     let overview: Value = serde_json::from_slice(&lonely.ask_api("/overview", &[]).await.body).unwrap();
@@ -121,4 +125,35 @@ async fn the_references_of_users_are_listed_in_pages_and_no_token_is() {
         path = page["next"].as_str().map(|after| format!("/references?{}", query(after)));
     }
     assert_eq!(listed, names);
+}
+
+#[tokio::test]
+async fn history_and_usage_are_shown_only_with_the_right_token() {
+    let mut config = HttpConfig::new("1.2.3");
+    config.tokens_on_loopback = true;
+    config.hosts.add_site("www.test", "www").unwrap();
+    let site = Site::of(1, config).await;
+    let mut rights = OwnerUpdate::default();
+    (rights.grant, rights.quota) = (vec![Label::new("www").unwrap()], Some(Some(1_000_000)));
+    let ann = User::new(&site, "ann", rights).await;
+    let mut cids = Vec::new();
+    for text in ["old", "new"] {
+        let cid = site.add_block(Codec::RAW, text).await.to_string();
+        read(&ann.send("PUT", &format!("/references/www?cid={cid}"), &Value::Null).await, 200);
+        cids.push(cid);
+    }
+    read(&ann.call(&format!("pin/rm?arg={}", cids[0]), b"").await, 200);
+    let get = async |user: &User<'_>, path: &str, status| read(&user.send("GET", path, &Value::Null).await, status);
+    assert_eq!(get(&ann, "/references", 200).await["references"][0]["hosts"], json!(["www.test"]));
+    let versions = &get(&ann, "/references/www", 200).await["versions"];
+    let facts = [0, 1].map(|at| json!([versions[at]["cid"], versions[at]["pinned"], versions[at]["time"].is_u64()]));
+    assert_eq!(facts, [json!([cids[1], true, true]), json!([cids[0], false, true])]);
+    get(&ann, "/references/www?cid=bafkqaaa", 400).await;
+
+    let admin = User::with(&site, &token(&site.access.node, "admin", Scope::Admin, None, None).await);
+    get(&admin, "/references/blockraft/token/admin", 404).await;
+    let owner = &get(&admin, "/page/owners", 200).await["owners"][0];
+    assert_eq!(json!([owner["name"], owner["used"], owner["quota"]]), json!(["ann", 3, 1_000_000]));
+    assert_eq!(get(&admin, "/page/owners?after=ann", 200).await["owners"], json!([]));
+    assert_eq!(ann.send("GET", "/page/owners", &Value::Null).await.status, 403);
 }

@@ -1,6 +1,9 @@
 //! Secrets and lists of members as people type them, and volumes that don't fit a plan.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
 
 use blockraft_transport_quic::ClientConnection;
 
@@ -112,4 +115,21 @@ async fn a_restart_with_a_later_secret_ends_the_trust_in_the_old_authority_and_t
     authority.renew_authority().and_then(|_| authority.drop_predecessor()).expect("replaced");
     let new = ClusterSecret::of(authority);
     assert_eq!([accepts(&new, &old).await, accepts(&old, &old).await, accepts(&old, &new).await], [false, false, true]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn the_overview_names_the_members() {
+    let (volume, secret) = (tempfile::tempdir().expect("made"), ClusterSecret::generate().expect("made"));
+    let plan = ClusterPlan::new("db-3", &format!("db-3={}", lasting_address()), secret).expect("valid");
+    let builder = Server::builder(volume.path()).member_of(plan).set("http_api", "127.0.0.1:0");
+    let server = builder.start().await.expect("started");
+    let (begun, mut response) = (Instant::now(), String::new());
+    while !response.contains(r#""name":"db-3""#) {
+        assert!(begun.elapsed() < Duration::from_secs(30), "{response}");
+        let mut stream = TcpStream::connect(server.http_api().expect("bound")).expect("connected");
+        write!(stream, "GET /overview HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").expect("sent");
+        response.clear();
+        stream.read_to_string(&mut response).expect("read");
+    }
+    server.shutdown().await.expect("stopped");
 }

@@ -37,6 +37,10 @@ impl Page {
         fs::write(&note, "kept")?;
         stage.members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
         let token = run("token add page --owner ann --scope pin --quota 1MiB")?;
+        run("ref keep www 3")?;
+        run("config set http_sites www.localhost=www")?;
+        run("owner set ann --ref ann-site")?;
+        stage.members.blockraft(["backup", "create", &folder.join("page-backups").to_string_lossy()])?;
         let mut command = kit.node("page.js");
         command.env("OWNER_TOKEN", token.trim()).env("PINS", self.pins.to_string());
         if let Some(picture) = &self.picture {
