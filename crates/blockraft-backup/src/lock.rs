@@ -90,8 +90,7 @@ impl<'a> Lock<'a> {
 
     async fn clear_others(&self, lifetime: Duration) -> Result<(), BackupError> {
         let own = self.key.lock().await;
-        let names = list(&*self.store, LOCKS, Name::parse).await?.into_keys();
-        let (notes, locks): (Vec<_>, Vec<_>) = names.partition(|name| name.word == SEEN);
+        let (notes, locks) = notes_and_locks(&*self.store).await?;
         let conflicts = |lock: &Name| lock.key != *own && (lock.word == "prune" || self.purpose == Purpose::Prune);
         for note in &notes {
             if locks.iter().all(|lock| lock.digits != note.digits) {
@@ -102,18 +101,11 @@ impl<'a> Lock<'a> {
             if !conflicts(&lock) {
                 continue;
             }
-            let (mut time, now) = (lock.time, now());
-            // A lock from a clock that is ahead ages from its first sight. A living run would soon use another key.
-            if now + RENEWED_EVERY.as_secs() < time && !lifetime.is_zero() {
-                match notes.iter().find(|note| note.digits == lock.digits && note.time <= now) {
-                    Some(note) => time = note.time,
-                    None => self.store.put(&format!("{LOCKS}/{SEEN}-{now}-{}", lock.digits), "\n".into()).await?,
-                }
+            let now = now();
+            if lock.aging_since(&notes, now).is_none() && !lifetime.is_zero() {
+                self.store.put(&format!("{LOCKS}/{SEEN}-{now}-{}", lock.digits), "\n".into()).await?;
             }
-            let seconds = now.saturating_sub(time);
-            if seconds < lifetime.as_secs() {
-                return Err(BackupError::Locked { key: lock.key, seconds });
-            }
+            lock.require_expired(&notes, now, lifetime)?;
             self.remove(&lock.key).await?;
         }
         Ok(())
@@ -150,6 +142,16 @@ impl<'a> Lock<'a> {
     }
 }
 
+/// Fails if a lock would stop a prune. Writes nothing.
+pub(crate) async fn require_unlocked(store: &dyn ObjectStore, lifetime: Duration) -> Result<(), BackupError> {
+    let (notes, locks) = notes_and_locks(store).await?;
+    locks.iter().try_for_each(|lock| lock.require_expired(&notes, now(), lifetime))
+}
+
+async fn notes_and_locks(store: &dyn ObjectStore) -> Result<(Vec<Name>, Vec<Name>), BackupError> {
+    Ok(list(store, LOCKS, Name::parse).await?.into_keys().partition(|name| name.word == SEEN))
+}
+
 /// The key of a lock, or of the note on when the lock with these digits was first seen.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Name {
@@ -167,6 +169,19 @@ impl Name {
         let (key, time) = (format!("{LOCKS}/{name}"), time.parse().ok()?);
         let is_own = digits.len() == 16 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
         is_own.then(|| Self { key, word: word.to_owned(), time, digits: digits.to_owned() })
+    }
+
+    /// A lock from a clock that is ahead ages from its first sight. A living run would soon use another key.
+    fn aging_since(&self, notes: &[Self], now: u64) -> Option<u64> {
+        if self.time <= now + RENEWED_EVERY.as_secs() {
+            return Some(self.time);
+        }
+        notes.iter().find(|note| note.digits == self.digits && note.time <= now).map(|note| note.time)
+    }
+
+    fn require_expired(&self, notes: &[Self], now: u64, lifetime: Duration) -> Result<(), BackupError> {
+        let seconds = self.aging_since(notes, now).map_or(0, |time| now.saturating_sub(time));
+        if seconds < lifetime.as_secs() { Err(BackupError::Locked { key: self.key.clone(), seconds }) } else { Ok(()) }
     }
 }
 

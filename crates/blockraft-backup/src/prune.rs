@@ -13,7 +13,7 @@ use crate::clock::now;
 use crate::entries::{Entries, Order, Sorter};
 use crate::error::BackupError;
 use crate::inventory::{Access, Inventory, Pack};
-use crate::lock::{Lock, Purpose};
+use crate::lock::{Lock, Purpose, require_unlocked};
 use crate::pack_writer::{Check, PackWriter};
 use crate::repository::Repository;
 use crate::retention::Retention;
@@ -46,14 +46,16 @@ struct Usage {
 }
 
 impl Repository {
-    /// A dry run of [`prune`](Self::prune), without the number of bytes.
+    /// A dry run of [`prune`](Self::prune), without the number of bytes. It makes the checks that precede the first
+    /// deletion, including the one for locks.
     ///
     /// # Errors
     /// See [`BackupError`].
     pub async fn preview_prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
         self.refuse_bucket().await?;
         let (kept, removed) = retention.split(self.list().await?, now())?;
-        self.needed(&*Inventory::load(&self.store, Access::Read).await?, &kept).await?;
+        require_unlocked(&*self.store, self.lock_lifetime).await?;
+        self.prepare_prune(&kept, Access::Read).await?;
         Ok(Pruned { removed, kept: kept.len(), freed_bytes: 0 })
     }
 
@@ -72,8 +74,7 @@ impl Repository {
 
     async fn prune_locked(&self, retention: &Retention, lock: &Lock<'_>) -> Result<Pruned, BackupError> {
         let (kept, removed) = retention.split(self.list().await?, now())?;
-        let inventory = Inventory::load(&self.store, Access::Write).await?;
-        let Plan { unused, rewritten, moved } = plan(&inventory, &self.needed(&inventory, &kept).await?)?;
+        let (inventory, Plan { unused, rewritten, moved }) = self.prepare_prune(&kept, Access::Write).await?;
         for id in &removed {
             self.delete(lock, &manifest::key(id)).await?;
         }
@@ -89,6 +90,13 @@ impl Repository {
         let written = self.repack(&inventory, &moved).await?;
         freed_bytes += self.delete_packs(lock, &rewritten).await?;
         Ok(Pruned { removed, kept: kept.len(), freed_bytes: freed_bytes.saturating_sub(written) })
+    }
+
+    /// Checks the backups that stay, and decides what happens to each pack.
+    async fn prepare_prune(&self, kept: &[Backup], access: Access) -> Result<(Arc<Inventory>, Plan), BackupError> {
+        let inventory = Inventory::load(&self.store, access).await?;
+        let plan = plan(&inventory, &self.needed(&inventory, kept).await?)?;
+        Ok((inventory, plan))
     }
 
     /// A bit for each copy in the inventory, set for the first copy of each block in `backups`.

@@ -80,7 +80,10 @@ async fn a_prune_yields_to_a_backup_and_a_backup_with_a_broken_lock_leaves_no_ma
         let first = repository(&store).create(&mut cluster).await.unwrap().backup;
         let pruner = if breaks { repository(&store).breaking_locks() } else { repository(&store) };
         let prune = async move {
-            let pruned = pruner.prune(&Retention::default().remove(first.id)).await;
+            let retention = Retention::default().remove(first.id);
+            let previewed = pruner.preview_prune(&retention).await;
+            assert_eq!(matches!(previewed, Err(BackupError::Locked { .. })), !breaks, "{previewed:?}");
+            let pruned = pruner.prune(&retention).await;
             assert_eq!(matches!(pruned, Err(BackupError::Locked { .. })), !breaks, "{pruned:?}");
             for _ in 0..2 * renewals {
                 tokio::time::advance(Duration::from_secs(31)).await;

@@ -67,6 +67,10 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
         format_args!("{lines}kept: {kept}{space}"),
         || json!({ "removed": removed, "kept": kept, "freed_bytes": freed }),
     )?;
+    if dry_run {
+        output.flush()?;
+        output.remark("Not checked: write access to the target, and the blocks in packs that would be rewritten.");
+    }
     if let Ok(Listing { backups, .. }) = repository.list().await {
         let formations = BTreeSet::from_iter(backups.iter().map(|backup| (&backup.cluster, backup.formation)));
         if formations.iter().zip(formations.iter().skip(1)).any(|(one, next)| one.0 == next.0) {

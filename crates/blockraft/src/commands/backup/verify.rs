@@ -38,6 +38,9 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
         output.line(format_args!("{id}  {}", error.as_deref().unwrap_or("ok")), object)?;
     }
     output.flush()?;
+    if quick {
+        output.remark("Not checked: the contents of blocks. Run without --quick to verify their hashes.");
+    }
     damaged.iter().for_each(|key| output.warn(format_args!("{key} is damaged or missing")));
     if let Some(state) = fallback {
         output.warn(format_args!("the newest intact state is {}, which `backup restore` uses by default", state.id));
@@ -46,6 +49,7 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
     let first_step = if repair || damaged.is_empty() { "" } else { "`backup verify --repair`, and then " };
     let (message, hint) = match broken {
         0 if first_step.is_empty() => return Ok(Exit::Done),
+        0 if quick => ("objects are damaged, but no backup lacks a block".into(), "run `backup verify --repair`".into()),
         0 => ("objects are damaged, but all backups can be restored".into(), "run `backup verify --repair`".into()),
         _ if damaged.is_empty() && backups.iter().all(|(_, result)| matches!(result, Ok(()) | Err(BackupError::Lost { .. }))) => (
             format!("{broken} of {} backups lack blocks that the cluster had lost", backups.len()),
