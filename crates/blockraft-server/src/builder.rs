@@ -35,6 +35,7 @@ use crate::parts::custom::{CustomParts, PartError, Rebuild, StoreContext, Transp
 use crate::server::Server;
 use crate::settings::shared::Shared;
 use crate::settings::sources::{Loaded, Overrides};
+use crate::settings::swarm::SwarmSettings;
 use crate::settings::{Beside, Report, Settings};
 use crate::supervisor::Supervisor;
 use crate::swarm::CheckedSwarm;
@@ -262,6 +263,15 @@ impl ServerBuilder {
                 loaded.report.warnings.push(format!("{} is not read; {advice}", ignored.display()));
             }
         }
+        // Kubo uses this file without a setting, so its users expect a private network.
+        let directories = [file.as_deref().and_then(Path::parent), found.as_deref(), Some(self.dir.as_path())];
+        if loaded.beside.swarm.as_ref().is_some_and(SwarmSettings::is_public)
+            && let Some(key) = directories.iter().flatten().map(|dir| dir.join("swarm.key")).find(|key| key.exists())
+        {
+            let advice = "any peer can connect until you set swarm_key_file to this file";
+            warn!(file = %key.display(), advice, "swarm_key_ignored");
+            loaded.report.warnings.push(format!("{} is not used; {advice}", key.display()));
+        }
         if found.is_none() && self.plan.is_none() && !self.creates {
             return Err(ErrorKind::Missing.because(DataDirError::Missing { path: self.dir.clone() }));
         }
@@ -323,6 +333,9 @@ impl ServerBuilder {
         let (plan, opened) = (self.plan, path.clone());
         let (directory, volume) = blocking(move || open(&opened, plan.as_ref())).await?;
         let directory = Arc::new(directory);
+        let dir = path.clone();
+        let used = move || denylist_file.map(|file| file.used_in(&dir)).transpose().or_kind(ErrorKind::Configuration);
+        let denylist_file = blocking(used).await?;
         let (own, dir) = (Shared::of(&beside), path.clone());
         let known = blocking(move || Ok(Known::read(&dir, own))).await?;
         let default_opener = DefaultOpener::new(&path);
@@ -359,7 +372,7 @@ impl ServerBuilder {
                 supervisor.swarm = Some(swarm.open(node.clone(), &path, denylist.clone()).await?);
             }
             supervisor.serve_clients(clients);
-            let http = http_server::start(&node, &beside, denylist, hosts, is_default).await;
+            let http = http_server::start(&node, &path, &beside, denylist, hosts, is_default).await;
             let http = http.or_kind(ErrorKind::Network)?;
             supervisor.http = http.threads;
             lacks_gateway.send_replace(http.gateway.is_none());

@@ -18,6 +18,7 @@ use crate::settings::keys::{Keys, Mistake};
 use crate::settings::node::{Settings, SettingsError};
 use crate::settings::raft;
 use crate::settings::report::{Report, Setting, Source, without_credentials};
+use crate::settings::swarm::SwarmSettings;
 use crate::typed::refuse_secret;
 
 /// The values that take precedence over the settings file, and the defaults of a program.
@@ -25,6 +26,7 @@ use crate::typed::refuse_secret;
 pub(crate) struct Overrides {
     values: BTreeMap<String, (Source, OsString)>,
     warnings: Vec<String>,
+    requires_private_network: bool,
     pub(crate) raft: Option<RaftConfig>,
 }
 
@@ -57,6 +59,10 @@ impl Overrides {
     pub(crate) fn add_variables(&mut self, variables: impl Iterator<Item = (OsString, OsString)>) {
         for (name, text) in variables.filter(|(_, text)| !text.is_empty()) {
             let variable = name.to_string_lossy().into_owned();
+            if variable == FORCE_PRIVATE_NETWORK {
+                let text = text.to_string_lossy();
+                self.requires_private_network = !value::clean(&text).is_empty() && value::flag(&text).unwrap_or(true);
+            }
             let Some(key) = variable.strip_prefix(PREFIX).map(str::to_ascii_lowercase) else { continue };
             // Kubernetes sets variables for every service, such as BLOCKRAFT_PORT and BLOCKRAFT_SERVICE_HOST.
             let is_service_link = variable.contains("_PORT") || variable.contains("_SERVICE_HOST");
@@ -92,6 +98,10 @@ impl Overrides {
         let given: Vec<&str> = entries.keys().map(String::as_str).collect();
         let beside =
             Beside::of(&mut keys, &given, file.and_then(Path::parent).unwrap_or(Path::new(""))).map_err(refuse)?;
+        if self.requires_private_network && beside.swarm.as_ref().is_some_and(SwarmSettings::is_public) {
+            let problem = "a private network is required: set swarm_key_file to its swarm.key, or unset the variable";
+            return Err(refusal(&Source::Variable(FORCE_PRIVATE_NETWORK.to_owned()), problem.to_owned()));
+        }
         if let Some(config) = &self.raft {
             config.driver_config().map_err(|error| refusal(&Source::Default, format!("RaftConfig: {error}")))?;
             raft::fill(&mut keys, config);
@@ -178,6 +188,9 @@ fn advice(nearest: Option<String>) -> String {
 }
 
 const PREFIX: &str = "BLOCKRAFT_";
+
+/// Kubo's guard against a start without the key of a private network.
+const FORCE_PRIVATE_NETWORK: &str = "LIBP2P_FORCE_PNET";
 
 /// The variables that the program `blockraft` reads for its arguments.
 const OF_THE_PROGRAM: [&str; 7] = ["client", "config", "data", "members", "name", "secret_file", "threads"];

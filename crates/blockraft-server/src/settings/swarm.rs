@@ -41,6 +41,11 @@ impl SwarmSettings {
         Ok(is_on.then(|| Self(Box::new(given))))
     }
 
+    /// Whether peers can connect without a pre-shared key.
+    pub(crate) fn is_public(&self) -> bool {
+        self.0.swarm_key_file.is_none()
+    }
+
     /// The configuration of a swarm that keeps its files in `folder`.
     pub(crate) fn config(&self, folder: PathBuf) -> SwarmConfig {
         config(&mut self.0.clone(), folder)

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::TcpListener;
 use std::process::Stdio;
 
-use crate::harness::{LoneNode, run_in};
+use crate::harness::{LoneNode, program, run_in};
 
 #[test]
 fn a_node_prints_its_peer_id_and_addresses_and_keeps_the_id() {
@@ -38,4 +38,23 @@ fn a_wrong_or_taken_address_for_peers_fails_the_start() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let said = refusal(&taken.local_addr().unwrap().to_string());
     assert!(said.contains("joining the IPFS network") && !said.contains("stores_still_open"), "{said}");
+}
+
+#[test]
+fn an_unused_swarm_key_gets_a_warning_and_fails_under_kubos_guard() {
+    let folder = tempfile::tempdir().unwrap();
+    let key = format!("/key/swarm/psk/1.0.0/\n/base16/\n{}\n", "5e".repeat(32));
+    fs::write(folder.path().join("swarm.key"), key).unwrap();
+    let check = |settings: &str, guard: &str| {
+        fs::write(folder.path().join("swarm.toml"), settings).unwrap();
+        let mut command = program(folder.path());
+        command.args(["config", "check", "--config", "swarm.toml"]).env("LIBP2P_FORCE_PNET", guard);
+        let ran = command.output().unwrap();
+        (ran.status.success(), String::from_utf8_lossy(&ran.stderr).contains("set swarm_key_file"))
+    };
+    let public = "swarm_listen = '127.0.0.1:0'";
+    assert_eq!(check(public, "0"), (true, true));
+    assert_eq!(check(public, "1"), (false, true));
+    assert_eq!(check(&format!("{public}\nswarm_key_file = 'swarm.key'"), "1"), (true, false));
+    assert_eq!(check("", "1"), (true, false));
 }
