@@ -1,5 +1,6 @@
 //! The IPNS keys and the peer id of a Kubo repository, for `blockraft import`.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,7 +8,7 @@ use std::path::{Path, PathBuf};
 use blockraft_client::{Client, KeySet, NodeId, PrivateKey, SELF_KEY, SwarmError, SwarmFault};
 use blockraft_input::shown::escaped;
 use blockraft_input::text;
-use blockraft_swarm::ipns_name_of;
+use blockraft_swarm::{check_key_name, ipns_name_of};
 use clap::Args;
 use multibase::Base;
 use serde_json::{Value, json};
@@ -15,6 +16,7 @@ use serde_json::{Value, json};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::member_name::IdOrName;
+use crate::migration::carrier::{Effect, admin_refusal};
 use crate::output::Output;
 use crate::swarm_failure::{nodes, swarm_failure};
 use crate::{key_file, typed};
@@ -30,10 +32,14 @@ pub(crate) struct KuboKeys {
     peer_id: Option<IdOrName>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Run {
-    Dry,
-    Real,
+/// The cluster's keys, and what this run may do with them.
+struct Target {
+    set: KeySet,
+    effect: Effect,
+    /// Why this client can't store keys.
+    permission: Result<(), &'static str>,
+    /// The names of the keys that this run has stored, or would have, by IPNS name.
+    added: BTreeMap<String, String>,
 }
 
 /// A key of the repository.
@@ -45,33 +51,14 @@ struct Key {
 }
 
 impl KuboKeys {
-    pub(crate) const fn is_asked(&self) -> bool {
-        self.keys.is_some()
+    pub(crate) fn repository(&self) -> Option<&Path> {
+        self.keys.as_deref()
     }
 
     /// Stores the keys, if asked, and prints a line for each.
     pub(crate) async fn bring(
         &self,
-        client: &Client,
-        connection: &ConnectionArguments,
-        output: &mut Output,
-    ) -> Result<Exit, Failure> {
-        self.run(Run::Real, client, connection, output).await
-    }
-
-    /// Prints what [`bring`](Self::bring) would do.
-    pub(crate) async fn preview(
-        &self,
-        client: &Client,
-        connection: &ConnectionArguments,
-        output: &mut Output,
-    ) -> Result<Exit, Failure> {
-        self.run(Run::Dry, client, connection, output).await
-    }
-
-    async fn run(
-        &self,
-        run: Run,
+        effect: Effect,
         client: &Client,
         connection: &ConnectionArguments,
         output: &mut Output,
@@ -83,16 +70,18 @@ impl KuboKeys {
         })?;
         let member = connection.id_if_given(self.peer_id.as_ref()).await?;
         let (set, mut exit) = (client.key_set().await.map_err(|error| swarm_failure(&error))?, Exit::Done);
+        let permission = admin_refusal(client).await.map_or(Ok(()), |_| Err("only the client admin can store keys"));
+        let mut target = Target { set, effect, permission, added: BTreeMap::new() };
         for (name, file) in files {
             let key = key_file::read(&file).map_err(|failure| failure.message).and_then(|key| Key::new(key, file));
-            let outcome = async { store(&set, &name, key.as_ref()?, run).await }.await;
-            exit = exit.max(print(&name, key.ok(), &outcome, output)?);
+            let outcome = async { store(&mut target, &name, key.as_ref()?).await }.await;
+            exit = exit.max(print(&name, key.ok(), &outcome, effect, output)?);
         }
         let key = identity(repository.join("config"));
-        let outcome = async { store_own(&set, member, key.as_ref()?, run).await }.await;
-        let own_exit = print(SELF_KEY, key.ok(), &outcome, output)?;
+        let outcome = async { store_own(&target, member, key.as_ref()?).await }.await;
+        let own_exit = print(SELF_KEY, key.ok(), &outcome, effect, output)?;
         output.flush()?;
-        if run == Run::Real {
+        if effect == Effect::Move {
             if let (Some(member), Ok(_)) = (member, outcome) {
                 output.remark(format_args!("node {member} takes Kubo's peer id when it starts: stop Kubo before that"));
             }
@@ -133,16 +122,18 @@ fn keystore(repository: &Path) -> io::Result<Vec<(String, PathBuf)>> {
 fn identity(config: PathBuf) -> Result<Key, String> {
     let read = File::open(&config).and_then(|file| text::read(file, CONFIG_BYTES_MAX));
     let read = read.map_err(|error| format!("reading {}: {error}", config.display()))?;
-    let private = serde_json::from_str::<Value>(&read).ok().and_then(|settings| {
-        PrivateKey::new(Base::Base64Pad.decode(settings.pointer("/Identity/PrivKey")?.as_str()?).ok()?)
-    });
-    Key::new(private.ok_or_else(|| format!("{} has no Identity.PrivKey", config.display()))?, config)
+    let path = config.display();
+    let settings: Value = serde_json::from_str(&read).map_err(|error| format!("{path} is not valid JSON: {error}"))?;
+    let text = settings.pointer("/Identity/PrivKey").ok_or_else(|| format!("{path} has no Identity.PrivKey"))?;
+    let private = text.as_str().and_then(|text| PrivateKey::new(Base::Base64Pad.decode(text).ok()?));
+    Key::new(private.ok_or_else(|| format!("Identity.PrivKey in {path} is not a key in base64"))?, config)
 }
 
 /// What became of a key, or why the key stays behind.
 type Outcome = Result<&'static str, String>;
 
-async fn store(set: &KeySet, name: &str, key: &Key, run: Run) -> Outcome {
+async fn store(target: &mut Target, name: &str, key: &Key) -> Outcome {
+    let set = &target.set;
     let (list, advice) = (set.list(), format!("run `blockraft key import OTHER_NAME {}`", key.file.display()));
     let known =
         list.keys.iter().find(|known| known.id == key.id && known.name.as_ref().is_some_and(|name| name != SELF_KEY));
@@ -152,10 +143,17 @@ async fn store(set: &KeySet, name: &str, key: &Key, run: Run) -> Outcome {
     if known.is_some_and(|known| known.lacking.is_empty()) {
         return all_reached(list.unasked.values()).map(|()| PRESENT);
     }
-    if run == Run::Dry {
+    target.permission?;
+    let name = known.and_then(|known| known.name.as_deref()).unwrap_or(name);
+    check_key_name(name).map_err(|error| format!("{error}; {advice}"))?;
+    let first = target.added.entry(key.id.clone()).or_insert_with(|| name.to_owned());
+    if first != name {
+        return Err(format!("it is the same key as {first}; use that name"));
+    }
+    if target.effect == Effect::DryRun {
         return all_reached(list.unasked.values()).map(|()| WOULD_BE_STORED);
     }
-    match set.import(known.and_then(|known| known.name.as_deref()).unwrap_or(name), key.private.clone()).await {
+    match set.import(name, key.private.clone()).await {
         Ok(change) => all_reached(change.left.values()).map(|()| STORED),
         Err(error @ SwarmError::Failed { fault: SwarmFault::Invalid, .. }) => Err(format!("{error}; {advice}")),
         Err(error) => Err(reason(&error)),
@@ -163,8 +161,8 @@ async fn store(set: &KeySet, name: &str, key: &Key, run: Run) -> Outcome {
 }
 
 /// Gives the key to `member`, once every other member is known to have another peer id.
-async fn store_own(set: &KeySet, member: Option<NodeId>, key: &Key, run: Run) -> Outcome {
-    let list = set.list();
+async fn store_own(target: &Target, member: Option<NodeId>, key: &Key) -> Outcome {
+    let (set, list) = (&target.set, target.set.list());
     if let Some(known) = list.keys.iter().find(|known| known.id == key.id && known.name.as_deref() == Some(SELF_KEY)) {
         if member.is_none_or(|member| known.holders == [member]) {
             return Ok(PRESENT);
@@ -177,9 +175,10 @@ async fn store_own(set: &KeySet, member: Option<NodeId>, key: &Key, run: Run) ->
     if !list.asked.contains(&member) {
         return Err(format!("node {member} is no member with a swarm: choose among {}", nodes(&list.asked)));
     }
-    match run {
-        Run::Dry => Ok(WOULD_BE_STORED),
-        Run::Real => {
+    target.permission?;
+    match target.effect {
+        Effect::DryRun => Ok(WOULD_BE_STORED),
+        Effect::Move => {
             set.set_peer_key(member, key.private.clone()).await.map(|_| STORED).map_err(|error| reason(&error))
         }
     }
@@ -196,12 +195,18 @@ fn reason(error: &SwarmError) -> String {
     hint.map_or_else(|| message.clone(), |hint| format!("{message}; {hint}"))
 }
 
-fn print(name: &str, key: Option<Key>, outcome: &Outcome, output: &mut Output) -> Result<Exit, Failure> {
+fn print(
+    name: &str,
+    key: Option<Key>,
+    outcome: &Outcome,
+    effect: Effect,
+    output: &mut Output,
+) -> Result<Exit, Failure> {
     let (id, error) = (key.map(|key| key.id), outcome.as_ref().err());
     let (outcome, cause) = (outcome.as_ref().unwrap_or(&"stays behind"), error.map(|error| format!(": {error}")));
     output.line(
         escaped(format!("{}  {name}  {outcome}{}", id.as_deref().unwrap_or("-"), cause.unwrap_or_default())),
-        || json!({ "key": name, "id": id, "outcome": outcome, "error": error }),
+        || effect.marked(json!({ "key": name, "id": id, "outcome": outcome, "error": error })),
     )?;
     Ok(if error.is_some() { Exit::Failed } else { Exit::Done })
 }

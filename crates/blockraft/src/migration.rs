@@ -20,6 +20,7 @@ mod json_objects;
 mod kubo;
 mod pin_list;
 mod pinset;
+mod preview;
 pub(crate) mod remainder;
 mod rpc;
 mod sources;
@@ -38,12 +39,8 @@ pub(crate) async fn run(
         let from = &*from.to_string_lossy();
         if from.contains("://") {
             rpcs.push(rpc::Rpc::new(from)?);
-            if from.contains('@') {
-                output.warn("the user name and the password in the address aren't sent");
-            }
-        } else if from.starts_with("/ip4/") || from.starts_with("/ip6/") || from.starts_with("/dns") {
-            let hint = "write the address as http://127.0.0.1:5001";
-            return Err(Failure::usage(format!("{from} is a multiaddr, but an HTTP URL is required")).hint(hint));
+        } else if let Some(failure) = other_address(from).filter(|_| !Path::new(from).exists()) {
+            return Err(failure);
         } else if sources.len() == 1 && pinset.is_none() {
             return flatfs::run(carrier, Path::new(from), keys, output).await;
         } else {
@@ -61,5 +58,24 @@ pub(crate) async fn run(
             return Err(Failure::usage("several sources need --pinset").hint(hint));
         }
     };
+    if keys == Keys::Unreported {
+        output.warn(remainder::INVISIBLE_OVER_RPC);
+    }
     Box::pin(kubo::run(carrier, &rpcs, pins, keys, output)).await
+}
+
+/// The error for an address that isn't a URL. It doesn't quote the address, which may contain a password.
+fn other_address(from: &str) -> Option<Failure> {
+    let as_url = "write the address as a URL, such as http://127.0.0.1:5001";
+    let has_port = |(_, port): (&str, &str)| port.parse::<u16>().is_ok();
+    let (form, hint) = if from.starts_with("/unix/") {
+        ("a Unix socket address", "add a TCP address to Kubo's Addresses.API, and pass it as http://HOST:PORT")
+    } else if ["/ip4/", "/ip6/", "/dns"].iter().any(|start| from.starts_with(start)) {
+        ("a multiaddr", as_url)
+    } else if from.split('/').next()?.rsplit_once(':').is_some_and(has_port) {
+        ("an address without http://", as_url)
+    } else {
+        return None;
+    };
+    Some(Failure::usage(format!("--from: this is {form}, but an HTTP URL is required")).hint(hint))
 }

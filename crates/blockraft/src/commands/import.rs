@@ -17,14 +17,15 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::commands::full_disks;
 use crate::commands::reference::{parse_name, warn_of_redirects};
+use crate::commands::status::asked::healths;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, causes};
 use crate::file_failure::file_failure;
 use crate::keeping::Keeping;
 use crate::kubo_keys::KuboKeys;
 use crate::migration;
 use crate::migration::carrier::{Carrier, Effect};
-use crate::migration::remainder::Keys;
+use crate::migration::remainder::{self, Keys};
 use crate::output::Output;
 use crate::progress::Progress;
 use crate::{size, typed, versions};
@@ -40,7 +41,8 @@ pub(crate) struct ImportArguments {
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Migrate from Kubo. An RPC address, such as http://127.0.0.1:5001, migrates all pins and MFS (`ipfs files`). A
-    /// repository path, such as ~/.ipfs, copies the blocks without pins
+    /// repository path, such as ~/.ipfs, copies the blocks without pins. If Kubo requires credentials, put
+    /// `USER:PASSWORD@` or `TOKEN@` before the host
     #[arg(long, value_name = "SOURCE", conflicts_with_all = ["files", "no_pin", "reference"])]
     from: Vec<String>,
     /// Migrate the pins of an IPFS Cluster instead, from the output of `ipfs-cluster-service state export` (`-` for
@@ -75,7 +77,7 @@ pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Resu
 
 async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = arguments.connection.connect().await?;
-    if !arguments.from.is_empty() || arguments.keys.is_asked() {
+    if !arguments.from.is_empty() || arguments.keys.repository().is_some() {
         let moved = Box::pin(take_over(&client, &arguments, output)).await;
         client.close().await;
         return moved;
@@ -105,18 +107,26 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
 /// Takes over from Kubo: first the keys, then blocks and pins.
 async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
     let ImportArguments { from, pinset, keys, connection, .. } = arguments;
-    let (effect, exit) = if arguments.dry_run {
-        (Effect::DryRun, keys.preview(client, connection, output).await?)
-    } else {
-        (Effect::Move, keys.bring(client, connection, output).await?)
-    };
+    let effect = if arguments.dry_run { Effect::DryRun } else { Effect::Move };
+    // A repository in --from gets these warnings later.
+    if let Some(repository) = keys.repository().filter(|path| from.iter().all(|from| Path::new(from) != *path)) {
+        remainder::of_restrictions(repository, output);
+    }
+    let exit = keys.bring(effect, client, connection, output).await?;
     if from.is_empty() {
         return Ok(exit);
     }
     let block_max = usize::try_from(arguments.block_max).unwrap_or(usize::MAX);
     let carrier = Carrier::new(client, effect, block_max, output.format());
-    let keys = if keys.is_asked() && from.len() == 1 { Keys::Reported } else { Keys::Unreported };
-    Ok(exit.max(migration::run(&carrier, from, pinset.as_deref(), keys, output).await?))
+    let keys = if keys.repository().is_some() && from.len() == 1 { Keys::Reported } else { Keys::Unreported };
+    let exit = exit.max(migration::run(&carrier, from, pinset.as_deref(), keys, output).await?);
+    if healths(client, &client.status_all().await).await.values().flatten().any(|health| 0 < health.unrepairable) {
+        output.warn("a member has damaged blocks, which count as present: keep the source, and run `blockraft scrub`");
+    }
+    if effect == Effect::DryRun {
+        output.remark("Not checked: the nodes' free space, block size limit and versions.");
+    }
+    Ok(exit)
 }
 
 /// A file whose blocks were put.
@@ -140,15 +150,17 @@ async fn import_all(
     };
     let stdin = [PathBuf::from("-")];
     let files = if arguments.files.is_empty() { &stdin } else { arguments.files.as_slice() };
-    let mut parts = Vec::new();
+    let (mut parts, mut exit) = (Vec::new(), Exit::Done);
     let put_all = async {
         for path in files {
-            parts.push(put(client, path, options, output).await?);
+            match put(client, path, options, output).await {
+                Ok(part) => parts.push(part),
+                Err(failure) => exit = exit.max(output.skip(failure)?),
+            }
         }
         Ok::<_, Failure>(())
     };
     let put_all = put_all.await;
-    let mut exit = Exit::Done;
     for Part { path, imported, .. } in &parts {
         exit = exit.max(report(client, arguments, path, imported, whole, output).await?);
         if exit == Exit::Unreachable {
@@ -292,7 +304,9 @@ async fn add_whole_roots(
                 Some(first) => output.complain(format_args!("{root} isn't pinned: its DAG lacks {first}")),
             },
             Err(MissingError::TooLarge { .. }) => whole.push(root.clone()),
-            Err(error @ MissingError::Links { .. }) => output.complain(format_args!("{root} isn't pinned: {error}")),
+            Err(error @ MissingError::Links { .. }) => {
+                output.complain(format_args!("{root} isn't pinned: {}", causes(&error)))
+            }
             Err(error) => return Err(file_failure(format_args!("looking for missing blocks of {root}"), &error)),
         }
     }
@@ -332,6 +346,6 @@ JSON for each pin of a running Kubo: {\"cid\", \"type\", \"name\", \"outcome\": 
   | \"present\" | \"skipped\" | \"failed\", \"error\"}
 JSON totals, at the end of a migration: {\"source\", \"blocks\", \"bytes\", \"present\",
   \"left_out\"}. A running Kubo adds \"pinned\" and \"failed\" and, unless they are 0,
-  \"skipped\", \"paths_left\" (MFS paths not migrated) and \"lacking\" (pins that the
-  final comparison did not find).
+  \"skipped\", \"paths_left\" (MFS paths not migrated), and the pin counts of the
+  final comparison: \"lacking\", \"only_in_cluster\" and \"other_expiry\".
 In a dry run, each object has \"dry_run\": true.";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_client::{Client, Consistency, OnUnknown, PutError};
+use blockraft_client::{Client, Consistency, GraphError, OnUnknown, PutError};
 use parking_lot::Mutex;
 use serde_json::Value;
 
@@ -128,6 +128,12 @@ impl<'a> Carrier<'a> {
     pub(crate) fn exit(&self) -> Exit {
         if self.left_out() == 0 { Exit::Done } else { Exit::Failed }
     }
+}
+
+/// The refusal that a client other than `admin` gets. Listing imports needs the same rights as changing keys or MFS,
+/// but changes nothing. Any other failure is left to the next request.
+pub(crate) async fn admin_refusal(client: &Client) -> Option<GraphError> {
+    client.imports().await.err().filter(|error| matches!(error, GraphError::Refused { .. }))
 }
 
 /// The blocks of one put.

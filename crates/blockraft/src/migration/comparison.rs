@@ -1,15 +1,20 @@
 //! Compares the pins of Kubo or of a pinset with those of the cluster.
 
+use std::cmp::Reverse;
+use std::hash::{BuildHasher, RandomState};
+
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, CoveringPin, PinOptions};
+use blockraft_client::{Client, CoveringPin, GraphError, PinExtent, PinOptions, PinSearch};
 use blockraft_input::shown::escaped;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::commands::pin::failure;
+use crate::commands::pin::outcome::extent_name;
 use crate::exit::Failure;
+use crate::migration::carrier::{Carrier, Effect};
 use crate::migration::foreign_pin::{ForeignPin, Kind};
 use crate::migration::pin_list::PinList;
-use crate::output::Output;
+use crate::output::{Format, Output};
 
 /// What the cluster has for a requested pin.
 #[derive(Clone, Copy, Debug, Default)]
@@ -22,8 +27,93 @@ pub(crate) struct Counterpart {
     has_nameless: bool,
 }
 
-/// Reports the differences, and returns the number of pins that the cluster lacks.
-pub(crate) async fn compare(client: &Client, pins: &mut PinList, output: &Output) -> Result<u64, Failure> {
+/// The number of pins with each kind of difference.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Differences {
+    pub(crate) lacking: u64,
+    pub(crate) only_in_cluster: u64,
+    pub(crate) other_expiry: u64,
+}
+
+/// Reports the differences. A dry run leaves out those that the migration would remove.
+pub(crate) async fn compare(
+    carrier: &Carrier<'_>,
+    pins: &mut PinList,
+    output: &Output,
+) -> Result<Differences, Failure> {
+    let reverse = check_cluster(carrier, pins, output).await?;
+    let mut differences = reverse.unwrap_or_default();
+    if carrier.effect == Effect::Move {
+        let (equal, lacking) = check_source(carrier.client, pins, output).await?;
+        let scope = if reverse.is_some() { "Compared both sides" } else { "Checked the source's pins" };
+        let cure = if lacking == 0 { "" } else { "; keep the source, and repeat the command" };
+        output.remark(format_args!("{scope}: the cluster has {equal} of {} pins{cure}", equal + lacking));
+        differences.lacking = lacking;
+    }
+    for (count, what, advice) in [
+        (differences.only_in_cluster, "only in the cluster", "remove unwanted ones with `blockraft pin rm`"),
+        (differences.other_expiry, "with a different expiry", "change it with `blockraft pin expire`"),
+    ] {
+        if 0 < count {
+            let rest = if NAMED_MAX < count { " (--json lists all)" } else { "" };
+            output.remark(format_args!("Pins {what}: {count}{rest}; {advice}"));
+        }
+    }
+    Ok(differences)
+}
+
+/// Looks up each pin of the cluster in the source. `None` if the node is too old to list expiries.
+async fn check_cluster(
+    carrier: &Carrier<'_>,
+    pins: &mut PinList,
+    output: &Output,
+) -> Result<Option<Differences>, Failure> {
+    let hasher = RandomState::new();
+    let key = |root: &Cid, extent: PinExtent, name: &str| hasher.hash_one((root.codec(), root.target(), extent, name));
+    let mut expiries = Vec::new();
+    for pin in pins.read()? {
+        let pin = pin?;
+        if let Some(root) = pin.cid.parse::<Cid>().ok().filter(|_| pin.kind != Kind::Shard) {
+            expiries.push((key(&root, pin.extent(), &pin.name), pin.expires.map_or(NEVER, |time| time / 1_000)));
+        }
+    }
+    // A pin that the source lists twice gets the later expiry.
+    expiries.sort_unstable_by_key(|(key, expiry)| (*key, Reverse(*expiry)));
+    expiries.dedup_by_key(|(key, _)| *key);
+
+    let (mut found, mut search) = (Differences::default(), PinSearch::default());
+    loop {
+        let page = match carrier.client.pin_set().search(&search).await {
+            Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => return Ok(None),
+            page => page.map_err(|error| failure(&error))?,
+        };
+        for pin in page.pins.iter().filter(|pin| pin.reference.is_none()) {
+            let place = expiries.binary_search_by_key(&key(&pin.cid, pin.extent, &pin.name), |(key, _)| *key);
+            let ours = pin.expires.unwrap_or(NEVER);
+            let (count, difference) = match place.ok().and_then(|place| expiries.get(place)) {
+                None => (&mut found.only_in_cluster, "is pinned only in the cluster"),
+                Some(&(_, theirs)) if theirs < ours => (&mut found.other_expiry, "expires earlier in the source"),
+                Some(&(_, theirs)) if ours < theirs && carrier.effect == Effect::Move => {
+                    (&mut found.other_expiry, "expires earlier in the cluster")
+                }
+                Some(_) => continue,
+            };
+            *count += 1;
+            if *count <= NAMED_MAX || output.format() == Format::Json {
+                let owner = pin.owner.as_ref().map(|owner| format!(", owner {owner}")).unwrap_or_default();
+                let name = if pin.name.is_empty() { "no name".to_owned() } else { format!("name {:?}", pin.name) };
+                output.warn(format_args!("{} ({}, {name}{owner}) {difference}", pin.cid, extent_name(pin.extent)));
+            }
+        }
+        search.after = page.next;
+        if search.after.is_none() {
+            return Ok(Some(found));
+        }
+    }
+}
+
+/// Looks up each pin of the source in the cluster, and returns how many it has and lacks.
+async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> Result<(u64, u64), Failure> {
     let look = |pin: Result<ForeignPin, Failure>| async move {
         let pin = pin?;
         let Ok((root, options)) = pin.request() else { return Ok((pin, Counterpart::default())) };
@@ -46,9 +136,7 @@ pub(crate) async fn compare(client: &Client, pins: &mut PinList, output: &Output
             output.complain(format_args!("{} has no equal pin in the cluster", escaped(pin.title())));
         }
     }
-    let cure = if lacking == 0 { "" } else { "; keep the source, and repeat the command" };
-    output.remark(format_args!("Compared both sides: the cluster has {equal} of {} pins{cure}", equal + lacking));
-    Ok(lacking)
+    Ok((equal, lacking))
 }
 
 impl Counterpart {
@@ -78,5 +166,7 @@ impl Counterpart {
 
 const LOOKS_MAX: usize = 64;
 
-/// The lacking pins that are named. The move has named those that failed.
+const NEVER: u64 = u64::MAX;
+
+/// The pins that are named for each kind of difference. The move has named those that failed.
 const NAMED_MAX: u64 = 10;

@@ -19,11 +19,14 @@ use crate::size;
 
 pub(crate) async fn run(carrier: &Carrier<'_>, path: &Path, keys: Keys, output: &mut Output) -> Result<Exit, Failure> {
     let folder = find(path)?;
-    remainder::of_repository(folder.parent().unwrap_or(path), keys, output);
-    carrier.during_import(take_all(carrier, &folder, output)).await
+    let repository = folder.parent().filter(|_| folder.file_name().is_some());
+    let repository = repository.map_or_else(|| folder.join(".."), Path::to_owned);
+    let has_filestore = remainder::of_repository(&repository, keys, output);
+    let uncounted = if has_filestore { ", not counting the filestore" } else { "" };
+    carrier.during_import(take_all(carrier, &folder, uncounted, output)).await
 }
 
-async fn take_all(carrier: &Carrier<'_>, folder: &Path, output: &mut Output) -> Result<Exit, Failure> {
+async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output: &mut Output) -> Result<Exit, Failure> {
     let source = escaped(folder.display()).to_string();
     let (mut present, mut skipped) = (0_u64, 0_u64);
     let failed = |error: io::Error| Failure::failed(format_args!("reading {source}"), &error);
@@ -61,7 +64,7 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, output: &mut Output) -> 
         output.line("", || effect.marked(sums))?;
     }
     output.remark(format_args!(
-        "{} in {blocks} blocks {}, {present} were there already, {left_out} left out",
+        "{} in {blocks} blocks {}, {present} were there already, {left_out} left out{uncounted}",
         size::human(bytes),
         effect.choose("taken over", "would be taken over")
     ));

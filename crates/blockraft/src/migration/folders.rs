@@ -6,11 +6,12 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
 use blockraft_client::{Client, Consistency, GraphError, PinOptions, ReferenceChange};
 use blockraft_files::mutable::{Change, Draft, FolderError, FolderPath, Source, Stat};
-use blockraft_files::{EntryKind, list};
+use blockraft_files::{BlockAccess, EntryKind, list};
 use futures::TryStreamExt;
 
 use crate::commands::pin::failure;
 use crate::exit::{Failure, causes};
+use crate::migration::carrier::{Carrier, Effect};
 
 /// The result of a merge.
 #[derive(Debug, Default)]
@@ -18,7 +19,7 @@ pub(super) struct Merged {
     /// The entries that were brought in, each with all that is below.
     pub(super) added: u64,
     /// The entries that stayed behind, each with the reason.
-    pub(super) failed: Vec<(FolderPath, String)>,
+    pub(super) failed: Vec<(String, String)>,
     /// Why this client can't change the folders at all.
     pub(super) barred: Option<GraphError>,
 }
@@ -41,16 +42,16 @@ enum Taken {
     Failed(String),
 }
 
-/// The caller has an import open, and has put all blocks below `theirs` that Kubo has.
-pub(super) async fn merge(client: &Client, theirs: Cid) -> Result<Merged, Failure> {
+/// The caller has an import open, and `blocks` has all blocks below `theirs` that Kubo has. A dry run publishes nothing.
+pub(super) async fn merge(carrier: &Carrier<'_>, blocks: &dyn BlockAccess, theirs: Cid) -> Result<Merged, Failure> {
     let mut merged = Merged::default();
     let mut ahead = vec![vec![Item { path: FolderPath::ROOT, cid: theirs, is_whole: true }]];
     while let Some(mut batch) = ahead.pop() {
-        let (taken, published) = take(client, &batch).await?;
+        let (taken, published) = take(carrier, blocks, &batch).await?;
         match (published, batch.as_mut_slice(), taken.as_slice()) {
             (Ok(()), ..) => {
                 for (item, taken) in batch.into_iter().zip(taken) {
-                    ahead.extend(merged.note(client, item, taken).await.chunks(BATCH).rev().map(<[Item]>::to_vec));
+                    ahead.extend(merged.note(blocks, item, taken).await.chunks(BATCH).rev().map(<[Item]>::to_vec));
                 }
             }
             (Err(error), ..) if is_barring(&error) => return Ok(Merged { barred: Some(error), ..merged }),
@@ -61,7 +62,7 @@ pub(super) async fn merge(client: &Client, theirs: Cid) -> Result<Merged, Failur
                 item.is_whole = false;
                 ahead.push(batch);
             }
-            (Err(error), [item], _) => merged.failed.push((item.path.clone(), reason_of(&error))),
+            (Err(error), [item], _) => merged.failed.push((item.path.to_string(), reason_of(&error))),
             (Err(_), ..) => {
                 let second = batch.split_off(batch.len() / 2);
                 ahead.extend([second, batch]);
@@ -73,20 +74,20 @@ pub(super) async fn merge(client: &Client, theirs: Cid) -> Result<Merged, Failur
 
 impl Merged {
     /// Counts a published item, and returns the items below that are yet to come.
-    async fn note(&mut self, client: &Client, Item { path, cid, .. }: Item, taken: Taken) -> Vec<Item> {
+    async fn note(&mut self, blocks: &dyn BlockAccess, Item { path, cid, .. }: Item, taken: Taken) -> Vec<Item> {
         match taken {
             Taken::Added(_) => self.added += 1,
             Taken::Present => {}
-            Taken::Failed(reason) => self.failed.push((path, reason)),
+            Taken::Failed(reason) => self.failed.push((path.to_string(), reason)),
             Taken::ByEntries => {
-                let items = list(client, cid).map_ok(|entry| Item {
+                let items = list(blocks, cid).map_ok(|entry| Item {
                     path: path.join(entry.name),
                     cid: entry.cid,
                     is_whole: true,
                 });
                 match items.try_collect().await {
                     Ok(items) => return items,
-                    Err(error) => self.failed.push((path, causes(&error))),
+                    Err(error) => self.failed.push((path.to_string(), causes(&error))),
                 }
             }
         }
@@ -95,21 +96,25 @@ impl Merged {
 }
 
 /// Places the items in the latest root. They count only if the new root was published.
-async fn take(client: &Client, batch: &[Item]) -> Result<(Vec<Taken>, Result<(), GraphError>), Failure> {
+async fn take(
+    carrier: &Carrier<'_>,
+    blocks: &dyn BlockAccess,
+    batch: &[Item],
+) -> Result<(Vec<Taken>, Result<(), GraphError>), Failure> {
     for _ in 0..ATTEMPTS_MAX {
-        let before = match client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await {
+        let before = match carrier.client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await {
             Ok(reference) => reference.map(|reference| reference.current.target),
             Err(error) => return Ok((Vec::new(), Err(error))),
         };
-        let (mut draft, mut taken) = (Draft::new(client, before.clone()), Vec::new());
+        let (mut draft, mut taken) = (Draft::new(blocks, before.clone()), Vec::new());
         for item in batch {
-            taken.push(place(client, &mut draft, item).await.unwrap_or_else(|error| Taken::Failed(causes(&error))));
+            taken.push(place(blocks, &mut draft, item).await.unwrap_or_else(|error| Taken::Failed(causes(&error))));
         }
         let stored = draft.store().await.map_err(|error| Failure::failed("storing the merged folders", &error))?;
-        if before.as_ref() == Some(&stored.root) {
+        if carrier.effect == Effect::DryRun || before.as_ref() == Some(&stored.root) {
             return Ok((taken, Ok(())));
         }
-        match publish(client, before, stored.root).await {
+        match publish(carrier.client, before, stored.root).await {
             Ok(false) => {}
             published => return Ok((taken, published.map(|_| ()))),
         }
@@ -117,15 +122,15 @@ async fn take(client: &Client, batch: &[Item]) -> Result<(Vec<Taken>, Result<(),
     Err(Failure::failed("merging the folders", &GraphError::ReferenceDiffers))
 }
 
-async fn place<'a>(client: &'a Client, draft: &mut Draft<'a>, item: &Item) -> Result<Taken, FolderError> {
-    let (Item { path, cid, is_whole }, theirs) = (item, Stat::read(client, &item.cid).await?);
+async fn place<'a>(blocks: &'a dyn BlockAccess, draft: &mut Draft<'a>, item: &Item) -> Result<Taken, FolderError> {
+    let (Item { path, cid, is_whole }, theirs) = (item, Stat::read(blocks, &item.cid).await?);
     match draft.stat(path).await {
         Ok(ours) if ours.cid == theirs.cid => Ok(Taken::Present),
         Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => {
             Ok(Taken::Failed("the cluster has other content there; move that away, and repeat".to_owned()))
         }
         Ok(ours) if path.names().is_empty() && ours.links == 0 && *is_whole => {
-            *draft = Draft::new(client, Some(cid.clone()));
+            *draft = Draft::new(blocks, Some(cid.clone()));
             Ok(Taken::Added(EntryKind::Folder))
         }
         Ok(_) => Ok(Taken::ByEntries),

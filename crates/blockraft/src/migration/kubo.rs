@@ -7,8 +7,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
-use blockraft_client::{Client, Consistency, GraphError, PinExtent, PinOptions, PinOutcome};
+use blockraft_catalog::FOLDERS_PIN;
+use blockraft_client::{Client, GraphError, PinExtent, PinOptions, PinOutcome};
 use blockraft_input::shown::escaped;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
@@ -17,13 +17,14 @@ use tokio::time::timeout;
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::exit::{Exit, Failure, causes};
-use crate::migration::carrier::{Carrier, Effect};
-use crate::migration::comparison::{Counterpart, compare};
+use crate::migration::carrier::{Carrier, Effect, admin_refusal};
+use crate::migration::comparison::{Counterpart, Differences, compare};
 use crate::migration::descent::{Descent, Halt, lack};
 use crate::migration::folders::{Merged, is_barring, merge};
 use crate::migration::foreign_pin::ForeignPin;
 use crate::migration::pin_list::PinList;
 use crate::migration::pinset;
+use crate::migration::preview::Preview;
 use crate::migration::remainder::{self, Keys};
 use crate::migration::rpc::{Rpc, RpcError};
 use crate::migration::sources::{OnSilence, Search, Sources};
@@ -94,20 +95,25 @@ pub(crate) async fn run(
         Effect::DryRun => format!("{pinned} pins would be taken over, {present} are there already, {failed} would fail; at most {amount} to fetch"),
     });
     if 0 < skipped {
-        output.remark(format_args!("{skipped} pins skipped: they have expired, or are shards of another pin"));
+        output.remark(format_args!("{skipped} pins skipped: they have expired, or are part of another pin"));
     }
-    let lacking = match (carrier.effect, from) {
-        (Effect::DryRun, _) => 0,
+    if let (Effect::Move, Pins::Kubo(rpc)) = (carrier.effect, from) {
         // Kubo may have got further pins meanwhile.
-        (Effect::Move, Pins::Kubo(rpc)) => compare(client, &mut listed(rpc).await?, output).await?,
-        (Effect::Move, Pins::Pinset(_)) => compare(client, &mut pins, output).await?,
-    };
+        pins = listed(rpc).await?;
+    }
+    let Differences { lacking, only_in_cluster, other_expiry } = compare(carrier, &mut pins, output).await?;
     if output.format() == Format::Json {
         let mut sums = json!({
             "source": source, "pinned": pinned, "present": present, "failed": failed, "blocks": done.blocks,
             "bytes": done.bytes, "left_out": carrier.left_out(),
         });
-        for (key, count) in [("paths_left", paths_left), ("skipped", skipped), ("lacking", lacking)] {
+        for (key, count) in [
+            ("paths_left", paths_left),
+            ("skipped", skipped),
+            ("lacking", lacking),
+            ("only_in_cluster", only_in_cluster),
+            ("other_expiry", other_expiry),
+        ] {
             if 0 < count {
                 sums[key] = count.into();
             }
@@ -129,9 +135,6 @@ fn unlisted(address: &str, error: &RpcError) -> Failure {
         ),
         RpcError::Refused { status: 404 | 405, .. } => {
             failure.hint("this is not Kubo's RPC API, but may be its gateway: `ipfs config Addresses.API` prints the address")
-        }
-        RpcError::Refused { status: 401 | 403, .. } => {
-            failure.hint("the RPC asks for a password or token: name an address that needs none, on Kubo's own machine")
         }
         _ => failure,
     }
@@ -265,45 +268,52 @@ impl Move<'_> {
                 return Ok(Exit::Done);
             }
         };
-        // A pin names the missing blocks, also those below present ones.
-        let pin = ForeignPin { cid: root.to_string(), name: FOLDERS_PIN.to_owned(), ..ForeignPin::default() };
-        let fetch = async {
-            match self.take_over(&pin, &Search::new(OnSilence::Wait)).await {
-                Err(Halt::Command(failure)) => Err(failure),
-                outcome => Ok(outcome.ok()),
-            }
-        };
-        if self.carrier.effect == Effect::DryRun {
-            let ours = self.client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await;
-            if ours.map_err(|error| failure(&error))?.is_some_and(|ours| ours.current.target != root) {
-                output.warn("both sides have `ipfs files`: a path with other content in the cluster would stay behind");
-            }
-            let Some(Outcome::Failed(reason)) = fetch.await? else { return Ok(Exit::Done) };
-            output.complain(format_args!("a part of `ipfs files` would stay behind: {}", escaped(reason)));
-            return Ok(Exit::Failed);
-        }
-        let probe = self.client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN)).await;
-        let Merged { added, failed, barred } = match probe {
-            Err(error) if is_barring(&error) => Merged { barred: Some(error), ..Merged::default() },
-            _ => {
-                let _told_by_entry = fetch.await?;
-                merge(self.client, root).await?
-            }
-        };
+        let effect = self.carrier.effect;
+        let Merged { added, failed, barred } = self.merge_folders(root).await?;
+        let fate = effect.choose("stayed behind", "would stay behind");
         counts.paths_left = (failed.len() + usize::from(barred.is_some())) as u64;
         if let Some(error) = barred {
             let cure = "repeat the command as the client admin, with release 0.2.0 on all members";
-            output.warn(format_args!("the files of `ipfs files` stayed behind: {}; {cure}", causes(&error)));
+            output.warn(format_args!("the files of `ipfs files` {fate}: {}; {cure}", causes(&error)));
             return Ok(Exit::Done);
         }
         self.carrier.progress.suspend(|| {
             for (path, reason) in &failed {
-                output.complain(format_args!("{} of `ipfs files` stayed behind: {}", escaped(path), escaped(reason)));
+                output.complain(format_args!("{} of `ipfs files` {fate}: {}", escaped(path), escaped(reason)));
             }
-            output
-                .remark(format_args!("{added} files and folders of `ipfs files` taken over, {} failed", failed.len()));
+            if effect == Effect::Move {
+                let failed = failed.len();
+                output.remark(format_args!("{added} files and folders of `ipfs files` taken over, {failed} failed"));
+            }
         });
         Ok(if failed.is_empty() { Exit::Done } else { Exit::Failed })
+    }
+
+    async fn merge_folders(&self, root: Cid) -> Result<Merged, Failure> {
+        let (client, effect) = (self.client, self.carrier.effect);
+        let mut barred = admin_refusal(client).await;
+        if barred.is_none() && effect == Effect::Move {
+            let probe = client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN)).await;
+            barred = probe.err().filter(is_barring);
+        }
+        if barred.is_some() {
+            return Ok(Merged { barred, ..Merged::default() });
+        }
+        // A pin names the missing blocks, also those below present ones.
+        let pin = ForeignPin { cid: root.to_string(), name: FOLDERS_PIN.to_owned(), ..ForeignPin::default() };
+        let fetched = match self.take_over(&pin, &Search::new(OnSilence::Wait)).await {
+            Err(Halt::Command(failure)) => return Err(failure),
+            outcome => outcome.ok(),
+        };
+        if effect == Effect::Move {
+            return merge(self.carrier, client, root).await;
+        }
+        let mut merged = merge(self.carrier, &Preview { client, sources: &self.descent.sources }, root).await?;
+        // Only real pins narrow missing blocks down to their paths.
+        if let Some(Outcome::Failed(reason)) = fetched {
+            merged.failed.push(("a part".to_owned(), reason));
+        }
+        Ok(merged)
     }
 }
 

@@ -1,13 +1,15 @@
 //! The pinset of an IPFS Cluster, as `ipfs-cluster-service state export` writes it.
 //!
 //! Early versions write one array, and later ones an object a line. Depending on the version, a CID is a string or a
-//! link, a type is a number or a word, and all fields but the CID may be absent.
+//! link, a type is a number or a word, and all fields but the CID may be absent. The JSON lines of
+//! `ipfs pin ls --stream` and `ipfs pin remote ls` are read too.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+use blockraft_blocks::Cid;
 use blockraft_catalog::{FOLDERS_PIN, Label, ORDER_NOTE};
 use blockraft_input::date;
 use blockraft_input::shown::escaped;
@@ -18,6 +20,7 @@ use crate::exit::{Exit, Failure};
 use crate::migration::foreign_pin::{ForeignPin, Kind};
 use crate::migration::json_objects::{JsonObjects, OBJECT_BYTES_MAX};
 use crate::migration::pin_list::PinList;
+use crate::output::{Format, Output};
 
 #[cfg(test)]
 mod tests;
@@ -38,9 +41,15 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
     let failed = |error: io::Error| Failure::failed(attempt, &error);
     let mut objects = JsonObjects::new(source).map_err(failed)?;
     let (mut pins, mut has_pin, mut count) = (PinList::new()?, false, 0);
+    let (mut banner_end, mut first_flaw) = (None, None);
     while let Some((line, text)) = objects.next().map_err(failed)? {
+        if count == 0 && is_banner(&text) {
+            banner_end = Some(line);
+            continue;
+        }
         let mut pin = ForeignPin { line: Some(line), ..ForeignPin::default() };
         pin.flaw = fill(&mut pin, &text).err();
+        first_flaw = first_flaw.or_else(|| Some(format!("line {line}: {}", escaped(pin.flaw.as_ref()?))));
         // A page of `/pins` takes all pins of its oldest millisecond, and many pins may share a whole second.
         pin.created = pin.created.map(|time| if time % 1_000 == 0 { time + count % 1_000 } else { time });
         count += 1;
@@ -48,20 +57,49 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
         pins.push(&pin)?;
     }
     if !has_pin {
-        let failure = Failure { exit: Exit::Failed, message: format!("{attempt}: it has no pins"), hint: None };
-        return Err(failure.hint("name the output of `ipfs-cluster-service state export`, uncompressed"));
+        let cause = first_flaw.unwrap_or_else(|| "it contains no JSON object with a CID".to_owned());
+        let message = format!("{attempt}: no pins could be read: {cause}");
+        let failure = Failure { exit: Exit::Failed, message, hint: None };
+        return Err(failure.hint("--pinset takes the output of `ipfs-cluster-service state export`, uncompressed"));
+    }
+    if let Some(line) = banner_end {
+        Output::new(Format::Text).warn(format_args!("{attempt}: skipped the text before the JSON, up to line {line}"));
     }
     Ok(pins)
 }
 
+/// Whether a line can't be part of a pin, such as the messages of a container's start script.
+fn is_banner(text: &[u8]) -> bool {
+    !text.is_empty() && !text.iter().any(|byte| b"{}\"".contains(byte)) && !starts_with_cid(text)
+}
+
+fn starts_with_cid(text: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(text);
+    text.split_whitespace().next().is_some_and(|word| word.trim_start_matches("/ipfs/").parse::<Cid>().is_ok())
+}
+
+/// Names a pin list of another format, and says how to convert it. `text` may be truncated.
+fn other_format(text: &[u8]) -> Option<&'static str> {
+    match text.split(|byte| *byte == b'"').nth(1) {
+        _ if starts_with_cid(text) => Some("this is a plain CID; convert a list of CIDs with `jq -R '{cid: .}'`"),
+        Some(b"Keys") => Some("this is the output of `ipfs pin ls --enc=json`; repeat that with --stream --names"),
+        Some(b"count" | b"results") => Some(
+            "this is a page of `GET /pins`; convert each page with `jq '.results[].pin | {cid, name, metadata: .meta}'`",
+        ),
+        _ => None,
+    }
+}
+
 #[derive(Deserialize)]
 struct Exported {
+    #[serde(alias = "Cid")]
     cid: Value,
-    #[serde(rename = "type")]
+    #[serde(rename = "type", alias = "Type")]
     kind: Option<Value>,
+    #[serde(alias = "Name")]
     name: Option<String>,
     mode: Option<String>,
-    metadata: Option<BTreeMap<String, String>>,
+    metadata: Option<BTreeMap<String, Value>>,
     timestamp: Option<String>,
     expire_at: Option<String>,
     /// Only in the output of `ipfs-cluster-ctl status`.
@@ -70,16 +108,23 @@ struct Exported {
 
 fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<(), String> {
     let exported: Exported = serde_json::from_slice(text).map_err(|error| match text {
+        _ if let Some(format) = other_format(text) => format.to_owned(),
         _ if text.len() == OBJECT_BYTES_MAX => format!("it has more than {OBJECT_BYTES_MAX} bytes; shorten it"),
         _ if error.is_eof() => "the text breaks off; export the pinset again".to_owned(),
         [b'{', ..] => format!("{error} of this object"),
         _ => "it is no JSON object; remove it if it is a line of a log".to_owned(),
     })?;
     if exported.peer_map.is_some() {
-        return Err("this is the status of a pin, without mode and expiry".to_owned());
+        return Err("this is the output of `ipfs-cluster-ctl status`, which lacks mode and expiry".to_owned());
     }
     pin.cid = exported.cid.get("/").unwrap_or(&exported.cid).as_str().ok_or("it has no CID")?.to_owned();
-    (pin.name, pin.meta) = (exported.name.unwrap_or_default(), exported.metadata.unwrap_or_default());
+    pin.name = exported.name.unwrap_or_default();
+    for (key, value) in exported.metadata.unwrap_or_default() {
+        let Value::String(value) = value else {
+            return Err(format!("the metadata value of {key:?} is not a string; put it in quotes"));
+        };
+        pin.meta.insert(key, value);
+    }
     let is_version = Label::new(&pin.name).is_ok_and(|name| name.kept_reference().is_some());
     if is_version || [FOLDERS_PIN, ORDER_NOTE].contains(&pin.name.as_str()) || pin.meta.contains_key(ORDER_NOTE) {
         return Err("its name or a key begins with `blockraft`, and is taken; change it, and repeat".to_owned());
@@ -87,9 +132,9 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<(), String> {
     let kind = exported.kind.map_or_else(|| "pin".to_owned(), |kind| kind.to_string());
     pin.kind = match (kind.trim_matches('"'), exported.mode.as_deref().unwrap_or_default()) {
         // A meta pin names the root of a sharded graph. Its mode means nothing.
-        ("2" | "pin", "" | "recursive") | ("4" | "meta-pin", _) => Kind::Recursive,
-        ("2" | "pin", "direct") => Kind::Direct,
-        ("8" | "clusterdag-pin" | "16" | "shard-pin", _) => Kind::Shard,
+        ("2" | "pin", "" | "recursive") | ("4" | "meta-pin", _) | ("recursive", "") => Kind::Recursive,
+        ("2" | "pin", "direct") | ("direct", "") => Kind::Direct,
+        ("8" | "clusterdag-pin" | "16" | "shard-pin" | "indirect", _) => Kind::Shard,
         (kind, mode) => return Err(format!("the type {kind:?} with the mode {mode:?} is unknown")),
     };
     pin.created = milliseconds("timestamp", exported.timestamp)?;

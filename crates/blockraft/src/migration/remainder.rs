@@ -1,9 +1,10 @@
-//! Names what a move doesn't take along: keys, settings, and what a Kubo has beside a pinset.
+//! Names what a move doesn't take along: keys, settings, access restrictions, and what a Kubo has beside a pinset.
 
+use std::env;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
@@ -73,12 +74,37 @@ async fn of_kubo(rpc: &Rpc, roots: Option<&Roots>, keys: Keys, output: &Output) 
     listed.and(settings).map_err(told)
 }
 
-/// Warns of what stays in the repository around a folder of blocks.
-pub(crate) fn of_repository(repository: &Path, keys: Keys, output: &Output) {
-    let source = escaped(repository.display()).to_string();
-    let check = || -> io::Result<()> {
+/// Warns of what keeps Kubo from serving its content to everyone: the key of a private network, and denylists.
+pub(crate) fn of_restrictions(repository: &Path, output: &Output) {
+    let warn = |path: &Path, found: io::Result<bool>, advice: &str| match found {
+        Ok(true) => output.warn(format_args!("{} is not migrated: {advice}", escaped(path.display()))),
+        Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+            output.warn(format_args!("{} was not checked, and is not migrated: {error}", escaped(path.display())));
+        }
+        Ok(false) | Err(_) => {}
+    };
+    let key = repository.join("swarm.key");
+    let advice = "set swarm_key_file on every member with a swarm, or any peer can read the shared content";
+    warn(&key, key.symlink_metadata().map(|_| true), advice);
+
+    let user = env::var_os("XDG_CONFIG_HOME").filter(|path| !path.is_empty()).map(PathBuf::from);
+    let user = user.or_else(|| Some(env::home_dir()?.join(".config"))).map(|path| path.join("ipfs"));
+    for directory in [Some(repository), user.as_deref(), Some(Path::new("/etc/ipfs"))].into_iter().flatten() {
+        let lists = directory.join("denylists");
+        let advice = "add its rules to http_denylist, or the cluster serves the denied content";
+        warn(&lists, fs::read_dir(&lists).map(|mut files| files.next().is_some()), advice);
+    }
+}
+
+/// Warns of what stays in the repository around a folder of blocks. Returns whether it may have blocks elsewhere.
+pub(crate) fn of_repository(repository: &Path, keys: Keys, output: &Output) -> bool {
+    of_restrictions(repository, output);
+    let (source, mut has_filestore) = (escaped(repository.display()).to_string(), false);
+    let mut check = || -> io::Result<()> {
         let config = text::read(File::open(repository.join("config"))?, text::BYTES_MAX)?;
-        warn_of_settings(&source, &serde_json::from_str::<Value>(&config)?["Import"], output);
+        let config: Value = serde_json::from_str(&config)?;
+        warn_of_settings(&source, &config["Import"], output);
+        has_filestore = ["FilestoreEnabled", "UrlstoreEnabled"].iter().any(|key| config["Experimental"][key] == true);
         let mut names = vec!["self".to_owned()];
         let keystore = repository.join("keystore");
         for file in keystore.exists().then(|| fs::read_dir(keystore)).transpose()?.into_iter().flatten() {
@@ -90,8 +116,13 @@ pub(crate) fn of_repository(repository: &Path, keys: Keys, output: &Output) {
         Ok(())
     };
     if let Some(error) = check().err().filter(|error| error.kind() != ErrorKind::NotFound) {
-        output.warn(format_args!("{source} may have keys and settings that stay behind: {error}"));
+        output.warn(format_args!("{source} may have keys, settings and a filestore that stay behind: {error}"));
     }
+    if has_filestore {
+        let advice = "start Kubo, and import from its RPC address";
+        output.warn(format_args!("{source}: the filestore (`ipfs add --nocopy`) is not migrated from disk; {advice}"));
+    }
+    has_filestore
 }
 
 fn warn_of_keys(source: &str, names: &[String], keys: Keys, output: &Output) {
@@ -133,6 +164,10 @@ impl Roots {
         self.hasher.hash_one(root.as_ref().map(|root| (root.codec(), root.target())).map_err(|_| &pin.cid))
     }
 }
+
+/// For a migration that sees no repository.
+pub(super) const INVISIBLE_OVER_RPC: &str =
+    "swarm.key and denylists are not checked or migrated; if Kubo has them, set swarm_key_file and http_denylist first";
 
 /// How long a Kubo may take for its first answers.
 const PATIENCE: Duration = Duration::from_secs(3);

@@ -9,10 +9,13 @@ use blockraft_input::shown::escaped;
 use bytes::{Bytes, BytesMut};
 use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
+use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Request, Uri};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{Client, Error as ClientError};
 use hyper_util::rt::TokioExecutor;
+use multibase::Base;
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use thiserror::Error;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
@@ -26,6 +29,7 @@ pub(crate) struct Rpc {
     client: Client<HttpConnector, Empty<Bytes>>,
     /// The address, such as `http://127.0.0.1:5001`.
     pub(crate) address: String,
+    authorization: Option<HeaderValue>,
     heard: Arc<AtomicU64>,
 }
 
@@ -70,7 +74,12 @@ impl Rpc {
     pub(crate) fn new(text: &str) -> Result<Self, Failure> {
         // The text may have a password.
         let usage = |message: &str| Failure::usage(format!("--from: {message}"));
-        let uri: Uri = text.parse().map_err(|_| usage("expected a URL such as http://127.0.0.1:5001"))?;
+        // The parser would cut a password at `#`, and take the user name for the host.
+        let uri = text.parse::<Uri>().ok().filter(|uri| {
+            uri.authority().map_or(0, |authority| authority.as_str().matches('@').count()) == text.matches('@').count()
+        });
+        let malformed = || usage("expected a URL such as http://127.0.0.1:5001, with any credentials percent-encoded");
+        let uri = uri.ok_or_else(malformed)?;
         if uri.scheme_str() != Some("http") {
             let hint = "run this command on Kubo's machine, or reach Kubo through a tunnel such as \
                 `ssh -L 5001:127.0.0.1:5001 HOST`";
@@ -82,8 +91,10 @@ impl Rpc {
         let mut connector = HttpConnector::new();
         connector.set_connect_timeout(Some(CONNECT_PATIENCE));
         let client = Client::builder(TokioExecutor::new()).build(connector);
-        let host = authority.as_str().rsplit('@').next().unwrap_or_default();
-        Ok(Self { client, address: format!("http://{host}"), heard: Arc::default() })
+        let (credentials, host) = authority.as_str().rsplit_once('@').unwrap_or(("", authority.as_str()));
+        let authorization =
+            (!credentials.is_empty()).then(|| authorization(credentials).ok_or_else(malformed)).transpose()?;
+        Ok(Self { client, address: format!("http://{host}"), authorization, heard: Arc::default() })
     }
 
     /// A number that grows whenever a part of a block or of another short answer comes.
@@ -108,7 +119,8 @@ impl Rpc {
     /// Calls a command, and returns the answer as a stream.
     async fn call(&self, command: &str) -> Result<Incoming, RpcError> {
         let request = Request::post(format!("{}/api/v0/{command}", self.address)).body(Empty::new());
-        let request = request.expect("the address was checked, and commands are plain ASCII");
+        let mut request = request.expect("the address was checked, and commands are plain ASCII");
+        request.headers_mut().extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
         let answer = timeout(PATIENCE, self.client.request(request)).await.map_err(|_| RpcError::Late)?;
         let answer = answer.map_err(|source| RpcError::Unreachable { address: self.address.clone(), source })?;
         let status = answer.status();
@@ -119,7 +131,12 @@ impl Rpc {
         let told = serde_json::from_slice::<Value>(&text).ok();
         let told = told.as_ref().and_then(|told| told.get("Message")?.as_str());
         let message = told.map_or_else(|| format!("the server answered {status}"), |told| escaped(told).to_string());
-        Err(RpcError::Refused { status: status.as_u16(), message })
+        let advice = match (status.as_u16(), &self.authorization) {
+            (401 | 403, None) => "; pass credentials as http://USER:PASSWORD@HOST:PORT or http://TOKEN@HOST:PORT",
+            (401 | 403, Some(_)) => "; check the credentials, and their AllowedPaths in Kubo's API.Authorizations",
+            _ => "",
+        };
+        Err(RpcError::Refused { status: status.as_u16(), message: message + advice })
     }
 
     /// The bytes of a block that the server has. The server doesn't ask its network.
@@ -175,6 +192,19 @@ impl Rpc {
         }
         Ok(bytes.freeze())
     }
+}
+
+/// The header for `USER:PASSWORD` or `TOKEN` in a URL.
+fn authorization(credentials: &str) -> Option<HeaderValue> {
+    let secret: Vec<u8> = percent_decode_str(credentials).collect();
+    let text = if credentials.contains(':') {
+        format!("Basic {}", Base::Base64Pad.encode(secret))
+    } else {
+        format!("Bearer {}", String::from_utf8(secret).ok()?)
+    };
+    let mut value = HeaderValue::try_from(text).ok()?;
+    value.set_sensitive(true);
+    Some(value)
 }
 
 const CONNECT_PATIENCE: Duration = Duration::from_secs(10);

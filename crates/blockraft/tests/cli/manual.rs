@@ -102,6 +102,38 @@ fn the_commands_that_take_data_from_kubo_work() {
     assert_eq!(node.run(&["pin", "ls", "--quiet"]).text().trim(), pinned);
 }
 
+#[test]
+fn the_replacements_for_ipfs_cluster_ctl_work() {
+    let table = include_str!("../../../../docs/use/kubo.md").split_once("\n| `ipfs-cluster-ctl` |").unwrap().1;
+    let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
+    let rows: Vec<Vec<&str>> =
+        rows.map(|row| row.split('|').map(|cell| cell.trim_matches([' ', '`'])).collect()).collect();
+    assert!(10 < rows.len(), "{rows:?}");
+    for column in [2, 3] {
+        let (node, api) = serve_rpc();
+        let [cid, block, archived] = ["content", "block", "archived"].map(|text| node.put(text.as_bytes()));
+        fs::write(node.folder().join("report.pdf"), "report").unwrap();
+        fs::write(node.folder().join("site.car"), node.run(&["export", &archived]).stdout).unwrap();
+        let pins = || node.done(&["pin", "ls", "--long"]);
+        for (theirs, ours) in rows.iter().map(|row| (row[1], row[column])).filter(|(_, ours)| !ours.is_empty()) {
+            let (before, variables) = (pins().len(), [("API", &api), ("CID", &cid), ("BLOCK", &block)]);
+            let ran = shell(node.folder()).envs(variables).args(["-uc", ours]).output().unwrap();
+            assert!(ran.status.success(), "{ours}: {ran:?}");
+            let has_effect = match theirs.split(' ').collect::<Vec<_>>()[..] {
+                ["pin", "add", "--expire-in", ..] => pins().iter().any(|pin| pin["expires"].is_u64()),
+                ["pin", "add", "--mode", ..] => pins().iter().any(|pin| pin["type"] == "direct"),
+                ["add", ..] | ["pin", "add", ..] => pins().len() == before + 1,
+                ["pin", "ls", ..] | ["status"] | ["status", "$CID"] => {
+                    String::from_utf8_lossy(&ran.stdout).contains(&cid)
+                }
+                ["pin", "rm", ..] => pins().iter().all(|pin| pin["cid"] != cid),
+                _ => pins().len() == before,
+            };
+            assert!(has_effect, "{ours}: {ran:?}");
+        }
+    }
+}
+
 /// The pages with examples for the same cluster, in order.
 const TOUR: &[&str] = &[
     "setup/cluster.md",

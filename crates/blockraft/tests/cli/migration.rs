@@ -62,7 +62,7 @@ fn pins_move_with_their_names_and_blocks_and_nothing_is_fetched_twice() {
     assert_eq!((&repaired["pinned"], &repaired["blocks"], &repaired["bytes"]), (&json!(1), &json!(1), &json!(5)));
 }
 
-/// A server that answers each command with a status and bytes, and counts the commands.
+/// A server that answers each command with a status and bytes, and records the commands and their credentials.
 pub(crate) struct Mock {
     pub(crate) address: SocketAddr,
     pub(crate) asked: Arc<Mutex<Vec<String>>>,
@@ -90,6 +90,7 @@ fn serve(stream: TcpStream, heard: &Mutex<Vec<String>>, answer: &dyn Fn(&str) ->
     let command = command.trim_start_matches("/api/v0/").to_owned();
     let (status, body) = answer(&command);
     heard.lock().unwrap().push(command);
+    heard.lock().unwrap().extend(head.into_iter().filter(|line| line.starts_with("authorization: ")));
     let head = format!("HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", body.len());
     let _client_is_gone = stream.get_mut().write_all(&[head.as_bytes(), &body].concat());
 }
@@ -193,6 +194,9 @@ fn a_wrong_source_is_explained() {
         ("https://id:word@127.0.0.1:5001".to_owned(), 2, "--from: only http:// works"),
         ("http://127.0.0.1:5001/ipfs/x".to_owned(), 2, "the address alone"),
         ("/ip4/127.0.0.1/tcp/5001".to_owned(), 2, "http://127.0.0.1:5001"),
+        (closed.to_string(), 2, "without http://"),
+        (format!("/unix{}/api.sock", node.folder().display()), 2, "Unix socket"),
+        (format!("http://{closed}#word@{closed}"), 2, "percent-encoded"),
         ("nowhere".to_owned(), 1, "SHARDING is missing"),
         (".".to_owned(), 1, "such as ~/.ipfs"),
         ("other".to_owned(), 1, "unknown format"),
@@ -252,4 +256,41 @@ fn links_inside_of_identity_cids_are_followed() {
     node.done(&["gc", "--remove"]);
     let found = node.run(&["has", &raw(b"one").to_string(), &raw(b"two").to_string()]);
     assert_eq!(found.code, 0, "{}{}", found.text(), moved.stderr);
+}
+
+#[test]
+fn credentials_in_the_url_are_sent_and_never_printed() {
+    let node = LoneNode::start();
+    for (credentials, header) in [("ops:s3cret%2F", "Basic b3BzOnMzY3JldC8="), ("s3cret", "Bearer s3cret")] {
+        let kubo = Mock::start(|_| (403, Vec::new()));
+        let run = node.run(&["import", "--from", &format!("http://{credentials}@{}", kubo.address)]);
+        assert!(run.stderr.contains("check the credentials") && !run.stderr.contains("s3cret"), "{}", run.stderr);
+        assert!(kubo.asked.lock().unwrap().contains(&format!("authorization: {header}")));
+    }
+}
+
+#[test]
+fn a_swarm_key_denylists_and_a_filestore_are_reported_for_every_source() {
+    let node = LoneNode::start();
+    for (path, text) in [
+        ("blocks/SHARDING", "/repo/flatfs/shard/v1/next-to-last/2"),
+        ("config", r#"{"Experimental":{"FilestoreEnabled":true}}"#),
+        ("denylists/own.deny", ""),
+        ("swarm.key", ""),
+    ] {
+        let path = node.folder().join("kubo").join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    let url = format!("http://{}", Mock::start(|_| (200, Vec::new())).address);
+    for (source, expected) in [
+        (["--from", "kubo"], &["kubo/swarm.key", "kubo/denylists", "not counting the filestore"][..]),
+        (["--keys", "kubo"], &["kubo/swarm.key", "kubo/denylists"]),
+        (["--from", &url], &["swarm.key and denylists are not checked"]),
+    ] {
+        for command in [&["import", "--dry-run"][..], &["import"]] {
+            let said = node.run(&[command, &source].concat()).stderr;
+            assert!(expected.iter().all(|text| said.matches(text).count() == 1), "{command:?} {source:?}: {said}");
+        }
+    }
 }

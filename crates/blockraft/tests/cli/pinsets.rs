@@ -177,5 +177,25 @@ fn the_comparison_finds_a_pin_that_kubo_got_during_the_move() {
     }
 }
 
+#[test]
+fn the_comparison_names_pins_that_the_source_removed_renamed_or_gave_an_expiry() {
+    let (node, kubo) = (LoneNode::start(), kubo(["removed", "renamed", "expiring", "own"].map(leaf)));
+    let same = json!({ "cid": cid("own"), "expire_at": "2200-01-01T00:00:00.5Z" });
+    let [removed, renamed, expiring] = ["removed", "renamed", "expiring"].map(|text| json!({ "cid": cid(text) }));
+    let first = run(&node, &command(&node, &[same.clone(), removed, renamed, expiring], &[kubo.address]));
+    let differences = |run: &Run| ["only_in_cluster", "other_expiry"].map(|key| sums(run, 0)[key].as_u64());
+    assert_eq!(differences(&first), [None, None], "{}", first.stderr);
+
+    let renamed = json!({ "cid": cid("renamed"), "name": "new" });
+    let expiring = json!({ "cid": cid("expiring"), "expire_at": "2200-01-01T00:00:00Z" });
+    let import = command(&node, &[same, renamed, expiring], &[kubo.address]);
+    for command in [format!("{import} --dry-run"), import] {
+        let again = run(&node, &command);
+        assert_eq!(differences(&again), [Some(2), Some(1)], "{}", again.stderr);
+        let is_named = |text| again.stderr.contains(&cid(text));
+        assert_eq!(["removed", "renamed", "expiring", "own"].map(is_named), [true, true, true, false]);
+    }
+}
+
 /// Less than a silent Kubo is waited for.
 const TIME_MAX: Duration = Duration::from_secs(60);

@@ -130,6 +130,15 @@ fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
     };
     let former = node.done(&["key", "list"])[0]["id"].clone();
     import(&["--peer-id", "1", "--dry-run"], 0, ["would be stored"; 2]);
+    node.done(&["client", "issue", "guest", "--out", "guest"]);
+    import(&["--peer-id", "1", "--dry-run", "--client", "guest"], 1, ["stays behind"; 2]);
+    fs::create_dir_all(node.folder().join("broken/keystore")).unwrap();
+    write("broken/config", b"{\n,}");
+    write(&format!("broken/keystore/{}", "n".repeat(65)), &multibase::decode(blog).unwrap().1);
+    let broken = node.run(&["import", "--keys", "broken", "--dry-run"]);
+    for said in ["OTHER_NAME", "not valid JSON", "line 2"] {
+        assert!(broken.code == 1 && broken.text().contains(said), "{}", broken.text());
+    }
     node.done(&["key", "gen", "my blog"]);
     import(&["--peer-id", "2"], 1, ["stays behind"; 2]);
     node.done(&["key", "rm", "my blog"]);
@@ -158,6 +167,9 @@ fn a_published_name_resolves_and_keeps_its_key() {
     assert!(published.code == 4 && published.stderr.contains("is published"), "{}", published.stderr);
     assert_eq!(node.done(&["name", "resolve", &format!("/ipns/{id}/a")])[0]["path"], format!("/ipfs/{cid}/a"));
     assert!(node.run(&["key", "rm", "site"]).stderr.contains("unpublish"));
+    assert_eq!(node.done(&["key", "rename", "site", "blog"])[0]["id"], id);
+    assert_eq!(node.run(&["key", "rename", "site", "blog"]).code, 3);
+    node.done(&["key", "rename", "blog", "site"]);
     node.done(&["ref", "set", "other", &cid]);
     assert_eq!(node.run(&["ref", "rm", "other"]).stderr, "");
     let removed = node.run(&["ref", "rm", "www"]);

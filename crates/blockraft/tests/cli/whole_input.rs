@@ -52,11 +52,9 @@ fn pins_are_set_and_removed_by_a_list() {
 fn arguments_without_effect_get_a_warning() {
     let node = LoneNode::start();
     let cid = node.put(b"x");
-    let kubo = Mock::start(|_| (200, Vec::new())).address;
     for (command, said) in [
         (format!("pin add --json --meta a=1 --meta a=2 {cid}"), "a=1 is dropped"),
         ("put --chunk 1GiB".to_owned(), "--chunk is lowered"),
-        (format!("import --from http://user:word@{kubo}"), "aren't sent"),
     ] {
         let run = node.run(&command.split(' ').collect::<Vec<_>>());
         assert!(run.code == 0 && run.stderr.contains(said), "{command}: {}", run.stderr);
@@ -113,6 +111,8 @@ fn mutable_folders_come_along_and_replace_nothing() {
     let root = |side: &HttpClient| side.rpc("files/stat?arg=/").done()[0]["Hash"].clone();
     write(&theirs, "/notes/both", "first");
     target.done(&["client", "issue", "guest", "--out", "guest"]);
+    let dry = target.run(&["import", "--dry-run", "--from", &address, "--client", "guest"]);
+    assert!(dry.code == 0 && dry.stderr.contains("as the client admin"), "{}", dry.stderr);
     let guest = target.run(&["import", "--from", &address, "--client", "guest"]);
     assert!(guest.code == 0 && guest.stderr.contains("as the client admin"), "{}", guest.stderr);
     assert_eq!(target.run(&["import", "--from", &address]).code, 0);
@@ -121,6 +121,10 @@ fn mutable_folders_come_along_and_replace_nothing() {
     write(&theirs, "/notes/new", "new");
     write(&theirs, "/notes/both", "changed there");
     write(&ours, "/notes/own", "own");
+    let (before, dry) = (target.done(&["ls"]), target.run(&["import", "--dry-run", "--json", "--from", &address]));
+    assert!(dry.code == 1 && dry.stderr.contains("/notes/both of `ipfs files` would stay behind"), "{}", dry.stderr);
+    assert_eq!(dry.objects().pop().unwrap()["paths_left"], 1, "{}", dry.stderr);
+    assert_eq!(target.done(&["ls"]), before);
     let run = target.run(&["import", "--from", &address]);
     assert!(run.code == 1 && run.stderr.contains("/notes/both of `ipfs files` stayed behind"), "{}", run.stderr);
     assert_eq!(target.run(&["gc", "--remove"]).code, 0);

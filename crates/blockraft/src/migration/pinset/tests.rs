@@ -66,3 +66,27 @@ fn a_bad_line_fails_alone() {
         assert!(list(other.as_bytes(), "reading").unwrap_err().message.contains("no pins"));
     }
 }
+
+#[test]
+fn only_text_before_the_first_object_is_skipped() {
+    let pins = pins("Changing user\nversion 1.1\n{\"cid\":\"a\"}\nKilled\n");
+    let found: Vec<_> = pins.iter().map(|pin| (pin.line, pin.flaw.is_some())).collect();
+    assert_eq!(found, [(Some(3), false), (Some(4), true)]);
+}
+
+#[test]
+fn other_pin_lists_are_read_or_named() {
+    let read = pins(r#"{"Cid":"a","Type":"direct"} {"Cid":"b","Type":"indirect"} {"Cid":"c","Name":"n"}"#);
+    let found: Vec<_> = read.iter().map(|pin| (pin.kind, pin.name.as_str(), pin.flaw.is_some())).collect();
+    assert_eq!(found, [(Kind::Direct, "", false), (Kind::Shard, "", false), (Kind::Recursive, "n", false)]);
+    assert!(pins(r#"{"cid":"a","metadata":{"size":5}}"#)[0].flaw.as_ref().unwrap().contains("\"size\""));
+    for (text, cause) in [
+        (r#"{"Keys":{"a":{}}}"#, "--stream"),
+        (r#"{"count":0,"results":[]}"#, "GET /pins"),
+        (r#"{"cid":"a","peer_map":{}}"#, "ctl status"),
+        ("bafkqaaa recursive", "plain CID"),
+    ] {
+        let message = list(text.as_bytes(), "reading").unwrap_err().message;
+        assert!(message.contains("line 1: ") && message.contains(cause), "{message}");
+    }
+}

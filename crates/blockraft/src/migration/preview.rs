@@ -1,0 +1,35 @@
+//! The blocks that the cluster would have after a migration, for a dry run.
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Codec, Multihash, PutOutcome};
+use blockraft_client::Client;
+use blockraft_files::{AccessError, BlockAccess, HashOnly};
+
+use crate::migration::sources::{OnSilence, Search, Sources};
+
+/// Reads from the cluster and then from Kubo, and discards writes.
+pub(super) struct Preview<'a> {
+    pub(super) client: &'a Client,
+    pub(super) sources: &'a Sources,
+}
+
+#[async_trait]
+impl BlockAccess for Preview<'_> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        HashOnly.put_blocks(blocks).await
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        let (mut blocks, search) = (self.client.get_blocks(names).await?, Search::new(OnSilence::Wait));
+        for (name, block) in names.iter().zip(&mut blocks) {
+            if block.is_none() {
+                *block = self.sources.block(&Cid::v1(Codec::RAW, *name), &search).await.ok();
+            }
+        }
+        Ok(blocks)
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        Ok(self.get_blocks(names).await?.iter().map(Option::is_some).collect())
+    }
+}
