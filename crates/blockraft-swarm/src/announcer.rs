@@ -19,8 +19,10 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use crate::backlog::{Backlog, Key, Rank};
 use crate::counters::Counters;
+use crate::dht::atlas::Atlas;
 use crate::dht::space::{Point, point_of};
 use crate::dht::sweep::Sweep;
+use crate::filter::DialFilter;
 use crate::host::Host;
 use crate::position::{FILE, Position, wall_clock};
 use crate::receipts::Receipts;
@@ -34,16 +36,19 @@ pub(crate) struct Announcer {
     pub(crate) counters: Arc<Counters>,
     /// See [`Plan::network`](crate::plan::Plan::network).
     pub(crate) network: String,
+    pub(crate) has_public_dht: bool,
 }
 
 /// The keys that have left the backlog, and aren't announced yet.
 #[derive(Default)]
-struct Work {
+pub(crate) struct Work {
     /// Tasks, since futures that wait unpolled would keep the places for reads that the listing needs.
     tasks: JoinSet<Outcome>,
     checking: Vec<Key>,
-    /// By [`track_of`], so that new roots never wait for a sweep of other keys.
-    tracks: [Track; 2],
+    /// By [`track_of`], so that new roots never wait for a sweep of other keys. The rest take one new root each.
+    pub(crate) tracks: [Track; 2 + OVERTAKING_MAX],
+    /// What recent sweeps have learned about the DHT.
+    atlas: Arc<Mutex<Atlas>>,
     /// Keys that this round announced before a restart. Each is skipped once.
     earlier: HashSet<Point>,
     /// Announced keys that the file of receipts lacks.
@@ -51,10 +56,10 @@ struct Work {
 }
 
 #[derive(Default)]
-struct Track {
+pub(crate) struct Track {
     /// The next batch.
-    checked: Vec<Key>,
-    sweeping: Vec<Key>,
+    pub(crate) checked: Vec<Key>,
+    pub(crate) sweeping: Vec<Key>,
     /// How many keys of `sweeping` are left.
     unswept: Arc<AtomicUsize>,
 }
@@ -111,6 +116,9 @@ impl Announcer {
         let (mut resume, mut looked, mut may_list) = (Instant::now(), Instant::now(), true);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.counters.note(SUBJECT, None);
+        let is_public = addresses.iter().any(|address| DialFilter::default().may_allow(address));
+        let is_hidden = self.has_public_dht && !addresses.is_empty() && !is_public;
+        self.counters.note("the addresses", is_hidden.then(|| NO_PUBLIC_ADDRESS.to_owned()));
         loop {
             // Older roots come before the blocks below others.
             let lists = may_list && round.needs_old();
@@ -149,6 +157,7 @@ impl Announcer {
                     if addresses.is_empty() && 0 < round.backlog.len() {
                         self.counters.note(SUBJECT, Some(NO_ADDRESS.to_owned()));
                     }
+                    work.overtake();
                     self.start_sweeps(&mut work, &addresses);
                     let announced = take(&mut *work.unsaved.lock());
                     self.save(&round.position, announced, &mut saved).await;
@@ -205,7 +214,11 @@ impl Announcer {
                 unswept.fetch_sub(keys.len(), Ordering::Relaxed);
                 unsaved.lock().extend(keys);
             };
-            let sweep = Sweep::new(self.host.clone(), addresses);
+            let table_peers = self.host.table.lock().answering().count();
+            if !work.atlas.lock().is_reusable(table_peers) {
+                work.atlas = Arc::default();
+            }
+            let sweep = Sweep::new(self.host.clone(), addresses, Arc::clone(&work.atlas));
             work.tasks.spawn(async move { Outcome::Swept(number, sweep.run(names, count).await) });
         }
     }
@@ -235,6 +248,16 @@ impl Announcer {
 }
 
 impl Work {
+    /// Lets the newest roots pass a running batch, which can take minutes in a large DHT.
+    pub(crate) fn overtake(&mut self) {
+        let [new_roots, _, singles @ ..] = &mut self.tracks;
+        if !new_roots.sweeping.is_empty() {
+            for track in singles.iter_mut().filter(|track| track.sweeping.is_empty()) {
+                track.checked.extend(new_roots.checked.pop());
+            }
+        }
+    }
+
     /// The keys of a failure return to the backlog, so that they are checked again.
     fn take(&mut self, outcome: Outcome, backlog: &mut Backlog) -> Result<(), &'static str> {
         match outcome {
@@ -257,6 +280,8 @@ impl Work {
                 let swept = take(&mut track.sweeping);
                 track.unswept.store(0, Ordering::Relaxed);
                 if !left.is_empty() {
+                    // It may blame peers for the outage.
+                    self.atlas = Arc::default();
                     let failed = swept.into_iter().filter(|key| left.contains(&key.vertex.multihash));
                     failed.chain(take(&mut track.checked)).rev().for_each(|key| backlog.put_back(key));
                     return Err("announcing: no peer of the DHT answers; check swarm_bootstrap and swarm_dht");
@@ -283,6 +308,10 @@ fn track_of(rank: Rank) -> usize {
 /// Peers refuse a record without an address.
 const NO_ADDRESS: &str = "announcing needs an address that is public or in swarm_allow: set swarm_addresses";
 
+/// Only a warning, since a separate network may use the public DHT's protocol.
+const NO_PUBLIC_ADDRESS: &str = "announcing: peers of the public DHT can't reach this node at its private addresses: \
+    put a public address in swarm_addresses, or set swarm_dht = \"lan\"";
+
 const SUBJECT: &str = "announcing";
 
 const FOLDERS: [UnixFsKind; 2] = [UnixFsKind::Directory, UnixFsKind::HamtShard];
@@ -296,5 +325,7 @@ const SAVE_PERIOD: Duration = Duration::from_secs(600);
 
 const CHECKS_MAX: usize = 16;
 
-/// The keys of a batch lie all over the key space, so each batch explores the DHT anew.
+const OVERTAKING_MAX: usize = 8;
+
+/// The keys of a batch lie all over the key space, so each batch connects to most of the DHT.
 const BATCH_MAX: usize = 65_536;

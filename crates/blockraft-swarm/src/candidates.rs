@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use crate::address::PeerAddress;
+use crate::filter::DialFilter;
 use crate::gateways::Gateways;
 use crate::host::Host;
 use crate::plan::Plan;
@@ -16,6 +17,7 @@ pub(crate) struct Candidates {
     pub(crate) named: Vec<PeerAddress>,
     pub(crate) gateways: Arc<Gateways>,
     pub(crate) finders: Vec<Finder>,
+    pub(crate) filter: DialFilter,
     pub(crate) asks_connected: bool,
 }
 
@@ -25,8 +27,8 @@ pub(crate) struct Finder {
     /// `None` for the DHT.
     pub(crate) router: Option<Arc<Router>>,
     /// Places for look-ups, which fetches that find nothing can't take.
-    pub(crate) first_lookups: Semaphore,
-    pub(crate) later_lookups: Semaphore,
+    pub(crate) first_lookups: Arc<Semaphore>,
+    pub(crate) later_lookups: Arc<Semaphore>,
 }
 
 impl Candidates {
@@ -39,10 +41,11 @@ impl Candidates {
     ) -> Arc<Self> {
         let finders = plan.dht.iter().map(|_| None).chain(routers.into_iter().map(Some)).map(|router| Finder {
             router,
-            first_lookups: Semaphore::new(FIRST_LOOKUPS_MAX),
-            later_lookups: Semaphore::new(LATER_LOOKUPS_MAX),
+            first_lookups: Arc::new(Semaphore::new(FIRST_LOOKUPS_MAX)),
+            later_lookups: Arc::new(Semaphore::new(LATER_LOOKUPS_MAX)),
         });
-        Arc::new(Self { host, named, gateways, finders: finders.collect(), asks_connected: plan.ask_connected })
+        let (finders, filter) = (finders.collect(), plan.filter.clone());
+        Arc::new(Self { host, named, gateways, finders, filter, asks_connected: plan.ask_connected })
     }
 }
 

@@ -25,25 +25,16 @@ use crate::dht::lookup::PATIENCE_MIN;
 use crate::dht::message::{Answer, FIND_NODE, GET_PROVIDERS, GET_VALUE, Message, PUT_VALUE, Record};
 use crate::dht::space::{Contact, REPLICAS};
 use crate::host::Host;
+use crate::providers::Provider;
 
 /// No peer of the DHT has answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Unanswered;
 
-/// The progress of a look-up of providers.
-#[derive(Debug)]
-pub(crate) struct Step {
-    /// The peers that have answered since the last step.
-    pub(crate) answers: u32,
-    pub(crate) providers: Vec<(PeerId, Vec<Multiaddr>)>,
-}
-
 impl Host {
-    pub(crate) async fn providers(&self, name: Multihash) -> BoxStream<'static, Step> {
-        self.answers(Message::new(GET_PROVIDERS, name.as_bytes()), |answer| {
-            let providers = answer.providers.into_iter().map(|found| (found.id, found.addresses)).collect();
-            Some(Step { answers: 1, providers })
-        })
+    /// The providers in each response of a lookup.
+    pub(crate) fn providers(&self, name: Multihash) -> BoxStream<'static, Vec<Provider>> {
+        self.answers(Message::new(GET_PROVIDERS, name.as_bytes()), |answer| Some(answer.providers))
     }
 
     /// Dials a peer. The DHT is asked for other addresses if the given ones fail or stay silent.

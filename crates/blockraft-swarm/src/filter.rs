@@ -3,6 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use libp2p::Multiaddr;
+use libp2p::multiaddr::Protocol;
 
 /// Public addresses, and the operator's ranges.
 #[derive(Clone, Debug, Default)]
@@ -18,6 +20,15 @@ impl DialFilter {
             range.map_err(|_| format!("{text:?} is no range of addresses, such as 10.0.0.0/8"))
         };
         Ok(Self { allowed: ranges.iter().map(parse).collect::<Result<_, _>>()? })
+    }
+
+    /// Whether the host is allowed, or is a name, which is checked when it is dialled.
+    pub(crate) fn may_allow(&self, address: &Multiaddr) -> bool {
+        match address.iter().next() {
+            Some(Protocol::Ip4(ip)) => self.allows(ip.into()),
+            Some(Protocol::Ip6(ip)) => self.allows(ip.into()),
+            host => host.is_some(),
+        }
     }
 
     pub(crate) fn allows(&self, ip: IpAddr) -> bool {

@@ -141,8 +141,8 @@ impl Driver {
             .with_max_negotiating_inbound_streams(NEGOTIATIONS_MAX);
         let (swarm, (sender, orders)) = (Swarm::new(transport, behaviours, id, config), mpsc::channel(ORDERS_MAX));
         let mut driver = Self { swarm, plan, counters, orders, dials: HashMap::new(), table: Arc::clone(&table) };
-        for address in driver.plan.addresses.clone() {
-            driver.swarm.add_external_address(address);
+        for address in driver.plan.addresses.iter().chain(&driver.plan.gateway_addresses) {
+            driver.swarm.add_external_address(address.clone());
         }
         driver.tell_addresses();
         let [peer_lookups, unawaited] = [PEER_LOOKUPS_MAX, UNAWAITED_MAX].map(Semaphore::new).map(Arc::new);

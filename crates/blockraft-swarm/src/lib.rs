@@ -44,6 +44,7 @@ mod opener;
 mod peer_list;
 mod plan;
 mod position;
+mod providers;
 mod read_ahead;
 mod receipts;
 mod round;
@@ -58,6 +59,7 @@ mod web;
 mod web_address;
 
 pub use names::key_format::ipns_name_of;
+pub use names::keys::check_key_name;
 pub use opener::Libp2p;
 
 #[cfg(test)]

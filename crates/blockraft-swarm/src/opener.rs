@@ -92,7 +92,8 @@ async fn assemble(share: Share) -> Result<Running, SwarmError> {
     }
     if config.announce {
         let (share, counters) = (share.clone(), Arc::clone(&counters));
-        let announcer = Announcer { host: host.clone(), share, counters, network: plan.network() };
+        let (network, has_public_dht) = (plan.network(), plan.has_public_dht());
+        let announcer = Announcer { host: host.clone(), share, counters, network, has_public_dht };
         tasks.spawn(watch.endless("swarm announcements", announcer.run()));
     }
     // The same list may stand in the settings of all members.

@@ -4,15 +4,18 @@ use blockraft_node::swarm::{Sharing, SwarmConfig};
 use libp2p::{Multiaddr, StreamProtocol};
 use reqwest::Url;
 
-use crate::address::{PeerAddress, is_foreign, parse_list, parse_own, socket_of};
+use crate::address::{PeerAddress, id_of, is_foreign, parse_list, parse_own, socket_of};
 use crate::filter::DialFilter;
 use crate::network_key::NetworkKey;
+use crate::web_address::{http_url, ip_of};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub(crate) filter: DialFilter,
     pub(crate) listen: Vec<Multiaddr>,
     pub(crate) addresses: Vec<Multiaddr>,
+    /// The HTTP items of `swarm_addresses`. They don't replace the listening addresses.
+    pub(crate) gateway_addresses: Vec<Multiaddr>,
     pub(crate) peers: Vec<PeerAddress>,
     pub(crate) bootstrap: Vec<PeerAddress>,
     /// The items `/dnsaddr/HOST` without an id of both settings.
@@ -36,9 +39,12 @@ impl Plan {
         let peers = Named::of("swarm_peers", &config.peers, &filter)?;
         let bootstrap = Named::of("swarm_bootstrap", &config.bootstrap, &filter)?;
         let protocol = protocol(&config.dht)?;
+        let told = each("swarm_addresses", &config.addresses, told_address)?;
+        let (gateway_addresses, addresses) = told.into_iter().partition(|told| http_url(&told.to_string()).is_some());
         let plan = Self {
             listen: each("swarm_listen", &config.listen, listen_address)?,
-            addresses: each("swarm_addresses", &config.addresses, told_address)?,
+            addresses,
+            gateway_addresses,
             peers: peers.peers,
             bootstrap: bootstrap.peers,
             peer_lists: peers.lists,
@@ -56,12 +62,16 @@ impl Plan {
             "swarm_share needs swarm_listen or swarm_peers, for example swarm_listen = \"0.0.0.0:4002\""
         } else if config.announce && !(shares && listens && plan.dht.is_some()) {
             "swarm_announce needs swarm_share, swarm_listen and swarm_bootstrap"
-        } else if !plan.addresses.is_empty() && !listens {
+        } else if !config.addresses.is_empty() && !listens {
             "swarm_addresses needs swarm_listen"
         } else {
             return Ok(plan);
         };
         Err(lack.to_owned())
+    }
+
+    pub(crate) fn has_public_dht(&self) -> bool {
+        self.key.is_none() && self.dht.as_ref().is_some_and(|dht| dht.as_ref() == PUBLIC_DHT)
     }
 
     /// The settings that tell one DHT from another, on one line.
@@ -117,18 +127,24 @@ fn listen_address(text: &str) -> Result<Multiaddr, String> {
 }
 
 fn told_address(text: &str) -> Result<Multiaddr, String> {
-    let address = parse_own(text)?;
-    match socket_of(&address) {
-        Some(socket) if socket.ip().is_unspecified() || socket.port() == 0 => {
-            Err(format!("no peer can dial {text:?}: write the address and port that lead to this node"))
-        }
-        _ => Ok(address),
+    let (address, ip, port) = if let Some(url) = http_url(text) {
+        let address = text.trim().trim_end_matches('/').parse().ok().filter(|address| id_of(address).is_none());
+        (address.ok_or_else(|| format!("write {text:?} without the peer id"))?, ip_of(&url), url.port())
+    } else {
+        let address =
+            parse_own(text).map_err(|error| format!("{error}, or /dns/…/tcp/443/tls/http for the gateway"))?;
+        let (ip, port) = socket_of(&address).map(|socket| (socket.ip(), socket.port())).unzip();
+        (address, ip, port)
+    };
+    if ip.is_some_and(|ip| ip.is_unspecified()) || port == Some(0) {
+        return Err(format!("no peer can dial {text:?}: write the address and port that lead to this node"));
     }
+    Ok(address)
 }
 
 fn protocol(text: &str) -> Result<StreamProtocol, String> {
     let id = match text {
-        "public" => "/ipfs/kad/1.0.0",
+        "public" => PUBLIC_DHT,
         "lan" => "/ipfs/lan/kad/1.0.0",
         id => id,
     };
@@ -145,5 +161,7 @@ fn base_url(text: &str, route: &str) -> Result<Url, String> {
         if text.contains(['@', '?']) { "an item with a user or a query".to_owned() } else { format!("{text:?}") };
     url.ok_or_else(|| format!("{shown} is no URL such as https://ipfs.example.org"))
 }
+
+const PUBLIC_DHT: &str = "/ipfs/kad/1.0.0";
 
 const ITEMS_MAX: usize = 64;

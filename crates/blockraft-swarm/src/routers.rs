@@ -15,6 +15,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
 
 use crate::address::{ipns_name, is_supported, parse_id, without_id};
+use crate::providers::Provider;
 use crate::web::{NamedBy, SILENT, Web, has_media, name_of, reason, refusal};
 use crate::web_address::http_url;
 
@@ -26,12 +27,6 @@ pub(crate) struct Router {
     lookups: Semaphore,
     /// Places for IPNS records, which look-ups of unknown blocks can't take.
     names: Semaphore,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Provider {
-    Peer(PeerId, Vec<Multiaddr>),
-    Http(Url),
 }
 
 impl Router {
@@ -49,7 +44,7 @@ impl Router {
     pub(crate) fn providers(&self, cid: &Cid) -> BoxStream<'_, Result<Provider, String>> {
         let records = self.records(format!("providers/{cid}?filter-protocols=unknown,{BITSWAP},{GATEWAY}"));
         let providers = records.map_ok(|record| stream::iter(record.providers()).map(Ok));
-        providers.try_flatten().take(PROVIDERS_MAX).boxed()
+        providers.try_flatten().take(RECORDS_MAX).boxed()
     }
 
     pub(crate) async fn addresses(&self, peer: PeerId) -> Result<Vec<Multiaddr>, String> {
@@ -192,12 +187,7 @@ struct Record {
 impl Record {
     fn providers(&self) -> Vec<Provider> {
         let urls = self.addrs.iter().flatten().filter(|_| self.may_speak(GATEWAY)).filter_map(|text| http_url(text));
-        let mut providers: Vec<_> = urls.take(URLS_MAX).map(Provider::Http).collect();
-        let addresses = self.addresses();
-        if self.may_speak(BITSWAP) && (providers.is_empty() || !addresses.is_empty()) {
-            providers.extend(self.peer().map(|peer| Provider::Peer(peer, addresses)));
-        }
-        providers
+        Provider::all(self.peer().filter(|_| self.may_speak(BITSWAP)), self.addresses(), urls)
     }
 
     /// Records from a DHT name no protocol.
@@ -244,9 +234,5 @@ const TEXT_BYTES_MAX: usize = 512;
 
 const RECORDS_MAX: usize = 1_024;
 
-const PROVIDERS_MAX: usize = 32;
-
 /// The addresses taken from one record.
 const ADDRESSES_MAX: usize = 16;
-
-const URLS_MAX: usize = 4;

@@ -1,19 +1,25 @@
 //! HTTP requests. Every host that the operator didn't name passes the dial filter, also after a redirect.
 
 use core::time::Duration;
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use libp2p::multiaddr::Protocol;
+use parking_lot::Mutex;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::header::{ACCEPT, CONTENT_TYPE, HOST, LOCATION};
+use reqwest::header::{ACCEPT, CONTENT_TYPE, HOST, LOCATION, RETRY_AFTER};
 use reqwest::redirect::Policy;
-use reqwest::{Client, Response, Url};
+use reqwest::{Client, Response, StatusCode, Url};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc2822;
 use tokio::sync::OnceCell;
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 use crate::dns::Dns;
 use crate::filter::DialFilter;
+use crate::web_address::ip_of;
 
 #[derive(Debug)]
 pub(crate) struct Web {
@@ -21,9 +27,14 @@ pub(crate) struct Web {
     guard: Option<Arc<Guard>>,
     /// By [`NamedBy`], without and with TLS: plain HTTP must not depend on the system's certificates.
     clients: [[OnceCell<Client>; 2]; 2],
+    /// When each overloaded server may be asked again, and its refusal. The operator's URLs may have credentials, so a
+    /// limit that others run into doesn't pause them.
+    pauses: Mutex<HashMap<Server, (Instant, String)>>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+type Server = (NamedBy, String);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum NamedBy {
     Operator,
     /// A client, a router or a redirect.
@@ -32,7 +43,8 @@ pub(crate) enum NamedBy {
 
 impl Web {
     pub(crate) fn new(filter: Option<DialFilter>, dns: Dns) -> Arc<Self> {
-        Arc::new(Self { guard: filter.map(|filter| Arc::new(Guard { filter, dns })), clients: Default::default() })
+        let (clients, pauses) = Default::default();
+        Arc::new(Self { guard: filter.map(|filter| Arc::new(Guard { filter, dns })), clients, pauses })
     }
 
     /// Fails if a URL of the settings needs certificates that the system lacks.
@@ -54,6 +66,10 @@ impl Web {
         let mut hop = Hop { url: Url::parse(url).map_err(|error| error.to_string())?, named_by, host: None };
         for _ in 0..=REDIRECTS_MAX {
             let client = self.client(&hop.url, hop.named_by).await?;
+            let server = (hop.named_by, name_of(&hop.url));
+            if let Some((_, refusal)) = self.pauses.lock().get(&server).filter(|(end, _)| Instant::now() < *end) {
+                return Err(refusal.clone());
+            }
             let mut request = match body {
                 Some(body) => client.put(hop.url.clone()).header(CONTENT_TYPE, media).body(body.to_vec()),
                 None => client.get(hop.url.clone()).header(ACCEPT, media),
@@ -62,6 +78,7 @@ impl Web {
                 request = request.header(HOST, host);
             }
             let answer = request.send().await.map_err(|error| reason(&error))?;
+            self.note_overload(server, &answer);
             if !matches!((answer.status().as_u16(), body), (301 | 302 | 307 | 308, _) | (303, None)) {
                 return Ok(answer);
             }
@@ -71,14 +88,23 @@ impl Web {
         Err("redirects too often".to_owned())
     }
 
+    fn note_overload(&self, server: Server, answer: &Response) {
+        let Some(pause) = requested_pause(answer) else { return };
+        let (mut pauses, now) = (self.pauses.lock(), Instant::now());
+        pauses.retain(|_, (end, _)| now < *end);
+        if pauses.len() < PAUSES_MAX || server.0 == NamedBy::Operator {
+            let (end, _) = pauses.entry(server).or_insert_with(|| (now, refusal(answer)));
+            *end = (now + pause.min(PAUSE_MAX)).max(*end);
+        }
+    }
+
     async fn client(&self, url: &Url, named_by: NamedBy) -> Result<&Client, String> {
         let guard = match named_by {
             NamedBy::Operator => None,
             NamedBy::Stranger => Some(self.guard.clone().ok_or(CLOSED)?),
         };
         // A literal address never reaches the resolver. `Url` has brought it into the usual form.
-        let literal = url.host_str().and_then(|host| host.trim_matches(['[', ']']).parse().ok());
-        if let (Some(guard), Some(ip)) = (&guard, literal) {
+        if let (Some(guard), Some(ip)) = (&guard, ip_of(url)) {
             guard.allowed(vec![ip])?;
         }
         let has_tls = url.scheme() == "https";
@@ -95,6 +121,20 @@ impl Web {
         };
         let built = || async { spawn_blocking(build).await.map_err(|error| error.to_string())? };
         self.clients[named_by as usize][usize::from(has_tls)].get_or_try_init(built).await
+    }
+}
+
+/// With other statuses, such as a gateway's 504, `Retry-After` is about one CID.
+fn requested_pause(answer: &Response) -> Option<Duration> {
+    let named = || {
+        let text = answer.headers().get(RETRY_AFTER)?.to_str().ok()?;
+        let until_date = || (OffsetDateTime::parse(text, &Rfc2822).ok()? - OffsetDateTime::now_utc()).try_into().ok();
+        text.parse().ok().map(Duration::from_secs).or_else(until_date)
+    };
+    match answer.status() {
+        StatusCode::TOO_MANY_REQUESTS => named().or(Some(DEFAULT_PAUSE)),
+        StatusCode::SERVICE_UNAVAILABLE => named(),
+        _ => None,
     }
 }
 
@@ -186,3 +226,10 @@ const REDIRECTS_MAX: usize = 4;
 const DIAL_TIME_MAX: Duration = Duration::from_secs(20);
 
 const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
+
+const DEFAULT_PAUSE: Duration = Duration::from_secs(5);
+
+/// Half of the default fetch timeout.
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+
+const PAUSES_MAX: usize = 1_024;

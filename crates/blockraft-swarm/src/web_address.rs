@@ -1,5 +1,7 @@
 //! The multiaddresses of HTTP servers.
 
+use std::net::IpAddr;
+
 use libp2p::Multiaddr;
 use libp2p::multiaddr::Protocol::{Dns, Dns4, Dns6, Http, HttpPath, Https, Ip4, Ip6, Sni, Tcp, Tls};
 use reqwest::Url;
@@ -42,6 +44,11 @@ pub(crate) fn http_url(text: &str) -> Option<Url> {
     let mut url = Url::parse(&format!("{scheme}://{host}{port}")).ok()?;
     url.set_path(&format!("{path}/"));
     Some(url)
+}
+
+/// The host of a URL, unless it is a name.
+pub(crate) fn ip_of(url: &Url) -> Option<IpAddr> {
+    url.host_str()?.trim_matches(['[', ']']).parse().ok()
 }
 
 const ADDRESS_BYTES_MAX: usize = 512;

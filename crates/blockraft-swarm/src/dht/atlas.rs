@@ -1,8 +1,10 @@
 //! The regions of the key space that look-ups have explored, and their peers.
 
+use core::time::Duration;
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::dht::lookup::Closest;
 use crate::dht::space::{Contact, Point, REPLICAS, by_distance, point_of};
@@ -14,12 +16,13 @@ pub(crate) struct Atlas {
     /// The keys of `peers`, sorted.
     points: Vec<Point>,
     peers: HashMap<Point, (Contact, Standing)>,
+    begun: Instant,
 }
 
 /// A peer's standing only moves down this list, so a sweep ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Standing {
-    /// Late in a look-up.
+    /// Late or failed in a look-up.
     Unheard,
     /// The only standing that counts as a replica.
     Live,
@@ -31,13 +34,20 @@ pub(crate) enum Standing {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gap(Point);
 
-impl Atlas {
-    pub(crate) fn new() -> Self {
+impl Default for Atlas {
+    fn default() -> Self {
         let unexplored = (0..=u64::MAX >> CELL_BITS).map(|cell| cell << CELL_BITS).collect();
-        Self { unexplored, points: Vec::new(), peers: HashMap::new() }
+        Self { unexplored, points: Vec::new(), peers: HashMap::new(), begun: Instant::now() }
+    }
+}
+
+impl Atlas {
+    /// Whether another sweep may start from this atlas. In a small DHT, every new server matters, and one lookup finds it.
+    pub(crate) fn is_reusable(&self, table_peers: usize) -> bool {
+        self.begun.elapsed() < REUSE_TIME_MAX && 2 * REPLICAS < table_peers
     }
 
-    pub(crate) fn take(&mut self, Closest { target, live, late, radius }: Closest) {
+    pub(crate) fn take(&mut self, Closest { target, live, late, radius, .. }: Closest) {
         let cell_width = (1 << CELL_BITS) - 1;
         self.unexplored.retain(|cell| radius.max(cell_width) < ((cell ^ target) | cell_width));
         live.into_iter().for_each(|contact| self.note(contact, Standing::Live));
@@ -48,8 +58,10 @@ impl Atlas {
         if let Err(place) = self.points.binary_search(&contact.point) {
             self.points.insert(place, contact.point);
         }
-        let (_, known) = self.peers.entry(contact.point).or_insert((contact, standing));
-        *known = standing.max(*known);
+        // The addresses of a peer that wasn't heard may have been false.
+        if self.peers.get(&contact.point).is_none_or(|(_, known)| *known <= standing) {
+            self.peers.insert(contact.point, (contact, standing));
+        }
     }
 
     /// The closest live peers of a key and the others among them, unless a gap may hide a closer peer.
@@ -99,6 +111,8 @@ impl Gap {
 
 /// The last trial, and the first that fell into each cell, or zero. A cell takes thousands of trials, so none is repeated.
 static TRIALS: Mutex<(u32, [u32; CELLS])> = Mutex::new((0, [0; CELLS]));
+
+const REUSE_TIME_MAX: Duration = Duration::from_secs(600);
 
 const CELLS: usize = 1 << (Point::BITS - CELL_BITS);
 

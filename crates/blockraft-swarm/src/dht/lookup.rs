@@ -45,10 +45,12 @@ pub(crate) struct Closest {
     pub(crate) target: Point,
     /// The closest peers that have answered.
     pub(crate) live: Vec<Contact>,
-    /// Peers among those that may yet answer.
+    /// Peers among those that may yet answer, and then those that failed.
     pub(crate) late: Vec<Contact>,
     /// Every peer up to this distance was named.
     pub(crate) radius: u64,
+    /// Most of the closest peers haven't answered, so an outage may have cut the lookup short.
+    pub(crate) is_doubtful: bool,
 }
 
 impl Lookup {
@@ -116,7 +118,7 @@ impl Lookup {
         let real = || self.candidates.iter().filter(|(_, peer)| is_real(peer));
         // Dead peers count, since they take places in the answers.
         let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
-        let (mut live, mut late) = (Vec::new(), Vec::new());
+        let (mut live, mut late, mut failed) = (Vec::new(), Vec::new(), Vec::new());
         for (_, peer) in real() {
             if REPLICAS <= live.len() {
                 break;
@@ -127,10 +129,15 @@ impl Lookup {
                 if peer.asked.is_some_and(|asked| patience <= asked.elapsed()) {
                     table.late.insert(peer.contact.id);
                 }
+            } else if peer.asked.is_some() {
+                failed.push(peer.contact.clone());
             }
         }
+        late.append(&mut failed);
         late.truncate(REPLICAS);
-        Some(Closest { target: self.target, live, late, radius })
+        let answered = self.candidates.values().take(REPLICAS).filter(|peer| peer.has_answered).count();
+        let is_doubtful = 2 * answered < self.candidates.len().min(REPLICAS);
+        Some(Closest { target: self.target, live, late, radius, is_doubtful })
     }
 
     /// A peer is asked again at new addresses, so that an old or false address hides nobody.

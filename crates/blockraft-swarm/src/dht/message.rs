@@ -6,6 +6,9 @@ use prost::Message as _;
 
 use crate::address::{is_supported, without_id};
 use crate::dht::space::{Contact, REPLICAS};
+use crate::filter::DialFilter;
+use crate::providers::Provider;
+use crate::web_address::http_url;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Message {
@@ -44,7 +47,7 @@ pub(crate) struct Answer {
     pub(crate) kind: i32,
     pub(crate) value: Option<Vec<u8>>,
     pub(crate) closer: Vec<Contact>,
-    pub(crate) providers: Vec<Contact>,
+    pub(crate) providers: Vec<Provider>,
 }
 
 impl Message {
@@ -62,10 +65,22 @@ impl Named {
         Self { id: id.to_bytes(), addresses: addresses.iter().map(Multiaddr::to_vec).collect() }
     }
 
-    fn contact(self) -> Option<Contact> {
-        let short = self.addresses.into_iter().filter(|bytes| bytes.len() <= ADDRESS_BYTES_MAX);
-        let addresses = short.filter_map(|bytes| Some(without_id(&bytes.try_into().ok()?))).filter(is_supported);
-        Some(Contact::new(PeerId::from_bytes(&self.id).ok()?, addresses.take(ADDRESSES_MAX).collect()))
+    fn contact(&self) -> Option<Contact> {
+        Some(Contact::new(PeerId::from_bytes(&self.id).ok()?, self.supported()))
+    }
+
+    fn providers(&self) -> Vec<Provider> {
+        let urls = self.parsed().filter_map(|address| http_url(&address.to_string()));
+        Provider::all(PeerId::from_bytes(&self.id).ok(), self.supported(), urls)
+    }
+
+    fn supported(&self) -> Vec<Multiaddr> {
+        self.parsed().filter(is_supported).take(ADDRESSES_MAX).collect()
+    }
+
+    fn parsed(&self) -> impl Iterator<Item = Multiaddr> {
+        let short = self.addresses.iter().filter(|bytes| bytes.len() <= ADDRESS_BYTES_MAX);
+        short.filter_map(|bytes| Some(without_id(&bytes.clone().try_into().ok()?)))
     }
 }
 
@@ -83,10 +98,15 @@ impl Answer {
         if message.merge(bytes.as_slice()).is_err() && head == length {
             return None;
         }
-        message.providers.sort_by_key(|named| named.addresses.is_empty());
+        let mut all: Vec<_> = message.providers.iter().flat_map(Named::providers).collect();
+        // Public addresses come first, and then private ones.
+        all.sort_by_cached_key(|provider| {
+            let has_no_address = matches!(provider, Provider::Peer(_, addresses) if addresses.is_empty());
+            (has_no_address, !provider.is_dialable(&DialFilter::default()))
+        });
+        let providers = all.iter().take(REPLICAS + 1).cloned().collect();
         // Kubo names a sought peer beside the closest ones.
-        let contacts = |named: &mut Vec<Named>| named.drain(..).filter_map(Named::contact).take(REPLICAS + 1).collect();
-        let (closer, providers) = (contacts(&mut message.closer), contacts(&mut message.providers));
+        let closer = message.closer.iter().filter_map(Named::contact).take(REPLICAS + 1).collect();
         Some(Self { kind: message.kind, value: message.record.map(|record| record.value), closer, providers })
     }
 }

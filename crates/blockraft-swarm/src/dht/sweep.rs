@@ -1,7 +1,9 @@
 //! The announcement of many keys, in their order in the key space. A look-up serves all keys of its region.
 
+use core::mem::{replace, take};
 use core::time::Duration;
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use bytes::Bytes;
@@ -21,7 +23,8 @@ use crate::host::Host;
 pub(crate) struct Sweep {
     host: Host,
     provider: Named,
-    atlas: Mutex<Atlas>,
+    /// Other sweeps change it at any time.
+    atlas: Arc<Mutex<Atlas>>,
 }
 
 type Key = (Point, Multihash);
@@ -35,8 +38,8 @@ struct Parcel {
 }
 
 impl Sweep {
-    pub(crate) fn new(host: Host, addresses: &[Multiaddr]) -> Self {
-        Self { provider: Named::new(host.id, addresses), host, atlas: Mutex::new(Atlas::new()) }
+    pub(crate) fn new(host: Host, addresses: &[Multiaddr], atlas: Arc<Mutex<Atlas>>) -> Self {
+        Self { provider: Named::new(host.id, addresses), host, atlas }
     }
 
     /// Names this node as the provider of each key to its closest live peers. Tells `count` of announced keys on the way,
@@ -59,7 +62,7 @@ impl Sweep {
             && self.explore(*first).await.is_some()
         {
             let is_known = |(point, _): &&Key| self.atlas.lock().holders(*point).is_ok();
-            let (region, rest) = keys.split_at(keys.iter().take(REGION_KEYS_MAX).take_while(is_known).count());
+            let (region, rest) = keys.split_at(keys.iter().take(REGION_KEYS_MAX).take_while(is_known).count().max(1));
             if self.announce(region).await.is_none() {
                 break;
             }
@@ -73,15 +76,21 @@ impl Sweep {
     async fn explore(&self, key: Point) -> Option<()> {
         loop {
             let Some(gap) = self.atlas.lock().holders(key).err() else { return Some(()) };
-            let hints = self.atlas.lock().hints(gap);
-            let closest = self.host.look_up(Message::new(FIND_NODE, &gap.key()), hints, drop).await?;
+            let (request, hints) = (Message::new(FIND_NODE, &gap.key()), || self.atlas.lock().hints(gap));
+            let mut closest = self.host.look_up(request.clone(), hints(), drop).await?;
+            for _ in 0..REPEATED_LOOKUPS_MAX {
+                if closest.is_doubtful {
+                    closest = self.host.look_up(request.clone(), hints(), drop).await?;
+                }
+            }
             self.atlas.lock().take(closest);
         }
     }
 
     /// A peer that fails or lags is replaced by the next closest, as long as the DHT has one.
     async fn announce(&self, keys: &[Key]) -> Option<()> {
-        let (mut sent, mut is_taken) = (HashSet::new(), false);
+        let (mut sent, mut is_taken, mut has_repeated, mut has_blamed) = (HashSet::new(), false, false, false);
+        let failed = Arc::<Mutex<Vec<Parcel>>>::default();
         loop {
             let (awaited, others, mut lagging) = (FuturesUnordered::new(), FuturesUnordered::new(), HashMap::new());
             for (point, parcel) in self.parcels(keys, &mut sent).await? {
@@ -90,16 +99,33 @@ impl Sweep {
                     lagging.insert(point, parcel.to.clone());
                     deliveries = &awaited;
                 }
-                deliveries.push(parcel.deliver(self.host.clone()).boxed());
+                deliveries.push(parcel.deliver(self.host.clone(), Arc::clone(&failed)).boxed());
             }
             self.host.leave_running(others);
+            let asked = awaited.len();
             for point in self.host.gather(awaited).await {
                 lagging.remove(&point);
                 is_taken = true;
             }
             if lagging.is_empty() {
+                // A short outage may have broken these deliveries, and have ended before their replacements.
+                if has_blamed {
+                    let again = take(&mut *failed.lock()).into_iter();
+                    let again = again.map(|parcel| parcel.deliver(self.host.clone(), Arc::default()).boxed());
+                    self.host.leave_running(again.collect::<FuturesUnordered<_>>());
+                }
                 return is_taken.then_some(());
             }
+            // If most fail, the cause is probably this node's link. Peers are blamed only if they fail again once it works.
+            if asked < 2 * lagging.len() {
+                self.host.look_up(Message::new(FIND_NODE, &self.host.id.to_bytes()), Vec::new(), drop).await?;
+                if !replace(&mut has_repeated, true) {
+                    sent.clear();
+                    failed.lock().clear();
+                    continue;
+                }
+            }
+            has_blamed = true;
             lagging.into_values().for_each(|contact| self.atlas.lock().note(contact, Standing::Lagging));
         }
     }
@@ -109,14 +135,17 @@ impl Sweep {
         let mut parcels = HashMap::new();
         let mut message = Message { kind: ADD_PROVIDER, providers: vec![self.provider.clone()], ..Message::default() };
         for (index, (point, name)) in keys.iter().enumerate() {
-            self.explore(*point).await?;
             name.as_bytes().clone_into(&mut message.key);
             let record = Bytes::from(message.framed());
-            for (to, standing) in self.atlas.lock().holders(*point).ok()? {
-                if sent.insert((to.point, index)) {
-                    let empty = || Parcel { to: to.clone(), standing: *standing, records: Vec::new() };
-                    parcels.entry(to.point).or_insert_with(empty).records.push(record.clone());
+            loop {
+                if let Ok(holders) = self.atlas.lock().holders(*point) {
+                    for (to, standing) in holders.into_iter().filter(|(to, _)| sent.insert((to.point, index))) {
+                        let empty = || Parcel { to: to.clone(), standing: *standing, records: Vec::new() };
+                        parcels.entry(to.point).or_insert_with(empty).records.push(record.clone());
+                    }
+                    break;
                 }
+                self.explore(*point).await?;
             }
         }
         Some(parcels)
@@ -124,13 +153,21 @@ impl Sweep {
 }
 
 impl Parcel {
+    async fn deliver(self, host: Host, failed: Arc<Mutex<Vec<Self>>>) -> Option<Point> {
+        let receipt = self.send(&host).await;
+        if receipt.is_none() {
+            failed.lock().push(self);
+        }
+        receipt
+    }
+
     /// Records get no answer. But a peer reads a stream in order, so the answer to a request behind them is their receipt.
-    async fn deliver(self, host: Host) -> Option<Point> {
+    async fn send(&self, host: &Host) -> Option<Point> {
         let (mut stream, _place) = timeout(SILENCE_MAX, host.open(&self.to)).await.ok()??;
-        let (mut records, mut burst) = (self.records.into_iter(), FIRST_BURST);
+        let (mut records, mut burst) = (self.records.iter(), FIRST_BURST);
         while !records.as_slice().is_empty() {
             let (begun, mut messages) = (Instant::now(), Vec::new());
-            records.by_ref().take(burst).for_each(|record| messages.extend_from_slice(&record));
+            records.by_ref().take(burst).for_each(|record| messages.extend_from_slice(record));
             messages.extend(Message::new(FIND_NODE, &host.id.to_bytes()).framed());
             timeout(SILENCE_MAX, exchange(&mut stream, &messages, FIND_NODE)).await.ok()??;
             burst = if begun.elapsed() < BURST_TIME { 4 * burst } else { burst / 2 }.clamp(FIRST_BURST, BURST_MAX);
@@ -141,6 +178,9 @@ impl Parcel {
 
 /// Parts of the key space that are announced side by side.
 const LANES: usize = 8;
+
+/// An outage can spoil one lookup when it begins, and one when it ends.
+const REPEATED_LOOKUPS_MAX: usize = 2;
 
 const REGION_KEYS_MAX: usize = 1_024;
 

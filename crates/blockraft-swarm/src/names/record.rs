@@ -26,11 +26,14 @@ pub(crate) struct Signed {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// The fields 1 to 6 belong to version 1, aren't written, and have to agree with `data` where present.
+/// The fields 1 to 6 belong to version 1, which old resolvers need. They have to agree with `data` where present.
 #[derive(Clone, PartialEq, Message)]
 struct Envelope {
     #[prost(bytes = "vec", optional, tag = "1")]
     value: Option<Vec<u8>>,
+    /// Never trusted.
+    #[prost(bytes = "vec", optional, tag = "2")]
+    old_signature: Option<Vec<u8>>,
     #[prost(uint64, optional, tag = "3")]
     validity_type: Option<u64>,
     #[prost(bytes = "vec", optional, tag = "4")]
@@ -49,18 +52,31 @@ struct Envelope {
 
 impl Record {
     pub(crate) fn sign(&self, key: &Keypair) -> Option<Vec<u8>> {
+        let (value, validity) = (self.value.clone().into_bytes(), self.end.format(&Rfc3339).ok()?.into_bytes());
+        let ttl = u64::try_from(self.ttl.as_nanos()).ok()?;
         let fields = [
-            ("TTL", Value::Integer(i128::try_from(self.ttl.as_nanos()).ok()?)),
-            ("Value", Value::Bytes(self.value.clone().into_bytes())),
+            ("TTL", Value::Integer(ttl.into())),
+            ("Value", Value::Bytes(value.clone())),
             ("Sequence", Value::Integer(self.sequence.into())),
-            ("Validity", Value::Bytes(self.end.format(&Rfc3339).ok()?.into_bytes())),
+            ("Validity", Value::Bytes(validity.clone())),
             ("ValidityType", Value::Integer(0)),
         ];
         let map = Map::new(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()).ok()?;
         let (data, public) = (dag_cbor::encode(&Value::Map(map)).ok()?, key.public());
         let public_key = key_inside(public.to_peer_id()).is_none().then(|| public.encode_protobuf());
         let signature = key.sign(&[SIGNED_PREFIX, &data].concat()).ok()?;
-        Some(Envelope { public_key, signature, data, ..Envelope::default() }.encode_to_vec())
+        let envelope = Envelope {
+            old_signature: Some(key.sign(&[&value[..], &validity, b"EOL"].concat()).ok()?),
+            value: Some(value),
+            validity_type: Some(0),
+            validity: Some(validity),
+            sequence: Some(self.sequence),
+            ttl: Some(ttl),
+            public_key,
+            signature,
+            data,
+        };
+        Some(envelope.encode_to_vec())
     }
 
     /// The content of a record that the key of `name` has signed, and that hasn't ended.

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
@@ -12,7 +12,7 @@ use blockraft_node::swarm::{Resolved, SwarmError};
 use blockraft_node::{Consistency, Node};
 use libp2p::PeerId;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::{Instant, timeout};
 
 use crate::address::{ipns_name, parse_id};
@@ -32,16 +32,30 @@ pub(crate) struct Resolver {
     dns: Option<Dns>,
     /// The records of foreign names, each with the end of the TTL.
     cache: Mutex<HashMap<PeerId, (Signed, Instant)>>,
+    /// The running lookups, whose result all readers of the name share.
+    running: Mutex<HashMap<(PeerId, Asked), Weak<SharedLookup>>>,
     key_lookups: Semaphore,
     /// Places that a silent router or DHT can't take.
     domain_lookups: Semaphore,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Asked {
+    Dht,
+    All,
+}
+
+type SharedLookup = OnceCell<Found>;
+
+/// The best record on the network, and how long the record may be cached.
+type Found = Result<(Duration, Signed), SwarmError>;
+
 impl Resolver {
     pub(crate) fn new(publisher: &Publisher, dns: Option<Dns>) -> Self {
         let Publisher { node, routings, keys, .. } = publisher.clone();
         let [key_lookups, domain_lookups] = [LOOKUPS_MAX; 2].map(Semaphore::new);
-        Self { node, routings, signer: Signer::new(keys), dns, cache: Mutex::default(), key_lookups, domain_lookups }
+        let (cache, running) = Default::default();
+        Self { node, routings, signer: Signer::new(keys), dns, cache, running, key_lookups, domain_lookups }
     }
 
     /// The value and the signed record of a name. No router is asked, since a router may be the one that asks.
@@ -57,7 +71,7 @@ impl Resolver {
         }
         let (ttl, signed) = match own {
             Some(signed) => (signed.record.ttl_left(), signed),
-            None => self.look_up(id, true, Routing::is_dht).await?,
+            None => self.look_up(id, true, Asked::Dht).await?,
         };
         Ok((Resolved::new(signed.record.value, ttl), signed.bytes))
     }
@@ -89,24 +103,40 @@ impl Resolver {
                 Off.because("the names of others resolve only with swarm_bootstrap or swarm_routers in blockraft.toml")
             );
         }
-        let (ttl, signed) = self.look_up(id, may_be_cached, |_| true).await?;
+        let (ttl, signed) = self.look_up(id, may_be_cached, Asked::All).await?;
         Ok(Resolved::new(signed.record.value, ttl))
     }
 
-    /// The best record on the network, and how long the record may be cached.
-    async fn look_up(
-        &self,
-        id: PeerId,
-        may_be_cached: bool,
-        is_asked: fn(&Routing) -> bool,
-    ) -> Result<(Duration, Signed), SwarmError> {
-        let cached = || {
-            let (signed, end) = self.cache.lock().get(&id).filter(|_| may_be_cached)?.clone();
-            Some((end.checked_duration_since(Instant::now())?, signed))
-        };
-        if let Some(cached) = cached() {
+    async fn look_up(&self, id: PeerId, may_be_cached: bool, asked: Asked) -> Found {
+        // A running lookup may have begun before the change that this reader expects.
+        if !may_be_cached {
+            return self.ask(id, may_be_cached, asked).await;
+        }
+        // Joining first leaves no gap in which a lookup could end unseen.
+        let lookup = self.join((id, asked));
+        if let Some(cached) = self.cached(id) {
             return Ok(cached);
         }
+        lookup.get_or_init(|| self.ask(id, may_be_cached, asked)).await.clone()
+    }
+
+    fn cached(&self, id: PeerId) -> Option<(Duration, Signed)> {
+        let (signed, end) = self.cache.lock().get(&id)?.clone();
+        Some((end.checked_duration_since(Instant::now())?, signed))
+    }
+
+    fn join(&self, key: (PeerId, Asked)) -> Arc<SharedLookup> {
+        let mut running = self.running.lock();
+        running.get(&key).and_then(Weak::upgrade).filter(|lookup| !lookup.initialized()).unwrap_or_else(|| {
+            let lookup = Arc::default();
+            running.retain(|_, known| 0 < known.strong_count());
+            running.insert(key, Arc::downgrade(&lookup));
+            lookup
+        })
+    }
+
+    async fn ask(&self, id: PeerId, may_be_cached: bool, asked: Asked) -> Found {
+        let is_asked = |routing: &Routing| asked == Asked::All || routing.is_dht();
         let lookups = self.routings.iter().filter(|routing| is_asked(routing)).map(|routing| routing.get(id)).collect();
         let absent = || Absent.because(format!("could not resolve name: found no valid record of {}", ipns_name(id)));
         let found = in_turn(&self.key_lookups, best_of(lookups)).await??.ok_or_else(absent)?;

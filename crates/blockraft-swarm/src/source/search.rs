@@ -12,12 +12,12 @@ use futures::stream::FuturesUnordered;
 use libp2p::PeerId;
 use parking_lot::Mutex;
 use reqwest::Url;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use crate::address::PeerAddress;
 use crate::candidates::{Candidates, Finder};
-use crate::routers::{Provider, Router};
+use crate::providers::{Provider, Selection};
+use crate::routers::Router;
 use crate::source::contact::Contact;
 use crate::source::dispatch::Dispatch;
 use crate::source::schedule::{Backoff, NO_ANSWER, Standing};
@@ -31,6 +31,12 @@ pub(super) struct Search {
     contacts: Mutex<HashMap<PeerId, Weak<Contact>>>,
     /// The last answer of each finder, by its name.
     pub(super) findings: Mutex<BTreeMap<String, String>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    First,
+    Later,
 }
 
 impl Search {
@@ -105,9 +111,9 @@ impl Search {
                 let pause = pauses.get(&name);
                 if pause.is_none_or(|pause| pause.until <= Instant::now()) && running.insert(name) {
                     let is_first = pause.is_none() && pauses.len() < LOOKUPS_MAX;
-                    let places = if is_first { &finder.first_lookups } else { &finder.later_lookups };
+                    let turn = if is_first { Turn::First } else { Turn::Later };
                     lookups.push(async move {
-                        self.look_up(finder, places, &cid).await;
+                        self.look_up(finder, turn, &cid).await;
                         name
                     });
                 }
@@ -124,14 +130,23 @@ impl Search {
     }
 
     /// Ends when the block is supplied. Further providers of the root are still of use.
-    async fn look_up(&self, finder: &Finder, places: &Semaphore, cid: &Cid) {
+    async fn look_up(&self, finder: &Finder, turn: Turn, cid: &Cid) {
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
         let lookup = async {
-            let _place = places.acquire().await;
-            match &finder.router {
-                Some(router) => self.ask_router(router, cid).await,
+            let places = if turn == Turn::First { &finder.first_lookups } else { &finder.later_lookups };
+            let place = Arc::clone(places).acquire_owned().await;
+            let (found, responses) = match &finder.router {
+                Some(router) => (self.ask_router(router, cid).await, 1),
                 None => self.ask_dht(cid).await,
+            };
+            // Keeping the place limits the request rate of all stuck fetches together.
+            if turn == Turn::Later {
+                self.candidates.host.tasks.spawn(async move {
+                    sleep(REST_PER_RESPONSE * responses).await;
+                    drop(place);
+                });
             }
+            found
         };
         let found = tokio::select! {
             found = lookup => found,
@@ -150,38 +165,37 @@ impl Search {
 
     /// Returns the number of providers.
     async fn ask_router(&self, router: &Router, cid: &Cid) -> Result<usize, String> {
-        let (mut providers, mut seen) = (router.providers(cid), HashSet::new());
-        while let Some(provider) = providers.next().await.transpose()? {
-            if seen.insert(provider.clone()) {
-                self.add_provider(provider);
-            }
-        }
-        Ok(seen.len())
-    }
-
-    async fn ask_dht(&self, cid: &Cid) -> Result<usize, String> {
-        let (host, Some(name)) = (&self.candidates.host, cid.multihash()) else { return Ok(0) };
-        let (mut steps, mut seen, mut is_answered) = (host.providers(*name).await, HashSet::new(), false);
-        while seen.len() < PROVIDERS_MAX
-            && let Some(step) = steps.next().await
+        let (mut providers, mut selection) = (router.providers(cid), Selection::default());
+        while !selection.is_full()
+            && let Some(provider) = providers.next().await.transpose()?
         {
-            is_answered |= 0 < step.answers;
-            for (peer, addresses) in step.providers {
-                if peer != host.id && seen.len() < PROVIDERS_MAX {
-                    seen.insert(peer);
-                    self.add_provider(Provider::Peer(peer, addresses));
-                }
-            }
+            self.add_provider(provider, &mut selection);
         }
-        if seen.is_empty() && !is_answered {
-            return Err("no peer answered; check swarm_bootstrap and swarm_dht".to_owned());
-        }
-        Ok(seen.len())
+        Ok(selection.count())
     }
 
-    fn add_provider(&self, provider: Provider) {
+    /// Returns the number of providers, and of responses.
+    async fn ask_dht(&self, cid: &Cid) -> (Result<usize, String>, u32) {
+        let (host, Some(name)) = (&self.candidates.host, cid.multihash()) else { return (Ok(0), 0) };
+        let (mut answers, mut selection, mut responses) = (host.providers(*name), Selection::default(), 0);
+        while !selection.is_full()
+            && let Some(providers) = answers.next().await
+        {
+            responses += 1;
+            providers.into_iter().for_each(|provider| self.add_provider(provider, &mut selection));
+        }
+        if responses == 0 {
+            return (Err("no peer answered; check swarm_bootstrap and swarm_dht".to_owned()), 0);
+        }
+        (Ok(selection.count()), responses)
+    }
+
+    fn add_provider(&self, provider: Provider, selection: &mut Selection) {
+        let is_own = matches!(provider, Provider::Peer(id, _) if id == self.candidates.host.id);
+        if is_own || !selection.admit(&provider, &self.candidates.filter) {
+            return;
+        }
         match provider {
-            Provider::Peer(id, _) if id == self.candidates.host.id => {}
             Provider::Peer(id, addresses) => {
                 let contact = self.contact(id);
                 contact.learn(addresses);
@@ -201,7 +215,7 @@ const LOOKUP_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The look-ups of one fetch at one finder at once.
 const LOOKUPS_MAX: usize = 4;
 
-/// The providers that are taken from one look-up in the DHT.
-const PROVIDERS_MAX: usize = 32;
+/// With 16 places for later lookups, a finder sends at most 64 responses a second to them.
+const REST_PER_RESPONSE: Duration = Duration::from_millis(250);
 
 const CONNECTED_MAX: usize = 256;

@@ -13,6 +13,7 @@ use libp2p::{Multiaddr, PeerId};
 use tokio::sync::Barrier;
 
 use crate::address::PeerAddress;
+use crate::announcer::Work;
 use crate::backlog::{Backlog, Key, Rank};
 use crate::bitswap::peer::Peer;
 use crate::dht::space::point_of;
@@ -95,8 +96,53 @@ async fn a_dht_that_does_not_answer_is_a_trouble_and_keeps_the_backlog() {
     });
     let origin = origin.await;
     origin.pin(&origin.leaf("root").await, "public/root").await;
-    until(async || origin.swarm.status().troubles.iter().any(|trouble| trouble.contains("swarm_dht"))).await;
+    until(async || {
+        origin.swarm.status().troubles.iter().any(|trouble| trouble.contains("swarm_bootstrap and swarm_dht"))
+    })
+    .await;
     assert_eq!((origin.swarm.status().announced, origin.swarm.status().announce_backlog), (0, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_addresses_in_the_public_dht_are_a_trouble() {
+    let dht = DhtServer::start().await;
+    let origin = Member::new(|config| {
+        announcing(&dht)(config);
+        config.dht = "public".to_owned();
+    });
+    let origin = origin.await;
+    until(async || origin.swarm.status().troubles.iter().any(|trouble| trouble.contains("swarm_addresses"))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn servers_whose_connections_break_together_still_get_the_key() {
+    let (steady, others) = (DhtServer::start().await, join_all((0..2).map(|_| DhtServer::interrupted())).await);
+    join_all(others.iter().map(|server| steady.introduce(&server.address))).await;
+    let origin = Member::new(announcing(&steady)).await;
+    until(async || origin.swarm.status().dht_peers == 3).await;
+    let leaf = origin.leaf("root").await;
+    origin.pin(&leaf, "public/root").await;
+    until(async || others[0].knows(&leaf).await && others[1].knows(&leaf).await).await;
+}
+
+#[test]
+fn the_newest_roots_overtake_a_running_batch_on_the_free_tracks() {
+    let vertex = |number| Vertex::of(&unknown(number)).unwrap();
+    let key = |number| Key {
+        vertex: vertex(number),
+        rank: Rank::NewRoot,
+        has_graph: false,
+        new_pin: None,
+        is_announced: false,
+    };
+    let mut work = Work::default();
+    work.tracks[0].checked.extend((0..20).map(key));
+    work.overtake();
+    assert_eq!(work.tracks[0].checked.len(), 20, "without a running batch, they form one");
+    (work.tracks[0].sweeping, work.tracks[2].sweeping) = (vec![key(20)], vec![key(21)]);
+    work.overtake();
+    assert_eq!(work.tracks.each_ref().map(|track| track.checked.len()), [13, 0, 0, 1, 1, 1, 1, 1, 1, 1]);
+    assert_eq!(work.tracks[3].checked, [key(19)]);
 }
 
 /// A socket that takes connections and says nothing, as an address of a peer.

@@ -35,15 +35,20 @@ impl DhtServer {
 
     /// A server that passes the barrier twice at the first record of either kind, and answers nothing in between.
     pub(super) async fn pausing(barrier: Option<Arc<Barrier>>) -> Self {
-        Self::new(barrier, 16 << 10).await
+        Self::new(barrier, 16 << 10, 0).await
     }
 
     /// A server that answers look-ups, and ends a stream at a provider record, which is longer.
     pub(super) async fn refusing() -> Self {
-        Self::new(None, 64).await
+        Self::new(None, 64, 0).await
     }
 
-    async fn new(mut barrier: Option<Arc<Barrier>>, message_bytes_max: usize) -> Self {
+    /// A server that loses the first provider record, and its connection.
+    pub(super) async fn interrupted() -> Self {
+        Self::new(None, 16 << 10, 1).await
+    }
+
+    async fn new(mut barrier: Option<Arc<Barrier>>, message_bytes_max: usize, mut losses: usize) -> Self {
         let key = Keypair::generate_ed25519();
         let (id, protocol) = (key.public().to_peer_id(), StreamProtocol::new("/ipfs/lan/kad/1.0.0"));
         let mut config = kad::Config::new(protocol);
@@ -60,6 +65,11 @@ impl DhtServer {
                 tokio::select! {
                     event = swarm.select_next_some() => {
                         if let SwarmEvent::Behaviour(kad::Event::InboundRequest { request }) = event {
+                            if let kad::InboundRequest::AddProvider { record: Some(record) } = &request && 0 < losses {
+                                losses -= 1;
+                                swarm.disconnect_peer_id(record.provider).unwrap();
+                                continue;
+                            }
                             let is_record = matches!(request, kad::InboundRequest::PutRecord { .. })
                                 || matches!(request, kad::InboundRequest::AddProvider { .. });
                             if let Some(barrier) = barrier.take_if(|_| is_record) {

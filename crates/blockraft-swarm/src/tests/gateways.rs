@@ -3,8 +3,10 @@
 use core::time::Duration;
 use std::sync::Arc;
 
+use blockraft_node::swarm::Sharing;
 use futures::FutureExt;
 use futures::future::join_all;
+use libp2p::PeerId;
 use serde_json::json;
 use tokio::task::unconstrained;
 use tokio::time::timeout;
@@ -13,6 +15,7 @@ use crate::bitswap::inbox::Inbox;
 use crate::bitswap::wants::Wanted;
 use crate::gateways::Gateways;
 use crate::tasks::Tasks;
+use crate::tests::dht_server::DhtServer;
 use crate::tests::member::{Member, unknown, until};
 use crate::tests::read_ahead::{Named, car, flat, leaf};
 use crate::tests::web::web;
@@ -94,6 +97,35 @@ async fn silent_servers_that_many_fetches_name_leave_a_place_for_each_of_256_ser
         assert_eq!(admitted.iter().position(Vec::is_empty), Some(256));
         assert_eq!((admitted[0].len(), admitted.iter().flatten().count()), (32, 512));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn providers_that_cannot_be_dialled_hide_no_other() {
+    let origin = Member::sharing().await;
+    let line = |id: String, address: &str| format!("{}\n", json!({"ID": id, "Addrs": [address]}));
+    let mut lines = [(); 100].map(|()| line(PeerId::random().to_string(), "/ip4/127.0.0.1/udp/1/quic-v1")).concat();
+    lines += &line(origin.swarm.status().id, &origin.address());
+    let router = WebServer::always(Reply::ok("application/x-ndjson", lines)).await;
+    let member = Member::new(|config| config.routers = vec![router.url()]).await;
+    member.fetch(&origin.leaf("leaf").await, &[]).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_address_travels_through_the_dht() {
+    let (blocks, dht) = ([leaf("only at the gateway")], DhtServer::start().await);
+    let site = gateway(&blocks).await;
+    let origin = Member::new(|config| {
+        dht.join(config);
+        (config.share, config.announce, config.addresses) = (Sharing::All, true, vec![site.address()]);
+    });
+    let origin = origin.await;
+    assert!(!origin.address().contains("/http"), "peers still get the listening address");
+    let cid = origin.leaf("only at the gateway").await;
+    origin.pin(&cid, "pin").await;
+    until(async || dht.knows(&cid).await).await;
+    drop(origin);
+    Member::new(|config| dht.join(config)).await.fetch(&cid, &[]).await.unwrap();
+    assert_ne!(site.count("format=raw"), 0);
 }
 
 const BEFORE_TIMEOUTS: Duration = Duration::from_secs(25);

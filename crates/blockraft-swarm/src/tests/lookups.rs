@@ -13,6 +13,7 @@ use crate::dht::lookup::{Closest, Lookup, Next};
 use crate::dht::message::{Answer, GET_PROVIDERS, Message, Named};
 use crate::dht::space::{Contact, Point, by_distance, point_of};
 use crate::dht::table::Table;
+use crate::providers::Provider;
 use crate::tests::member::unknown;
 
 /// Servers that know each other. The first is the seed, and the last ones are silent.
@@ -103,7 +104,7 @@ async fn invented_peers_delay_one_look_up_and_false_addresses_hide_nobody() {
 #[tokio::test(start_paused = true)]
 async fn a_few_look_ups_give_every_key_its_closest_live_peers() {
     for (size, live, lookups_max) in [(4, 3, 1), (20, 17, 4), (200, 160, 40)] {
-        let (mut dht, mut atlas, mut lookups) = (Dht::new(size, live), Atlas::new(), 0);
+        let (mut dht, mut atlas, mut lookups) = (Dht::new(size, live), Atlas::default(), 0);
         let mut keys: Vec<Point> = (0..500_u32).map(|number| point_of(&number.to_be_bytes())).collect();
         keys.sort_unstable();
         for key in keys {
@@ -167,7 +168,7 @@ async fn among_10_000_servers_keys_reach_their_closest_live_ones_and_hardly_an_h
     dht.0.sort_unstable_by_key(|server| server.point);
     let live: Vec<_> = dht.0.iter().map(|server| server.point).filter(|point| LargeDht::is_live(*point)).collect();
     table.note_answer(dht.0.iter().find(|server| server.point == live[0]).unwrap().clone());
-    let (mut atlas, mut found, mut lookups, begun) = (Atlas::new(), Vec::new(), 0, Instant::now());
+    let (mut atlas, mut found, mut lookups, begun) = (Atlas::default(), Vec::new(), 0, Instant::now());
     for key in (0..10_u32).map(|number| point_of(&number.to_be_bytes())) {
         while let Some(gap) = atlas.holders(key).err() {
             atlas.take(dht.look_up(point_of(&gap.key()), &mut table, atlas.hints(gap)).await);
@@ -189,8 +190,35 @@ async fn the_head_of_a_long_answer_is_used_and_a_broken_answer_is_not() {
     assert!(256 << 10 < long.len());
     let answer = Answer::read(&mut long.as_slice()).await.unwrap();
     assert_eq!((answer.closer.len(), answer.providers.len()), (20, 21));
-    assert_eq!(answer.providers[0].addresses, [address(1)]);
+    assert_eq!(answer.providers[0], Provider::Peer(contact(1).id, vec![address(1)]));
     for mut broken in [&long[..1_000], &[0xff; 16], &[2, 0xff, 0xff], &[]] {
         assert!(Answer::read(&mut broken).await.is_none());
     }
+}
+
+#[tokio::test]
+async fn providers_with_public_addresses_come_first_in_a_response() {
+    let named = |address: &str| Named::new(contact(1).id, &[address.parse().unwrap()]);
+    let (tcp, https) = ("/dns/a.example/tcp/1", "/dns/a.example/tcp/443/tls/http");
+    let useless = ["/dns/a.example/udp/1/quic-v1", "/ip4/192.168.0.1/tcp/1"].repeat(30);
+    let providers = useless.into_iter().chain([tcp, https]).map(named).collect();
+    let bytes = Message { providers, ..Message::new(GET_PROVIDERS, b"key") }.framed();
+    let peer = Provider::Peer(contact(1).id, vec![tcp.parse().unwrap()]);
+    let answer = Answer::read(&mut bytes.as_slice()).await.unwrap();
+    assert_eq!(answer.providers[..2], [peer, Provider::Http("https://a.example".parse().unwrap())]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lookup_is_doubtful_if_most_of_the_closest_peers_are_unheard() {
+    for (live, is_doubtful) in [(9, true), (10, false)] {
+        assert_eq!(Dht::new(20, live).look_up(0).await.unwrap().is_doubtful, is_doubtful);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_recent_atlas_of_a_large_dht_is_reused() {
+    let atlas = Atlas::default();
+    assert!(atlas.is_reusable(41) && !atlas.is_reusable(40));
+    tokio::time::advance(Duration::from_secs(600)).await;
+    assert!(!atlas.is_reusable(41));
 }

@@ -10,6 +10,7 @@ use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_node::swarm::{Publishing, SwarmErrorKind};
 use blockraft_node::{Consistency, Node};
 use futures::future::{join, join_all};
+use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use libp2p::kad;
 use libp2p::kad::store::RecordStore;
@@ -257,14 +258,25 @@ async fn a_router_with_an_old_record_turns_no_name_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn readers_of_one_name_share_a_lookup() {
+    let (key, ttl) = (Keypair::generate_ed25519(), Duration::from_secs(3_600));
+    let record = Record { sequence: 1, end: OffsetDateTime::now_utc() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
+    let router = WebServer::always(Reply::ok("application/vnd.ipfs.ipns-record", record.sign(&key).unwrap())).await;
+    let reader = Member::new(|config| config.routers = vec![router.url()]).await;
+    let name = ipns_name(key.public().to_peer_id());
+    assert!(join_all((0..100).map(|_| reader.swarm.resolve(&name, true))).await.iter().all(Result::is_ok));
+    assert_eq!(router.count("ipns"), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_silent_router_delays_no_domain() {
     let router = WebServer::always(Reply::default().unfinished()).await;
     let dns = dns_server("_dnslink.site.example.", vec!["dnslink=/ipfs/bafkqaaa".to_owned()]).await;
     let member = Member::new(|config| {
         (config.routers, config.dnslink, config.dns_server) = (vec![router.url()], true, Some(dns));
     });
-    let (member, name) = (member.await, ipns_name(Keypair::generate_ed25519().public().to_peer_id()));
-    let mut waiting = join_all([(); 16].map(|()| member.swarm.resolve(&name, true)));
+    let (member, names) = (member.await, [(); 16].map(|()| ipns_name(PeerId::random())));
+    let mut waiting = join_all(names.iter().map(|name| member.swarm.resolve(name, true)));
     tokio::select! {
         ended = &mut waiting => panic!("{ended:?}"),
         () = until(async || router.count("ipns") == 16) => {}

@@ -30,9 +30,9 @@ fn keys_and_records_of_kubo_are_read_and_signed_alike() {
         assert_eq!(ipns_name(key.public().to_peer_id()), name.trim());
         let record = Record::validate(id, bytes, NOW).unwrap();
         assert_eq!((record.sequence, &*record.value, record.ttl), (7, "/ipfs/bafkqaaa", Duration::from_secs(90)));
-        // Kubo's signatures are deterministic except with ECDSA, and Kubo writes the fields of version 1 first.
+        // Kubo's signatures are deterministic except with ECDSA.
         let signed = record.sign(&key).unwrap();
-        assert!(key.key_type() == KeyType::Ecdsa || bytes.ends_with(&signed));
+        assert!(key.key_type() == KeyType::Ecdsa || bytes == signed);
         assert_eq!(Record::validate(id, &signed, NOW), Some(record));
     }
 }

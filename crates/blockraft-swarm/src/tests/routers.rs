@@ -7,8 +7,10 @@ use libp2p::PeerId;
 use serde_json::{Value, json};
 
 use crate::address::ipns_name;
+use crate::filter::DialFilter;
 use crate::names::routing::Routing;
-use crate::routers::{Provider, Router};
+use crate::providers::{Provider, Selection};
+use crate::routers::Router;
 use crate::tests::member::unknown;
 use crate::tests::web::web;
 use crate::tests::web_server::{Reply, WebServer};
@@ -49,8 +51,8 @@ async fn providers_come_from_lists_and_lines_past_unusable_records() {
     let lines = records.each_ref().map(Value::to_string).join("\r\n\nno JSON\n");
     assert_eq!(providers(Reply::ok(JSON, json!({"Providers": records}).to_string())).await, expected);
     assert_eq!(providers(Reply::ok(NDJSON, &lines)).await, expected);
-    let endless = Reply::ok(NDJSON, format!("{lines}\n").repeat(20)).unfinished();
-    assert_eq!(providers(endless).await.unwrap().len(), 32);
+    let endless = Reply::ok(NDJSON, format!("{lines}\n").repeat(400)).unfinished();
+    assert_eq!(providers(endless).await.unwrap().len(), 1_024);
     let (slow, _) = router(Reply::ok(NDJSON, lines).unfinished()).await;
     assert!(slow.providers(&unknown(1)).next().await.unwrap().is_ok());
 }
@@ -101,4 +103,15 @@ async fn ipns_records_travel_as_bytes() {
 async fn a_failing_router_gets_records_ever_more_rarely() {
     let routing = Routing::Router(router(Reply::default()).await.0);
     assert_eq!([0, 1, 6, u32::MAX].map(|earlier| routing.failure_pause(earlier).as_secs()), [5, 10, 320, 320]);
+}
+
+#[test]
+fn a_lookup_uses_32_dialable_providers_and_16_others() {
+    let (mut selection, filter) = (Selection::default(), DialFilter::default());
+    for (address, admitted) in [(TCP, 16), ("/dns/a.example/tcp/1", 32)] {
+        assert!(!selection.is_full());
+        let providers = (0..50).map(|_| Provider::Peer(PeerId::random(), vec![address.parse().unwrap()]));
+        assert_eq!(providers.filter(|provider| selection.admit(provider, &filter)).count(), admitted);
+    }
+    assert_eq!((selection.is_full(), selection.count()), (true, 48));
 }

@@ -17,7 +17,10 @@ fn a_wrong_setting_is_named_with_its_remedy() {
     fn peer(address: &str) -> Vec<String> {
         vec![format!("{address}/p2p/{}", PeerId::random())]
     }
-    let cases: [(Change, &str); 11] = [
+    let cases: [(Change, &str); 14] = [
+        (|config| config.addresses = vec!["/ip4/0.0.0.0/tcp/1/http".into()], "no peer can dial"),
+        (|config| config.addresses = peer("/dns/a.example/https"), "without the peer id"),
+        (|config| config.addresses = vec!["/dns/a.example/tcp/1/tls/ws".into()], "tls/http for the gateway"),
         (|config| config.allow = vec!["10.0.0.0/33".into()], "swarm_allow: \"10.0.0.0/33\" is no range"),
         (|config| config.listen = vec!["/ip4/0.0.0.0/udp/1/quic-v1".into()], "is no TCP address"),
         (|config| config.listen = vec!["/dns/a.example/tcp/1".into()], "write an IP address"),

@@ -1,5 +1,6 @@
 //! HTTP addresses, the dial filter and redirects.
 
+use core::time::Duration;
 use std::sync::Arc;
 
 use libp2p::PeerId;
@@ -74,5 +75,25 @@ async fn a_subdomain_of_localhost_is_the_same_server_and_redirects_end() {
     for (location, reason) in [("/again", "redirects too often"), ("data:,text", "redirects to no HTTP address")] {
         let server = WebServer::always(Reply::redirect(location)).await;
         assert_eq!(get(&web, &server.url(), Operator).await, Err(reason.to_owned()));
+    }
+}
+
+#[tokio::test]
+async fn an_overloaded_server_gets_no_request_until_its_pause_or_the_limit_ends() {
+    for (head, requests) in [
+        ("429 No\r\nretry-after: 18446744073709551615", 1),
+        ("503 No\r\nretry-after: Fri, 31 Dec 2100 23:59:59 GMT", 1),
+        ("429 No\r\nretry-after: 0", 2),
+        ("503 No", 2),
+        ("504 No\r\nretry-after: 60", 2),
+    ] {
+        let (server, web) = (WebServer::always(Reply::new(head, "")).await, web(None).await);
+        get(&web, &server.url(), Operator).await.unwrap();
+        let second = get(&web, &format!("{}other", server.url()), Operator).await;
+        assert_eq!((server.count(""), second.is_err()), (requests, requests == 1), "{head}");
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(300)).await;
+        tokio::time::resume();
+        get(&web, &server.url(), Operator).await.unwrap();
     }
 }

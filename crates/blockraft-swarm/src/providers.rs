@@ -1,0 +1,72 @@
+//! The providers that routers and the DHT name, and how many of them one lookup uses.
+
+use std::collections::HashSet;
+
+use libp2p::{Multiaddr, PeerId};
+use reqwest::Url;
+
+use crate::filter::DialFilter;
+use crate::web_address::ip_of;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Provider {
+    /// With the addresses of supported transports, if any.
+    Peer(PeerId, Vec<Multiaddr>),
+    Http(Url),
+}
+
+/// The providers taken from one lookup. Those without a usable address have their own limit, so they displace no others.
+#[derive(Debug, Default)]
+pub(crate) struct Selection {
+    dialable: HashSet<Provider>,
+    others: HashSet<Provider>,
+}
+
+impl Provider {
+    /// The providers in one record. A peer that lists only HTTP addresses isn't looked up for others.
+    pub(crate) fn all(peer: Option<PeerId>, addresses: Vec<Multiaddr>, urls: impl Iterator<Item = Url>) -> Vec<Self> {
+        let mut providers: Vec<_> = urls.take(URLS_MAX).map(Self::Http).collect();
+        if providers.is_empty() || !addresses.is_empty() {
+            providers.extend(peer.map(|peer| Self::Peer(peer, addresses)));
+        }
+        providers
+    }
+
+    pub(crate) fn is_dialable(&self, filter: &DialFilter) -> bool {
+        match self {
+            Self::Peer(_, addresses) => addresses.iter().any(|address| filter.may_allow(address)),
+            Self::Http(url) => ip_of(url).is_none_or(|ip| filter.allows(ip)),
+        }
+    }
+}
+
+impl Selection {
+    /// A provider that was admitted is admitted again, since it may come with new addresses.
+    pub(crate) fn admit(&mut self, provider: &Provider, filter: &DialFilter) -> bool {
+        let (taken, limit) = if provider.is_dialable(filter) {
+            (&mut self.dialable, DIALABLE_MAX)
+        } else {
+            (&mut self.others, OTHERS_MAX)
+        };
+        let identity = match provider {
+            Provider::Peer(id, _) => Provider::Peer(*id, Vec::new()),
+            Provider::Http(_) => provider.clone(),
+        };
+        taken.contains(&identity) || (taken.len() < limit && taken.insert(identity))
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        DIALABLE_MAX <= self.dialable.len()
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.dialable.union(&self.others).count()
+    }
+}
+
+const DIALABLE_MAX: usize = 32;
+
+/// Each costs a lookup of its addresses.
+const OTHERS_MAX: usize = 16;
+
+const URLS_MAX: usize = 4;
