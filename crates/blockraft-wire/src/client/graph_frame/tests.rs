@@ -79,7 +79,7 @@ fn changes_in_a_session_are_written_as_ever() {
     let terms = PinTerms { owner: Some("o".into()), expires: Some(9), created: Some(8) };
     let update =
         OwnerUpdate { quota: Some(Some(9)), may_share: Some(false), grant: vec!["g".into()], revoke: vec!["r".into()] };
-    let golden: [(GraphChange, &[u8]); 12] = [
+    let golden: [(GraphChange, &[u8]); 13] = [
         (GraphChange::OpenImport, &[0]),
         (GraphChange::EndImport(import), &[1, 7, 2]),
         (GraphChange::AddPin(root.clone(), pin), &[2, 4, 1, 0x55, 0, 0, 1, 1, b'n', 1, 1, b'k', 1, b'v', 0, 1]),
