@@ -1,6 +1,7 @@
 //! Content that the gateway refuses to serve, as lists in the compact denylist format of IPFS tell.
 
 use std::collections::BTreeSet;
+use std::io::{self, BufRead};
 use std::str::FromStr;
 
 use blockraft_blocks::cid::ParseCidError;
@@ -114,6 +115,60 @@ impl Denylist {
         self.of_path(&Cid::v1(Codec::RAW, *name), &[])
     }
 
+    /// Parses a list without holding its text in memory. The result has no fingerprint.
+    ///
+    /// # Errors
+    /// Those of `source`, or [`io::ErrorKind::InvalidData`] for a line that is no rule.
+    #[doc(hidden)]
+    pub fn from_reader(source: impl BufRead) -> io::Result<Self> {
+        let invalid = |_| io::Error::new(io::ErrorKind::InvalidData, "a line is not a valid rule");
+        let (mut source, mut start) = (source.lines(), String::new());
+        // Any header ends before the first rule.
+        for line in source.by_ref() {
+            let line = line?;
+            start.extend([line.as_str(), "\n"]);
+            if lines(&line).any(|line| begins_like_rule(line.trim())) {
+                break;
+            }
+        }
+        let (mut list, usual) = Self::begin(&start).map_err(invalid)?;
+        for line in source {
+            list.read_lines(&line?, 0, usual).map_err(invalid)?;
+        }
+        Ok(list.sorted())
+    }
+
+    /// The unsorted rules of a text that may have a header, and the reason that the header gives.
+    fn begin(text: &str) -> Result<(Self, Reason), ParseDenylistError> {
+        // A header stands before all rules. Otherwise an appended list would turn the earlier rules into a header.
+        let header_lines = lines(text)
+            .take_while(|line| !begins_like_rule(line.trim()))
+            .position(|line| line.trim_end() == "---")
+            .map_or(0, |end| end + 1);
+        let usual = lines(text).take(header_lines).find_map(status_hint).map_or(Reason::Choice, reason_of);
+        let mut list = Self::default();
+        list.read_lines(text, header_lines, usual)?;
+        Ok((list, usual))
+    }
+
+    fn read_lines(&mut self, text: &str, skipped: usize, usual: Reason) -> Result<(), ParseDenylistError> {
+        for (place, line) in lines(text).enumerate().skip(skipped) {
+            let line = line.trim();
+            if !line.is_empty() && !line.starts_with('#') {
+                let wrong = || ParseDenylistError { line: place + 1, text: shortened(line) };
+                self.read(line, usual).ok_or_else(wrong)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn sorted(mut self) -> Self {
+        self.exact.sort();
+        self.beginnings.sort();
+        self.hashed.sort();
+        self
+    }
+
     fn last_match(&self, subject: &Subject, names: &[Bytes]) -> Option<Number> {
         let path = names.join(b"/".as_slice());
         let texts = if self.functions.is_empty() { Vec::new() } else { subject.hashed_texts(&path) };
@@ -169,31 +224,16 @@ impl FromStr for Denylist {
     type Err = ParseDenylistError;
 
     fn from_str(text: &str) -> Result<Self, ParseDenylistError> {
-        // Some editors put a byte order mark in front, also of a list that is appended later.
-        let lines = || {
-            let lines = text.lines().flat_map(|line| line.split(['\r', '\u{85}', '\u{2028}', '\u{2029}']));
-            lines.map(|line| line.trim_start_matches('\u{feff}'))
-        };
-        // A header stands before all rules. Otherwise an appended list would turn the earlier rules into a header.
-        let header_lines = lines()
-            .take_while(|line| !begins_like_rule(line.trim()))
-            .position(|line| line.trim_end() == "---")
-            .map_or(0, |end| end + 1);
-        let usual = lines().take(header_lines).find_map(status_hint).map_or(Reason::Choice, reason_of);
-        let mut list = Self::default();
-        for (place, line) in lines().enumerate().skip(header_lines) {
-            let line = line.trim();
-            if !line.is_empty() && !line.starts_with('#') {
-                let wrong = || ParseDenylistError { line: place + 1, text: shortened(line) };
-                list.read(line, usual).ok_or_else(wrong)?;
-            }
-        }
-        list.exact.sort();
-        list.beginnings.sort();
-        list.hashed.sort();
+        let mut list = Self::begin(text)?.0.sorted();
         list.fingerprint = (!list.is_empty()).then(|| Multihash::of(HashCode::Sha2_256, text.as_bytes()));
         Ok(list)
     }
+}
+
+fn lines(text: &str) -> impl Iterator<Item = &str> {
+    let lines = text.lines().flat_map(|line| line.split(['\r', '\u{85}', '\u{2028}', '\u{2029}']));
+    // Some editors put a byte order mark in front, also of a list that is appended later.
+    lines.map(|line| line.trim_start_matches('\u{feff}'))
 }
 
 /// The reason that a hint about the status stands for.

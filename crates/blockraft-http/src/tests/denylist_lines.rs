@@ -49,9 +49,11 @@ fn rules_count_as_people_write_them() {
         ("hints:\n  gateway_status: \"451\" # court\n---\n@/a", "/a", Reason::Legal),
         ("hints:\n  gateway_status: 451\n---\n@/a gateway_status:410", "/a", Reason::Choice),
     ] {
-        let list: Denylist = text.replace('@', &format!("/ipfs/{ROOT}")).parse().unwrap();
-        assert_eq!(reason(&list, &format!("{ROOT}{path}")), Some(expected), "{text:?}");
-        assert_eq!(reason(&list, &format!("{ROOT}/other")), None, "{text:?}");
+        let text = text.replace('@', &format!("/ipfs/{ROOT}"));
+        for list in [text.parse().unwrap(), Denylist::from_reader(text.as_bytes()).unwrap()] {
+            assert_eq!(reason(&list, &format!("{ROOT}{path}")), Some(expected), "{text:?}");
+            assert_eq!(reason(&list, &format!("{ROOT}/other")), None, "{text:?}");
+        }
     }
 }
 

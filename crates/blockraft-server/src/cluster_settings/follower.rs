@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use blockraft_http::{ActiveDenylist, Hosts};
-use blockraft_member::settings_records::{Head, Stored, VALUE_BYTES_MAX};
+use blockraft_member::settings_records::{Head, SHORT_VALUE_BYTES_MAX, Stored, VALUE_BYTES_MAX};
 use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
 use blockraft_types::LogIndex;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::cluster_settings::kept::Kept;
+use crate::cluster_settings::kept::{Kept, LongDenylist, PLACEHOLDER};
 use crate::cluster_settings::reporter::Reporter;
 use crate::cluster_settings::sites::keep_sites;
 use crate::settings::shared::{DENYLIST, SHARE, Shared, Values};
@@ -82,7 +82,7 @@ impl Follower {
         };
         follower.look().await;
         if follower.read.is_none() {
-            follower.obey(Kept::clone(&follower.known.kept), BTreeMap::new()).await;
+            follower.obey(Kept::clone(&follower.known.kept), None, BTreeMap::new()).await;
         }
         follower
     }
@@ -136,6 +136,7 @@ impl Follower {
         }
         if self.read != Some(found.changed.0) {
             let (mut values, mut problems, mut read) = (Values::new(), BTreeMap::new(), BTreeMap::new());
+            let mut long = None;
             for (name, reference) in &found.all {
                 let key = name.as_str().trim_start_matches(SETTINGS);
                 let text = match reference.target.record::<Head>().map(|head| head.value) {
@@ -144,8 +145,11 @@ impl Follower {
                         let text = if self.runs.get(key) == Some(&runs) {
                             self.is_check_due = true;
                             self.known.kept.values.get(key).cloned()
+                        } else if key == DENYLIST && SHORT_VALUE_BYTES_MAX < length(&runs) {
+                            long = self.long_denylist(&runs).await?;
+                            long.is_some().then(|| format!("{PLACEHOLDER}{runs:?}"))
                         } else {
-                            self.text(key, runs.clone()).await?
+                            self.text(key, &runs).await?
                         };
                         read.extend(text.is_some().then(|| (key.to_owned(), runs)));
                         text
@@ -163,13 +167,16 @@ impl Follower {
                 return Ok(());
             }
             (self.read, self.runs) = (Some(found.changed.0), read);
-            self.obey(Kept { changed: found.changed.0, values }, problems).await;
+            self.obey(Kept { changed: found.changed.0, values }, long, problems).await;
         } else if core::mem::take(&mut self.is_check_due) {
             // No request waits now. The next look reports a damaged value, which a new member couldn't read.
             for (key, runs) in core::mem::take(&mut self.runs) {
-                match self.text(&key, runs.clone()).await? {
-                    Some(_) => drop(self.runs.insert(key, runs)),
-                    None => self.read = None,
+                let (pages, unread) = mpsc::channel(1);
+                drop(unread);
+                if self.send_pages(&key, &runs, pages).await? {
+                    self.runs.insert(key, runs);
+                } else {
+                    self.read = None;
                 }
             }
         }
@@ -186,45 +193,59 @@ impl Follower {
         }
     }
 
-    /// `None` if a part is missing. Holds one page of parts at a time.
-    async fn text(&self, key: &str, runs: Vec<Stored>) -> Result<Option<String>, ReadError> {
-        let length = runs.iter().map(|run| run.bytes).fold(0, usize::saturating_add);
-        if VALUE_BYTES_MAX < length {
-            return Ok(None);
+    async fn text(&self, key: &str, runs: &[Stored]) -> Result<Option<String>, ReadError> {
+        let ((sender, mut pages), mut bytes) = (mpsc::channel::<Vec<u8>>(PAGES_MAX), Vec::new());
+        let collect = async {
+            while let Some(page) = pages.recv().await {
+                bytes.extend(page);
+            }
+        };
+        let is_whole = tokio::join!(self.send_pages(key, runs, sender), collect).0?;
+        Ok(String::from_utf8(bytes).ok().filter(|_| is_whole))
+    }
+
+    async fn long_denylist(&self, runs: &[Stored]) -> Result<Option<LongDenylist>, ReadError> {
+        let ((sender, mut pages), dir) = (mpsc::channel(PAGES_MAX), self.known.data_dir.clone());
+        let parsed = spawn_blocking(move || LongDenylist::read(&dir, core::iter::from_fn(|| pages.blocking_recv())));
+        let (is_whole, parsed) = tokio::join!(self.send_pages(DENYLIST, runs, sender), parsed);
+        Ok(if is_whole? { parsed.ok().flatten() } else { None })
+    }
+
+    /// Sends the bytes of a value, and returns whether it has all its parts.
+    async fn send_pages(&self, key: &str, runs: &[Stored], pages: mpsc::Sender<Vec<u8>>) -> Result<bool, ReadError> {
+        if VALUE_BYTES_MAX < length(runs) {
+            return Ok(false);
         }
-        let mut bytes = Vec::with_capacity(length);
         for run in runs {
-            let (end, mut after) = (bytes.len() + run.bytes, None);
+            let (mut sent, mut after) = (0, None);
             loop {
                 let page = self.node.references(run.prefix(key), after, usize::MAX, Consistency::Local).await?.value;
-                for (_, part) in page.references {
-                    let Ok(part) = part.target.record::<Vec<u8>>() else { return Ok(None) };
-                    bytes.extend(part);
-                }
-                after = page.next;
-                if after.is_none() || end < bytes.len() {
+                let parts: Result<Vec<Vec<u8>>, _> =
+                    page.references.iter().map(|(_, part)| part.target.record()).collect();
+                let Ok(bytes) = parts.map(|parts| parts.concat()) else { return Ok(false) };
+                (sent, after) = (sent + bytes.len(), page.next);
+                let _unless_unwanted = pages.send(bytes).await;
+                if after.is_none() || run.bytes < sent {
                     break;
                 }
                 yield_now().await;
             }
-            if bytes.len() != end {
-                return Ok(None);
+            if sent != run.bytes {
+                return Ok(false);
             }
         }
-        Ok(String::from_utf8(bytes).ok())
+        Ok(true)
     }
 
-    async fn obey(&mut self, mut kept: Kept, mut problems: BTreeMap<String, String>) {
+    async fn obey(&mut self, kept: Kept, long: Option<LongDenylist>, mut problems: BTreeMap<String, String>) {
         let (before, dir) = (Arc::clone(&self.known.kept), self.known.data_dir.clone());
         let (denylist, has_denylist) = (self.denylist.clone(), self.has_denylist);
         let work = spawn_blocking(move || {
-            let long = kept.take_long_denylist();
-            let written = if kept != *before || long.is_some() { kept.write(&dir, long.as_deref()) } else { Ok(()) };
-            let parsed = if has_denylist && before.values.get(DENYLIST) == kept.values.get(DENYLIST) {
-                Ok(())
-            } else {
-                kept.denylist(&dir, long.as_deref()).map(|list| denylist.replace_of_cluster(list))
-            };
+            let (rules, staged) = long.map(|long| (long.rules, long.staged)).unzip();
+            let written = if kept != *before || staged.is_some() { kept.write(&dir, staged) } else { Ok(()) };
+            let is_parsed = has_denylist && before.values.get(DENYLIST) == kept.values.get(DENYLIST);
+            let rules = rules.map(Ok).or_else(|| (!is_parsed).then(|| kept.denylist(&dir)));
+            let parsed = rules.map_or(Ok(()), |rules| rules.map(|rules| denylist.replace_of_cluster(rules)));
             (Arc::new(kept), written, parsed)
         });
         let (kept, written, parsed) =
@@ -262,5 +283,12 @@ impl Follower {
         self.unusable.send_replace(problems.into_keys().collect());
     }
 }
+
+fn length(runs: &[Stored]) -> usize {
+    runs.iter().map(|run| run.bytes).fold(0, usize::saturating_add)
+}
+
+/// How far reading a value may be ahead of parsing it.
+const PAGES_MAX: usize = 4;
 
 const PATIENCE: Duration = Duration::from_secs(1);

@@ -2,13 +2,13 @@
 //!
 //! A long denylist has a file of its own. Its text then needs no memory, and other changes don't rewrite it.
 
+use std::fs::{self, File};
+use std::io::{self, BufReader, Cursor, Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::{fs, io};
 
 use anyhow::Context;
-use blockraft_blocks::{HashCode, Multihash};
 use blockraft_http::Denylist;
-use blockraft_member::settings_records::SHORT_VALUE_BYTES_MAX;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
@@ -19,9 +19,19 @@ use crate::settings::shared::{DENYLIST, Values};
 pub(super) struct Kept {
     /// The index of the last change.
     pub(super) changed: u64,
-    /// A long denylist appears as [`PLACEHOLDER`] and its hash.
+    /// A long denylist appears as [`PLACEHOLDER`] and its runs.
     pub(super) values: Values,
 }
+
+/// A long denylist that was read from the catalog.
+pub(super) struct LongDenylist {
+    pub(super) rules: Denylist,
+    /// The file with the text, for [`Kept::write`]. The rules apply even if the disk is full.
+    pub(super) staged: io::Result<File>,
+}
+
+/// Reads pages as one text.
+struct Pages<I>(Cursor<Vec<u8>>, I);
 
 impl Kept {
     /// Without a readable file, the catalog alone counts.
@@ -35,18 +45,14 @@ impl Kept {
         kept.inspect_err(|error| warn!(path = %path.display(), error, "cluster_settings_not_kept")).unwrap_or_default()
     }
 
-    /// Replaces a long denylist with its placeholder, and returns the text.
-    pub(super) fn take_long_denylist(&mut self) -> Option<String> {
-        let text = self.values.get_mut(DENYLIST).filter(|text| SHORT_VALUE_BYTES_MAX < text.len())?;
-        let placeholder = format!("{PLACEHOLDER}{}", Multihash::of(HashCode::Sha2_256, text.as_bytes()));
-        Some(core::mem::replace(text, placeholder))
-    }
-
     /// Writes the list first, so that after a crash it is at least as recent as the other values.
-    pub(super) fn write(&self, data_dir: &Path, long_denylist: Option<&str>) -> Result<(), anyhow::Error> {
+    pub(super) fn write(&self, data_dir: &Path, staged: Option<io::Result<File>>) -> Result<(), anyhow::Error> {
         let path = data_dir.join(DENYLIST_FILE);
-        if let Some(text) = long_denylist {
-            durable_file::replace(&path, text.as_bytes()).with_context(|| format!("writing {}", path.display()))?;
+        if let Some(staged) = staged {
+            let synced = staged.and_then(|file| file.sync_data());
+            let renamed = synced.and_then(|()| durable_file::rename(&data_dir.join(STAGED_FILE), &path));
+            durable_file::remove(&data_dir.join(STAGED_FILE))?;
+            renamed.with_context(|| format!("writing {}", path.display()))?;
         }
         durable_file::replace_toml(&data_dir.join(SETTINGS_FILE), self)?;
         if !self.denylist_value().starts_with(PLACEHOLDER) {
@@ -55,16 +61,13 @@ impl Kept {
         Ok(())
     }
 
-    /// The rules, or the problem with them. Reads a long list from its file unless the text is given.
-    pub(super) fn denylist(&self, data_dir: &Path, long_denylist: Option<&str>) -> Result<Denylist, String> {
-        let text = long_denylist.unwrap_or_else(|| self.denylist_value());
-        let parsed = if text.starts_with(PLACEHOLDER) {
-            let read = fs::read_to_string(data_dir.join(DENYLIST_FILE));
-            read.map_err(|error| format!("can't be read from the file {DENYLIST_FILE}: {error}"))?.parse::<Denylist>()
-        } else {
-            text.parse()
-        };
-        parsed.map_err(|_| "has a line that is no rule for this release".to_owned())
+    /// The rules, or the problem with them.
+    pub(super) fn denylist(&self, data_dir: &Path) -> Result<Denylist, String> {
+        if self.denylist_value().starts_with(PLACEHOLDER) {
+            let read = File::open(data_dir.join(DENYLIST_FILE)).map(BufReader::new).and_then(Denylist::from_reader);
+            return read.map_err(|error| format!("can't be read from the file {DENYLIST_FILE}: {error}"));
+        }
+        self.denylist_value().parse().map_err(|_| "has a line that is no rule for this release".to_owned())
     }
 
     fn denylist_value(&self) -> &str {
@@ -72,30 +75,58 @@ impl Kept {
     }
 }
 
+impl LongDenylist {
+    /// Parses and copies one page at a time. `None` if the text isn't a valid list.
+    pub(super) fn read(data_dir: &Path, pages: impl Iterator<Item = Vec<u8>>) -> Option<Self> {
+        let path = data_dir.join(STAGED_FILE);
+        let mut staged = File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
+        let pages = pages.inspect(|page| {
+            if let Ok(file) = &mut staged
+                && let Err(error) = file.write_all(page)
+            {
+                staged = Err(error);
+            }
+        });
+        let rules = Denylist::from_reader(BufReader::new(Pages(Cursor::default(), pages))).ok()?;
+        Some(Self { rules, staged })
+    }
+}
+
+impl<I: Iterator<Item = Vec<u8>>> Read for Pages<I> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.0.position() == self.0.get_ref().len() as u64
+            && let Some(page) = self.1.next()
+        {
+            self.0 = Cursor::new(page);
+        }
+        self.0.read(buffer)
+    }
+}
+
 const SETTINGS_FILE: &str = "cluster-settings";
 
 const DENYLIST_FILE: &str = "cluster-denylist";
 
+const STAGED_FILE: &str = "cluster-denylist.new";
+
 /// No valid list begins like this, not even with a header: it looks like a rule, but isn't one.
-const PLACEHOLDER: &str = "//see-cluster-denylist:";
+pub(super) const PLACEHOLDER: &str = "//see-cluster-denylist:";
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
-    use super::{DENYLIST, DENYLIST_FILE, Kept, SETTINGS_FILE, SHORT_VALUE_BYTES_MAX};
+    use super::{DENYLIST, DENYLIST_FILE, Kept, LongDenylist, PLACEHOLDER};
 
     #[test]
     fn a_long_denylist_has_its_own_file_until_it_is_unset() {
         let folder = tempfile::tempdir().unwrap();
-        let (dir, list) = (folder.path(), format!("/ipns/a.test\n{}", "#".repeat(SHORT_VALUE_BYTES_MAX)));
-        let mut kept = Kept { changed: 9, values: [(DENYLIST.to_owned(), list)].into() };
-        let long = kept.take_long_denylist();
-        kept.write(dir, long.as_deref()).unwrap();
+        let (dir, list) = (folder.path(), "name: ééé\n---\n/ipns/a.test\n/ipns/b.test");
+        let long =
+            LongDenylist::read(dir, list.as_bytes().chunks(3).flat_map(|page| [page.to_vec(), Vec::new()])).unwrap();
+        let kept = Kept { changed: 9, values: [(DENYLIST.to_owned(), PLACEHOLDER.to_owned())].into() };
+        kept.write(dir, Some(long.staged)).unwrap();
         kept.write(dir, None).unwrap();
-        assert!(fs::metadata(dir.join(SETTINGS_FILE)).unwrap().len() < 1_000);
-        assert_eq!(Kept::read(dir).denylist(dir, None).unwrap().len(), 1);
+        assert_eq!([long.rules.len(), Kept::read(dir).denylist(dir).unwrap().len()], [2, 2]);
         Kept::default().write(dir, None).unwrap();
-        assert!(kept.denylist(dir, None).unwrap_err().contains(DENYLIST_FILE));
+        assert!(kept.denylist(dir).unwrap_err().contains(DENYLIST_FILE));
     }
 }
