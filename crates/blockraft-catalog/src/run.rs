@@ -146,6 +146,9 @@ impl<'a> Run<'a> {
                 Known::Refused(outcome) => return Ok((Settled { outcome, position }, None)),
             }
         }
+        if let Command::Put { multihash, .. } = &command {
+            self.gradual.note_put(&self.dag, multihash, turn.map(|turn| turn.session))?;
+        }
         let (outcome, effect) = self.obey(position, number, command)?;
         let settled = Settled { outcome, position };
         if let Some(turn) = &turn {

@@ -1,4 +1,4 @@
-//! Refunds the charges for uploads that never came.
+//! Refunds the charges for uploads that never came, or whose node stopped.
 
 use core::time::Duration;
 
@@ -16,13 +16,19 @@ pub(crate) async fn refund_lost_uploads(host: &dyn Host) {
     }
 }
 
-/// Waits, and then refunds the earlier charges whose blocks are still absent.
+/// Waits, and then refunds the earlier charges whose blocks are still absent, or whose upload was abandoned.
 pub(crate) async fn sweep(host: &dyn Host) -> Result<(), KeeperError> {
     let begun = read(host, |rows| rows.cluster_version()).await;
     host.sleep(PUT_TIME_MAX).await;
     let (through, mut after) = (begun?.position.index, None);
     loop {
-        let page = read(host, move |rows| rows.refundable(after, through)).await?.value;
+        let (page, abandoned) = read(host, move |rows| {
+            Ok((rows.refundable(after, through)?.value, rows.abandoned_uploads(after, through)?))
+        })
+        .await?;
+        for (owner, discard) in abandoned {
+            host.commit(GraphCommand::Request(RequestCommand::Owner(owner, discard))).await?;
+        }
         for names in Names::lists(&page.items) {
             host.commit(GraphCommand::Request(RequestCommand::Refund { names, through })).await?;
         }

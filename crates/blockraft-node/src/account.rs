@@ -1,8 +1,10 @@
 //! The quota of an owner or a token: bytes are charged before they are stored.
 
+use core::time::Duration;
 use std::collections::BTreeSet;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, RandomState};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_blocks::{Block, Cid, Multihash};
@@ -11,12 +13,14 @@ use blockraft_catalog::{
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_types::LogIndex;
+use blockraft_types::{LogIndex, SessionId};
 use thiserror::Error;
 use tokio::runtime::Handle;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, RwLock};
+use tokio::time::sleep;
 
 use crate::answer::Written;
+use crate::gc::owner_garbage::{WASTE_QUOTAS_MAX, WasteLevel};
 use crate::node::Node;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
@@ -33,12 +37,21 @@ enum Payer {
     Token(Box<TokenAccount>),
 }
 
-/// The catalog charges each block, until a pin holds the block or the block goes.
+/// The catalog charges each block, until the block is pinned or deleted, or its upload fails.
 #[derive(Debug)]
 struct OwnerAccount {
     node: Node,
     owner: Owner,
+    /// The number of the upload since the last acknowledgement, once it may have charges.
+    upload: parking_lot::Mutex<Option<u64>>,
+    /// Each put holds a read lock, so that a refund comes after all puts.
+    has_failed: RwLock<bool>,
+    has_collected: AtomicBool,
+    ends_with_pin: AtomicBool,
 }
+
+/// Refunds the uploads of a request whose future is dropped.
+struct RefundOnDrop(Option<Arc<Account>>);
 
 #[derive(Debug)]
 struct TokenAccount {
@@ -97,13 +110,19 @@ pub enum ChargeError {
     Stopping,
     /// The quota of the owner has no room for the blocks.
     #[error(
-        "the owner's quota has no room for the blocks: remove pins, or ask the operator to raise the quota or to collect \
-         unpinned uploads, which count even if they failed; `ipfs repo stat` shows the usage"
+        "the owner's quota has no room for the blocks: remove pins, or ask the operator to raise the quota; \
+         `ipfs repo stat` shows the usage"
     )]
     OverQuota,
     /// The owner doesn't exist.
     #[error("the owner doesn't exist: make it with `blockraft owner set`")]
     OwnerAbsent,
+    /// The owner stores too much outside its quota, and that can't be deleted now.
+    #[error(
+        "the owner's failed pin requests and garbage exceed {WASTE_QUOTAS_MAX} times its quota: remove the failed pin \
+         requests, or retry when the uploads and pins that delay garbage collection have finished"
+    )]
+    TooMuchGarbage,
 }
 
 impl Account {
@@ -121,7 +140,74 @@ impl Account {
     /// The account of an owner.
     #[must_use]
     pub fn of_owner(node: &Node, owner: Owner) -> Arc<Self> {
-        Arc::new(Self(Payer::Owner(OwnerAccount { node: node.clone(), owner })))
+        Arc::new(Self(Payer::Owner(OwnerAccount {
+            node: node.clone(),
+            owner,
+            upload: parking_lot::Mutex::default(),
+            has_failed: RwLock::default(),
+            has_collected: AtomicBool::default(),
+            ends_with_pin: AtomicBool::default(),
+        })))
+    }
+
+    /// Runs a request that stores blocks through `account`. If the request fails or its future is dropped, an owner's
+    /// account refunds the blocks that weren't [acknowledged](Self::acknowledge), and accepts no more puts.
+    ///
+    /// # Errors
+    /// The error of the request, after the refund.
+    pub async fn refund_on_failure<T, E>(
+        account: Option<Arc<Self>>,
+        request: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let mut guard = RefundOnDrop(account);
+        let result = request.await;
+        if let Some(account) = guard.0.take().filter(|_| result.is_err()) {
+            let _node_is_stopping = tokio::spawn(account.refund()).await;
+        }
+        result
+    }
+
+    /// Keeps the charges for the blocks stored so far, even if the request fails later. Call it before telling the client
+    /// that they are stored.
+    pub fn acknowledge(&self) {
+        if let Payer::Owner(account) = &self.0 {
+            *account.upload.lock() = None;
+        }
+    }
+
+    /// Declares, before the first put, that the request keeps an import open until it has pinned all its blocks. The
+    /// leader can then refund an owner's blocks even if this node crashes.
+    pub fn expect_pin(&self) {
+        if let Payer::Owner(account) = &self.0 {
+            account.ends_with_pin.store(true, Ordering::Relaxed);
+        }
+    }
+
+    async fn refund(self: Arc<Self>) {
+        let Payer::Owner(account) = &self.0 else { return };
+        *account.has_failed.write().await = true;
+        let Some(upload) = account.upload.lock().take() else { return };
+        if account.discard(upload).await.is_err() {
+            // The request may have failed for lack of a quorum. Its response doesn't wait for one.
+            tokio::spawn(self.keep_discarding(upload));
+        }
+    }
+
+    async fn keep_discarding(self: Arc<Self>, upload: u64) {
+        let Payer::Owner(account) = &self.0 else { return };
+        for _ in 0..REFUND_ATTEMPTS_MAX {
+            let attempt = async {
+                sleep(REFUND_PAUSE).await;
+                account.discard(upload).await
+            };
+            tokio::select! {
+                () = account.node.shared.writer.closed() => return,
+                discarded = attempt => match discarded {
+                    Ok(()) => return,
+                    Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "quota_not_given_back"),
+                },
+            }
+        }
     }
 
     /// Puts blocks like [`Node::put_many_once`], and charges the new ones. Dropping the future doesn't stop the puts.
@@ -168,13 +254,31 @@ impl Account {
     }
 }
 
+impl Drop for RefundOnDrop {
+    fn drop(&mut self) {
+        if let (Some(account), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
+            runtime.spawn(account.refund());
+        }
+    }
+}
+
 impl OwnerAccount {
     async fn put(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
         let sized = |block: &Block| (*block.multihash(), block.bytes().len().try_into().unwrap_or(u32::MAX));
         let sizes: Vec<(Multihash, u32)> = blocks.iter().map(sized).collect();
+        let (shared, is_refunded) = (&self.node.shared, self.has_failed.read().await);
+        if *is_refunded {
+            return Err(ChargeError::Stopping);
+        }
+        let (own, session) = if shared.releases.knows_hosting() {
+            self.limit_waste().await?;
+            (&shared.upload_session, Some(self.node.own_session(&shared.upload_session).await?.session()))
+        } else {
+            (&shared.put_session, None)
+        };
         let mut through = None;
-        let written = match self.charge(&sizes, &mut through).await {
-            Ok(()) => Ok(self.node.put_many_once(blocks).await),
+        let written = match self.charge(&sizes, session, &mut through).await {
+            Ok(()) => Ok(self.node.put_in_own_session(own, blocks).await),
             Err(error) => Err(error),
         };
         let results = written.as_deref().unwrap_or_default();
@@ -192,10 +296,59 @@ impl OwnerAccount {
         written
     }
 
+    /// Garbage below the limit is collected once per request, since open imports may protect it for a long time.
+    async fn limit_waste(&self) -> Result<(), ChargeError> {
+        match self.node.waste_level(&self.owner).await? {
+            WasteLevel::Tolerated => return Ok(()),
+            WasteLevel::High if self.has_collected.swap(true, Ordering::Relaxed) => return Ok(()),
+            WasteLevel::High | WasteLevel::OverLimit => {}
+        }
+        if let Err(error) = Box::pin(self.node.collect_garbage_of(&self.owner)).await {
+            tracing::debug!(error = &error as &dyn std::error::Error, "collection_paused");
+        }
+        match self.node.waste_level(&self.owner).await? {
+            WasteLevel::Tolerated | WasteLevel::High => Ok(()),
+            WasteLevel::OverLimit => Err(ChargeError::TooMuchGarbage),
+        }
+    }
+
+    /// The catalog knows the blocks of an upload, so that the node needs no memory for their names.
+    async fn discard(&self, upload: u64) -> Result<(), ChargeError> {
+        let (reader, mut after) = (&self.node.shared.reader, None);
+        loop {
+            let consistency = if after.is_none() { Consistency::Linearizable } else { Consistency::Local };
+            let owner = self.owner.clone();
+            let page =
+                reader.look_up(consistency, move |rows| rows.blocks_of_upload(&owner, upload, after)).await?.value;
+            for names in Vec::from_iter(Names::lists(&page.items)) {
+                let discard = RequestCommand::Owner(self.owner.clone(), OwnerChange::Discard { upload, names });
+                self.node.request(None, discard).await?;
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
     /// Sets `through` to the entry of the last charge, also if a later one fails.
-    async fn charge(&self, sizes: &[(Multihash, u32)], through: &mut Option<LogIndex>) -> Result<(), ChargeError> {
-        for uploads in Vec::from_iter(Uploads::lists(sizes)) {
-            let charge = RequestCommand::Owner(self.owner.clone(), OwnerChange::Charge(uploads));
+    async fn charge(
+        &self,
+        sizes: &[(Multihash, u32)],
+        session: Option<SessionId>,
+        through: &mut Option<LogIndex>,
+    ) -> Result<(), ChargeError> {
+        for blocks in Vec::from_iter(Uploads::lists(sizes)) {
+            let charge = match session {
+                Some(session) => {
+                    let parity = u64::from(self.ends_with_pin.load(Ordering::Relaxed));
+                    let upload =
+                        *self.upload.lock().get_or_insert_with(|| (RandomState::new().hash_one(session) << 1) | parity);
+                    OwnerChange::Upload { upload, session, blocks }
+                }
+                None => OwnerChange::Charge(blocks),
+            };
+            let charge = RequestCommand::Owner(self.owner.clone(), charge);
             match self.node.request(None, charge).await? {
                 (GraphOutcome::Done, position) => *through = Some(position.index),
                 (GraphOutcome::OverQuota, _) => return Err(ChargeError::OverQuota),
@@ -324,3 +477,7 @@ const STAND_INS_MAX: usize = 256;
 
 /// After a failed attempt, another call has been charged.
 const ATTEMPTS_MAX: usize = 64;
+
+/// A refund is retried for at least an hour.
+const REFUND_ATTEMPTS_MAX: usize = 720;
+const REFUND_PAUSE: Duration = Duration::from_secs(5);

@@ -4,6 +4,7 @@ pub mod collection;
 pub mod collection_policy;
 pub mod import;
 pub mod import_watch;
+pub(crate) mod owner_garbage;
 pub(crate) mod pause;
 pub(crate) mod paused_imports;
 pub(crate) mod renewals;

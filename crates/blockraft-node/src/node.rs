@@ -84,6 +84,8 @@ pub(crate) struct Shared {
     pub(crate) dumps: OpenDumps,
     pub(crate) readings: Arc<Readings>,
     pub(crate) put_session: OwnSession,
+    /// Only for the uploads of owners: the catalog tells them from other puts by their session.
+    pub(crate) upload_session: OwnSession,
     /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
     pub(crate) command_session: OwnSession,
     pub(crate) folders_inbox: crate::folders::inbox::Inbox,

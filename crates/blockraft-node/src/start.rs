@@ -375,6 +375,7 @@ impl Wiring {
             leases,
             dumps,
             put_session: OwnSession::default(),
+            upload_session: OwnSession::default(),
             command_session: OwnSession::default(),
             writer,
             reader,

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Label, Owner, Row};
+use blockraft_catalog::{Label, Owner, PinId, PinPhase, Row, Vertex};
 use blockraft_types::LogIndex;
 
 use crate::pins::Pins;
@@ -37,11 +37,25 @@ impl Accounts {
     }
 
     pub(crate) fn usage(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, Row>) -> u64 {
-        pins.visible_to(Some(owner)).map(|(id, _)| pins.bytes(id, rows)).sum::<u64>() + self.uploaded(owner)
+        pinned(owner, pins, None, |id| pins.bytes(id, rows)) + self.uploaded(owner)
     }
 
     /// `None` without a quota.
     pub(crate) fn room(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, Row>) -> Option<u64> {
         Some(self.quota(Some(owner))?.saturating_sub(self.usage(owner, pins, rows)))
     }
+}
+
+/// The usage by an owner's pins, or by those of one root.
+pub(crate) fn pinned(owner: &Owner, pins: &Pins, root: Option<Vertex>, size: impl Fn(PinId) -> u64) -> u64 {
+    let mut sizes = BTreeMap::<Vertex, u64>::new();
+    for (id, pin) in pins.visible_to(Some(owner)) {
+        let bytes = sizes.entry(pin.request.root.vertex()).or_default();
+        if !pins.knows_hosting {
+            *bytes += size(id);
+        } else if pin.phase == PinPhase::Complete || !pin.terms.waits || pin.is_shared {
+            *bytes = size(id).max(*bytes);
+        }
+    }
+    sizes.into_iter().filter(|(vertex, _)| root.is_none_or(|root| root == *vertex)).map(|(_, bytes)| bytes).sum()
 }

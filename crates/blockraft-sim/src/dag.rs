@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::bond::CODECS_MAX;
 use blockraft_catalog::{
-    Bond, CarriedBond, GraphOutcome, ImportLimits, Links, Outcome, PinId, PinLimits, PinMode, Row, StepLimits, Vertex,
+    Bond, CarriedBond, GraphOutcome, ImportLimits, Links, Outcome, PinId, PinLimits, PinMode, PinPhase, Row,
+    StepLimits, Vertex,
 };
 use blockraft_types::{ImportId, LogIndex};
 
-use crate::accounts::Accounts;
+use crate::accounts::{Accounts, pinned};
 use crate::pins::Pins;
 
 /// The state that every catalog must have besides rows and sessions.
@@ -111,6 +112,16 @@ impl Dag {
     pub(crate) fn advance(&mut self, rows: &Rows, id: PinId) -> GraphOutcome {
         let Self { gradual, links, accounts, .. } = self;
         let mut payer = gradual.owner_of(id).and_then(|it| Some((it.clone(), accounts.room(it, gradual, rows)?)));
+        if let Some((owner, room)) = &mut payer
+            && let Some(pin) = gradual.all().get(&id).filter(|pin| pin.phase == PinPhase::Filling && !pin.is_shared)
+            && gradual.knows_hosting
+        {
+            let paid = pinned(owner, gradual, Some(pin.request.root.vertex()), |id| gradual.bytes(id, rows));
+            let Some(left) = (*room + paid).checked_sub(gradual.bytes(id, rows)) else {
+                return GraphOutcome::OverQuota;
+            };
+            *room = left;
+        }
         let pays = |Vertex { multihash, .. }| {
             let Some((owner, room)) = &mut payer else { return true };
             let price = u64::from(rows[&multihash].length) - accounts.paid(owner, &multihash);

@@ -1,8 +1,11 @@
 //! Compares the owners, versions and lists of a replica with the committed history.
 
+use std::collections::BTreeMap;
+
 use blockraft_catalog::{Label, ListedPin, Owner, PinPhase, PinQuery};
 use blockraft_keeper::Rows;
 
+use crate::accounts::pinned;
 use crate::law::{Law, Verdict, demand};
 use crate::oracle::Oracle;
 use crate::pin_audit::unreadable;
@@ -28,13 +31,13 @@ pub(crate) fn judge_owners(oracle: &Oracle, rows: &Rows) -> Verdict {
 }
 
 fn judge_usage(oracle: &Oracle, rows: &Rows, owner: &Owner) -> Verdict {
-    let (mut pins, mut recorded) = (0, oracle.accounts().uploaded(owner));
+    let mut sizes = BTreeMap::new();
     for (id, _) in oracle.pins().visible_to(Some(owner)) {
-        pins += 1;
-        recorded += rows.gradual_pin(&id).map_err(unreadable)?.value.map_or(0, |pin| pin.bytes);
+        sizes.insert(id, rows.gradual_pin(&id).map_err(unreadable)?.value.map_or(0, |pin| pin.bytes));
     }
+    let recorded = oracle.accounts().uploaded(owner) + pinned(owner, oracle.pins(), None, |id| sizes[&id]);
     // Without a quota, sizes are exact only after their measurement, which the end of a world demands.
-    let expected = Some((pins, oracle.tenancy.usage.get(owner).copied().unwrap_or(recorded)));
+    let expected = Some((sizes.len() as u64, oracle.tenancy.usage.get(owner).copied().unwrap_or(recorded)));
     let found = rows.owner(owner).map_err(unreadable)?.value.map(|it| (it.usage.pins, it.usage.bytes()));
     demand(found == expected, Law::UsageIsTrue, || format!("{owner} has {found:?} pins and bytes, not {expected:?}"))
 }

@@ -15,20 +15,24 @@ use crate::audit::scan::{AuditError, Scan};
 use crate::cold::pack::{Amount, Pack};
 use crate::cold::stamp::Stamp;
 use crate::cold::tier::Tier;
+use crate::commands::cluster_version::ClusterVersion;
 use crate::copies::snapshot::Export;
 use crate::graph::bond::Bond;
 use crate::graph::reach::{Reach, Sight};
 use crate::graph::vertex::Vertex;
 use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, Charges};
 use crate::owners::owner::Owner;
+use crate::owners::pin_usage::{ROOT_SIZES, RootSizes, counted_bytes};
 use crate::owners::record::{OWNERS, OwnerRecord, OwnerUsage};
+use crate::owners::waste::{GARBAGE, HAS_ORIGINS, ORIGINS, Origin, WASTE, Waste, garbage_of};
 use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase};
 use crate::pins::pin::{PinLimits, PinMode};
-use crate::pins::totals::{Totals, TotalsRecord};
+use crate::pins::totals::{Totals, TotalsRecord, version_in};
 use crate::sharing::share::{Referrer, Share, ShareState};
 use crate::sharing::view::SharesView;
 use crate::storage::keys::Kind;
-use crate::storage::moment::{RowError, cold_record_in, sight_in};
+use crate::storage::moment::{RowError, cold_record_in, record_in, row_in, scan, sight_in};
+use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, decode};
 use crate::storage::row::{CatalogState, Row};
 
@@ -76,6 +80,9 @@ struct PinSums {
     /// The vertices that wait to be given back.
     releasing: u64,
     usage: BTreeMap<Owner, OwnerUsage>,
+    waste: BTreeMap<Owner, Waste>,
+    /// The pairs of an owner and a root with several pins.
+    repeated_roots: u64,
 }
 
 impl Counter<'_> {
@@ -88,6 +95,9 @@ impl Counter<'_> {
             after = Some(last);
         }
         self.owners(sums.usage)?;
+        self.waste(sums.waste)?;
+        let sizes = self.scan.below(&self.scan.keys.ledger(ROOT_SIZES), &mut |_, _| Ok(()))?;
+        self.compare(sizes, sums.repeated_roots, format_args!("the roots with several pins of one owner"));
         let index = check_index(self.scan, &mut |found, due, what| self.compare(found, due, format_args!("{what}")));
         self.note_damage(index)?;
         let ends = check_lifetimes(self.scan, &mut |found, due, what| self.compare(found, due, format_args!("{what}")));
@@ -98,11 +108,19 @@ impl Counter<'_> {
 
     fn pins(&mut self) -> Result<PinSums, AuditError> {
         let (keys, mut sums) = (self.scan.keys, PinSums::default());
+        let knows_hosting = ClusterVersion::Hosting <= version_in(self.scan.view, keys)?;
         self.each(Kind::Pins, |this, key, record| {
             let id = keys.pin_id(&[&keys.first(Kind::Pins), key].concat()).map_err(damaged)?;
             let pin = GradualPin::decode(record).map_err(damaged)?;
             let root = pin.root.multihash;
-            if let Some((owner, part)) = OwnerUsage::of_pin(&pin) {
+            if let Some((owner, mut part)) = OwnerUsage::of_pin(&pin) {
+                if knows_hosting {
+                    let sizes = this.root_sizes(owner, &pin)?;
+                    part.pinned_bytes = sizes.largest();
+                    sums.repeated_roots += u64::from(sizes.is_stored());
+                    let requested = &mut sums.waste.entry(owner.clone()).or_default().requested_bytes;
+                    *requested = requested.saturating_add(pin.bytes - counted_bytes(&pin));
+                }
                 sums.usage.entry(owner.clone()).or_default().add(part);
             }
             for part in [Part::Ahead, Part::Lacking, Part::Visited].into_iter().filter(|_| !pin.frontier.is_empty()) {
@@ -126,6 +144,25 @@ impl Counter<'_> {
             Ok(())
         })?;
         Ok(sums)
+    }
+
+    /// Recounts the sizes of the owner's pins of a root, if `pin` is the first of them. Returns no sizes for the others.
+    fn root_sizes(&mut self, owner: &Owner, pin: &GradualPin) -> Result<RootSizes, AuditError> {
+        let (Scan { view, keys, .. }, mut sizes) = (self.scan, RootSizes::default());
+        let prefix = keys.roots_by(&pin.root, owner);
+        if scan(view, &prefix, &after_prefix(prefix.clone()), 1)?.iter().all(|(key, _)| *key != keys.root_of(pin)) {
+            return Ok(sizes);
+        }
+        self.scan.below(&prefix, &mut |_, id| {
+            if let Some(pin) = self.shares.pin(&decode(id).map_err(damaged)?)? {
+                sizes.add(&pin);
+            }
+            Ok(())
+        })?;
+        let recorded: Option<RootSizes> = record_in(view, &RootSizes::key(keys, owner, &pin.root))?;
+        let counted = sizes.is_stored().then_some(&sizes);
+        self.compare(recorded.as_ref(), counted, format_args!("the pins of {} by {owner}", pin.root.multihash));
+        Ok(sizes)
     }
 
     /// Returns the number of private holds.
@@ -274,6 +311,44 @@ impl Counter<'_> {
         })?;
         self.compare(recorded, counted, format_args!("the blocks with charges"));
         usage.keys().for_each(|owner| self.fault(format_args!("{owner} has pins or uploads, but is no owner")));
+        Ok(())
+    }
+
+    /// Adds the garbage to the waste by pin requests, and compares the sums with their records, whose tag comes later.
+    fn waste(&mut self, mut waste: BTreeMap<Owner, Waste>) -> Result<(), AuditError> {
+        let (Scan { view, keys, .. }, mut listed, mut counted, mut has_origins) = (self.scan, 0_u64, 0, false);
+        self.each(Kind::Ledger, |this, key, record| {
+            match key {
+                [HAS_ORIGINS] => has_origins = true,
+                [ORIGINS, key @ ..] => {
+                    let (name, []) = split(key)?;
+                    let origin: Origin = decode(record).map_err(damaged)?;
+                    let is_used = this.shares.bond(&name)?.is_held() || this.has(&Charges::key(keys, &name))?;
+                    let garbage = row_in(view, keys, &name)?.filter(|_| !is_used).map(|row| row.length);
+                    let is_listed = this.has(&[&garbage_of(keys, &origin.owner), name.as_bytes()].concat())?;
+                    let is_right = has_origins && origin.garbage == garbage && is_listed != is_used;
+                    this.demand(
+                        is_right,
+                        format_args!("block {name} is miscounted in the garbage of {}", origin.owner),
+                    );
+                    counted += u64::from(garbage.is_some());
+                    waste.entry(origin.owner).or_default().garbage_bytes += garbage.map_or(0, u64::from);
+                }
+                [GARBAGE, ..] => listed += 1,
+                [WASTE, key @ ..] => {
+                    let owner =
+                        Owner::new(String::from_utf8_lossy(key)).map_err(|_| damaged(DecodeRecordError::Pin))?;
+                    let sum = waste.remove(&owner).unwrap_or_default();
+                    this.compare(decode(record).map_err(damaged)?, sum, format_args!("the garbage of {owner}"));
+                }
+                _ => {}
+            }
+            Ok(())
+        })?;
+        self.compare(listed, counted, format_args!("the blocks in the owners' garbage"));
+        for (owner, sum) in waste {
+            self.compare(Waste::default(), sum, format_args!("the garbage of {owner}"));
+        }
         Ok(())
     }
 

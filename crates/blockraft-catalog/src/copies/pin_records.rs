@@ -6,7 +6,9 @@ use bytes::Bytes;
 use crate::cold::pack::Pack;
 use crate::cold::tier::Tier;
 use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, Charges};
+use crate::owners::pin_usage::{ROOT_SIZES, RootSizes};
 use crate::owners::record::{OWNERS, OwnerRecord};
+use crate::owners::waste::{GARBAGE, HAS_ORIGINS, ORIGINS, Origin, WASTE, Waste};
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::pins::totals::{Totals, TotalsRecord};
@@ -104,6 +106,10 @@ impl ReceivedRecords {
                     [OWNERS, key @ ..] => drop(OwnerRecord::decode(key, value)?),
                     [CHARGES, key @ ..] => drop(Charges::decode(key, value)?),
                     [CHARGED_BLOCKS] => drop(decode::<u64>(value)?),
+                    [ROOT_SIZES, ..] => drop(decode::<RootSizes>(value)?),
+                    [ORIGINS, ..] => drop(decode::<Origin>(value)?),
+                    [WASTE, ..] => drop(decode::<Waste>(value)?),
+                    [GARBAGE, ..] | [HAS_ORIGINS] => decode::<()>(value)?,
                     [b'0'..=b'9' | b'A'..=b'Z', ..] => {}
                     _ => return Err(DecodeRecordError::Pin),
                 },

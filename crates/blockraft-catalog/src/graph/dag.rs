@@ -39,6 +39,8 @@ pub(crate) struct DagRun<'a> {
     pub(crate) repinned: Vec<Multihash>,
     /// The blocks that are no uploads after the current command: they got a hold, or have no row.
     pub(crate) discharged: Vec<Multihash>,
+    /// The blocks that lost their last holder in the current command.
+    pub(crate) unpinned: Vec<Multihash>,
 }
 
 /// The result of removing a block.
@@ -64,6 +66,7 @@ impl<'a> DagRun<'a> {
             underflows: Underflows::default(),
             repinned: Vec::new(),
             discharged: Vec::new(),
+            unpinned: Vec::new(),
         }
     }
 
@@ -305,6 +308,7 @@ impl<'a> DagRun<'a> {
     fn let_go(&mut self, multihash: Multihash, bond: Bond) -> Result<(), RowError> {
         if bond.holders == 0 {
             self.renew(&multihash)?;
+            self.unpinned.push(multihash);
         }
         self.set_bond(multihash, bond);
         Ok(())

@@ -1,9 +1,10 @@
 //! The commands for the record of an owner.
 
 use blockraft_blocks::Multihash;
+use blockraft_types::SessionId;
 use serde::{Deserialize, Serialize};
 
-use crate::commands::names::{NAMES_MAX, TooManyNames};
+use crate::commands::names::{NAMES_MAX, Names, TooManyNames};
 use crate::pins::label::Label;
 
 /// A change of an owner. The outcome is `Done`, `OwnerAbsent`, or the refusal that the variant names.
@@ -20,6 +21,23 @@ pub enum OwnerChange {
     /// Count blocks as uploads, before their put. `OverQuota` unless all fit. Pinned blocks, and those that the owner
     /// has paid for, are free. Needs no turn.
     Charge(Uploads),
+    /// Like [`Charge`](Self::Charge), for an upload that can be [discarded](Self::Discard).
+    Upload {
+        /// A number that tells the owner's uploads apart. It is odd if the upload keeps an import open until it has pinned
+        /// all its blocks: see [`abandoned_uploads`](crate::CatalogReader::abandoned_uploads).
+        upload: u64,
+        /// The session of the puts. Each put in it must be announced by this command.
+        session: SessionId,
+        /// The blocks.
+        blocks: Uploads,
+    },
+    /// Drop the charges of a failed upload, except for blocks that another upload of the owner has too.
+    Discard {
+        /// The number of the upload.
+        upload: u64,
+        /// The blocks: see [`blocks_of_upload`](crate::CatalogReader::blocks_of_upload).
+        names: Names,
+    },
 }
 
 /// The parts of an [`OwnerRecord`](crate::OwnerRecord) to change. The default changes none.

@@ -1,6 +1,6 @@
 //! The record of who pays for a block that no pin holds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::owners::owner::Owner;
 use crate::storage::keys::Keys;
-use crate::storage::record::{DecodeRecordError, decode};
+use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
 /// The charges for one block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +17,9 @@ pub(crate) struct Charges {
     pub(crate) announced: LogIndex,
     /// The bytes that each owner has paid.
     pub(crate) payers: BTreeMap<Owner, u32>,
+    /// The uploads behind each payment. A payment that isn't listed here can't be discarded.
+    #[serde(skip)]
+    pub(crate) uploads: BTreeMap<Owner, BTreeSet<u64>>,
 }
 
 impl Charges {
@@ -26,7 +29,49 @@ impl Charges {
 
     /// Reads a record with its key behind the tag.
     pub(crate) fn decode(key: &[u8], record: &[u8]) -> Result<(Multihash, Self), DecodeRecordError> {
-        Ok((Multihash::from_bytes(key).map_err(|source| DecodeRecordError::Key { source })?, decode(record)?))
+        Ok((
+            Multihash::from_bytes(key).map_err(|source| DecodeRecordError::Key { source })?,
+            Self::from_record(record)?,
+        ))
+    }
+
+    pub(crate) fn from_record(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        if record.first() != Some(&UPLOADS_VERSION) {
+            return decode(record);
+        }
+        decode_as(UPLOADS_VERSION, record).map(|(charges, uploads): (Self, _)| Self { uploads, ..charges })
+    }
+
+    /// Encodes in the oldest version that can represent the record.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        if self.uploads.is_empty() { encode(self) } else { encode_as(UPLOADS_VERSION, &(self, &self.uploads)) }
+    }
+
+    /// Adds an upload of the block. Returns whether the owner has to pay.
+    pub(crate) fn add(&mut self, owner: &Owner, length: u32, upload: Option<u64>) -> bool {
+        let pays = self.payers.len() < PAYERS_MAX && !self.payers.contains_key(owner);
+        if pays {
+            self.payers.insert(owner.clone(), length);
+        }
+        if let Some((mut uploads, upload)) = self.uploads.remove(owner).or_else(|| pays.then(BTreeSet::new)).zip(upload)
+        {
+            uploads.insert(upload);
+            if uploads.len() <= UPLOADS_MAX {
+                self.uploads.insert(owner.clone(), uploads);
+            }
+        }
+        pays
+    }
+
+    /// Removes an upload. Returns the owner's payment if that was its last upload of the block.
+    pub(crate) fn discard(&mut self, owner: &Owner, upload: u64) -> Option<u32> {
+        let uploads = self.uploads.get_mut(owner)?;
+        uploads.remove(&upload);
+        if !uploads.is_empty() {
+            return None;
+        }
+        self.uploads.remove(owner);
+        self.payers.remove(owner)
     }
 
     /// By how much the usage of `owner` grows when one of its pins takes hold of a block with these charges.
@@ -43,3 +88,9 @@ pub(crate) const CHARGED_BLOCKS: u8 = b'n';
 
 /// Further owners get the block for free, which bounds the record. The number belongs to the format.
 pub(crate) const PAYERS_MAX: usize = 16;
+
+/// With more uploads of one block, the owner's charge can't be discarded. The number belongs to the format.
+const UPLOADS_MAX: usize = 64;
+
+/// The record with uploads.
+const UPLOADS_VERSION: u8 = 2;

@@ -1,16 +1,24 @@
 //! Reading owners and their charges.
 
+use std::collections::BTreeMap;
+
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::{Pair, Table, View};
 use blockraft_types::LogIndex;
 
+use crate::commands::cluster_version::ClusterVersion;
+use crate::commands::names::Names;
+use crate::owners::change::OwnerChange;
 use crate::owners::charges::{CHARGES, Charges};
 use crate::owners::owner::Owner;
+use crate::owners::pin_usage::RootSizes;
 use crate::owners::record::{OWNERS, OwnerRecord};
+use crate::owners::waste::{HAS_ORIGINS, Origin, Waste, garbage_of};
 use crate::pins::gradual_pin::{GradualPin, Holding};
 use crate::pins::pin_reader::PinPage;
-use crate::reader::{AsOf, CatalogReader};
+use crate::pins::totals::version_in;
+use crate::reader::{AsOf, CatalogReader, RowPage};
 use crate::storage::moment::{RowError, record_in, row_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::DecodeRecordError;
@@ -61,6 +69,100 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: PinPage { items, next: charged.next } })
     }
 
+    /// The blocks, among the next [`LIST_LIMIT_MAX`] charged ones, that an [upload](crate::OwnerChange::Upload) pays for.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn blocks_of_upload(
+        &self,
+        owner: &Owner,
+        upload: u64,
+        after: Option<Multihash>,
+    ) -> Result<AsOf<PinPage<Multihash, Multihash>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let after = after.map(|after| Charges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, Charges::decode)?;
+        let pays =
+            |(name, charges): &(Multihash, Charges)| charges.uploads.get(owner)?.contains(&upload).then_some(*name);
+        Ok(AsOf {
+            position,
+            value: PinPage { items: charged.items.iter().filter_map(pays).collect(), next: charged.next },
+        })
+    }
+
+    /// The changes that discard uploads whose import has ended without a pin, as after a crash of their node. Reads the same
+    /// page as [`refundable`](Self::refundable). `through` must have been applied.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn abandoned_uploads(
+        &self,
+        after: Option<Multihash>,
+        through: LogIndex,
+    ) -> Result<Vec<(Owner, OwnerChange)>, RowError> {
+        let through = self.imports()?.value.iter().map(|(import, _)| import.opened.previous()).fold(through, Ord::min);
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let after = after.map(|after| Charges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, Charges::decode)?;
+        let (mut blocks, mut changes) = (BTreeMap::<_, Vec<Multihash>>::new(), Vec::new());
+        for (name, charges) in charged.items.iter().filter(|(_, found)| found.announced <= through) {
+            for (owner, uploads) in &charges.uploads {
+                for upload in uploads.iter().filter(|upload| *upload % 2 == 1) {
+                    blocks.entry((owner, *upload)).or_default().push(*name);
+                }
+            }
+        }
+        for ((owner, upload), names) in blocks {
+            changes.extend(Names::lists(&names).map(|names| (owner.clone(), OwnerChange::Discard { upload, names })));
+        }
+        Ok(changes)
+    }
+
+    /// What an owner stores outside its quota.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn waste(&self, owner: &Owner) -> Result<AsOf<Waste>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: record_in(view.as_ref(), &Waste::key(keys, owner))?.unwrap_or_default() })
+    }
+
+    /// The next [`LIST_LIMIT_MAX`] blocks of an owner's [garbage](Waste::garbage_bytes).
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn garbage(&self, owner: &Owner, after: Option<Multihash>) -> Result<AsOf<RowPage>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let prefix = garbage_of(keys, owner);
+        let after = after.map(|after| [&prefix, after.as_bytes()].concat());
+        let listed = page(view.as_ref(), &prefix, after, LIST_LIMIT_MAX, |key, _| {
+            Ok((Multihash::from_bytes(key).map_err(|source| DecodeRecordError::Key { source })?, ()))
+        })?;
+        let mut rows = Vec::new();
+        for (name, ()) in listed.items {
+            rows.extend(row_in(view.as_ref(), keys, &name)?.map(|row| (name, row)));
+        }
+        Ok(AsOf { position, value: RowPage { rows, next: listed.next } })
+    }
+
+    /// For blocks that were found before this call, whether a put must go through the log all the same: the block could
+    /// otherwise be deleted as an owner's garbage, or has just been.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn need_logged_put(&self, names: &[Multihash]) -> Result<Vec<bool>, RowError> {
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let has =
+            |key: Vec<u8>| view.get(&key).map(|record| record.is_some()).map_err(|source| RowError::Table { source });
+        let has_origins = has(keys.ledger(HAS_ORIGINS))?;
+        names.iter().map(|name| Ok(has_origins && (has(Origin::key(keys, name))? || !has(keys.row(name))?))).collect()
+    }
+
     /// Whether a pin [has stopped at its owner's quota](GradualPin::is_over_quota), and still can't go on.
     ///
     /// # Errors
@@ -73,9 +175,19 @@ impl<T: Table> CatalogReader<T> {
         if pin.holding != Holding::Private {
             return Ok(record.exceeds_quota());
         }
+        let Some(mut room) = record.room() else { return Ok(false) };
+        if ClusterVersion::Hosting <= version_in(view.as_ref(), keys)? {
+            match RootSizes::budget(record_in(view.as_ref(), &RootSizes::key(keys, owner, &pin.root))?, pin, room) {
+                None => return Ok(true),
+                // The pin holds its root, so it stopped because of the bytes that it already had.
+                Some(_) if 0 < pin.blocks && **name == pin.root.multihash => return Ok(false),
+                Some(budget) => room = budget,
+            }
+        }
         let length = row_in(view.as_ref(), keys, name)?.map_or(0, |row| row.length);
-        let price = Charges::unpaid(record_in(view.as_ref(), &Charges::key(keys, name))?, owner, length);
-        Ok(record.room().is_some_and(|room| room < price))
+        let charges = view.get(&Charges::key(keys, name)).map_err(|source| RowError::Table { source })?;
+        let charges = charges.as_deref().map(Charges::from_record).transpose();
+        Ok(room < Charges::unpaid(charges.map_err(|source| RowError::Pin { source })?, owner, length))
     }
 }
 

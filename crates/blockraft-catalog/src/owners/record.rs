@@ -33,7 +33,7 @@ pub struct OwnerUsage {
     pub pins: u64,
     /// The number of pins whose names begin with `public/`.
     pub shared_pins: u64,
-    /// The sum of the pins' sizes. A block below two pins counts twice.
+    /// The sum of the pinned roots' sizes. A block below two different roots counts twice.
     pub pinned_bytes: u64,
     /// The number of uploaded or fetched blocks that no pin has held since.
     pub uploaded_blocks: u64,

@@ -60,7 +60,16 @@ impl PinRules<'_, '_> {
         change: OwnerChange,
     ) -> Result<GraphOutcome, RowError> {
         let after = match (change, self.gradual.owner_record(self.dag.view(), owner)?) {
-            (OwnerChange::Charge(uploads), _) => return self.gradual.charge(self.dag, index, owner, &uploads),
+            (OwnerChange::Charge(uploads), _) => return self.gradual.charge(self.dag, index, owner, &uploads, None),
+            (OwnerChange::Upload { .. } | OwnerChange::Discard { .. }, _) if !self.gradual.knows_hosting() => {
+                return Ok(GraphOutcome::NotAllowed);
+            }
+            (OwnerChange::Upload { upload, session, blocks }, _) => {
+                return self.gradual.charge(self.dag, index, owner, &blocks, Some((upload, session)));
+            }
+            (OwnerChange::Discard { upload, names }, _) => {
+                return self.gradual.discard(self.dag, owner, upload, &names);
+            }
             (OwnerChange::Set(update), before) => match updated(before.unwrap_or_default(), update) {
                 Some(record) => Some(encode(&record)),
                 None => return Ok(GraphOutcome::NotAllowed),

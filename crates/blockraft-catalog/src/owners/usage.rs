@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_table::table::View;
-use blockraft_types::LogIndex;
+use blockraft_types::{LogIndex, SessionId};
 
 use crate::commands::names::Names;
 use crate::graph::dag::DagRun;
@@ -12,8 +12,9 @@ use crate::graph::reach::Sight;
 use crate::graph::vertex::Vertex;
 use crate::outcomes::graph_outcome::GraphOutcome;
 use crate::owners::change::Uploads;
-use crate::owners::charges::{CHARGED_BLOCKS, Charges, PAYERS_MAX};
+use crate::owners::charges::{CHARGED_BLOCKS, Charges};
 use crate::owners::owner::Owner;
+use crate::owners::pin_usage::RootSizes;
 use crate::owners::record::{OwnerRecord, OwnerUsage};
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
@@ -52,30 +53,20 @@ impl GradualRun {
         Ok(Charges::unpaid(self.charges(view, name)?, owner, row.length))
     }
 
-    /// Follows the change of a pin's record.
-    pub(crate) fn count_usage(
-        &mut self,
-        view: &dyn View,
-        before: Option<&GradualPin>,
-        after: Option<&GradualPin>,
-    ) -> Result<(), RowError> {
-        let (before, after) = (before.and_then(OwnerUsage::of_pin), after.and_then(OwnerUsage::of_pin));
-        if before == after {
-            return Ok(());
-        }
-        if let Some((owner, part)) = before {
-            self.change_usage(view, owner, Sign::Minus, part)?;
-        }
-        after.map_or(Ok(()), |(owner, part)| self.change_usage(view, owner, Sign::Plus, part))
+    /// The bytes that the next private step may take, with `room` left in the quota. `None` if the pin must stop.
+    pub(crate) fn budget(&self, view: &dyn View, pin: &GradualPin, room: u64) -> Result<Option<u64>, RowError> {
+        let Some(owner) = pin.owner.as_ref().filter(|_| self.knows_hosting()) else { return Ok(Some(room)) };
+        Ok(RootSizes::budget(self.store.record(view, &RootSizes::key(self.store.keys, owner, &pin.root))?, pin, room))
     }
 
-    /// See [`OwnerChange::Charge`](crate::OwnerChange::Charge).
+    /// See [`OwnerChange::Charge`](crate::OwnerChange::Charge) and [`Upload`](crate::OwnerChange::Upload).
     pub(crate) fn charge(
         &mut self,
         dag: &mut DagRun<'_>,
         announced: LogIndex,
         owner: &Owner,
         uploads: &Uploads,
+        upload: Option<(u64, SessionId)>,
     ) -> Result<GraphOutcome, RowError> {
         let Some(record) = self.owner_record(dag.view(), owner)? else { return Ok(GraphOutcome::OwnerAbsent) };
         let (mut bill, mut changed) = (OwnerUsage::default(), BTreeMap::new());
@@ -83,13 +74,13 @@ impl GradualRun {
             if changed.contains_key(&name) || dag.has_holder(&name)? {
                 continue;
             }
-            let mut payers = self.charges(dag.view(), &name)?.map(|charges| charges.payers).unwrap_or_default();
-            let is_new = payers.is_empty();
-            if payers.len() < PAYERS_MAX && !payers.contains_key(owner) {
-                payers.insert(owner.clone(), length);
+            let unpaid = Charges { announced, payers: BTreeMap::new(), uploads: BTreeMap::new() };
+            let mut charges = Charges { announced, ..self.charges(dag.view(), &name)?.unwrap_or(unpaid) };
+            let is_new = charges.payers.is_empty();
+            if charges.add(owner, length, upload.map(|(upload, _)| upload)) {
                 bill.add(OwnerUsage::of_upload(length));
             }
-            changed.insert(name, (is_new, Charges { announced, payers }));
+            changed.insert(name, (is_new, charges));
         }
         if record.room().is_some_and(|room| room < bill.bytes()) {
             return Ok(GraphOutcome::OverQuota);
@@ -98,12 +89,45 @@ impl GradualRun {
         for (name, (is_new, charges)) in changed {
             // A collection before the put would take the charge away with the old row.
             dag.renew(&name)?;
-            let (key, record) = (Charges::key(self.store.keys, &name), encode(&charges));
+            let (key, value) = (Charges::key(self.store.keys, &name), charges.encode());
             count += u64::from(is_new);
-            if is_new { self.store.add(Kind::Ledger, key, record) } else { self.store.records.set(key, record) }
+            if is_new {
+                self.store.add(Kind::Ledger, key, value);
+            } else {
+                self.store.records.set(key, value);
+            }
+            if is_new && upload.is_some() && record.quota.is_some() && dag.row(&name)?.is_none() {
+                self.add_origin(dag.view(), &name, owner)?;
+            } else {
+                self.review_garbage(dag, &name)?;
+            }
+        }
+        if let Some((_, session)) = upload {
+            uploads.as_slice().iter().try_for_each(|(name, _)| self.expect_put(dag, name, owner, session))?;
         }
         self.set_charged_blocks(dag.view(), count)?;
-        self.change_usage(dag.view(), owner, Sign::Plus, bill)?;
+        self.add_usage(dag.view(), owner, bill)?;
+        Ok(GraphOutcome::Done)
+    }
+
+    /// See [`OwnerChange::Discard`](crate::OwnerChange::Discard).
+    pub(crate) fn discard(
+        &mut self,
+        dag: &mut DagRun<'_>,
+        owner: &Owner,
+        upload: u64,
+        names: &Names,
+    ) -> Result<GraphOutcome, RowError> {
+        let mut refund = OwnerUsage::default();
+        for name in names.as_slice() {
+            let Some(mut charges) = self.charges(dag.view(), name)? else { continue };
+            refund.add(charges.discard(owner, upload).map(OwnerUsage::of_upload).unwrap_or_default());
+            self.store.records.set(Charges::key(self.store.keys, name), charges.encode());
+            if charges.payers.is_empty() {
+                dag.discharged.push(*name);
+            }
+        }
+        self.take_usage(dag.view(), owner, refund)?;
         Ok(GraphOutcome::Done)
     }
 
@@ -123,15 +147,22 @@ impl GradualRun {
         Ok(GraphOutcome::Done)
     }
 
-    /// Drops the charges that the last command has ended.
+    /// Drops the charges that the last command has ended, and updates the owners' garbage.
     pub(crate) fn discharge(&mut self, dag: &mut DagRun<'_>) -> Result<(), RowError> {
+        self.drop_charges(dag)?;
+        dag.discharged.iter().chain(&dag.unpinned).try_for_each(|name| self.review_garbage(dag, name))?;
+        dag.discharged.clear();
+        dag.unpinned.clear();
+        Ok(())
+    }
+
+    fn drop_charges(&mut self, dag: &DagRun<'_>) -> Result<(), RowError> {
         if dag.discharged.is_empty() || self.charged_blocks(dag.view())? == 0 {
-            dag.discharged.clear();
             return Ok(());
         }
         self.begin(dag)?;
         let (mut count, mut refunds) = (self.charged_blocks(dag.view())?, BTreeMap::<Owner, OwnerUsage>::new());
-        for name in core::mem::take(&mut dag.discharged) {
+        for &name in &dag.discharged {
             let Some(charges) = self.charges(dag.view(), &name)? else { continue };
             self.store.take(Kind::Ledger, Charges::key(self.store.keys, &name));
             self.store.underflows.take(&mut count, 1);
@@ -140,11 +171,13 @@ impl GradualRun {
             }
         }
         self.set_charged_blocks(dag.view(), count)?;
-        refunds.into_iter().try_for_each(|(owner, part)| self.change_usage(dag.view(), &owner, Sign::Minus, part))
+        refunds.into_iter().try_for_each(|(owner, part)| self.take_usage(dag.view(), &owner, part))
     }
 
     fn charges(&self, view: &dyn View, name: &Multihash) -> Result<Option<Charges>, RowError> {
-        self.store.record(view, &Charges::key(self.store.keys, name))
+        let record = self.store.records.get(view, &Charges::key(self.store.keys, name));
+        let record = record.map_err(|source| RowError::Table { source })?;
+        record.as_deref().map(Charges::from_record).transpose().map_err(|source| RowError::Pin { source })
     }
 
     fn charged_blocks(&mut self, view: &dyn View) -> Result<u64, RowError> {
@@ -160,6 +193,14 @@ impl GradualRun {
             return Ok(());
         }
         self.store.set_ledger(view, self.store.keys.ledger(CHARGED_BLOCKS), (0 < count).then(|| encode(&count)))
+    }
+
+    pub(super) fn add_usage(&mut self, view: &dyn View, owner: &Owner, part: OwnerUsage) -> Result<(), RowError> {
+        self.change_usage(view, owner, Sign::Plus, part)
+    }
+
+    pub(super) fn take_usage(&mut self, view: &dyn View, owner: &Owner, part: OwnerUsage) -> Result<(), RowError> {
+        self.change_usage(view, owner, Sign::Minus, part)
     }
 
     fn change_usage(&mut self, view: &dyn View, owner: &Owner, sign: Sign, part: OwnerUsage) -> Result<(), RowError> {

@@ -52,12 +52,24 @@ pub(crate) struct GradualRun {
     pub(crate) reviewed: Option<(Label, Option<Author>)>,
     /// The number of blocks with charges, once it was read.
     pub(crate) charged_blocks: Option<u64>,
+    /// Whether any block ever had an origin, once that was read.
+    pub(crate) has_origins: Option<bool>,
 }
 
 impl GradualRun {
     pub(crate) fn on(keys: Keys, limits: StepLimits) -> Self {
         let (store, shares) = (PinStore::on(keys), Cache::new());
-        Self { keys, limits, store, shares, changed: Vec::new(), author: None, reviewed: None, charged_blocks: None }
+        Self {
+            keys,
+            limits,
+            store,
+            shares,
+            changed: Vec::new(),
+            author: None,
+            reviewed: None,
+            charged_blocks: None,
+            has_origins: None,
+        }
     }
 
     /// Prepares for a command, whatever comes of the command: an older release can't read the entry.
@@ -82,6 +94,11 @@ impl GradualRun {
     /// Whether the rules of [`ClusterVersion::Upkeep`] apply. Valid after [`begin`](Self::begin).
     pub(crate) fn knows_upkeep(&self) -> bool {
         self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Upkeep <= totals.version)
+    }
+
+    /// Likewise for [`ClusterVersion::Hosting`].
+    pub(crate) fn knows_hosting(&self) -> bool {
+        self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Hosting <= totals.version)
     }
 
     /// The format that the table needs, if the entries brought a command for gradual pins or references.
@@ -389,6 +406,13 @@ impl GradualRun {
         pin: &mut GradualPin,
         mut room: Option<u64>,
     ) -> Result<(), RowError> {
+        if let Some(left) = room {
+            room = self.budget(dag.view(), pin, left)?;
+            if room.is_none() {
+                pin.stopped_at = Some(pin.root.multihash.into());
+                return Ok(());
+            }
+        }
         let (part, mut links) = (pin.frontier.begin_step(), 0);
         for vertex in self.store.next(dag.view(), id, &pin.frontier, part, self.limits.vertices_max)? {
             if self.limits.links_max <= links {

@@ -29,6 +29,6 @@ impl GradualRun {
             return Ok(());
         }
         self.store.index_expiry(id, before, after);
-        self.count_usage(view, before, after)
+        self.count_usage(view, id, before, after)
     }
 }

@@ -75,6 +75,19 @@ impl Scene {
         settle(&mut self.catalog, &mut self.log, pin).unwrap()
     }
 
+    pub(super) fn put_announced(&mut self, block: u64) {
+        let sequence = Sequence(self.log.position.index.0);
+        let turn = Some(Turn { session: SESSION, sequence, first_unanswered: sequence });
+        self.catalog.apply(&self.log.any([AnyRequest { turn, command: put(block).into() }])).unwrap();
+    }
+
+    /// The bytes of garbage and of incomplete pin requests.
+    fn waste(&self, who: &str) -> (u64, u64) {
+        sound_digest(&self.catalog);
+        let waste = self.catalog.reader().waste(&owner(who)).unwrap().value;
+        (waste.garbage_bytes, waste.requested_bytes)
+    }
+
     pub(super) fn basic(&mut self, command: Command) {
         basic(&mut self.catalog, &mut self.log, command);
     }
@@ -127,6 +140,19 @@ pub(super) fn charge(who: &str, blocks: &[u64]) -> RequestCommand {
     let blocks = Vec::from_iter(blocks.iter().map(|&block| (name(block), 100 + block as u32)));
     RequestCommand::Owner(owner(who), OwnerChange::Charge(Uploads::try_from(blocks).unwrap()))
 }
+
+/// As [`charge`], for the puts of [`Scene::put_announced`].
+pub(super) fn upload(who: &str, upload: u64, blocks: &[u64]) -> RequestCommand {
+    let blocks = Vec::from_iter(blocks.iter().map(|&block| (name(block), 100 + block as u32))).try_into().unwrap();
+    RequestCommand::Owner(owner(who), OwnerChange::Upload { upload, session: SESSION, blocks })
+}
+
+pub(super) fn discard(who: &str, upload: u64) -> RequestCommand {
+    let names = Names::new((1..10).map(name).collect()).unwrap();
+    RequestCommand::Owner(owner(who), OwnerChange::Discard { upload, names })
+}
+
+const SESSION: SessionId = SessionId { opened: LogIndex(1), number: 0 };
 
 pub(super) fn request(root: Vertex, name: &str) -> NewPin {
     NewPin::new(PinRoot::any(root), PinMode::Recursive, label(name), Notes::default())
@@ -351,6 +377,104 @@ fn refunds_and_collections_spare_the_charges_of_coming_puts() {
 }
 
 #[test]
+fn pins_of_one_root_count_once_also_if_they_predate_the_rule() {
+    let mut scene = Scene::new();
+    scene.ask(quota("a", Some(713)));
+    let old = ["x", "y"].map(|name| scene.add("a", request(node(1), name)));
+    scene.add("a", NewPin { mode: PinMode::Direct, ..request(node(1), "direct") });
+    assert_eq!(scene.usage("a"), (713, 0));
+    scene.ask(RaiseVersion(ClusterVersion::Hosting));
+    scene.ask(quota("a", Some(306)));
+    let new = [false, true].map(|waits| scene.add("a", NewPin { waits, ..request(node(1), &waits.to_string()) }));
+    for pin in old.into_iter().chain(new) {
+        assert_eq!((scene.pin(pin).phase, scene.usage("a")), (PinPhase::Complete, (306, 0)));
+        scene.ask(ReleasePin(pin));
+    }
+    assert_eq!(scene.usage("a"), (101, 0));
+}
+
+#[test]
+fn a_failed_pin_request_costs_no_quota_and_needs_room_for_all_its_blocks_to_resume() {
+    let mut scene = Scene::new();
+    scene.ask(quota("a", Some(306)));
+    scene.basic(delete(3));
+    let pin = scene.add("a", NewPin { waits: true, ..request(node(1), "") });
+    scene.ask(RaiseVersion(ClusterVersion::Hosting));
+    assert_eq!((scene.usage("a"), scene.waste("a")), ((0, 0), (0, 203)));
+    assert_eq!([scene.ask(upload("a", 1, &[4])), scene.ask(upload("a", 2, &[3]))], [Done; 2]);
+    scene.put_announced(3);
+    assert_eq!((scene.settle(pin), scene.lacks_room(pin)), (OverQuota, true));
+    scene.ask(discard("a", 1));
+    assert_eq!((scene.lacks_room(pin), scene.settle(pin)), (false, PinComplete));
+    assert_eq!((scene.usage("a"), scene.waste("a")), ((306, 0), (0, 0)));
+}
+
+#[test]
+fn a_discarded_upload_is_garbage_except_for_the_blocks_that_others_have_stored() {
+    let mut scene = Scene::new();
+    scene.ask(quota("a", Some(1_000)));
+    assert_eq!(scene.ask(upload("a", 1, &[4])), NotAllowed);
+    scene.ask(RaiseVersion(ClusterVersion::Hosting));
+    for command in [upload("a", 1, &[3, 4, 5, 6, 7, 8]), upload("a", 2, &[5]), upload("b", 1, &[6])] {
+        assert_eq!(scene.ask(command), Done);
+    }
+    scene.basic(put(7));
+    (3..8).for_each(|block| scene.put_announced(block));
+    scene.ask(discard("a", 1));
+    assert_eq!([scene.usage("a"), scene.usage("b"), scene.waste("a")], [(0, 105), (0, 106), (104, 0)]);
+    assert_eq!(scene.catalog.reader().need_logged_put(&[3, 4, 8].map(name)).unwrap(), [false, true, true]);
+    let pin = scene.add("b", request(leaf(4), ""));
+    assert_eq!(scene.waste("a"), (0, 0));
+    scene.ask(ReleasePin(pin));
+    scene.settle(pin);
+    scene.ask(discard("a", 2));
+    assert_eq!(scene.waste("a"), (209, 0));
+    scene.basic(put(4));
+    scene.basic(delete(5));
+    assert_eq!(scene.waste("a"), (0, 0));
+}
+
+#[test]
+fn an_upload_is_abandoned_once_its_import_has_ended_without_the_expected_pin() {
+    let mut scene = Scene::new();
+    scene.ask(RaiseVersion(ClusterVersion::Hosting));
+    let GraphOutcome::ImportOpened { import } = scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
+        panic!("no import");
+    };
+    assert_eq!([scene.ask(upload("a", 1, &[2])), scene.ask(upload("a", 2, &[3]))], [Done; 2]);
+    let abandoned = |scene: &Scene| scene.catalog.reader().abandoned_uploads(None, scene.log.position.index).unwrap();
+    assert_eq!(abandoned(&scene), []);
+    scene.basic(Command::EndImport { import });
+    let names = Names::new(vec![name(2)]).unwrap();
+    assert_eq!(abandoned(&scene), [(owner("a"), OwnerChange::Discard { upload: 1, names })]);
+}
+
+#[test]
+fn commands_and_records_of_uploads_are_written_as_ever() {
+    let mut scene = Scene::new();
+    scene.ask(RaiseVersion(ClusterVersion::Hosting));
+    scene.ask(quota("a", Some(1_000)));
+    for command in [upload("a", 7, &[4]), PinLeaf(request(leaf(2), "x")), PinLeaf(request(leaf(2), "y"))] {
+        scene.by("a", command);
+    }
+    scene.put_announced(4);
+    let record = |scene: &Scene, tag| {
+        let found = pin_records(&scene.catalog).into_iter().find(|record| record.name.starts_with(&[b'x', tag]));
+        hex(&found.unwrap().value)
+    };
+    // The second byte is the entry of the charge.
+    let charge = record(&scene, b'c');
+    assert_eq!([&charge[..2], &charge[4..]], ["02", "010161680101610107"]);
+    scene.ask(discard("a", 7));
+    assert_eq!(b"abgsw".map(|tag| record(&scene, tag)), ["01", "0101610101000168", "01", "01016602", "016800"]);
+    let changes = [
+        OwnerChange::Upload { upload: 7, session: SESSION, blocks: Vec::new().try_into().unwrap() },
+        OwnerChange::Discard { upload: 7, names: Names::default() },
+    ];
+    assert_eq!(hex(&encode(&changes)), "010307010000040700");
+}
+
+#[test]
 fn a_recount_finds_wrong_usage() {
     for fault in ["the usage of a", "the usage of b", "but is no owner", "the blocks with charges", "as an upload"] {
         let mut scene = Scene::new();
@@ -359,7 +483,7 @@ fn a_recount_finds_wrong_usage() {
         let (reader, sound) = (scene.catalog.reader(), sound_digest(&scene.catalog));
         let keys = reader.export().unwrap().keys;
         let key = OwnerRecord::key(keys, &owner("a"));
-        let unpaid = encode(&Charges { announced: LogIndex(1), payers: [].into() });
+        let unpaid = encode(&Charges { announced: LogIndex(1), payers: [].into(), uploads: [].into() });
         let change = match fault {
             "the usage of a" => Change::Set { key, value: encode(&OwnerRecord::default()) },
             "the usage of b" => Change::Set { key: Charges::key(keys, &name(4)), value: unpaid },

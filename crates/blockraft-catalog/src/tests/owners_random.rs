@@ -7,15 +7,16 @@ use proptest::prelude::{ProptestConfig, any, prop, proptest};
 
 use super::gradual::{graph, leaf, link, node, pin_id};
 use super::history::{delete, name, open, put};
-use super::owners::{Scene, all_of, charge, quota, request, successor};
+use super::owners::{Scene, all_of, charge, discard, quota, request, successor, upload};
 use super::snapshot::{sound_digest, take_over};
 use crate::RequestCommand::{
-    AbandonPin, AddPin, ConvertPin, FinishReplacement, PinLeaf, Refund, ReleasePin, RemovePins, ReplacePin,
+    AbandonPin, AddPin, ConvertPin, FinishReplacement, PinLeaf, RaiseVersion, Refund, ReleasePin, RemovePins,
+    ReplacePin,
 };
 use crate::dump::{DumpImporter, DumpPage};
 use crate::{
-    GradualPin, GraphCommand, GraphOutcome, ListedPin, Names, NewPin, Notes, Owner, PinId, PinMode, PinPhase,
-    StepLimits,
+    ClusterVersion, GradualPin, GraphCommand, GraphOutcome, ListedPin, Names, NewPin, Notes, Owner, PinId, PinMode,
+    PinPhase, StepLimits,
 };
 
 proptest! {
@@ -44,7 +45,7 @@ fn act(scene: &mut Scene, [kind, who, x, y]: [u8; 4]) {
     let root = if block == 1 { node(1) } else { leaf(block) };
     let mode = if y % 3 == 0 { PinMode::Direct } else { PinMode::Recursive };
     let owner = before.get(&pin).and_then(|pin| pin.owner.clone());
-    let command = match kind % 20 {
+    let command = match kind % 27 {
         0..3 => AddPin(NewPin { mode, is_exclusive: true, ..request(node(1), ["", "x"][usize::from(x % 2)]) }),
         3 | 4 => AddPin(successor(root, pin)),
         5 => PinLeaf(request(leaf(block), "x")),
@@ -62,6 +63,14 @@ fn act(scene: &mut Scene, [kind, who, x, y]: [u8; 4]) {
             scene.catalog = copy;
             return;
         }
+        20 => RaiseVersion(ClusterVersion::Hosting),
+        21..24 => {
+            if scene.ask(upload(who, u64::from(y % 2), &[block])) == GraphOutcome::Done && y % 5 != 0 {
+                scene.put_announced(block);
+            }
+            return;
+        }
+        24 | 25 => discard(who, u64::from(y % 2)),
         // The keeper's commands have no author, and must stay with the owner of the pin.
         _ => {
             who = owner.as_ref().map_or(who, Owner::as_str);
@@ -82,14 +91,21 @@ fn act(scene: &mut Scene, [kind, who, x, y]: [u8; 4]) {
 }
 
 fn check_usage(scene: &Scene, who: &str) {
+    let knows_hosting = ClusterVersion::Hosting <= scene.catalog.reader().cluster_version().unwrap().value;
     let size = |pin: &GradualPin| match pin.phase {
         PinPhase::Releasing => 0,
+        PinPhase::Filling if knows_hosting && pin.waits_for_blocks() => 0,
         PinPhase::Filling => pin.bytes,
         PinPhase::Complete if pin.root == node(1) && pin.mode == PinMode::Recursive => 306,
         PinPhase::Complete => 100 + (1..=5).find(|&block| name(block) == pin.root.multihash).unwrap(),
     };
     let usage = scene.record(who).usage;
-    assert_eq!(usage.pinned_bytes, pins(scene).values().filter(|pin| is_of(pin, who)).map(size).sum::<u64>());
+    let mut roots = BTreeMap::<_, u64>::new();
+    for pin in pins(scene).values().filter(|pin| is_of(pin, who)) {
+        let bytes = roots.entry(pin.root).or_default();
+        *bytes = if knows_hosting { size(pin).max(*bytes) } else { size(pin) + *bytes };
+    }
+    assert_eq!(usage.pinned_bytes, roots.values().sum::<u64>());
     assert!(usage.bytes() <= QUOTA);
 }
 

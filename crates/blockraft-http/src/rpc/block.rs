@@ -49,7 +49,11 @@ pub(crate) async fn whole(node: &Node, part: Part) -> Result<bytes::Bytes, Failu
 /// Puts a block, and pins it recursively if wished.
 pub(crate) async fn store(access: &PaidAccess, block: Block, cid: &Cid, keep: bool) -> Result<(), Failure> {
     if !keep {
-        return access.put(block).await;
+        access.put(block).await?;
+        if let Some(account) = &access.account {
+            account.acknowledge();
+        }
+        return Ok(());
     }
     let options = pins::options(PinExtent::Recursive, None)?;
     if access.try_put_leaf(&block, cid, &options).await? {

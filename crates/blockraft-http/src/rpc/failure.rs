@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::error::Error;
+use std::sync::Arc;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -135,11 +136,14 @@ fn fault_of(error: &(dyn Error + 'static)) -> Option<Fault> {
     if is_used_up(error) { Some(Fault::Space) } else { is_too_slow(error).then_some(Fault::Pace) }
 }
 
-/// Whether a quota is the cause. `AccessError` shares its cause, which `source` therefore skips.
+/// Whether a quota is the cause. The source of an `AccessError`, or of an error that wraps one, is behind an `Arc`.
 fn is_used_up(error: &(dyn Error + 'static)) -> bool {
     let cause = error.downcast_ref().map_or(error, |access: &AccessError| &*access.source);
-    matches!(cause.downcast_ref(), Some(ChargeError::UsedUp { .. } | ChargeError::OverQuota))
-        || matches!(cause.downcast_ref(), Some(PinError::OverQuota))
+    let cause = cause.downcast_ref().map_or(cause, |shared: &Arc<dyn Error + Send + Sync>| &**shared);
+    matches!(
+        cause.downcast_ref(),
+        Some(ChargeError::UsedUp { .. } | ChargeError::OverQuota | ChargeError::TooMuchGarbage)
+    ) || matches!(cause.downcast_ref(), Some(PinError::OverQuota))
 }
 
 /// The absent block behind an error of `blockraft-files`.
@@ -162,10 +166,16 @@ mod tests {
     use std::time::Duration;
 
     use axum::response::IntoResponse;
-    use blockraft_files::AccessError;
-    use blockraft_node::{Obstacle, PinError, WriteError};
+    use blockraft_files::{AccessError, ImportError};
+    use blockraft_node::{ChargeError, Obstacle, PinError, WriteError};
 
     use super::Failure;
+
+    #[test]
+    fn an_import_beyond_the_quota_gets_status_507() {
+        let error = ImportError::from(AccessError::new("putting", ChargeError::OverQuota));
+        assert_eq!(Failure::from(error).into_response().status(), 507);
+    }
 
     #[test]
     fn a_full_disk_gets_status_507_and_names_no_time_limit() {

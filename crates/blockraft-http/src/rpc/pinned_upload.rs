@@ -30,6 +30,9 @@ enum First {
 
 impl PinnedUpload {
     pub(crate) fn new(access: PaidAccess) -> Self {
+        if let Some(account) = &access.account {
+            account.expect_pin();
+        }
         Self { access, first: Mutex::new(First::Awaited), keeping: OnceCell::new() }
     }
 

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use blockraft_blocks::Codec;
-use blockraft_catalog::{Label, ReferenceChange};
-use blockraft_node::{Node, Owner, OwnerError, OwnerUpdate};
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_catalog::{ClusterVersion, Label, ReferenceChange};
+use blockraft_node::{Account, Consistency, Node, Owner, OwnerError, OwnerUpdate};
+use bytes::Bytes;
+use futures::FutureExt;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -92,6 +94,62 @@ async fn room_returns_after_an_unpin_and_the_usage_outlasts_a_token() {
     assert_eq!(later.used().await, 11);
     site.delete(&remote("five!")).await;
     assert_eq!(later.used().await, 6);
+}
+
+#[tokio::test]
+async fn a_refused_upload_costs_no_quota_and_keeps_earlier_uploads() {
+    let site = Site::new().await;
+    site.access.node.require_version(ClusterVersion::Hosting).await.unwrap();
+    let alice = User::new(&site, "alice", quota(2_000)).await;
+    read(&alice.call("block/put", &[0, 0]).await, 200);
+    let file = Vec::from_iter((0..3_000_u16).flat_map(u16::to_be_bytes));
+    read(&alice.call("add?chunker=size-2&raw-leaves=true", &file).await, 507);
+    assert_eq!(alice.used().await, 2);
+    // The block is stored, and then its pin lacks a child.
+    let parent = json!({ "child": { "/": remote("absent").to_string() } }).to_string();
+    read(&alice.call("dag/put?pin=true", parent.as_bytes()).await, 500);
+    read(&alice.call("block/put", &[7; 1_998]).await, 200);
+}
+
+#[tokio::test]
+async fn a_dropped_request_is_refunded_except_for_its_acknowledged_blocks() {
+    let site = Site::new().await;
+    site.access.node.require_version(ClusterVersion::Hosting).await.unwrap();
+    let alice = User::new(&site, "alice", quota(100)).await;
+    let account = Account::of_owner(&site.access.node, "alice".parse().unwrap());
+    let put = |text: &'static str| account.put_many(vec![Block::hash(HashCode::default(), Bytes::from(text))]);
+    put("five!").await.unwrap();
+    account.acknowledge();
+    put("sixsix").await.unwrap();
+    assert_eq!(alice.used().await, 11);
+    let request = Account::refund_on_failure(Some(account), std::future::pending::<Result<(), ()>>());
+    assert_eq!(request.now_or_never(), None);
+    timeout(Duration::from_secs(60), async { while alice.used().await != 5 {} }).await.unwrap();
+}
+
+#[tokio::test]
+async fn garbage_beyond_the_quota_is_deleted_unless_somebody_else_has_stored_it() {
+    let site = Site::new().await;
+    site.access.node.require_version(ClusterVersion::Hosting).await.unwrap();
+    let (alice, bob) = (User::new(&site, "alice", quota(10)).await, User::new(&site, "bob", quota(10)).await);
+    let texts = Vec::from_iter((0..12).map(|number| format!("{number:10}")));
+    let blocks = Vec::from_iter(texts.iter().map(|text| Block::hash(HashCode::default(), Bytes::from(text.clone()))));
+    let node = &site.access.node;
+    node.put(blocks[0].clone()).await.unwrap();
+    for (number, text) in texts.iter().enumerate() {
+        let cid = read(&alice.call("block/put", text.as_bytes()).await, 200)["Key"].as_str().unwrap().to_owned();
+        // A direct pin is released within its removal.
+        read(&alice.call(&format!("pin/add?arg={cid}&recursive=false"), b"").await, 200);
+        if number == 1 {
+            node.put(blocks[1].clone()).await.unwrap();
+        } else if number == 2 {
+            read(&bob.call("block/put", text.as_bytes()).await, 200);
+        }
+        read(&alice.call(&format!("pin/rm?arg={cid}"), b"").await, 200);
+    }
+    let names = Vec::from_iter(blocks.iter().map(|block| *block.multihash()));
+    let present = node.has_many(&names, Consistency::Linearizable).await.unwrap().value;
+    assert_eq!(present[..7], [true, true, true, false, false, false, false]);
 }
 
 #[tokio::test]

@@ -104,7 +104,7 @@ impl Node {
         Ok(Answer { value: (sweep, removed), position })
     }
 
-    fn collect_page(
+    pub(super) fn collect_page(
         &self,
         after: Option<Multihash>,
         AsOf { position, value: mut page }: AsOf<RowPage>,

@@ -66,10 +66,10 @@ impl ReadBatch {
     fn read_group(&self, first: usize) -> BoxFuture<'_, Vec<Result<Option<Block>, ReadError>>> {
         Box::pin(async move {
             let (places, deadline) = (first..self.names.len().min(first + GROUP_BLOCKS), self.reader.deadline());
-            let names = places.clone().filter_map(|place| self.present(place)).collect();
+            let names = places.clone().filter_map(|place| self.grouped(place)).collect();
             let copies = &self.reader.copies(names, deadline).await;
             let read = |place: usize| async move {
-                let name = self.present(place);
+                let name = self.grouped(place);
                 let copy = copies.iter().find(|copy| Some(*copy.multihash()) == name);
                 let Some(copy) = copy else { return self.read_until(place, deadline).await };
                 self.reader.note_read(copy.multihash());
@@ -79,9 +79,10 @@ impl ReadBatch {
         })
     }
 
-    /// The name of the block at `place`, if the catalog lists it.
-    fn present(&self, place: usize) -> Option<Multihash> {
-        self.course.rows().get(place)?.and(self.names.get(place).copied())
+    /// The name of the block at `place`, if the catalog lists it and it is faster to read in a group.
+    fn grouped(&self, place: usize) -> Option<Multihash> {
+        let (name, row) = (*self.names.get(place)?, (*self.course.rows().get(place)?)?);
+        (row.length < ALONE_BYTES_MIN || !name.hash_code().is_in_hardware()).then_some(name)
     }
 
     async fn read_until(&self, place: usize, deadline: Instant) -> Result<Option<Block>, ReadError> {
@@ -142,7 +143,8 @@ impl ReadBatch {
         self.end(Purpose::Read).await
     }
 
-    /// As [`finish`](Self::finish), for a client that puts the blocks by name: present blocks count as put now.
+    /// As [`finish`](Self::finish), for a client that puts the blocks by name: present blocks count as put now. A
+    /// block that only an owner with a quota has stored is reported as absent, and needs an ordinary put.
     ///
     /// # Errors
     /// As [`read`](Self::read).
@@ -198,6 +200,9 @@ fn follow<'a>(
 
 /// Blocks in one call of the store.
 const GROUP_BLOCKS: usize = 16;
+
+/// With SHA instructions, a block of this size is read alone, so that it is hashed while it is in the CPU's cache.
+const ALONE_BYTES_MIN: u32 = 64 << 10;
 
 /// Concurrent calls of the store for one batch.
 const GROUPS_MAX: usize = 4;

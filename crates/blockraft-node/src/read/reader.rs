@@ -144,7 +144,8 @@ impl Reader {
         self.renewed(multihashes, seen, deadline, |row| self.rows.predates_import(row)).await
     }
 
-    /// As [`protected`](Self::protected), for a client that puts the blocks: their age begins anew.
+    /// As [`protected`](Self::protected), for a client that puts the blocks: their age begins anew. A block whose
+    /// put has to go through the log is reported as absent.
     pub(crate) async fn put_again(
         &self,
         multihashes: &[Multihash],
@@ -154,7 +155,16 @@ impl Reader {
         // Before the first collection by age, no block has an age.
         let old_through = self.rows.collects_since().map(|_| self.collection.old_through());
         let is_old = |row: &Row| old_through.is_some_and(|old| row.created.index <= old);
-        self.renewed(multihashes, seen, deadline, |row| is_old(row) || self.rows.predates_import(row)).await
+        let mut seen =
+            self.renewed(multihashes, seen, deadline, |row| is_old(row) || self.rows.predates_import(row)).await?;
+        let need_put = if multihashes.len() <= LOOKED_UP_HERE_MAX {
+            self.rows.need_logged_put(multihashes).map_err(storage)?
+        } else {
+            let names = multihashes.to_vec();
+            self.scan(deadline, move |rows| rows.need_logged_put(&names)).await?
+        };
+        seen.value.iter_mut().zip(need_put).filter(|(_, needs_put)| *needs_put).for_each(|(row, _)| *row = None);
+        Ok(seen)
     }
 
     /// Renews the found blocks whose rows are `is_old`, unless a pin covers them, and looks them up again.

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::info;
 
+use crate::account::Account;
 use crate::node::Node;
 use crate::swarm::config::SwarmConfig;
 use crate::swarm::fetch::{End, Fetch};
@@ -79,10 +80,14 @@ async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
     }
     let (end, asked, job) = match Fetch::begin(node, config, pin, &job).await {
         Ok(fetch) => {
-            let end = tokio::select! {
-                end = fetch.work() => end,
-                end = fetch.watch() => end,
+            let work = async {
+                let end = tokio::select! {
+                    end = fetch.work() => end,
+                    end = fetch.watch() => end,
+                };
+                if end == End::Complete { Ok(end) } else { Err(end) }
             };
+            let (Ok(end) | Err(end)) = Account::refund_on_failure(fetch.account.clone(), Box::pin(work)).await;
             (end, fetch.asked(), fetch.job.lock().clone())
         }
         Err(end) => (end, Vec::new(), job),

@@ -13,7 +13,7 @@ pub(crate) struct Pin {
     /// The private holds.
     pub(crate) held: BTreeSet<Vertex>,
     pub(crate) terms: Terms,
-    pub(super) is_shared: bool,
+    pub(crate) is_shared: bool,
     pub(super) is_converting: bool,
     /// The vertices with links that a sharing pin has yet to mark as whole.
     pub(super) visited: Round,

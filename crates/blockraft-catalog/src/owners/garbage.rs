@@ -1,0 +1,115 @@
+//! Tracks the garbage of each owner while entries are applied.
+
+use blockraft_blocks::Multihash;
+use blockraft_table::table::View;
+use blockraft_types::SessionId;
+
+use crate::graph::dag::DagRun;
+use crate::owners::charges::Charges;
+use crate::owners::owner::Owner;
+use crate::owners::waste::{HAS_ORIGINS, Origin, Waste, garbage_of};
+use crate::pins::gradual::GradualRun;
+use crate::storage::keys::Kind;
+use crate::storage::moment::RowError;
+use crate::storage::record::encode;
+
+impl GradualRun {
+    /// Makes `owner` the origin of an absent block that nobody was charged for.
+    pub(super) fn add_origin(&mut self, view: &dyn View, name: &Multihash, owner: &Owner) -> Result<(), RowError> {
+        if !self.has_origins(view)? {
+            self.store.add(Kind::Ledger, self.store.keys.ledger(HAS_ORIGINS), encode(&()));
+            self.has_origins = Some(true);
+        }
+        let origin = Origin { owner: owner.clone(), sessions: Vec::new(), garbage: None };
+        self.store.set_ledger(view, Origin::key(self.store.keys, name), Some(encode(&origin)))
+    }
+
+    /// Notes that `owner` is about to put a block in `session`.
+    pub(super) fn expect_put(
+        &mut self,
+        dag: &DagRun<'_>,
+        name: &Multihash,
+        owner: &Owner,
+        session: SessionId,
+    ) -> Result<(), RowError> {
+        let Some(before) = self.origin(dag.view(), name)? else { return Ok(()) };
+        let earlier = before.sessions.iter().copied().filter(|earlier| *earlier != session);
+        let sessions = [session].into_iter().chain(earlier).take(SESSIONS_MAX).collect();
+        let after = (before.owner == *owner).then(|| Origin { sessions, ..before.clone() });
+        self.change_origin(dag, name, &before, after.as_ref())
+    }
+
+    /// Follows a put. A block that somebody else has stored too is no longer the owner's to lose.
+    pub(crate) fn note_put(
+        &mut self,
+        dag: &DagRun<'_>,
+        name: &Multihash,
+        session: Option<SessionId>,
+    ) -> Result<(), RowError> {
+        let is_foreign = |origin: &Origin| session.is_none_or(|session| !origin.sessions.contains(&session));
+        let origin = self.origin(dag.view(), name)?.filter(is_foreign);
+        origin.map_or(Ok(()), |origin| self.change_origin(dag, name, &origin, None))
+    }
+
+    /// Follows a change of a block's presence, holders or charges.
+    pub(super) fn review_garbage(&mut self, dag: &DagRun<'_>, name: &Multihash) -> Result<(), RowError> {
+        let Some(before) = self.origin(dag.view(), name)? else { return Ok(()) };
+        let is_used = dag.has_holder(name)? || self.store.has(dag.view(), &Charges::key(self.store.keys, name))?;
+        let garbage = if is_used { None } else { dag.row(name)?.map(|row| row.length) };
+        let after = (is_used || garbage.is_some()).then(|| Origin { garbage, ..before.clone() });
+        self.change_origin(dag, name, &before, after.as_ref())
+    }
+
+    /// Replaces the part `before` of an owner's waste by `after`.
+    pub(super) fn change_waste(
+        &mut self,
+        view: &dyn View,
+        owner: &Owner,
+        count: fn(&mut Waste) -> &mut u64,
+        [before, after]: [u64; 2],
+    ) -> Result<(), RowError> {
+        if before == after {
+            return Ok(());
+        }
+        let key = Waste::key(self.store.keys, owner);
+        let mut waste: Waste = self.store.record(view, &key)?.unwrap_or_default();
+        let count = count(&mut waste);
+        self.store.underflows.take(count, before);
+        *count = count.saturating_add(after);
+        self.store.set_ledger(view, key, (waste != Waste::default()).then(|| encode(&waste)))
+    }
+
+    fn change_origin(
+        &mut self,
+        dag: &DagRun<'_>,
+        name: &Multihash,
+        before: &Origin,
+        after: Option<&Origin>,
+    ) -> Result<(), RowError> {
+        if after == Some(before) {
+            return Ok(());
+        }
+        self.begin(dag)?;
+        let (keys, garbage) = (self.store.keys, after.and_then(|origin| origin.garbage));
+        self.store.write(Kind::Ledger, Origin::key(keys, name), true, after.map(encode));
+        let listed = [&garbage_of(keys, &before.owner), name.as_bytes()].concat();
+        self.store.write(Kind::Ledger, listed, before.garbage.is_some(), garbage.map(|_| encode(&())));
+        let lengths = [before.garbage, garbage].map(|length| length.map_or(0, u64::from));
+        self.change_waste(dag.view(), &before.owner, |waste| &mut waste.garbage_bytes, lengths)
+    }
+
+    fn origin(&mut self, view: &dyn View, name: &Multihash) -> Result<Option<Origin>, RowError> {
+        if self.has_origins(view)? { self.store.record(view, &Origin::key(self.store.keys, name)) } else { Ok(None) }
+    }
+
+    fn has_origins(&mut self, view: &dyn View) -> Result<bool, RowError> {
+        let has_origins = match self.has_origins {
+            Some(known) => known,
+            None => self.store.has(view, &self.store.keys.ledger(HAS_ORIGINS))?,
+        };
+        Ok(*self.has_origins.insert(has_origins))
+    }
+}
+
+/// A node uses one session at a time for all uploads of owners. The number belongs to the format.
+const SESSIONS_MAX: usize = 16;

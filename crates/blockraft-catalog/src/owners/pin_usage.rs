@@ -1,0 +1,194 @@
+//! How pins count since [`ClusterVersion::Hosting`](crate::ClusterVersion::Hosting): the largest pin of each root counts,
+//! and a pin request counts when it is complete.
+
+use std::collections::BTreeMap;
+
+use blockraft_table::table::{KeyRange, Pair, View};
+use serde::{Deserialize, Serialize};
+
+use crate::graph::vertex::Vertex;
+use crate::owners::owner::Owner;
+use crate::owners::record::{OWNERS, OwnerUsage};
+use crate::pins::gradual::GradualRun;
+use crate::pins::gradual_pin::{GradualPin, Holding, PinPhase};
+use crate::pins::pin_id::PinId;
+use crate::storage::keys::{Keys, Kind};
+use crate::storage::moment::RowError;
+use crate::storage::overlay::{after_prefix, behind};
+use crate::storage::record::{DecodeRecordError, decode, encode};
+
+/// For one owner and root, the number of pins with each [counted size](counted_bytes). Stored for two pins or more.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RootSizes(BTreeMap<u64, u64>);
+
+impl RootSizes {
+    pub(crate) fn key(keys: Keys, owner: &Owner, root: &Vertex) -> Vec<u8> {
+        let codec = root.codec.0.to_be_bytes();
+        [&keys.ledger(ROOT_SIZES), root.multihash.as_bytes(), &codec, owner.as_str().as_bytes()].concat()
+    }
+
+    /// The bytes that a pin may still take, given the stored sizes of its root and the owner's free quota. `None` if
+    /// the bytes that a pin request already has no longer fit.
+    pub(crate) fn budget(stored: Option<Self>, pin: &GradualPin, room: u64) -> Option<u64> {
+        room.saturating_add(stored.map_or_else(|| counted_bytes(pin), |sizes| sizes.largest())).checked_sub(pin.bytes)
+    }
+
+    pub(crate) fn add(&mut self, pin: &GradualPin) {
+        *self.0.entry(counted_bytes(pin)).or_default() += 1;
+    }
+
+    pub(crate) fn largest(&self) -> u64 {
+        self.0.keys().next_back().copied().unwrap_or(0)
+    }
+
+    pub(crate) fn is_stored(&self) -> bool {
+        1 < self.0.len() || self.0.values().any(|pins| 1 < *pins)
+    }
+}
+
+/// The size of a pin, or 0 for an incomplete pin request. Only private holds can be checked against the quota later.
+pub(crate) fn counted_bytes(pin: &GradualPin) -> u64 {
+    if pin.phase == PinPhase::Filling && pin.terms.waits && pin.holding == Holding::Private { 0 } else { pin.bytes }
+}
+
+impl GradualRun {
+    /// Follows the change of a pin's record. The index by root must be up to date for all other pins.
+    pub(crate) fn count_usage(
+        &mut self,
+        view: &dyn View,
+        id: PinId,
+        before: Option<&GradualPin>,
+        after: Option<&GradualPin>,
+    ) -> Result<(), RowError> {
+        let (old, new) = (before.and_then(OwnerUsage::of_pin), after.and_then(OwnerUsage::of_pin));
+        if old == new && (!self.knows_hosting() || before.map(counted_bytes) == after.map(counted_bytes)) {
+            return Ok(());
+        }
+        if let Some((pin, (owner, mut part))) = before.zip(old) {
+            if self.knows_hosting() {
+                part.pinned_bytes = self.leave_root(view, owner, pin)?;
+            }
+            self.take_usage(view, owner, part)?;
+        }
+        if let Some((pin, (owner, mut part))) = after.zip(new) {
+            if self.knows_hosting() {
+                part.pinned_bytes = self.join_root(view, owner, id, pin)?;
+            }
+            self.add_usage(view, owner, part)?;
+        }
+        Ok(())
+    }
+
+    /// Converts the usage of all owners from the earlier rule, by which every pin counted in full.
+    pub(crate) fn convert_usage(&mut self, view: &dyn View) -> Result<(), RowError> {
+        let keys = self.store.keys;
+        if self.page(view, &keys.ledger(OWNERS), None, 1)?.is_empty() {
+            return Ok(());
+        }
+        self.each(view, &keys.first(Kind::Pins), |this, record| {
+            let pin = GradualPin::decode(record).map_err(damaged)?;
+            let Some((owner, _)) = OwnerUsage::of_pin(&pin) else { return Ok(()) };
+            let (key, mut sizes) = (RootSizes::key(keys, owner, &pin.root), RootSizes::default());
+            // Otherwise an earlier pin has counted the root.
+            if !this.store.has(view, &key)? {
+                this.each(view, &keys.roots_by(&pin.root, owner), |this, id| {
+                    this.add_size(view, &decode(id).map_err(damaged)?, &mut sizes)
+                })?;
+                this.store.write(Kind::Ledger, key, false, sizes.is_stored().then(|| encode(&sizes)));
+            }
+            let bytes = |pinned_bytes| OwnerUsage { pinned_bytes, ..OwnerUsage::default() };
+            this.take_usage(view, owner, bytes(pin.bytes))?;
+            this.add_usage(view, owner, bytes(sizes.largest()))?;
+            this.change_waste(view, owner, |waste| &mut waste.requested_bytes, [0, pin.bytes - counted_bytes(&pin)])
+        })
+    }
+
+    /// Returns by how much the owner's usage falls.
+    fn leave_root(&mut self, view: &dyn View, owner: &Owner, pin: &GradualPin) -> Result<u64, RowError> {
+        let (key, bytes) = (RootSizes::key(self.store.keys, owner, &pin.root), counted_bytes(pin));
+        self.change_waste(view, owner, |waste| &mut waste.requested_bytes, [pin.bytes - bytes, 0])?;
+        let Some(mut sizes) = self.store.record::<RootSizes>(view, &key)? else { return Ok(bytes) };
+        self.store.underflows.take(sizes.0.entry(bytes).or_default(), 1);
+        sizes.0.retain(|_, pins| 0 < *pins);
+        self.store.write(Kind::Ledger, key, true, sizes.is_stored().then(|| encode(&sizes)));
+        Ok(bytes.saturating_sub(sizes.largest()))
+    }
+
+    /// Returns by how much the owner's usage grows.
+    fn join_root(&mut self, view: &dyn View, owner: &Owner, id: PinId, pin: &GradualPin) -> Result<u64, RowError> {
+        let (mut sizes, bytes) = (self.other_sizes(view, owner, id, &pin.root)?, counted_bytes(pin));
+        self.change_waste(view, owner, |waste| &mut waste.requested_bytes, [0, pin.bytes - bytes])?;
+        let growth = bytes.saturating_sub(sizes.largest());
+        sizes.add(pin);
+        if sizes.is_stored() {
+            self.store.set_ledger(view, RootSizes::key(self.store.keys, owner, &pin.root), Some(encode(&sizes)))?;
+        }
+        Ok(growth)
+    }
+
+    /// The sizes of an owner's pins of `root`. The pin `id` must not count for that owner yet.
+    pub(crate) fn other_sizes(
+        &self,
+        view: &dyn View,
+        owner: &Owner,
+        id: PinId,
+        root: &Vertex,
+    ) -> Result<RootSizes, RowError> {
+        if let Some(sizes) = self.store.record(view, &RootSizes::key(self.store.keys, owner, root))? {
+            return Ok(sizes);
+        }
+        let mut sizes = RootSizes::default();
+        // There is at most one other pin, and a pin that is being renamed may have two keys.
+        for (_, other) in self.page(view, &self.store.keys.roots_by(root, owner), None, 3)? {
+            let other: PinId = decode(&other).map_err(damaged)?;
+            if other != id {
+                self.add_size(view, &other, &mut sizes)?;
+            }
+        }
+        Ok(sizes)
+    }
+
+    fn add_size(&self, view: &dyn View, id: &PinId, sizes: &mut RootSizes) -> Result<(), RowError> {
+        let record = self.store.records.get(view, &self.store.keys.pin(id));
+        if let Some(record) = record.map_err(|source| RowError::Table { source })? {
+            sizes.add(&GradualPin::decode(&record).map_err(damaged)?);
+        }
+        Ok(())
+    }
+
+    fn each(
+        &mut self,
+        view: &dyn View,
+        prefix: &[u8],
+        mut visit: impl FnMut(&mut Self, &[u8]) -> Result<(), RowError>,
+    ) -> Result<(), RowError> {
+        let mut after = None;
+        loop {
+            let pairs = self.page(view, prefix, after, PAGE)?;
+            pairs.iter().try_for_each(|(_, record)| visit(self, record))?;
+            let Some((last, _)) = pairs.into_iter().nth(PAGE - 1) else { return Ok(()) };
+            after = Some(last);
+        }
+    }
+
+    fn page(
+        &self,
+        view: &dyn View,
+        prefix: &[u8],
+        after: Option<Vec<u8>>,
+        limit: usize,
+    ) -> Result<Vec<Pair>, RowError> {
+        let (first, end) = (after.map_or_else(|| prefix.to_vec(), behind), after_prefix(prefix.to_vec()));
+        let pairs = self.store.records.scan(view, KeyRange { first: &first, end: &end }, limit);
+        pairs.map_err(|source| RowError::Table { source })
+    }
+}
+
+const fn damaged(source: DecodeRecordError) -> RowError {
+    RowError::Pin { source }
+}
+
+/// The tag of [`RootSizes`] in the ledger.
+pub(crate) const ROOT_SIZES: u8 = b's';
+
+const PAGE: usize = 256;
