@@ -305,7 +305,7 @@ async fn add_whole_roots(
             },
             Err(MissingError::TooLarge { .. }) => whole.push(root.clone()),
             Err(error @ MissingError::Links { .. }) => {
-                output.complain(format_args!("{root} isn't pinned: {}", causes(&error)))
+                output.complain(format_args!("{root} isn't pinned: {}", causes(&error)));
             }
             Err(error) => return Err(file_failure(format_args!("looking for missing blocks of {root}"), &error)),
         }
