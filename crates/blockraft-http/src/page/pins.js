@@ -105,7 +105,7 @@ async function unpin (what, extent, remove) {
 }
 
 const unpinAll = (cid) => unpin(cid,
-  isOwner() ? 'All your pins of this CID will be removed.' : 'All pins of this CID will be removed, except those of owners. Remove those in the pin list.',
+  isOwner() ? 'All your pins of this CID will be removed.' : 'All pins of this CID will be removed, whatever their name or owner.',
   () => call('pin/rm', { arg: cid }))
 
 /** A button that pins, or says that a pin is there. */

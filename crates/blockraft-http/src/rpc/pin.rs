@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{ClusterVersion, Label, ORDER_NOTE, PinRoot, Vertex};
+use blockraft_catalog::{Label, ORDER_NOTE, PinRoot, Vertex};
 use blockraft_node::swarm::SHARED_PREFIX;
-use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions, WriteError};
+use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -112,16 +112,10 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     let (options, mut seen) = (UnpinOptions::new(extents).exact_cid(), BTreeSet::new());
     for cid in &roots {
         let is_repeated = !seen.insert(PinRoot::for_cid(cid).vertex());
-        let removed = match call.node().require_version(ClusterVersion::Upkeep).await {
-            Ok(()) => set.remove_own_in(None, PinRoot::for_cid(cid), &options).await.map(|answer| answer.value.widest),
-            // There are no owners yet.
-            Err(WriteError::MemberTooOld { .. }) => set.remove(cid, &options).await.map(|answer| answer.value),
-            Err(error) => Err(error.into()),
-        };
-        match removed {
+        match set.remove_audited(None, PinRoot::for_cid(cid), &options, &call.record).await.map(|answer| answer.value) {
             Ok(Some(_)) => {}
             Ok(None) | Err(PinError::Kept) if is_repeated => {}
-            Ok(None) => return Err(not_pinned(&set, cid).await),
+            Ok(None) => return Err(not_pinned()),
             Err(PinError::PinnedRecursively) => return Err(pinned_recursively(cid)),
             Err(error) => return Err(error.into()),
         }
@@ -132,7 +126,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
 
 /// Fails if the catalog would now refuse to unpin `cid`.
 async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExtents) -> Result<(), Failure> {
-    let (pins, mut widest) = (own_pins(set, cid).await?, None);
+    let (pins, mut widest) = (set.of(cid).await?, None);
     for pin in &pins {
         if let Some(name) = pin.name.kept_reference().and_then(|name| Label::new(name).ok())
             && let Some(retention) = node.retention(name).await?.value
@@ -143,22 +137,15 @@ async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExt
         widest = widest.max(Some(pin.extent));
     }
     match widest {
-        None if pins.is_empty() => Err(not_pinned(set, cid).await),
+        None if pins.is_empty() => Err(not_pinned()),
         None => Err(PinError::Kept.into()),
         Some(PinExtent::Recursive) if extents == UnpinExtents::DirectUnlessRecursive => Err(pinned_recursively(cid)),
         Some(_) => Ok(()),
     }
 }
 
-async fn not_pinned(set: &PinSet, cid: &Cid) -> Failure {
-    if set.owner().is_none()
-        && let Some(owner) = set.of(cid).await.unwrap_or_default().into_iter().find_map(|pin| pin.owner)
-    {
-        return Failure::new(format!(
-            "only owners have pinned {cid}, such as {owner}; `blockraft pin rm --owner` removes an owner's pins"
-        ));
-    }
-    // IPFS Cluster and other programs compare the whole text.
+/// IPFS Cluster and other programs compare the whole text.
+fn not_pinned() -> Failure {
     Failure::new("not pinned or pinned indirectly")
 }
 

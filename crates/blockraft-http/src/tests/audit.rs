@@ -69,21 +69,16 @@ async fn a_removed_order_is_logged_with_its_root_and_name() {
 }
 
 #[tokio::test]
-async fn a_removal_spares_the_pins_of_owners_and_names_one() {
+async fn a_removal_names_the_owners_that_lost_pins() {
     let (trace, _traced) = Trace::at(Level::INFO);
     let site = Site::new().await;
     let (node, cid) = (&site.access.node, site.add_block(Codec::RAW, "kept").await);
     let alice: Owner = "alice".parse().unwrap();
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
     node.pin_set().of_owner(alice).add(&cid, &PinOptions::default()).await.unwrap();
-    node.pin_set().add(&cid, &PinOptions::default()).await.unwrap();
-    for status in [200, 500] {
-        assert_eq!(ask(site.api, "POST", &format!("/api/v0/pin/rm?arg={cid}"), &[]).await.status, status);
-        assert_eq!(node.pin_set().of(&cid).await.unwrap().len(), 1);
-    }
-    let lines = trace.lines("audited");
-    assert_eq!(lines[0], format!(r#"who="local" action="pin/rm" objects=["{cid}"] outcome="done""#));
-    assert!(lines[1].contains("only owners have pinned") && lines[1].contains("alice"), "{lines:?}");
+    assert_eq!(ask(site.api, "POST", &format!("/api/v0/pin/rm?arg={cid}"), &[]).await.status, 200);
+    let line = format!(r#"who="local" action="pin/rm" objects=["{cid}"] outcome="done" owners=["alice"]"#);
+    assert_eq!(trace.lines("audited"), [line]);
 }
 
 #[tokio::test]
