@@ -79,7 +79,13 @@ pub(crate) async fn history(
     }
     let mut versions = Vec::new();
     for (Target(cid), index) in targets(reference) {
-        let is_pinned = node.pin_set().of(&cid).await?.iter().any(|pin| {
+        let pins = node.pin_set().of(&cid).await?;
+        // A CID is enough to read content, and the reference may have belonged to another owner.
+        let is_foreign = caller.owner().is_some_and(|owner| pins.iter().all(|pin| pin.owner.as_ref() != Some(owner)));
+        if is_foreign && !versions.is_empty() {
+            continue;
+        }
+        let is_pinned = pins.iter().any(|pin| {
             let is_visible = caller.owner().is_none_or(|owner| pin.owner.as_ref() == Some(owner));
             pin.keeps_graph() && (is_visible || pin.name.kept_reference() == Some(name.as_str()))
         });

@@ -135,24 +135,28 @@ async fn history_and_usage_are_shown_only_with_the_right_token() {
     let site = Site::of(1, config).await;
     let mut rights = OwnerUpdate::default();
     (rights.grant, rights.quota) = (vec![Label::new("www").unwrap()], Some(Some(1_000_000)));
-    let ann = User::new(&site, "ann", rights).await;
+    let ann = User::new(&site, "ann", rights.clone()).await;
     let mut cids = Vec::new();
     for text in ["old", "new"] {
         let cid = site.add_block(Codec::RAW, text).await.to_string();
         read(&ann.send("PUT", &format!("/references/www?cid={cid}"), &Value::Null).await, 200);
         cids.push(cid);
     }
-    read(&ann.call(&format!("pin/rm?arg={}", cids[0]), b"").await, 200);
     let get = async |user: &User<'_>, path: &str, status| read(&user.send("GET", path, &Value::Null).await, status);
     assert_eq!(get(&ann, "/references", 200).await["references"][0]["hosts"], json!(["www.test"]));
-    let versions = &get(&ann, "/references/www", 200).await["versions"];
+    let successor = User::new(&site, "abe", rights).await;
+    for (user, count) in [(&ann, 2), (&successor, 1)] {
+        assert_eq!(get(user, "/references/www", 200).await["versions"].as_array().unwrap().len(), count);
+    }
+    read(&ann.call(&format!("pin/rm?arg={}", cids[0]), b"").await, 200);
+    let admin = User::with(&site, &token(&site.access.node, "admin", Scope::Admin, None, None).await);
+    let versions = &get(&admin, "/references/www", 200).await["versions"];
     let facts = [0, 1].map(|at| json!([versions[at]["cid"], versions[at]["pinned"], versions[at]["time"].is_u64()]));
     assert_eq!(facts, [json!([cids[1], true, true]), json!([cids[0], false, true])]);
     get(&ann, "/references/www?cid=bafkqaaa", 400).await;
 
-    let admin = User::with(&site, &token(&site.access.node, "admin", Scope::Admin, None, None).await);
     get(&admin, "/references/blockraft/token/admin", 404).await;
-    let owner = &get(&admin, "/page/owners", 200).await["owners"][0];
+    let owner = &get(&admin, "/page/owners", 200).await["owners"][1];
     assert_eq!(json!([owner["name"], owner["used"], owner["quota"]]), json!(["ann", 3, 1_000_000]));
     assert_eq!(get(&admin, "/page/owners?after=ann", 200).await["owners"], json!([]));
     assert_eq!(ann.send("GET", "/page/owners", &Value::Null).await.status, 403);
