@@ -120,17 +120,26 @@ impl FileCache {
     }
 
     /// `None` for a pipe, and for a file so new that another change might get the same times.
-    pub(super) fn key(&self, found: &Found, options: TreeOptions) -> Option<Multihash> {
+    pub(super) fn key(&mut self, found: &Found, options: TreeOptions) -> Option<Multihash> {
         let (Kind::File { bytes: Some(bytes) }, status) = (&found.kind, &found.status) else { return None };
         let changed = i128::from(status.ctime()) * 1_000_000_000 + i128::from(status.ctime_nsec());
         let is_coarse = status.ctime_nsec() % 10_000_000 == 0;
         let is_settled = changed + if is_coarse { COARSE_TICK } else { FINE_TICK } < self.opened;
         // Snapshots of one folder have different names.
         let below = found.in_tree.slice(found.in_tree.iter().position(|byte| *byte == b'/').unwrap_or(0)..);
-        let file = (below, status.ino(), bytes, found.own, changed);
-        // If a release prints these values differently, the files are read once more.
-        let facts = format!("{file:?} {:?} {:?}", options.recipe(), options.stored_metadata(found.own));
-        is_settled.then(|| digest(facts.as_bytes()))
+        let key_of = |path: &Bytes| {
+            let file = (path, status.ino(), bytes, found.own, changed);
+            // If a release prints these values differently, the files are read once more.
+            digest(format!("{file:?} {:?} {:?}", options.recipe(), options.stored_metadata(found.own)).as_bytes())
+        };
+        let key = is_settled.then(|| key_of(&below))?;
+        // The keys of release 0.3.0 include the top folder's name.
+        if !self.known.contains_key(key.as_bytes())
+            && let Some(record) = self.known.remove(key_of(&found.in_tree).as_bytes())
+        {
+            self.known.insert(Bytes::copy_from_slice(key.as_bytes()), record);
+        }
+        Some(key)
     }
 
     pub(super) fn reuse(&mut self, key: &Multihash, file_size: u64) -> Option<AddedFile> {

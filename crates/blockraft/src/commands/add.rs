@@ -101,7 +101,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     }
     let bytes = bytes.filter(|_| arguments.cache.is_none());
     let mut cache = match &arguments.cache {
-        Some(path) => Some(open_cache(path, &paths, &arguments).await?),
+        Some(path) => Some(open_cache(path, &paths, &arguments, output).await?),
         None => None,
     };
     let client = if arguments.only_hash { None } else { Some(arguments.connection.connect().await?) };
@@ -175,7 +175,12 @@ async fn has_lost_blocks(client: &Client) -> bool {
     healths(client, &client.status_all().await).await.values().flatten().any(|health| 0 < health.unrepairable)
 }
 
-async fn open_cache(cache: &Path, paths: &[PathBuf], arguments: &AddArguments) -> Result<FileCache, Failure> {
+async fn open_cache(
+    cache: &Path,
+    paths: &[PathBuf],
+    arguments: &AddArguments,
+    output: &Output,
+) -> Result<FileCache, Failure> {
     if cache == Path::new("-") || paths.iter().all(|path| path == Path::new("-")) {
         return Err(Failure::usage("--cache doesn't work with standard input").hint("write --cache FILE DIRECTORY"));
     }
@@ -186,12 +191,12 @@ async fn open_cache(cache: &Path, paths: &[PathBuf], arguments: &AddArguments) -
     let is_in_tree = |place: &Path| {
         paths.iter().flat_map(|path| path.canonicalize()).any(|path| place.strip_prefix(path).is_ok_and(is_added))
     };
-    let misplaced = |message| Err(Failure::usage(message).hint("put it in another directory"));
+    let hint = "put it in another directory";
     if is_in_tree(&place) {
-        return misplaced("the cache would be added too, and change the CID");
+        return Err(Failure::usage("the cache would be added too, and change the CID").hint(hint));
     }
     if arguments.shape.preserve_mtime && place.parent().is_some_and(is_in_tree) {
-        return misplaced("with --preserve-mtime, writing the cache would change its directory's time and the CID");
+        output.warn(format_args!("the cache changes its directory's time, and so the CID, in every run; {hint}"));
     }
     FileCache::open(cache).await.map_err(|error| {
         Failure::failed(format_args!("opening {}", escaped(cache.display())), &error).hint("give --cache a new file")

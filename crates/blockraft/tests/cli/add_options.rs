@@ -46,7 +46,6 @@ fn options_without_a_possible_effect_are_refused() {
         ("--cid-version 0 --hash blake3", "--cid-version 1"),
         ("--chunker fastcdc", "rabin-MIN-AVG-MAX"),
         ("--cache here", "would be added too"),
-        ("--cache .here --preserve-mtime", "its directory's time"),
         ("--cache -", "--cache FILE"),
         ("--inline-limit 64", "--inline"),
         ("--raw-leaves --preserve-mode", "leave --raw-leaves out"),
@@ -60,4 +59,11 @@ fn options_without_a_possible_effect_are_refused() {
         let run = run_in(folder.path(), &arguments, b"");
         assert!(run.code == 2 && run.stderr.contains(words), "{options}: {}", run.stderr);
     }
+}
+
+#[test]
+fn a_hidden_cache_that_changes_a_preserved_time_gets_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = run_in(folder.path(), &["add", "-n", ".", "--cache", ".here", "--preserve-mtime"], b"");
+    assert!(run.code == 0 && run.stderr.contains("its directory's time"), "{}", run.stderr);
 }
