@@ -143,6 +143,19 @@ fn a_missing_file_takes_no_pin_from_the_files_before() {
 }
 
 #[test]
+fn an_import_continues_after_a_bad_car_and_leaves_the_reference() {
+    let node = LoneNode::start();
+    let root = node.put(b"kept");
+    fs::write(node.folder().join("good.car"), node.run(&["export", &root]).stdout).unwrap();
+    fs::write(node.folder().join("bad.car"), [b'x'; 50]).unwrap();
+    let imported = node.run(&["import", "--ref", "site", "bad.car", "missing.car", "good.car"]);
+    let names_both = ["bad.car", "missing.car"].iter().all(|file| imported.stderr.contains(file));
+    assert!(imported.code == 1 && names_both, "{}", imported.stderr);
+    assert_eq!(node.run(&["pin", "ls", "--quiet"]).text(), format!("{root}\n"));
+    assert_eq!(node.run(&["ref", "ls"]).text(), "");
+}
+
+#[test]
 fn a_car_without_roots_is_stored_and_named() {
     let node = LoneNode::start();
     // The header {"roots": [], "version": 1} in DAG-CBOR, and no block.
