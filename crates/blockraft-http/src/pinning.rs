@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
 use axum::extract::{Path, Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::{HeaderValue, Method, StatusCode};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get};
@@ -25,6 +25,8 @@ use crate::audit::Audited;
 use crate::caller::Caller;
 use crate::rpc::guard::{BY_ADDRESS, Distrust, distrust};
 use crate::rpc::json::json;
+use crate::rpc::options::{IGNORED, ignored_header};
+use crate::rpc::query::Query;
 use crate::served::Served;
 use crate::token::Scope;
 
@@ -71,12 +73,13 @@ async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Nex
     if !caller.may(scope) {
         return Err(Refusal::new(StatusCode::FORBIDDEN, format!("this needs a token with the scope {scope}")));
     }
-    if !parts.method.is_safe() && parts.uri.query().is_some_and(|query| !query.is_empty()) {
-        return Err(Refusal::bad_request(
-            "this request takes no query parameters; a pin's fields belong in the JSON body",
-        ));
+    // No change takes query parameters.
+    let query = Query::parse(parts.uri.query().filter(|_| !parts.method.is_safe()).unwrap_or_default());
+    let mut response = next.run(Request::from_parts(parts, body)).await;
+    if let Some(Ok(names)) = ignored_header(query.pairs().map(|(name, _)| name)).map(HeaderValue::try_from) {
+        response.headers_mut().insert(IGNORED, names);
     }
-    Ok(next.run(Request::from_parts(parts, body)).await)
+    Ok(response)
 }
 
 async fn list(

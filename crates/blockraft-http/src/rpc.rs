@@ -47,7 +47,7 @@ mod kept_pins;
 mod key;
 mod ls;
 mod name;
-mod options;
+pub(crate) mod options;
 mod output;
 mod pace;
 mod paid_access;
@@ -57,7 +57,7 @@ mod pin_adder;
 mod pin_name;
 mod pinned_upload;
 mod pins;
-mod query;
+pub(crate) mod query;
 mod refs;
 mod repo;
 mod revocation;
@@ -113,7 +113,7 @@ async fn answer(
     }
     let mut response = answered.unwrap_or_else(IntoResponse::into_response);
     if let Some(Ok(names)) = ignored.map(HeaderValue::try_from) {
-        response.headers_mut().insert("blockraft-ignored", names);
+        response.headers_mut().insert(options::IGNORED, names);
     }
     if let Some(name) = file_name.filter(|_| matches!(command, "cat" | "get") && response.status().is_success()) {
         // Browsers save the answer, and never show a stranger's file at the address of the RPC.

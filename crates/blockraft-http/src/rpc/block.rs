@@ -152,12 +152,22 @@ pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, Failure> {
 pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     let (text, access, record) = (call.cid_text()?, call.access(), call.record.clone());
     let (force, quiet) = (call.query.flag("force", false)?, call.query.flag("quiet", false)?);
-    let mut cids = Vec::new();
-    for path in call.query.some_arguments()? {
-        cids.push(block_at(&access, &path).await?);
+    // All paths are resolved first, since one may lead through a block that another removes.
+    let (paths, mut cids) = (call.query.some_arguments()?, Vec::new());
+    for path in &paths {
+        cids.push(block_at(&access, path).await);
     }
+    let has_block = cids.iter().any(Result::is_ok);
     call.stream(Form::Lines, |output| async move {
-        for cid in cids {
+        for (path, cid) in paths.into_iter().zip(cids) {
+            let cid = match cid {
+                Err(failure) if has_block => {
+                    record.end_object(&format!("error: {}", failure.message()));
+                    output.line(&json!({ "Hash": path, "Error": failure.message() })).await?;
+                    continue;
+                }
+                cid => cid?,
+            };
             let hash = text.text(&cid);
             let outcome = remove(&access.node, &cid).await?;
             record.end_object(match outcome {

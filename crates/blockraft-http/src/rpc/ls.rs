@@ -16,6 +16,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::empty_folder::ReadAccess;
+use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{Call, bytes_of};
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
@@ -34,14 +35,15 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
     let paths = call.query.some_arguments()?;
     call.stream(Form::Lines, |output| async move {
         if lister.is_streamed {
+            let mut failures = BatchFailures::of(paths.len());
             for path in paths {
-                let entries = lister.entries(&path).await?;
+                let Some(entries) = failures.note(&path, lister.entries(&path).await)? else { continue };
                 let mut entries = std::pin::pin!(entries);
                 while let Some(entry) = entries.next().await {
                     output.line(&json!({ "Objects": [{ "Hash": path, "Links": [entry?] }] })).await?;
                 }
             }
-            return Ok(());
+            return failures.finish();
         }
         lister.object(paths, &output).await
     })

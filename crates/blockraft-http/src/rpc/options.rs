@@ -65,12 +65,22 @@ impl Signature {
         let has_no_effect = |rule: &Rule| match rule.treatment {
             Treatment::Ignored => true,
             Treatment::Inert => has_name && matches!(rule.name, "offline" | "local"),
-            Treatment::Honoured | Treatment::Refused(_) => false,
+            Treatment::Honoured => self.lacks_parent(rule.name, sent),
+            Treatment::Refused(_) => false,
         };
         let is_ignored = |name: &&str| *name != "arg" && self.rule(name).is_none_or(has_no_effect);
-        let shown = |name: &str| name.escape_default().take(NAME_BYTES_MAX).collect::<String>();
-        let names = Vec::from_iter(sent.pairs().map(|(name, _)| name).filter(is_ignored).take(IGNORED_MAX).map(shown));
-        (!names.is_empty()).then(|| names.join(", "))
+        ignored_header(sent.pairs().map(|(name, _)| name).filter(is_ignored))
+    }
+
+    /// Whether `option` has a value other than its default, but the flag that enables it is off.
+    fn lacks_parent(&self, option: &str, sent: &Query) -> bool {
+        let value = |wanted: &str| {
+            let pair = sent.pairs().find(|(name, _)| self.rule(name).is_some_and(|rule| rule.name == wanted));
+            pair.and_then(|(_, value)| str::from_utf8(value).ok())
+        };
+        DEPENDENT.into_iter().any(|(name, default, parent)| {
+            name == option && value(name) != Some(default) && value(parent).and_then(truth) != Some(true)
+        })
     }
 
     /// Refuses surplus arguments.
@@ -87,6 +97,13 @@ impl Signature {
     fn rule(&self, name: &str) -> Option<&Rule> {
         self.options.iter().find(|rule| rule.name == name || rule.aliases.contains(&name))
     }
+}
+
+/// The value of the header [`IGNORED`], unless there are no names.
+pub(crate) fn ignored_header<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
+    let shown = |name: &str| name.escape_default().take(NAME_BYTES_MAX).collect::<String>();
+    let names = Vec::from_iter(names.take(IGNORED_MAX).map(shown));
+    (!names.is_empty()).then(|| names.join(", "))
 }
 
 /// `None` for a malformed table.
@@ -122,6 +139,12 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, Signature>> {
 /// All commands by name.
 pub(crate) static COMMANDS: LazyLock<BTreeMap<&str, Signature>> =
     LazyLock::new(|| parse(include_str!("options.txt")).expect("every test of the RPC reads the table"));
+
+/// An option, the default that clients send unasked, and the flag without which the option has no effect.
+const DEPENDENT: [(&str, &str, &str); 3] =
+    [("max-depth", "-1", "recursive"), ("compression-level", "-1", "compress"), ("inline-limit", "32", "inline")];
+
+pub(crate) const IGNORED: &str = "blockraft-ignored";
 
 /// Proxies limit the size of response headers.
 const IGNORED_MAX: usize = 16;

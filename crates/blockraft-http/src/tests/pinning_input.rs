@@ -78,9 +78,9 @@ async fn no_filter_is_dropped_or_misread() {
 }
 
 #[tokio::test]
-async fn a_change_with_query_parameters_is_refused() {
+async fn the_query_parameters_of_a_change_are_reported_as_ignored() {
     let site = Site::new().await;
     let pin = json!({ "cid": site.add_block(Codec::RAW, "x").await.to_string() });
-    assert_eq!(send(&site, "POST", "/pins?expire-in=1h", &pin).await.status, 400);
-    assert_eq!(get(&site, "/pins?status=queued,pinning,pinned").await["count"], 0);
+    let answer = send(&site, "POST", "/pins?expire-in=1h", &pin).await;
+    assert_eq!((answer.status, answer.header("blockraft-ignored")), (202, Some("expire-in")));
 }

@@ -102,9 +102,7 @@ async fn unknown_options_are_reported_and_dangerous_ones_are_refused() {
     let added = served.upload("add?pin=false&colour=red&quiet&fast-provide-wait&a%0Ab", &[("", b"x")]).await;
     assert!(added.head.contains(r"colour, fast-provide-wait, a\nb"), "{}", added.head);
     assert!(!served.post("cat?arg=bafkqaaa&stream-channels").await.head.to_lowercase().contains("blockraft-ignored"));
-    for command in
-        ["repo/gc?dry-run", "pin/rm?arg=bafkqaaa&owner=alice", "pin/rm?arg=bafkqaaa&name=a", "add?expires=1h"]
-    {
+    for command in ["repo/gc?dry-run", "pin/rm?arg=bafkqaaa&owner=alice", "pin/rm?arg=bafkqaaa&name=a"] {
         assert!(served.post(command).await.failure().contains("not supported"), "{command}");
     }
     assert_eq!(served.post("repo/stat").await.json()["NumObjects"], 1);
@@ -129,4 +127,37 @@ async fn a_bad_argument_does_not_stop_the_other_pins() {
     let failure = served.post("pin/add?arg=bad&arg=bafkqaaa").await.failure();
     assert!(failure.starts_with("1 of 2 arguments succeeded; failed: invalid path"), "{failure}");
     served.post("pin/ls?arg=bafkqaaa").await.json();
+}
+
+#[test]
+fn an_option_without_its_parent_or_on_another_command_is_reported() {
+    for (command, query, ignored) in [
+        ("refs", "max-depth=2", Some("max-depth")),
+        ("refs", "max-depth=2&r", None),
+        ("refs", "max-depth=-1", None),
+        ("get", "l=9&compress=false", Some("l")),
+        ("add", "inline-limit=64", Some("inline-limit")),
+        ("add", "inline-limit=32", None),
+        ("add", "owner=ann&expires=1h", Some("owner, expires")),
+        ("cat", "expire-in=1h", Some("expire-in")),
+    ] {
+        let sent = Query::parse(query);
+        assert!(COMMANDS[command].admit(&sent).is_ok(), "{command}?{query}");
+        assert_eq!(COMMANDS[command].ignored(&sent).as_deref(), ignored, "{command}?{query}");
+    }
+}
+
+#[tokio::test]
+async fn a_bad_path_stops_neither_a_streamed_listing_nor_the_removal_of_other_blocks() {
+    let served = serve().await;
+    let added = served.upload("add?pin=false", &[("top/", b""), ("top/inner", b"x")]).await.lines();
+    let top = added[1]["Hash"].as_str().unwrap();
+    let listed = served.post(&format!("ls?stream&arg=bad&arg={top}")).await;
+    let text = listed.text() + &listed.trailers;
+    assert!(text.contains("inner") && text.contains("1 of 2 arguments succeeded"), "{text}");
+
+    assert_eq!(served.post("block/rm?arg=bad").await.status, 400);
+    let lines = served.post(&format!("block/rm?arg=bad&arg={top}&arg={top}/inner")).await.lines();
+    assert_eq!(Vec::from_iter(lines.iter().map(|line| line["Error"].is_string())), [true, false, false]);
+    assert_eq!(served.post("repo/stat").await.json()["NumObjects"], 0);
 }
