@@ -103,6 +103,7 @@ impl Adding {
             let output = Arc::clone(&output);
             async move { self.read(&sink, upload, output).await }
         };
+        let account = access.account.clone();
         let added = if self.keep && !self.only_hash {
             let pinned = PinnedUpload::new(access);
             let read = async { write(&pinned, &|_| {}, produce).await?.0 }.await;
@@ -113,6 +114,10 @@ impl Adding {
         };
         if let Some(destination) = destination {
             destination.take(&added.entries).await?;
+        }
+        // The client may disconnect once it has read the CID that it needs.
+        if let Some(account) = account {
+            account.acknowledge();
         }
         for AddedEntry { path, cid, total_size, .. } in added.entries.iter().filter(|_| !self.silent) {
             output.line(&Line::new(path, added.stat_of(path)).added(self.text.text(cid), *total_size)).await?;
@@ -198,3 +203,6 @@ fn refusal(error: TreeError) -> Failure {
 
 /// The most white space in the part of a directory.
 const BLANK_BYTES_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests;
