@@ -128,7 +128,7 @@ async fn a_dropped_request_is_refunded_except_for_its_acknowledged_blocks() {
 }
 
 #[tokio::test]
-async fn garbage_beyond_the_quota_is_deleted_unless_somebody_else_has_stored_it() {
+async fn the_oldest_garbage_is_deleted_unless_somebody_else_has_stored_it() {
     let site = Site::new().await;
     site.access.node.require_version(ClusterVersion::Hosting).await.unwrap();
     let (alice, bob) = (User::new(&site, "alice", quota(10)).await, User::new(&site, "bob", quota(10)).await);
@@ -138,6 +138,8 @@ async fn garbage_beyond_the_quota_is_deleted_unless_somebody_else_has_stored_it(
     node.put(blocks[0].clone()).await.unwrap();
     for (number, text) in texts.iter().enumerate() {
         let cid = read(&alice.call("block/put", text.as_bytes()).await, 200)["Key"].as_str().unwrap().to_owned();
+        let newest = *blocks[number.saturating_sub(1)].multihash();
+        assert!(node.has(newest, Consistency::Linearizable).await.unwrap().value, "upload {number}");
         // A direct pin is released within its removal.
         read(&alice.call(&format!("pin/add?arg={cid}&recursive=false"), b"").await, 200);
         if number == 1 {

@@ -1,7 +1,10 @@
 //! Limits the disk space that an owner uses outside its quota, whether or not continuous GC is on.
 
-use blockraft_catalog::{AsOf, CatalogReader, Owner, RowPage};
+use std::collections::BTreeMap;
+
+use blockraft_catalog::{AsOf, CatalogReader, Owner, RowPage, Waste};
 use blockraft_member::consistency::Consistency;
+use blockraft_types::LogIndex;
 
 use crate::gc::sweep::CollectError;
 use crate::node::Node;
@@ -11,7 +14,7 @@ use crate::read::read_error::ReadError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WasteLevel {
     Tolerated,
-    /// The garbage exceeds the quota, and should be deleted.
+    /// The older garbage should be deleted.
     High,
     /// The owner may not upload.
     OverLimit,
@@ -19,35 +22,33 @@ pub(crate) enum WasteLevel {
 
 impl Node {
     pub(crate) async fn waste_level(&self, owner: &Owner) -> Result<WasteLevel, ReadError> {
-        let owner = owner.clone();
-        let read =
-            self.shared.reader.read_aside(move |rows| Ok((rows.owner(&owner)?.value, rows.waste(&owner)?.value)));
-        let (record, waste) = read.await?;
-        let total = waste.garbage_bytes.saturating_add(waste.requested_bytes);
-        Ok(match record.and_then(|record| record.quota) {
-            Some(quota) if quota.saturating_mul(WASTE_QUOTAS_MAX) < total => WasteLevel::OverLimit,
-            Some(quota) if quota < waste.garbage_bytes => WasteLevel::High,
-            _ => WasteLevel::Tolerated,
+        let (quota, waste) = self.quota_and_waste(owner).await?;
+        // Unpinning resets a block's age only after the cluster's first GC command, so that command comes early.
+        let needs_ages = quota < waste.garbage_bytes && self.shared.reader.rows.collects_since().is_none();
+        Ok(match level(quota, waste) {
+            WasteLevel::Tolerated if needs_ages => WasteLevel::High,
+            level => level,
         })
     }
 
-    /// Deletes an owner's garbage until the rest is tolerated, or is protected from GC.
+    /// Deletes an owner's garbage, except for the newest blocks that fit in its quota. The owner may be about to pin
+    /// those, as after a failed pin or between removing a pin and adding its successor.
     pub(crate) async fn collect_garbage_of(&self, owner: &Owner) -> Result<(), CollectError> {
         let (reader, mut after) = (&self.shared.reader, None);
-        while self.waste_level(owner).await? != WasteLevel::Tolerated {
+        // After an empty GC command, a put protects its block from later ones. It also fails early if GC is stopped.
+        let position = reader.read_aside(CatalogReader::cluster_version).await?.position;
+        self.collect_page(None, AsOf { position, value: RowPage { rows: Vec::new(), next: None } }).await?;
+        // A lagging replica would overlook incomplete pins.
+        reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
+        let Some(through) = self.excess_through(owner).await? else { return Ok(()) };
+        loop {
             let owner = owner.clone();
             let AsOf { position, value: RowPage { mut rows, next } } =
                 reader.read_aside(move |rows| rows.garbage(&owner, after)).await?;
-            // A block that is put after this read must stay, but puts renew blocks only since the cluster's first GC
-            // command. So that command is empty.
-            if reader.rows.collects_since().is_none_or(|since| position.index < since) {
-                self.collect_page(None, AsOf { position, value: RowPage { rows: Vec::new(), next } }).await?;
-                return Ok(());
-            }
-            // The catalog would spare these blocks too. Leaving them out saves log entries.
+            // The catalog would spare the blocks of imports too. Leaving them out saves log entries.
             let imports = reader.read_aside(CatalogReader::imports).await?.value;
-            let oldest = imports.iter().map(|(import, _)| import.opened).min();
-            rows.retain(|(_, row)| oldest.is_none_or(|oldest| row.created.index < oldest));
+            let through = imports.iter().map(|(import, _)| import.opened.previous()).fold(through, Ord::min);
+            rows.retain(|(_, row)| row.created.index <= through);
             if !rows.is_empty() {
                 self.collect_page(after, AsOf { position, value: RowPage { rows, next } }).await?;
                 // The next check has to see the deletion.
@@ -55,12 +56,62 @@ impl Node {
             }
             after = next;
             if after.is_none() {
-                break;
+                return Ok(());
             }
         }
-        Ok(())
+    }
+
+    /// The age, as a log index, of the newest garbage that has to be deleted.
+    async fn excess_through(&self, owner: &Owner) -> Result<Option<LogIndex>, ReadError> {
+        let (quota, waste) = self.quota_and_waste(owner).await?;
+        if level(quota, waste) == WasteLevel::Tolerated {
+            return Ok(None);
+        }
+        let room = quota.min(quota.saturating_mul(WASTE_QUOTAS_MAX).saturating_sub(waste.requested_bytes));
+        let (mut kept, mut kept_bytes, mut through, mut after) = (BTreeMap::<LogIndex, u64>::new(), 0, None, None);
+        loop {
+            let owner = owner.clone();
+            let page = self.shared.reader.read_aside(move |rows| rows.garbage(&owner, after)).await?.value;
+            for (_, row) in page.rows.iter().filter(|(_, row)| through < Some(row.created.index)) {
+                *kept.entry(row.created.index).or_default() += u64::from(row.length);
+                kept_bytes += u64::from(row.length);
+            }
+            while (room < kept_bytes || AGES_MAX < kept.len())
+                && let Some((age, bytes)) = kept.pop_first()
+            {
+                (through, kept_bytes) = (Some(age), kept_bytes - bytes);
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(through);
+            }
+        }
+    }
+
+    /// An owner without a quota gets the largest possible one.
+    async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, Waste), ReadError> {
+        let owner = owner.clone();
+        let read =
+            self.shared.reader.read_aside(move |rows| Ok((rows.owner(&owner)?.value, rows.waste(&owner)?.value)));
+        read.await.map(|(record, waste)| (record.and_then(|record| record.quota).unwrap_or(u64::MAX), waste))
     }
 }
+
+const fn level(quota: u64, waste: Waste) -> WasteLevel {
+    if quota.saturating_mul(WASTE_QUOTAS_MAX) < waste.garbage_bytes.saturating_add(waste.requested_bytes) {
+        WasteLevel::OverLimit
+    } else if quota.saturating_mul(GARBAGE_QUOTAS_MAX) < waste.garbage_bytes {
+        WasteLevel::High
+    } else {
+        WasteLevel::Tolerated
+    }
+}
+
+/// The tolerated garbage, in multiples of the quota. A deletion reads all of it, so it should free a large part.
+const GARBAGE_QUOTAS_MAX: u64 = 2;
+
+/// The most log entries whose garbage is kept, which bounds the memory of a deletion.
+const AGES_MAX: usize = 1 << 16;
 
 /// The most garbage and incomplete pin requests with which an owner may upload, in multiples of its quota.
 pub(crate) const WASTE_QUOTAS_MAX: u64 = 4;
