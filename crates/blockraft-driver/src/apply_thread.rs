@@ -2,6 +2,7 @@
 
 use core::cell::RefCell;
 use core::ops::ControlFlow;
+use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::thread::{Builder, JoinHandle};
 use blockraft_log::{Anchor, LogReader};
 use blockraft_types::{Entry, Position};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tracing::error;
 
 use crate::effect::ApplyRange;
@@ -31,6 +33,55 @@ pub(crate) enum ApplyThread {
     },
     /// The loop itself applies; `None` after the end.
     InLoop(RefCell<Option<Box<dyn Apply>>>),
+    /// A future applies, in virtual time.
+    Polled(Arc<ApplyQueue>),
+}
+
+/// A state machine whose jobs wait for [`run`](Self::run).
+#[derive(Default)]
+pub(crate) struct ApplyQueue {
+    /// `None` after the end or a failure.
+    applier: Mutex<Option<Box<dyn Apply>>>,
+    jobs: Mutex<VecDeque<Job>>,
+    changed: Notify,
+}
+
+impl ApplyQueue {
+    /// Moves the work of a state machine that the loop would apply itself to this queue.
+    pub(crate) fn take_over(self: &Arc<Self>, apply: ApplyThread) -> ApplyThread {
+        let ApplyThread::InLoop(applier) = apply else { return apply };
+        *self.applier.lock() = applier.into_inner();
+        ApplyThread::Polled(Arc::clone(self))
+    }
+
+    /// Awaits `ready` before each job, and ends with the state machine.
+    pub(crate) async fn run<R: Future>(self: Arc<Self>, mut ready: impl FnMut() -> R) {
+        while self.applier.lock().is_some() {
+            if self.jobs.lock().is_empty() {
+                self.changed.notified().await;
+            } else {
+                ready().await;
+                self.carry_out_next();
+            }
+        }
+    }
+
+    /// An end takes effect at once, because the loop can't wait for the future.
+    fn push(&self, job: Job) {
+        let is_end = matches!(job, Job::End(_));
+        if matches!(job, Job::End(Ending::Abrupt)) {
+            self.jobs.lock().clear();
+        }
+        self.jobs.lock().push_back(job);
+        while is_end && self.carry_out_next() {}
+        self.changed.notify_one();
+    }
+
+    fn carry_out_next(&self) -> bool {
+        let Some(job) = self.jobs.lock().pop_front() else { return false };
+        self.applier.lock().take_if(|applier| applier.carry_out(job).is_break());
+        true
+    }
 }
 
 /// Carries out jobs until the end or a failure.
@@ -131,6 +182,7 @@ impl ApplyThread {
                 // If the thread has ended, the loop already has the reason.
                 drop(jobs.send(job));
             }
+            Self::Polled(queue) => queue.push(job),
             Self::InLoop(applier) => {
                 let mut applier = applier.borrow_mut();
                 if applier.as_mut().is_some_and(|applier| applier.carry_out(job).is_break()) {

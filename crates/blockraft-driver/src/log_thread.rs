@@ -14,6 +14,7 @@ use blockraft_log::{Anchor, Batch, LoadError, LogReader, LogState, LogStore};
 use blockraft_types::{GroupId, LogIndex};
 use parking_lot::{Mutex, MutexGuard};
 use thiserror::Error;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tracing::{error, trace};
 
 use crate::effect::RangeRead;
@@ -82,6 +83,32 @@ impl LogThread {
         Self::with_writer(store, |writer| Ok((Jobs::InLoop(Arc::new(Mutex::new(writer))), None)))
     }
 
+    /// As [`start`](Self::start), but for virtual time: the returned future writes, and awaits `delay` before each write.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartLogError`].
+    #[doc(hidden)]
+    pub fn start_as_future<D: Future + Send>(
+        store: Box<dyn LogStore>,
+        mut delay: impl FnMut() -> D + Send,
+    ) -> Result<(Self, impl Future<Output = ()> + Send), StartLogError> {
+        let ((jobs, mut waiting), mut writer) = (unbounded_channel(), None);
+        let log = Self::with_writer(store, |made| {
+            writer = Some(made);
+            Ok((Jobs::Polled(jobs), None))
+        })?;
+        Ok((log, async move {
+            let mut jobs = Vec::new();
+            while let Some(writer) = &mut writer
+                && 0 < waiting.recv_many(&mut jobs, usize::MAX).await
+            {
+                delay().await;
+                writer.carry_out(jobs.drain(..));
+            }
+        }))
+    }
+
     fn with_writer(
         store: Box<dyn LogStore>,
         start: impl FnOnce(Writer) -> io::Result<(Jobs, Option<JoinHandle<()>>)>,
@@ -96,7 +123,7 @@ impl LogThread {
         let (jobs, log) = start(Writer { store, clients: BTreeMap::new(), failure: None }).map_err(spawned)?;
         let mut threads = Vec::from_iter(log);
         let reads = match jobs {
-            Jobs::InLoop(_) => None,
+            Jobs::InLoop(_) | Jobs::Polled(_) => None,
             Jobs::Queued(_) => {
                 let (reads, waiting) = mpsc::channel();
                 let source = Arc::clone(&reader);
@@ -173,6 +200,7 @@ impl LogThread {
         match &self.jobs {
             // Sending fails only after a panic of the thread, which was reported to every driver.
             Jobs::Queued(jobs) => drop(jobs.send(job)),
+            Jobs::Polled(jobs) => drop(jobs.send(job)),
             Jobs::InLoop(writer) => Turn(writer.lock()).0.carry_out([job]),
         }
     }
@@ -189,6 +217,8 @@ impl fmt::Debug for LogThread {
 enum Jobs {
     /// The thread `log`.
     Queued(Sender<Job>),
+    /// A future.
+    Polled(UnboundedSender<Job>),
     /// The thread that has the job.
     InLoop(Arc<Mutex<Writer>>),
 }

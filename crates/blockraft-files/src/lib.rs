@@ -80,6 +80,8 @@ pub use inline_root::{InlineRootError, check_inline_root};
 pub use keeping::{Keeper, Keeping, keep};
 pub use list::{ListError, list};
 pub use missing::{Completeness, MissingError, MissingLimits, missing};
+#[doc(hidden)]
+pub use offload::set_works_in_place;
 pub use resolve::{Content, OpenError, ResolvePathError, open, open_with_metadata, resolve};
 pub use tree::{AddedEntry, AddedTree, EntryKind, TreeBuilder, TreeError, TreeOptions};
 pub use walk::{VisitError, visits};

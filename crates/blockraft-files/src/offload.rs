@@ -1,14 +1,24 @@
 //! Moves long work off the threads of the runtime, whose other tasks may have to send heartbeats.
 
+use std::cell::Cell;
 use std::future::pending;
 use std::panic::resume_unwind;
 
 use tokio::runtime::Handle;
 use tokio::task::JoinError;
 
+thread_local! {
+    static WORKS_IN_PLACE: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Makes the calling thread do all long work itself, as a deterministic simulation needs.
+pub fn set_works_in_place(in_place: bool) {
+    WORKS_IN_PLACE.set(in_place);
+}
+
 /// Runs `work` on a blocking thread, or in place outside of a Tokio runtime. Cancellation doesn't stop the work.
 pub(crate) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    let Ok(runtime) = Handle::try_current() else { return work() };
+    let Some(runtime) = Handle::try_current().ok().filter(|_| !WORKS_IN_PLACE.get()) else { return work() };
     match runtime.spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
         Ok(done) => done,
         Err(Ok(panic)) => resume_unwind(panic),

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, RandomState};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -15,7 +15,6 @@ use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{LogIndex, SessionId};
 use thiserror::Error;
-use tokio::runtime::Handle;
 use tokio::sync::{Mutex, RwLock};
 use tokio::time::sleep;
 
@@ -24,6 +23,7 @@ use crate::gc::owner_garbage::{WASTE_QUOTAS_MAX, WasteLevel};
 use crate::node::Node;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
+use crate::runtime;
 use crate::token::{Token, TokenName};
 use crate::write::once::foreign_outcome;
 
@@ -162,7 +162,7 @@ impl Account {
         let mut guard = RefundOnDrop(account);
         let result = request.await;
         if let Some(account) = guard.0.take().filter(|_| result.is_err()) {
-            let _node_is_stopping = tokio::spawn(account.refund()).await;
+            let _node_is_stopping = runtime::spawn(account.refund()).await;
         }
         result
     }
@@ -189,7 +189,7 @@ impl Account {
         let Some(upload) = account.upload.lock().take() else { return };
         if account.discard(upload).await.is_err() {
             // The request may have failed for lack of a quorum. Its response doesn't wait for one.
-            tokio::spawn(self.keep_discarding(upload));
+            runtime::spawn(self.keep_discarding(upload));
         }
     }
 
@@ -201,6 +201,7 @@ impl Account {
                 account.discard(upload).await
             };
             tokio::select! {
+                biased;
                 () = account.node.shared.writer.closed() => return,
                 discarded = attempt => match discarded {
                     Ok(()) => return,
@@ -219,7 +220,7 @@ impl Account {
         blocks: Vec<Block>,
     ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
         // A call may end while blocks are under way, and the account has to learn their fate all the same.
-        tokio::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| ChargeError::Stopping)?
+        runtime::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| ChargeError::Stopping)?
     }
 
     /// Stores and charges the [`StandIn`] of each identity CID among `roots`. Call this method before pinning them: a pin
@@ -256,8 +257,8 @@ impl Account {
 
 impl Drop for RefundOnDrop {
     fn drop(&mut self) {
-        if let (Some(account), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
-            runtime.spawn(account.refund());
+        if let Some(account) = self.0.take().filter(|_| runtime::can_spawn()) {
+            runtime::spawn(account.refund());
         }
     }
 }
@@ -342,8 +343,7 @@ impl OwnerAccount {
             let charge = match session {
                 Some(session) => {
                     let parity = u64::from(self.ends_with_pin.load(Ordering::Relaxed));
-                    let upload =
-                        *self.upload.lock().get_or_insert_with(|| (RandomState::new().hash_one(session) << 1) | parity);
+                    let upload = *self.upload.lock().get_or_insert_with(|| (runtime::random() << 1) | parity);
                     OwnerChange::Upload { upload, session, blocks }
                 }
                 None => OwnerChange::Charge(blocks),
@@ -404,11 +404,9 @@ impl TokenAccount {
 impl Drop for TokenAccount {
     fn drop(&mut self) {
         let (ledger, left) = (self.ledger.clone(), self.balance.get_mut().left);
-        if let Ok(runtime) = Handle::try_current()
-            && 0 < left
-        {
+        if runtime::can_spawn() && 0 < left {
             // A call may end by a disconnect, without time to wait.
-            runtime.spawn(async move { ledger.subtract(left).await });
+            runtime::spawn(async move { ledger.subtract(left).await });
         }
     }
 }

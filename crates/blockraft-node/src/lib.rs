@@ -117,9 +117,13 @@ pub mod status;
 pub mod swarm;
 pub mod token;
 
+#[doc(hidden)]
+pub mod simulation;
+
 mod account;
 mod audit;
 mod cold;
+mod consensus_loop;
 mod driver;
 mod dump;
 mod folders;
@@ -130,8 +134,10 @@ mod peers;
 mod pins;
 mod plane;
 mod read;
+mod runtime;
 mod scrub;
 mod settings_state;
+mod task_handle;
 mod tasks;
 mod waiting;
 mod work_tracker;

@@ -16,6 +16,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval, timeout_at};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 use crate::read::reader::storage;
+use crate::runtime;
 use crate::swarm::config::Sharing;
 
 /// The end of the gate for the one task that puts settings in force.
@@ -59,7 +60,9 @@ impl Node {
                 return Ok(());
             }
             let mut is_alone = gate.is_alone.subscribe();
-            let alone = async { is_alone.wait_for(|alone| *alone && self.current_leader().is_none()).await.is_ok() };
+            let alone = async {
+                runtime::ordered(is_alone.wait_for(|alone| *alone && self.current_leader().is_none())).await.is_ok()
+            };
             tokio::select! {
                 biased;
                 true = alone => {}
@@ -73,7 +76,8 @@ impl Node {
         if in_force < changed {
             gate.is_awaited.notify_one();
             let mut in_force = gate.in_force.subscribe();
-            if timeout_at(deadline, in_force.wait_for(|index| Some(changed) <= *index)).await.is_err() {
+            if timeout_at(deadline, runtime::ordered(in_force.wait_for(|index| Some(changed) <= *index))).await.is_err()
+            {
                 return Err(reader.not_confirmed("the cluster's settings aren't in force here yet"));
             }
         }
@@ -127,6 +131,7 @@ impl SettingsWatch {
     pub async fn due(&mut self) {
         let (node, gate) = (&self.node, &self.node.shared.settings);
         tokio::select! {
+            biased;
             () = gate.is_awaited.notified() => return,
             _ = self.ticks.tick() => {}
         }

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::Instant;
 
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter};
-use blockraft_driver::{Driver, DriverConfig, DriverParts, LogThread};
+use blockraft_driver::{DriverConfig, DriverParts};
 use blockraft_exchange::{Input, Status};
 use blockraft_log::LogStore;
 use blockraft_member::applied_feed::AppliedFeed;
@@ -28,13 +27,13 @@ use blockraft_peers::{
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, Membership};
 use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
-use tokio::time::sleep;
 
 use crate::audit::task::audit;
 use crate::cold::bucket::Bucket;
 use crate::cold::fence::Fence;
 use crate::cold::host::ColdHost;
 use crate::cold::stop_notice::record_return;
+use crate::consensus_loop::{ConsensusLoop, start_log};
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
 use crate::gc::collection::Collector;
@@ -63,6 +62,7 @@ use crate::plane::log_repair::LogRepair;
 use crate::plane::snapshot_tasks::{Exports, import_all};
 use crate::read::reader::{CHECKS_MAX, Reader, Renewal, SCANS_MAX};
 use crate::read::uptime::Uptime;
+use crate::runtime;
 use crate::scrub::background::scrub;
 use crate::scrub::copies::Copies;
 use crate::scrub::state::State as ScrubState;
@@ -104,13 +104,6 @@ pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError>
 /// As [`start`].
 pub async fn start_with_loop_task(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
     start_with(config, parts, ConsensusLoop::Task).await
-}
-
-/// Where the driver's loop runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ConsensusLoop {
-    Thread,
-    Task,
 }
 
 async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) -> Result<Node, StartError> {
@@ -269,19 +262,12 @@ impl Wiring {
             membership_index,
             log_sizes: assembly.log_sizes,
             seed,
-            log: LogThread::start(log).map_err(StartError::LogThread)?,
+            log: start_log(log).map_err(StartError::LogThread)?,
             outbox: CommitNotices::start(GuardedOutbox::new(Arc::clone(&self.rollback_guard))),
             state_machine: assembly.machine,
             gate,
         };
-        if consensus == ConsensusLoop::Thread {
-            return Ok((Driver::start(config, parts).map_err(StartError::Driver)?, data_plane));
-        }
-        let started = Driver::start_as_future_with_apply_thread(config, parts, |at| {
-            sleep(at.saturating_duration_since(Instant::now()))
-        });
-        let (driver, turns) = started.map_err(StartError::Driver)?;
-        tokio::spawn(turns);
+        let driver = consensus.start(config, parts, Arc::clone(&self.inline)).map_err(StartError::Driver)?;
         Ok((driver, data_plane))
     }
 
@@ -340,7 +326,7 @@ impl Wiring {
         let batch_limits = write_batch::limits(&limits);
         // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
         let batches = batch_commands(commands, Arc::clone(&proposer), batch_limits, distance, writer.closing.clone());
-        tokio::spawn(tasks.watch.endless("batches", batches));
+        runtime::spawn(tasks.watch.endless("batches", batches));
         let cold = ColdHost {
             identity: self.identity,
             reader: reader.clone(),

@@ -8,11 +8,12 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use thiserror::Error;
-use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::driver::NodeDriver;
+use crate::runtime;
+use crate::task_handle::Task;
 
 /// Stops a node when a task dies. The [reason](crate::Node::stopped) has the task's name in its source.
 ///
@@ -28,7 +29,7 @@ pub struct TaskWatch {
 #[derive(Debug)]
 pub(crate) struct Tasks {
     pub(crate) watch: TaskWatch,
-    running: Mutex<Vec<JoinHandle<()>>>,
+    running: Mutex<Vec<Task<()>>>,
 }
 
 #[derive(Debug, Error)]
@@ -73,11 +74,11 @@ impl Tasks {
     }
 
     pub(crate) fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.running.lock().push(tokio::spawn(self.watch.endless(name, task)));
+        self.running.lock().push(runtime::spawn(self.watch.endless(name, task)));
     }
 
     pub(crate) fn spawn_finite(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.running.lock().push(tokio::spawn(self.watch.finite(name, task)));
+        self.running.lock().push(runtime::spawn(self.watch.finite(name, task)));
     }
 
     /// From now on, only a panic of a task stops the node.

@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, SendError};
 use std::thread::Builder;
 use std::time::Instant;
 
-use crate::apply_thread::ApplyThread;
+use crate::apply_thread::{ApplyQueue, ApplyThread};
 use crate::config::DriverConfig;
 use crate::driver::{Driver, DriverParts, Loop, PANICKED, StartApply, StartError, apply_in_loop, end};
 use crate::gate::AppendGate;
@@ -72,14 +72,43 @@ impl Driver {
         Self::future_with(config, parts, Instant::now, sleep_until, ApplyThread::start_for_slow_jobs)
     }
 
+    /// As [`start_as_future_with_clock`](Self::start_as_future_with_clock), but a second future stands in for the thread
+    /// `apply`. It awaits `ready` before each job.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartError`].
+    #[doc(hidden)]
+    pub fn start_as_futures<SM: StateMachine, G: AppendGate, S: Future + Send, R: Future + Send>(
+        config: DriverConfig,
+        parts: DriverParts<SM, G>,
+        now: fn() -> Instant,
+        sleep_until: impl FnMut(Instant) -> S + Send,
+        ready: impl FnMut() -> R + Send,
+    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send, impl Future<Output = ()> + Send), StartError>
+    {
+        let (raft, apply) = Self::assemble(config, parts, now, apply_in_loop)?;
+        let queue = Arc::<ApplyQueue>::default();
+        let (handle, turns) = Self::future_of(raft, queue.take_over(apply), sleep_until);
+        Ok((handle, turns, queue.run(ready)))
+    }
+
     fn future_with<SM: StateMachine, G: AppendGate, S: Future + Send>(
         config: DriverConfig,
         parts: DriverParts<SM, G>,
         now: fn() -> Instant,
-        mut sleep_until: impl FnMut(Instant) -> S + Send,
+        sleep_until: impl FnMut(Instant) -> S + Send,
         start_apply: StartApply<SM, G::Event>,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
         let (raft, apply) = Self::assemble(config, parts, now, start_apply)?;
+        Ok(Self::future_of(raft, apply, sleep_until))
+    }
+
+    fn future_of<SM: StateMachine, G: AppendGate, S: Future + Send>(
+        raft: Loop<SM::Output, G>,
+        apply: ApplyThread,
+        mut sleep_until: impl FnMut(Instant) -> S + Send,
+    ) -> (DriverHandle<SM, G>, impl Future<Output = ()> + Send) {
         let handle = DriverHandle::new(Arc::clone(&raft.shared));
         let first_tick = raft.clock.next();
         let mut polled = Polled { running: Some((raft, apply)), items: VecDeque::new() };
@@ -97,7 +126,7 @@ impl Driver {
             });
             turns.await;
         };
-        Ok((handle, future))
+        (handle, future)
     }
 }
 
@@ -138,7 +167,7 @@ impl<O: Send + 'static, G: AppendGate> Polled<O, G> {
 
     fn end(&mut self, reason: StopReason) {
         let Some((raft, apply)) = self.running.take() else { return };
-        if matches!(apply, ApplyThread::InLoop(_)) {
+        if !matches!(apply, ApplyThread::Own { .. }) {
             return end(raft, apply, reason);
         }
         // The end waits for the state machine's disk, which a runtime must not do unless no thread can be started.

@@ -2,7 +2,6 @@
 
 use core::error::Error;
 use std::sync::{Arc, OnceLock, Weak, mpsc};
-use std::thread;
 
 use blockraft_catalog::audit::AuditError;
 use blockraft_catalog::{CatalogReader, Table};
@@ -13,6 +12,7 @@ use tokio::sync::Notify;
 use tracing::{error, warn};
 
 use crate::audit::records::Records;
+use crate::runtime;
 use crate::work_tracker::WorkToken;
 
 /// The latest reading. A thread ends as soon as the place for its finding is gone.
@@ -50,7 +50,7 @@ impl Starter {
         let (finding, (viewing, viewed)) = (Arc::new(OnceLock::new()), mpsc::sync_channel(0));
         let (rows, place, ended) = (self.rows.clone(), Arc::downgrade(&finding), Arc::clone(&self.readings.ended));
         let work_token = self.work_token.clone();
-        let spawned = thread::Builder::new().name("audit".to_owned()).spawn(move || {
+        let spawned = runtime::spawn_thread("audit", move || async move {
             let read = read(rows, round.scope, viewing, &place);
             drop(work_token);
             if let Some(place) = place.upgrade() {

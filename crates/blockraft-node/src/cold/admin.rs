@@ -16,8 +16,9 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::cold::bucket::BucketOpener;
-use crate::cold::host::{commit, random};
+use crate::cold::host::commit;
 use crate::node::Node;
+use crate::runtime::random;
 
 /// Why a request about the bucket failed. Every request may be repeated.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

@@ -4,7 +4,7 @@ use core::fmt::Debug;
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use async_trait::async_trait;
 use blockraft_catalog::cold::{Pack, Tier};
@@ -17,6 +17,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::cold::counted::Counted;
+use crate::runtime;
 
 /// Turns the address of a bucket into an object store, with this node's keys.
 #[async_trait]
@@ -70,7 +71,7 @@ impl Bucket {
 
     /// Gives the node's owner a moment after the start to set the opener.
     pub(crate) async fn await_opener(&self) {
-        drop(timeout(OPENER_PATIENCE, self.opener.subscribe().wait_for(Option::is_some)).await);
+        drop(timeout(OPENER_PATIENCE, runtime::ordered(self.opener.subscribe().wait_for(Option::is_some))).await);
     }
 
     /// The cluster's folder. After a failure, the bucket is opened anew.
@@ -131,7 +132,7 @@ impl Bucket {
 
 /// The time since 1970.
 pub(crate) fn now() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+    runtime::wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 /// The least beats between two attempts to open the bucket.

@@ -19,6 +19,8 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, sleep, timeout_at};
 
+use crate::runtime;
+
 pub(crate) struct Cache {
     state: Mutex<State>,
     /// The KiB that requests may have under way.
@@ -82,7 +84,7 @@ impl Cache {
             let (claim, wanted) = state.claim(folder, pack, range);
             let is_known = wanted.is_none();
             if !is_known && state.gathered.is_empty() {
-                tokio::spawn(Arc::clone(self).gather());
+                runtime::spawn(Arc::clone(self).gather());
             }
             state.gathered.extend(wanted);
             if state.silent_at.is_some() && state.probe.as_ref().is_none_or(|probe| outcome(probe).is_some()) {
@@ -186,7 +188,7 @@ impl Cache {
                 allowed += allowance(&next);
                 run.push(next);
             }
-            tokio::spawn(Arc::clone(self).fetch(run));
+            runtime::spawn(Arc::clone(self).fetch(run));
         }
     }
 

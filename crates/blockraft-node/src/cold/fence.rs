@@ -8,6 +8,8 @@ use blockraft_cold::{Gauge, Rows};
 use blockraft_member::write_error::{Obstacle, WriteError};
 use tokio::time::{Instant, timeout_at};
 
+use crate::runtime;
+
 #[derive(Debug)]
 pub(crate) struct Fence {
     gauge: Arc<Gauge>,
@@ -28,7 +30,7 @@ impl Fence {
             && attachment().is_some()
         {
             let deadline = *self.deadline.get_or_init(|| Instant::now() + FIRST_CHECK_TIMEOUT);
-            drop(Box::pin(timeout_at(deadline, checked)).await);
+            drop(Box::pin(timeout_at(deadline, runtime::ordered(checked))).await);
         }
         if self.gauge.replaced_in().is_some_and(|id| Some(id) == attachment()) {
             return Err(WriteError::NotProposed { within: Duration::ZERO, reason: Obstacle::Replaced, leader: None });

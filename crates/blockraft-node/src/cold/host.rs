@@ -1,9 +1,7 @@
 //! The node as the host of the chores for a bucket.
 
 use core::any::Any;
-use core::hash::BuildHasher;
 use core::time::Duration;
-use std::hash::RandomState;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -23,7 +21,7 @@ use futures::future::join;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt};
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::{spawn_blocking, yield_now};
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
 use crate::audit::records::Records;
@@ -31,6 +29,7 @@ use crate::cold::bucket::now;
 use crate::plane::group_gate::Inputs;
 use crate::plane::log_holds::LogHolds;
 use crate::read::reader::Reader;
+use crate::runtime;
 use crate::work_tracker::WorkToken;
 use crate::write::writer::Writer;
 
@@ -52,30 +51,37 @@ impl ColdHost {
         let lead = async {
             while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
                 tokio::select! {
-                    () = chores.lead() => {}
+                    biased;
                     _ = roles.wait_for(|status| status.role != Role::Leader) => {}
+                    () = chores.lead() => {}
                 }
             }
         };
         tokio::select! {
-            _ = bucket.await_opener().then(|()| join(chores.serve(), lead)) => {}
+            biased;
             () = writer.closed() => {}
+            _ = bucket.await_opener().then(|()| join(chores.serve(), lead)) => {}
         }
     }
 
     fn parts(&self, since: Option<LogIndex>) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
         let ((sender, mut parts), held) = (mpsc::channel(1), (self.reader.rows.clone(), self.work_token.clone()));
         // The thread ends with the stream.
-        drop(spawn_blocking(move || {
+        runtime::spawn_blocking_async(move || async move {
             let held = held;
-            let send = |part| sender.blocking_send(part).map_err(drop);
-            let sent = match (held.0.export(), since) {
-                (Ok(export), None) => checkpoint_parts(&export).try_for_each(send),
-                (Ok(export), Some(since)) => increment_parts(&export, since).try_for_each(send),
-                (Err(error), _) => send(Err(error)),
+            let export = match held.0.export() {
+                Ok(export) => export,
+                Err(error) => return sender.send(Err(error)).await,
             };
-            sent.is_ok()
-        }));
+            let parts: Box<dyn Iterator<Item = _>> = match since {
+                None => Box::new(checkpoint_parts(&export)),
+                Some(since) => Box::new(increment_parts(&export, since)),
+            };
+            for part in parts {
+                sender.send(part).await?;
+            }
+            Ok(())
+        });
         stream::poll_fn(move |context| parts.poll_recv(context)).boxed()
     }
 
@@ -99,11 +105,6 @@ pub(crate) async fn commit(writer: &Writer, reader: &Reader, command: ColdComman
     Ok(if let Some(GraphOutcome::ColdDone { stamp }) = done.graph { Some(stamp) } else { None })
 }
 
-/// A number that no other process draws.
-pub(crate) fn random() -> u64 {
-    RandomState::new().hash_one(now())
-}
-
 #[async_trait]
 impl Host for ColdHost {
     fn rows(&self) -> &Rows {
@@ -119,13 +120,13 @@ impl Host for ColdHost {
     }
 
     fn random(&self) -> u32 {
-        random() as u32
+        runtime::random() as u32
     }
 
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
         let work_token = self.work_token.clone();
         // The caller notices work that didn't end.
-        drop(spawn_blocking(move || (work(), work_token).0).await);
+        let _ended = runtime::spawn_blocking(move || (work(), work_token).0).await;
     }
 
     async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {

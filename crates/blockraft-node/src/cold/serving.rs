@@ -1,9 +1,9 @@
 //! What a front end needs to serve cold blocks: read-ahead, and whether another node would serve them better.
 
 use blockraft_blocks::Multihash;
-use tokio_util::task::AbortOnDropHandle;
 
 use crate::node::Node;
+use crate::runtime;
 
 impl Node {
     /// Announces blocks that the caller will read soon. Those without a local copy are fetched from the bucket, if link
@@ -15,7 +15,7 @@ impl Node {
         }
         let (reader, names) = (self.shared.reader.clone(), multihashes.to_vec());
         // The handle holds the task's result, and so the blocks.
-        Some(Box::new(AbortOnDropHandle::new(tokio::spawn(async move {
+        let task = runtime::spawn(async move {
             let (has_copies, mut cold) = (reader.blocks.has_many(&names).await.ok()?, Vec::new());
             for (name, has_copy) in names.iter().zip(has_copies) {
                 if !has_copy && let Some(at) = reader.rows.located(name).ok()? {
@@ -24,7 +24,8 @@ impl Node {
             }
             let tier = if cold.is_empty() { None } else { reader.rows.tier().ok()?.value }?;
             reader.cache.read_ahead(&reader.bucket.folder(&tier).await.ok()?, cold)
-        }))))
+        });
+        Some(Box::new(task.abort_on_drop()))
     }
 
     /// Whether another cluster has taken over the bucket, or the bucket holds a newer history than this cluster's. The

@@ -6,8 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::thread::Builder;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, RowError};
@@ -17,9 +16,11 @@ use blockraft_types::LogIndex;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
+use tokio::time::Instant;
 
 use crate::plane::log_holds::LogHolds;
 use crate::read::read_error::ReadError;
+use crate::runtime;
 use crate::work_tracker::WorkToken;
 
 /// The dumps of one node.
@@ -65,7 +66,7 @@ impl OpenDumps {
         let hold = Some(self.holds.hold(self.rows.state().position.index));
         let (rows, status, work_token) = (self.rows.clone(), self.status.clone(), work_token.clone());
         let server = Server { calls, hold, since: Instant::now(), rows, status, _work_token: work_token };
-        let spawned = Builder::new().name("dump".into()).spawn(move || server.run());
+        let spawned = runtime::spawn_thread("dump", move || server.run());
         spawned.map_err(|error| ReadError::Storage { what: format!("starting a thread: {error}") })?;
         dumps.retain(|(id, _)| *id != dump);
         dumps.push_back((dump, sender));
@@ -105,20 +106,20 @@ struct Server {
 }
 
 impl Server {
-    fn run(mut self) {
-        if self.send_pages().is_some() {
-            while self.hold.is_some() && self.next_call().is_some() {}
+    async fn run(mut self) {
+        if self.send_pages().await.is_some() {
+            while self.hold.is_some() && self.next_call().await.is_some() {}
         }
     }
 
     /// Answers until the client has all pages; `None` if the dump ends before. The view ends with the call.
-    fn send_pages(&mut self) -> Option<()> {
+    async fn send_pages(&mut self) -> Option<()> {
         let rows = self.rows.clone();
         let (export, error) = rows.export().map_or_else(|error| (None, Some(error)), |export| (Some(export), None));
         let pages = error.map(Err).into_iter().chain(export.iter().flat_map(|export| export.dump()));
         let pages = pages.map(|page| page.map(|page| page.encode())).chain([Ok(Bytes::new())]);
         for (next, page) in (0..).zip(pages) {
-            let Call::Page { number, answer } = self.next_call()? else { return None };
+            let Call::Page { number, answer } = self.next_call().await? else { return None };
             let is_sound = page.is_ok();
             if number != next || answer.send(page).is_err() || !is_sound {
                 return None;
@@ -128,13 +129,13 @@ impl Server {
     }
 
     /// `None` once the dump is closed, or the client has been silent for too long.
-    fn next_call(&mut self) -> Option<Call> {
+    async fn next_call(&mut self) -> Option<Call> {
         let silent_since = Instant::now();
         while silent_since.elapsed() < SILENCE_MAX {
             if self.is_hold_too_costly() {
                 self.hold = None;
             }
-            match self.calls.recv_timeout(COST_CHECKED_EVERY) {
+            match runtime::recv_timeout(&self.calls, COST_CHECKED_EVERY).await {
                 Err(RecvTimeoutError::Timeout) => {}
                 call => return call.ok(),
             }

@@ -16,6 +16,7 @@ use crate::folders::inbox::{Edit, Fate, Halt, Job};
 use crate::folders::stage::{Stage, Staged};
 use crate::folders::turn::{ATTEMPTS_MAX, Turn};
 use crate::node::Node;
+use crate::runtime;
 use crate::write::once::{driven, foreign_outcome};
 
 /// Tries a change without an import. With a `payer`, which puts the new blocks, the change shares no commit.
@@ -42,7 +43,7 @@ pub(crate) fn submit<'a>(
         if payer.is_some() {
             Box::pin(Group { node: node.clone(), payer, jobs: vec![(job, None)] }.run()).await;
         } else if node.shared.folders_inbox.push(job) {
-            tokio::spawn(Committer { node: node.clone(), is_done: false }.serve());
+            runtime::spawn(Committer { node: node.clone(), is_done: false }.serve());
         }
         fate.await
             .unwrap_or(Fate::Halted(Halt::Write(WriteError::Unknown { reason: "the commit of the change broke off" })))

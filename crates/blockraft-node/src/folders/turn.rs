@@ -10,12 +10,12 @@ use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{LogIndex, NodeId};
-use tokio::runtime::Handle;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, timeout_at};
 
 use crate::node::Node;
 use crate::pins::references::ReferenceError;
+use crate::runtime;
 
 /// The right to try a change. Dropping the value leaves the queue in the background.
 pub(crate) struct Turn {
@@ -50,7 +50,7 @@ impl Turn {
                 // The first node may be dead.
                 queue.nodes.iter().skip(1).copied().collect()
             } else {
-                let applied = node.shared.driver.wait_applied(queue.read_at.next());
+                let applied = runtime::ordered(node.shared.driver.wait_applied(queue.read_at.next()));
                 if let Ok(Err(_)) = timeout_at(since + PATIENCE, applied).await {
                     return Err(WriteError::Stopping);
                 }
@@ -66,9 +66,11 @@ impl Turn {
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let Some(runtime) = Handle::try_current().ok().filter(|_| self.is_queued) else { return };
+        if !self.is_queued || !runtime::can_spawn() {
+            return;
+        }
         let (node, lock) = (self.node.clone(), self.lock.take());
-        runtime.spawn(async move {
+        runtime::spawn(async move {
             // After a failure, the other nodes lose their patience.
             let _failed = leave(&node).await;
             drop(lock);

@@ -142,8 +142,9 @@ impl Collector {
         let mut pause = Pause::default();
         loop {
             tokio::select! {
-                _ = looks.tick() => {}
+                biased;
                 () = self.writer.closed() => return,
+                _ = looks.tick() => {}
             }
             let policy = match self.settled() {
                 Ok(settled) => self.collection.note(settled),

@@ -11,13 +11,14 @@ use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Turn};
 use blockraft_wire::client::OpenImport;
 use thiserror::Error;
-use tokio::task::AbortHandle;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::answer::{Answer, Written};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
+use crate::runtime;
+use crate::task_handle::Task;
 use crate::write::once::foreign_outcome;
 use crate::write::writer::Writer;
 
@@ -32,7 +33,7 @@ use crate::write::writer::Writer;
 pub struct Import {
     node: Node,
     id: ImportId,
-    pub(crate) keeper: AbortHandle,
+    pub(crate) keeper: Task<()>,
 }
 
 /// Why an import isn't open.
@@ -141,7 +142,7 @@ impl Node {
     /// Keeps an open import from now on.
     pub(crate) fn kept(&self, id: ImportId) -> Import {
         let lease = self.shared.leases.of(ImportHolder::of(id));
-        let keeper = tokio::spawn(keep(self.shared.writer.clone(), lease, id)).abort_handle();
+        let keeper = runtime::spawn(keep(self.shared.writer.clone(), lease, id));
         Import { node: self.clone(), id, keeper }
     }
 }

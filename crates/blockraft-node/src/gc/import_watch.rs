@@ -71,8 +71,9 @@ pub(crate) async fn watch_imports(
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            _ = looks.tick() => {}
+            biased;
             () = writer.closed() => return,
+            _ = looks.tick() => {}
         }
         let open = match rows.imports() {
             Ok(open) => open.value,

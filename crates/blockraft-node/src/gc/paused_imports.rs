@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
 
+use crate::runtime;
 use crate::write::writer::Writer;
 
 /// The paused import of each root.
@@ -40,13 +41,14 @@ impl PausedImports {
         // Two requests for one root may have an import each.
         let replaced = self.by_root.lock().insert(root, paused);
         let by_root = Arc::clone(&self.by_root);
-        tokio::spawn(async move {
+        runtime::spawn(async move {
             if let Some(Paused { import, .. }) = replaced {
                 end(&writer, import).await;
             }
             tokio::select! {
-                () = sleep_until(paused.until) => {}
+                biased;
                 () = writer.closed() => return,
+                () = sleep_until(paused.until) => {}
             }
             let is_paused = {
                 let mut by_root = by_root.lock();

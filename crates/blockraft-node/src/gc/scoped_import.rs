@@ -5,25 +5,26 @@ use core::time::Duration;
 use blockraft_catalog::ImportHolder;
 use blockraft_member::write_error::WriteError;
 use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tracing::info;
 
 use crate::gc::import::ImportError;
 use crate::node::Node;
+use crate::runtime;
+use crate::task_handle::Task;
 
 /// An import that this node ends when the value is dropped. If the node dies, the import expires after 30 seconds.
 #[derive(Debug)]
 pub struct ScopedImport {
     in_use: oneshot::Sender<()>,
-    task: JoinHandle<()>,
+    task: Task<()>,
 }
 
 impl ScopedImport {
     /// A task owns the import, so that the import also ends if the caller leaves before the import is open.
     pub(crate) async fn open(node: Node) -> Result<Self, ImportError> {
         let ((tell, opened), (in_use, unused)) = (oneshot::channel(), oneshot::channel());
-        let task = tokio::spawn(async move {
+        let task = runtime::spawn(async move {
             let opened = node.open_import_for(ImportHolder::Node, None).await;
             let _caller_has_left = tell.send(opened.clone());
             let Ok(import) = opened.map(|id| node.kept(id)) else { return };

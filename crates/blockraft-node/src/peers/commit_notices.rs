@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
+use crate::runtime;
+
 /// An outbox that holds commit notices back for up to twice [`HOLD`].
 #[derive(Debug)]
 pub(crate) struct CommitNotices<O> {
@@ -28,7 +30,7 @@ impl<O: Outbox> CommitNotices<O> {
         let (held, mut told) = mpsc::channel(1);
         let notices = Arc::new(Self { outbox, notices: Mutex::default(), started: Instant::now(), held });
         let weak = Arc::downgrade(&notices);
-        tokio::spawn(async move {
+        runtime::spawn(async move {
             while told.recv().await.is_some() {
                 while weak.upgrade().is_some_and(|notices| notices.send_overdue()) {
                     sleep(HOLD).await;

@@ -17,13 +17,13 @@ use blockraft_transport::{Bulk, Peer, Transport};
 use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
 use blockraft_wire::frame;
 use bytes::Bytes;
-use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use crate::driver::NodeDriver;
 use crate::peers::proposer::Proposer;
 use crate::plane::exchange_frame::{self, Delivery, Packed, Transfer, VOUCHED_ENTRIES_SINCE};
 use crate::plane::group_gate::Inputs;
+use crate::runtime;
 use crate::write::verifier::Verifier;
 
 /// Dispatches messages and bulk transfers from peers.
@@ -50,8 +50,8 @@ impl Inbox {
                 .requests
                 .take(incoming, |from, message, bodies| self.decode_bodies(from, message, bodies))
             {
-                Some(Work::Serve(answer)) => drop(tokio::spawn(answer)),
-                Some(Work::Forward(forwarded)) => drop(tokio::spawn(Arc::clone(&self.proposer).serve(forwarded))),
+                Some(Work::Serve(answer)) => drop(runtime::spawn(answer)),
+                Some(Work::Forward(forwarded)) => drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded))),
                 Some(Work::Other { from, frame }) => {
                     if let Err(error) = self.exchange(from.node, frame) {
                         warn!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_frame");
@@ -172,7 +172,7 @@ impl Inbox {
             let received = if length < APART_BYTES_MIN {
                 receive()
             } else {
-                let Ok(received) = spawn_blocking(receive).await else { return };
+                let Ok(received) = runtime::spawn_blocking(receive).await else { return };
                 received
             };
             match received {

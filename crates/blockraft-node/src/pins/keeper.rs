@@ -2,7 +2,6 @@
 
 use core::time::Duration;
 use std::sync::{Arc, Weak};
-use std::time::SystemTime;
 
 use async_trait::async_trait;
 use blockraft_catalog::{GraphCommand, GraphOutcome, Links, PinId, Vertex};
@@ -11,7 +10,6 @@ use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{Membership, NodeId, Role};
 use tokio::sync::Mutex;
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::node::{Node, Shared};
@@ -21,6 +19,7 @@ use crate::pins::linking::links_of;
 use crate::pins::wall_clock::milliseconds;
 use crate::read::reader::Reader;
 use crate::request_record::{Log, RequestRecord};
+use crate::runtime;
 use crate::swarm::janitor::Janitor;
 
 /// Reports the clock, and runs the chores whenever the node leads, until the node has stopped.
@@ -34,16 +33,18 @@ pub(crate) async fn keep_pins(shared: Weak<Shared>) {
         while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
             let Some(host) = shared.upgrade().map(|shared| KeeperHost::of(&shared)) else { return };
             tokio::select! {
-                () = lead(Arc::new(host)) => {}
-                () = expire_pins(Arc::<KeeperHost>::clone(&clock)) => {}
+                biased;
                 _ = roles.wait_for(|status| status.role != Role::Leader) => {}
+                () = expire_pins(Arc::<KeeperHost>::clone(&clock)) => {}
+                () = lead(Arc::new(host)) => {}
             }
         }
     };
     tokio::select! {
-        () = terms => {}
-        () = report_clock(Arc::<KeeperHost>::clone(&clock)) => {}
+        biased;
         () = writer.closed() => {}
+        () = report_clock(Arc::<KeeperHost>::clone(&clock)) => {}
+        () = terms => {}
     }
 }
 
@@ -104,7 +105,7 @@ impl ClockHost for KeeperHost {
     }
 
     fn wall_clock(&self) -> u64 {
-        milliseconds(SystemTime::now())
+        milliseconds(runtime::wall_clock())
     }
 
     async fn expire(&self, id: PinId, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
@@ -174,7 +175,7 @@ impl Reader {
         let Some(block) = self.get(vertex.multihash, Consistency::Local).await?.value else {
             return Ok(Links::default());
         };
-        spawn_blocking(move || links_of(vertex, block.bytes())).await.map_err(|_| WriteError::Stopping)?
+        runtime::spawn_blocking(move || links_of(vertex, block.bytes())).await.map_err(|_| WriteError::Stopping)?
     }
 }
 

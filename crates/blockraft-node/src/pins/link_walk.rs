@@ -14,7 +14,6 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use tokio::sync::SemaphorePermit;
 use tokio::task::coop::consume_budget;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 use tracing::warn;
 
@@ -23,6 +22,7 @@ use crate::node::Node;
 use crate::pins::graph::{LinkError, PinError, linked};
 use crate::pins::linking::{LINK_READS_MAX, links_of};
 use crate::read::read_error::ReadError;
+use crate::runtime;
 
 impl Node {
     /// Records the links of `wanted` and of the blocks below, until `deadline`, but of one block at least. Returns the
@@ -92,7 +92,9 @@ impl Node {
         let links = if block.bytes().len() <= DECODED_HERE_BYTES_MAX {
             links_of(vertex, block.bytes())?
         } else {
-            spawn_blocking(move || links_of(vertex, block.bytes())).await.map_err(|_| WriteError::Stopping)??
+            runtime::spawn_blocking(move || links_of(vertex, block.bytes()))
+                .await
+                .map_err(|_| WriteError::Stopping)??
         };
         let place = links.is_wide().then_some(place);
         Ok(Some((links, place)))

@@ -17,6 +17,7 @@ use crate::pins::order::{NAMELESS, Order, OrderError, label};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
+use crate::runtime;
 
 impl PinSet {
     /// Opens the pin of an order, or finds the pin of the same order. No earlier replacement takes that pin away.
@@ -28,7 +29,7 @@ impl PinSet {
     pub async fn place(&self, order: Order) -> Result<PinId, OrderError> {
         let pins = self.clone();
         // In a task, so that the pin gets its fetch also if the caller leaves.
-        let opening = tokio::spawn(async move {
+        let opening = runtime::spawn(async move {
             let id = pins.open_order(&order, None).await?;
             pins.fetch_missing(&order, id).await.map(|_| id)
         });

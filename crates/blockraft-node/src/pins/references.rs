@@ -1,7 +1,5 @@
 //! Named references to CIDs, and publishing a finished import.
 
-use std::time::SystemTime;
-
 use blockraft_catalog::settings_records::required_version;
 use blockraft_catalog::{
     Author, GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage, RequestCommand,
@@ -16,6 +14,7 @@ use crate::node::Node;
 use crate::pins::reference_times::list_without_times;
 use crate::pins::wall_clock::milliseconds;
 use crate::read::read_error::ReadError;
+use crate::runtime;
 use crate::write::once::foreign_outcome;
 
 /// Why a reference was not changed.
@@ -130,7 +129,7 @@ impl Node {
         let mut command = RequestCommand::ChangeReference(change.clone());
         // A version takes its time from the author.
         if change.name.version_pin().is_some() && self.shared.releases.knows_upkeep() {
-            command = command.by(Author::new(None, milliseconds(SystemTime::now())));
+            command = command.by(Author::new(None, milliseconds(runtime::wall_clock())));
         }
         let (outcome, position) = match self.request(turn, command).await {
             Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {

@@ -19,6 +19,7 @@ use crate::pins::order::{Order, OrderError, label};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
+use crate::runtime;
 
 impl PinSet {
     /// [Places](Self::place) an order. The pin `old` goes once the new pin is complete, unless `old` is requested again.
@@ -41,7 +42,7 @@ impl PinSet {
                 Err(WriteError::MemberTooOld { .. }) if !order.longest_notes()?.needs_hosting() => false,
                 raised => raised.map(|()| true)?,
             };
-        tokio::spawn(async move {
+        runtime::spawn(async move {
             if is_update {
                 return drop(tell.send(Box::pin(pins.update(old, pin, &order)).await));
             }

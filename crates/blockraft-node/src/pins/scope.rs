@@ -1,7 +1,5 @@
 //! The owner of a [`PinSet`]: the pins that the set sees, and the author of its commands.
 
-use std::time::SystemTime;
-
 use blockraft_catalog::{Author, GraphOutcome, Owner, RequestCommand};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{Position, Turn};
@@ -9,6 +7,7 @@ use blockraft_types::{Position, Turn};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::pins::wall_clock::milliseconds;
+use crate::runtime;
 
 impl PinSet {
     /// Lists, sets and removes only pins of this owner, within its rights and its quota.
@@ -69,7 +68,8 @@ impl PinSet {
         if self.is_plain() && !self.node.shared.releases.knows_upkeep() {
             return command;
         }
-        let mut author = Author::new(self.owner.clone(), self.time.unwrap_or_else(|| milliseconds(SystemTime::now())));
+        let mut author =
+            Author::new(self.owner.clone(), self.time.unwrap_or_else(|| milliseconds(runtime::wall_clock())));
         author.expires = self.expires;
         command.by(author)
     }

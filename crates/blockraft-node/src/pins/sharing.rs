@@ -1,11 +1,11 @@
 //! The size of a pin that shares subgraphs with other pins.
 
 use core::time::Duration;
-use std::time::Instant;
 
 use blockraft_catalog::{AsOf, CatalogReader, GraphCommand, PinId, RequestCommand};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::Position;
+use tokio::time::Instant;
 use tracing::debug;
 
 use crate::node::Node;

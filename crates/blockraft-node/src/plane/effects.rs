@@ -39,6 +39,7 @@ use crate::plane::exchange_frame::{
 };
 use crate::plane::group_gate::Inputs;
 use crate::plane::snapshot_tasks::Exports;
+use crate::runtime;
 use crate::scrub::state::State as ScrubState;
 use crate::waiting::{Repair, Waiting};
 use crate::work_tracker::WorkToken;
@@ -113,7 +114,7 @@ impl Plane {
             Effect::ListStore { after, limit } => self.spawn(|plane| async move { plane.list(after, limit).await }),
             Effect::CheckRows { ticket, names } => {
                 let plane = self.clone();
-                drop(tokio::task::spawn_blocking(move || plane.check_rows(ticket, names)));
+                drop(runtime::spawn_blocking(move || plane.check_rows(ticket, names)));
             }
             Effect::Send { to, message } => self.send(to, &message),
             Effect::Push { to, ticket, payload } => {
@@ -154,7 +155,7 @@ impl Plane {
     }
 
     fn spawn<F: Future<Output = ()> + Send + 'static>(&self, work: impl FnOnce(Self) -> F) {
-        drop(tokio::spawn(work(self.clone())));
+        drop(runtime::spawn(work(self.clone())));
     }
 
     /// A method, since a closure that names fields takes those alone, and the token would be gone before the work is done.

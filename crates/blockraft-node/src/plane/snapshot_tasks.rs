@@ -5,8 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread::Builder;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::table::Table;
@@ -17,12 +15,14 @@ use blockraft_member::export_reader::ExportReader;
 use blockraft_member::snapshot::{Job, manifest_of, perform_for};
 use blockraft_types::Membership;
 use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tracing::{error, info};
 
 use crate::driver::NodeDriver;
 use crate::plane::gauges::Gauges;
+use crate::runtime;
+use crate::simulation::Work;
 use crate::work_tracker::WorkToken;
 
 /// Snapshots held open for other members.
@@ -30,7 +30,7 @@ use crate::work_tracker::WorkToken;
 pub(crate) struct Exports {
     rows: CatalogReader<Arc<dyn Table>>,
     genesis: Membership,
-    open: Mutex<BTreeMap<ExportTicket, Sender<Question>>>,
+    open: Mutex<BTreeMap<ExportTicket, UnboundedSender<Question>>>,
     // Fields are dropped in order, so the token goes last.
     work_token: WorkToken,
 }
@@ -52,12 +52,12 @@ impl Exports {
     /// Opens an export on a dedicated thread, which ends when the export is closed or `self` is dropped. An export may
     /// live for long, so it takes no thread of the runtime.
     pub(crate) fn begin(&self, export: ExportTicket, driver: NodeDriver) {
-        let (questions, asked) = channel();
+        let (questions, asked) = unbounded_channel();
         let work_token = self.work_token.clone();
         let held = Held { export, rows: self.rows.clone(), genesis: self.genesis.clone(), asked };
         let teller = driver.clone();
-        match Builder::new().name("snapshot".into()).spawn(move || held.run(&driver, work_token)) {
-            Ok(_) => drop(self.open().insert(export, questions)),
+        match runtime::spawn_thread("snapshot", move || held.run(driver, work_token)) {
+            Ok(()) => drop(self.open().insert(export, questions)),
             Err(error) => {
                 error!(error = &error as &dyn std::error::Error, "snapshot_not_begun");
                 let _ = teller.gate(Input::ExportReady { export, manifest: None }.into());
@@ -82,7 +82,7 @@ impl Exports {
         self.open().remove(&export);
     }
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<ExportTicket, Sender<Question>>> {
+    fn open(&self) -> MutexGuard<'_, BTreeMap<ExportTicket, UnboundedSender<Question>>> {
         // No statement leaves the map half changed.
         self.open.lock()
     }
@@ -94,28 +94,30 @@ struct Held {
     export: ExportTicket,
     rows: CatalogReader<Arc<dyn Table>>,
     genesis: Membership,
-    asked: Receiver<Question>,
+    asked: UnboundedReceiver<Question>,
 }
 
 impl Held {
     /// Holds the state and answers requests for rows until no sender is left. Blocks the thread.
-    fn run(self, driver: &NodeDriver, _at_work: WorkToken) {
-        let Self { export, rows, genesis, asked } = self;
+    async fn run(self, driver: NodeDriver, _at_work: WorkToken) {
+        let Self { export, rows, genesis, mut asked } = self;
+        runtime::delay(Work::Blocking).await;
         // The version never falls, so the export has at least the version from before it.
         let version = rows.cluster_version();
         let held = rows.export();
         let manifest = held.as_ref().map(|held| manifest_of(held.manifest(), &genesis)).ok();
         // A stopped driver sends no requests: the loop below ends at once.
         let _ = driver.gate(Input::ExportReady { export, manifest }.into());
-        let answered = held.and_then(|held| {
+        let answered = async {
+            let held = held?;
             info!(position = %held.manifest().state.position, "gives_snapshot");
             let mut chunks = ExportReader::for_version(&held, version?.value)?;
-            while let Ok(question) = asked.recv() {
+            while let Some(question) = asked.recv().await {
                 question.answer_from(&mut chunks)?;
             }
-            Ok(())
-        });
-        if let Err(error) = answered {
+            Ok::<_, RowError>(())
+        };
+        if let Err(error) = answered.await {
             error!(error = &error as &dyn std::error::Error, "snapshot_unreadable");
         }
     }
@@ -144,7 +146,7 @@ pub(crate) async fn import_all(
     while let Some(job) = jobs.recv().await {
         gauges.count(&job);
         let work_token = work_token.clone();
-        let work = tokio::task::spawn_blocking(move || {
+        let work = runtime::spawn_blocking(move || {
             let done = perform_for(&mut importer, job);
             (importer, done, work_token)
         });

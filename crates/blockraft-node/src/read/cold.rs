@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use crate::plane::group_gate::Inputs;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
+use crate::runtime;
 
 impl Reader {
     /// Notes the read of a client, so that the block stays on the disk or returns there.
@@ -106,7 +107,7 @@ impl Reader {
             return false;
         };
         let (repaired, on_repair) = oneshot::channel();
-        tokio::spawn(async move {
+        runtime::spawn(async move {
             let (_place, end) = (place, Instant::now() + REPAIR_TIME_MAX);
             if !matches!(timeout_at(end, on_repair).await, Ok(Ok(()))) {
                 sleep_until(end).await;

@@ -25,7 +25,6 @@ use blockraft_peers::{ReadIndexAsker, ReadIndexFailure};
 use blockraft_types::{LogIndex, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
-use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::answer::{Answer, Count, ListPage};
@@ -35,7 +34,9 @@ use crate::driver::NodeDriver;
 use crate::gc::collection_policy::Collection;
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
+use crate::runtime;
 use crate::scrub::state::State as ScrubState;
+use crate::task_handle::Task;
 use crate::waiting::Waiting;
 use crate::write::verifier::Verifier;
 
@@ -467,14 +468,14 @@ impl Reader {
                 }
                 let mut roles = self.driver.roles();
                 // Another role, term or leader, or the pause is over: either way it is time to ask again.
-                drop(timeout_at(next_try, roles.changed()).await);
+                drop(timeout_at(next_try, runtime::ordered(roles.changed())).await);
             }
         })
     }
 
     pub(crate) fn apply_through(&self, index: LogIndex, deadline: Instant) -> SyncFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
-            match timeout_at(deadline, self.driver.wait_applied(index)).await {
+            match timeout_at(deadline, runtime::ordered(self.driver.wait_applied(index))).await {
                 Ok(Ok(_)) => Ok(()),
                 Ok(Err(_)) => Err(ReadError::Stopping),
                 Err(_) => Err(self.not_confirmed("this node is too far behind")),
@@ -504,9 +505,9 @@ impl Reader {
     }
 
     /// Not generic, so that tokio's task code is compiled once and not for each of the many callers.
-    fn spawn_scan(&self, place: OwnedSemaphorePermit, read: Scan) -> JoinHandle<()> {
+    fn spawn_scan(&self, place: OwnedSemaphorePermit, read: Scan) -> Task<()> {
         let rows = self.rows.clone();
-        spawn_blocking(move || {
+        runtime::spawn_blocking(move || {
             // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
             let _place = place;
             let rows = rows;

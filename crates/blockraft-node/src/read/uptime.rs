@@ -8,6 +8,8 @@ use core::time::Duration;
 use blockraft_member::freshness::Moment;
 use tokio::time::Instant;
 
+use crate::runtime::since_boot;
+
 /// The node's start, by both clocks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Uptime {
@@ -30,17 +32,6 @@ impl Uptime {
         let with_sleep = since_boot.zip(self.begun_since_boot).map(|(now, begun)| now.saturating_sub(begun));
         Moment(awake.max(with_sleep.unwrap_or_default()))
     }
-}
-
-#[cfg(target_os = "linux")]
-fn since_boot() -> Option<Duration> {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    Some(Duration::new(u64::try_from(time.tv_sec).ok()?, u32::try_from(time.tv_nsec).ok()?))
-}
-
-#[cfg(not(target_os = "linux"))]
-const fn since_boot() -> Option<Duration> {
-    None
 }
 
 #[cfg(test)]

@@ -18,10 +18,11 @@ use crate::scrub::state::{State, Verdict, now};
 /// Runs until the node stops.
 pub(crate) async fn scrub(copies: Arc<Copies>) {
     tokio::select! {
-        () = repeat(|| walk(&copies)) => {}
-        () = repair_queued(&copies) => {}
-        () = repeat(|| retry(&copies)) => {}
+        biased;
         () = repeat(|| forget_healed(&copies)) => {}
+        () = repeat(|| retry(&copies)) => {}
+        () = repair_queued(&copies) => {}
+        () = repeat(|| walk(&copies)) => {}
     }
 }
 
@@ -86,13 +87,14 @@ async fn repair_queued(copies: &Copies) {
             repairs.push(async move { (name, copies.repair(name).await) });
         }
         tokio::select! {
-            _ = changes.changed() => {}
+            biased;
             Some((name, verdict)) = repairs.next() => {
                 if matches!(verdict, Err(ReadError::Stopping)) {
                     return;
                 }
                 begun.remove(&name);
             }
+            _ = changes.changed() => {}
         }
     }
 }

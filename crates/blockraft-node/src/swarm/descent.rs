@@ -54,6 +54,15 @@ impl Fetch<'_> {
                 storing.push(self.store(core::mem::take(&mut arrived)));
             }
             tokio::select! {
+                biased;
+                Some(()) = linking.next() => {}
+                Some(stored) = storing.next() => {
+                    let stored = stored?;
+                    for (vertex, _) in &stored {
+                        under_way.remove(vertex);
+                    }
+                    linking.push(self.record_links(stored));
+                }
                 Some((vertex, got)) = getting.next() => {
                     has_news = true;
                     let Some(fetched) = got? else {
@@ -69,14 +78,6 @@ impl Fetch<'_> {
                     frontier.extend(links.iter().flat_map(|links| links.as_slice().iter().take(room).rev()));
                     arrived.push(Arrival { vertex, fetched, links });
                 }
-                Some(stored) = storing.next() => {
-                    let stored = stored?;
-                    for (vertex, _) in &stored {
-                        under_way.remove(vertex);
-                    }
-                    linking.push(self.record_links(stored));
-                }
-                Some(()) = linking.next() => {}
                 () = sleep_until(next_look), if !getting.is_empty() => {
                     (lacking, next_look) = (self.source.lacking().min(LACKING_MAX), Instant::now() + LACK_LOOK_PERIOD);
                     // Only the pin knows the links that were forgotten, or are below blocks that were present.
@@ -111,6 +112,7 @@ impl Fetch<'_> {
             }
         };
         let fetched = tokio::select! {
+            biased;
             fetched = self.source.get(&cid) => fetched,
             () = uploaded => return Ok(None),
         };

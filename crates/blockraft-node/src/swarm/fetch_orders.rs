@@ -19,6 +19,7 @@ use crate::pins::options::new_pin;
 use crate::pins::pin_set::PinSet;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
+use crate::runtime;
 use crate::swarm::config::Sharing;
 use crate::swarm::fetch_records::{Job, Notes, ORIGIN_BYTES_MAX, ORIGINS_MAX, Text};
 use crate::swarm::seam::Swarm;
@@ -163,7 +164,7 @@ impl PinSet {
             return Err(FetchError::Off);
         }
         let (pins, root, options) = (self.clone(), root.clone(), options.clone());
-        let ordering = tokio::spawn(async move {
+        let ordering = runtime::spawn(async move {
             let root = pins.prepare_root(&root).await.map_err(PinError::from)?;
             let pin = pins.open_waiting(new_pin(root, &options)?).await?.pin;
             pins.fetch(pin, request).await.map(|()| pin)

@@ -6,18 +6,21 @@ use std::sync::Arc;
 
 use blockraft_catalog::{PinId, ReferenceChange};
 use blockraft_member::consistency::Consistency;
+use futures::StreamExt;
 use futures::future::join_all;
-use tokio::task::JoinSet;
+use futures::stream::FuturesUnordered;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::info;
 
 use crate::account::Account;
 use crate::node::Node;
+use crate::runtime;
 use crate::swarm::config::SwarmConfig;
 use crate::swarm::fetch::{End, Fetch};
 use crate::swarm::fetch_records::{Job, Notes, beat_label, record};
 use crate::swarm::seam::Swarm;
 use crate::swarm::silence::Silence;
+use crate::task_handle::Task;
 
 impl Node {
     /// Makes `swarm` the node's peer on the IPFS network, for as long as the caller keeps the swarm.
@@ -29,10 +32,11 @@ impl Node {
         let (node, config) = (self.clone(), config.clone());
         async move {
             tokio::select! {
+                biased;
                 () = node.shared.writer.closed() => {}
-                () = run_own(&node, &config), if config.fetch => {}
                 () = beat(&node), if config.fetch => {}
                 () = take_over(&node), if config.fetch => {}
+                () = run_own(&node, &config), if config.fetch => {}
             }
         }
     }
@@ -41,13 +45,14 @@ impl Node {
 /// Keeps a task for each job of this node, as far as there are places.
 async fn run_own(node: &Node, config: &SwarmConfig) {
     let (attachment, me) = (&node.shared.swarm, node.shared.identity.node);
-    let (mut tasks, mut running, mut after) = (JoinSet::new(), BTreeSet::new(), None);
+    let (mut tasks, mut running, mut after) = (FuturesUnordered::<Task<_>>::new(), BTreeSet::new(), None);
     let mut looks = interval(LOOK_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let mut found = BTreeSet::new();
         tokio::select! {
-            Some(ended) = tasks.join_next() => {
+            biased;
+            Some(ended) = tasks.next() => {
                 // After a panic the pin keeps its place, and so isn't tried again.
                 running.retain(|pin| ended.as_ref().ok() != Some(pin));
                 attachment.ended.notify_waiters();
@@ -61,10 +66,11 @@ async fn run_own(node: &Node, config: &SwarmConfig) {
         for pin in found {
             if running.len() < RUNNING_MAX && running.insert(pin) {
                 let (node, config) = (node.clone(), config.clone());
-                tasks.spawn(async move {
+                let task = runtime::spawn(async move {
                     fetch(&node, &config, pin).await;
                     pin
                 });
+                tasks.push(task.abort_on_drop());
             }
         }
         attachment.counts.lock().running = running.len() as u64;
@@ -82,6 +88,7 @@ async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
         Ok(fetch) => {
             let work = async {
                 let end = tokio::select! {
+                    biased;
                     end = fetch.work() => end,
                     end = fetch.watch() => end,
                 };

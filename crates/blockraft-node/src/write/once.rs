@@ -11,12 +11,12 @@ use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::{Position, Turn};
 use futures::future::BoxFuture;
 use tokio::time::timeout;
-use tokio_util::task::AbortOnDropHandle;
 
 use crate::answer::Written;
 use crate::node::Node;
 use crate::peers::upgrade::raise_highest;
 use crate::read::read_error::ReadError;
+use crate::runtime;
 use crate::write::register::{OwnSession, Register};
 
 impl Node {
@@ -181,7 +181,7 @@ impl Node {
 pub(crate) async fn driven<T: Send + 'static>(
     write: impl Future<Output = T> + Send + 'static,
 ) -> Result<T, WriteError> {
-    let ended = AbortOnDropHandle::new(tokio::spawn(write)).await;
+    let ended = runtime::spawn(write).abort_on_drop().await;
     ended.map_err(|_| WriteError::Unknown { reason: "the node stopped while the write was under way" })
 }
 

@@ -85,6 +85,7 @@ impl PutTimer {
 /// Traces the times of every minute with puts, until the node stops.
 pub(crate) async fn trace_times(timer: Arc<PutTimer>, driver: NodeDriver) {
     tokio::select! {
+        biased;
         _ = driver.stopped() => {}
         never = trace_minutes(&timer) => match never {},
     }

@@ -8,6 +8,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 
+use crate::runtime;
 use crate::write::distance::Distance;
 
 /// Gathers the writes of the next round.
@@ -50,7 +51,7 @@ impl Pacer {
             tokio::select! {
                 biased;
                 count = queue.recv_many(gathered, room) => if count == 0 { break },
-                _ = ends.changed() => {}
+                _ = runtime::ordered(ends.changed()) => {}
                 () = sleep_until(until), if !gathered.is_empty() => {}
             }
         }
@@ -100,7 +101,7 @@ impl Rounds {
     /// Starts a task that ends with the last clone.
     pub(crate) fn start(distance: Distance) -> Self {
         let (callers, mut queue) = mpsc::channel::<(usize, oneshot::Sender<Arc<Round>>)>(ITEMS_MAX);
-        tokio::spawn(async move {
+        runtime::spawn(async move {
             let (mut pacer, mut gathered) = (Pacer::new(distance), Vec::new());
             while pacer.gather(&mut queue, &mut gathered, |(writes, _)| *writes).await.is_some() {
                 let round = Arc::new(pacer.begin(gathered.iter().map(|(writes, _)| writes).sum()));

@@ -5,9 +5,7 @@
 //! gathers while the previous group is hashed, and so grows with the load.
 
 use std::collections::VecDeque;
-use std::num::NonZero;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
 
 use blockraft_blocks::block::VerifyError;
@@ -15,9 +13,9 @@ use blockraft_blocks::{Block, Multihash};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
+use crate::runtime;
 use crate::write::put_timer::PutTimer;
 
 /// Bytes, with the multihash claimed by their sender.
@@ -68,7 +66,7 @@ impl Verifier {
 
     /// A verifier that counts its times as the stage `hash`.
     pub(crate) fn timed_by(timer: Arc<PutTimer>) -> Self {
-        let cores = thread::available_parallelism().map_or(1, NonZero::get);
+        let cores = runtime::cores();
         Self { shared: Arc::new(Shared { queue: Mutex::default(), threads_max: (cores / 2).max(1), timer }) }
     }
 
@@ -100,7 +98,7 @@ impl Verifier {
         };
         if is_thread_wanted {
             let shared = Arc::clone(&self.shared);
-            drop(spawn_blocking(move || shared.work()));
+            drop(runtime::spawn_blocking(move || shared.work()));
         }
         verified.await.ok()
     }

@@ -44,6 +44,7 @@ use crate::plane::exchange_frame::GROUPS_SINCE;
 use crate::plane::group_gate::Inputs;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
+use crate::runtime;
 use crate::waiting::Waiting;
 use crate::write::distance::Distance;
 use crate::write::late_puts::LatePuts;
@@ -413,7 +414,7 @@ impl Writer {
     async fn wait_for_news(&self, next_try: Instant) {
         let mut roles = self.driver.roles();
         // Either way it is time to try again.
-        drop(timeout_at(next_try, roles.changed()).await);
+        drop(timeout_at(next_try, runtime::ordered(roles.changed())).await);
     }
 
     fn view(&self) -> View {
@@ -533,7 +534,7 @@ async fn propose_batches(
         }
         let (proposer, round) =
             (Arc::clone(&proposer), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
-        tokio::spawn(async move {
+        runtime::spawn(async move {
             let inlined: Vec<Block> = askers.iter_mut().filter_map(|asker| asker.inlined.take()).collect();
             let fate = proposer.commit(body, &inlined, repeat, place).await;
             drop(round);

@@ -1,0 +1,63 @@
+//! Starts the log writer, the consensus loop and the state machine, as threads or as tasks.
+
+use std::sync::Arc;
+
+use blockraft_driver::log_thread::StartLogError;
+use blockraft_driver::{
+    AppendGate, Driver, DriverConfig, DriverHandle, DriverParts, LogThread, StartError, StateMachine,
+};
+use blockraft_log::LogStore;
+use blockraft_member::inline_pending::InlinePending;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::runtime;
+use crate::simulation::Work;
+
+/// Where the driver's loop runs, outside of a simulation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ConsensusLoop {
+    Thread,
+    Task,
+}
+
+pub(crate) fn start_log(store: Box<dyn LogStore>) -> Result<LogThread, StartLogError> {
+    if !runtime::is_simulated() {
+        return LogThread::start(store);
+    }
+    let (log, writer) = LogThread::start_as_future(store, || runtime::delay(Work::Log))?;
+    runtime::spawn(writer);
+    Ok(log)
+}
+
+impl ConsensusLoop {
+    pub(crate) fn start<SM: StateMachine, G: AppendGate>(
+        self,
+        config: DriverConfig,
+        parts: DriverParts<SM, G>,
+        inline: Arc<InlinePending>,
+    ) -> Result<DriverHandle<SM, G>, StartError> {
+        if runtime::is_simulated() {
+            let (now, ready) = (|| Instant::now().into_std(), move || ready_to_apply(Arc::clone(&inline)));
+            let (driver, turns, applier) =
+                Driver::start_as_futures(config, parts, now, |at| sleep_until(at.into()), ready)?;
+            runtime::spawn(turns);
+            runtime::spawn(applier);
+            return Ok(driver);
+        }
+        if self == Self::Thread {
+            return Driver::start(config, parts);
+        }
+        let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
+        let (driver, turns) = Driver::start_as_future_with_apply_thread(config, parts, timer)?;
+        runtime::spawn(turns);
+        Ok(driver)
+    }
+}
+
+/// The state machine blocks while too many inlined blocks wait for the store, which would hang a simulation.
+async fn ready_to_apply(inline: Arc<InlinePending>) {
+    runtime::delay(Work::Apply).await;
+    while !inline.has_room() {
+        sleep(runtime::POLL_PERIOD).await;
+    }
+}

@@ -1,0 +1,145 @@
+//! The node's only access to tasks, threads, the wall clock and randomness. `cargo xtask tidy` checks this.
+//!
+//! Each function uses the caller's simulated [`Process`] if there is one, and otherwise tokio and the operating system.
+//! Monotonic time comes from `tokio::time`, which a simulation pauses.
+
+use core::future::poll_fn;
+use core::num::NonZero;
+use core::pin::pin;
+use core::task::{Context, Waker};
+use core::time::Duration;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::task::Wake;
+use std::time::{SystemTime, UNIX_EPOCH};
+use std::{io, thread};
+
+use futures::FutureExt;
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep};
+
+use crate::simulation::{Process, Work};
+use crate::task_handle::Task;
+
+pub(crate) fn is_simulated() -> bool {
+    Process::current().is_some()
+}
+
+/// Whether [`spawn`] can be called. A destructor may run outside of any runtime.
+pub(crate) fn can_spawn() -> bool {
+    Handle::try_current().is_ok()
+}
+
+pub(crate) fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> Task<T> {
+    match Process::current() {
+        Some(process) => process.spawn(task),
+        None => Task::on_tokio(tokio::spawn(task)),
+    }
+}
+
+/// Runs `work` on the blocking pool. It must not wait for a task: use [`spawn_blocking_async`] for that.
+pub(crate) fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Task<T> {
+    match Process::current() {
+        Some(process) => process.spawn(delay(Work::Blocking).map(|()| work())),
+        None => Task::on_tokio(tokio::task::spawn_blocking(work)),
+    }
+}
+
+/// As [`spawn_thread`], but on the blocking pool.
+pub(crate) fn spawn_blocking_async<F: Future + 'static>(work: impl FnOnce() -> F + Send + 'static) {
+    spawn_blocking(|| run_here(work()));
+}
+
+/// Runs `work` on a new thread. The future may block, hold a catalog view and await channels, but not timers.
+///
+/// In a simulation, it runs up to its first wait before this call returns.
+pub(crate) fn spawn_thread<F: Future + 'static>(
+    name: &str,
+    work: impl FnOnce() -> F + Send + 'static,
+) -> io::Result<()> {
+    if is_simulated() {
+        run_here(work());
+        return Ok(());
+    }
+    thread::Builder::new().name(name.to_owned()).spawn(|| run_here(work())).map(drop)
+}
+
+/// Blocks the thread until `work` ends. In a simulation, work that has to wait becomes a task.
+fn run_here(work: impl Future + 'static) {
+    let (mut work, waker) = (Box::pin(work), Waker::from(Arc::new(Unpark(thread::current()))));
+    while work.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+        match Process::current() {
+            Some(process) => return drop(process.spawn(work)),
+            None => thread::park(),
+        }
+    }
+}
+
+struct Unpark(thread::Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
+
+/// Receives within [`spawn_thread`].
+pub(crate) async fn recv_timeout<T>(receiver: &Receiver<T>, timeout: Duration) -> Result<T, RecvTimeoutError> {
+    if !is_simulated() {
+        return receiver.recv_timeout(timeout);
+    }
+    let begun = Instant::now();
+    loop {
+        match receiver.recv_timeout(Duration::ZERO) {
+            Err(RecvTimeoutError::Timeout) if begun.elapsed() < timeout => sleep(POLL_PERIOD).await,
+            received => return received,
+        }
+    }
+}
+
+/// Waits for the simulated duration of `work`. Does nothing in production.
+pub(crate) async fn delay(work: Work) {
+    if let Some(time) = Process::current().map(|process| process.delay(work)).filter(|time| !time.is_zero()) {
+        sleep(time).await;
+    }
+}
+
+/// Wraps a wait for a `watch` channel that may run in a `FuturesUnordered`, `buffered` or `join_all`. Those poll in the
+/// order of wake-ups, which `watch` randomizes. Does nothing in production.
+pub(crate) async fn ordered<F: Future>(wait: F) -> F::Output {
+    let mut wait = pin!(wait);
+    poll_fn(|context| match Process::current() {
+        Some(process) => wait.as_mut().poll(&mut Context::from_waker(&process.ordered(context.waker()))),
+        None => wait.as_mut().poll(context),
+    })
+    .await
+}
+
+pub(crate) fn wall_clock() -> SystemTime {
+    Process::current().map_or_else(SystemTime::now, |process| UNIX_EPOCH + process.wall_clock())
+}
+
+/// The time since the machine started, including time in which it slept. Only Linux has it.
+pub(crate) fn since_boot() -> Option<Duration> {
+    #[cfg(target_os = "linux")]
+    if !is_simulated() {
+        let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+        return Some(Duration::new(u64::try_from(time.tv_sec).ok()?, u32::try_from(time.tv_nsec).ok()?));
+    }
+    None
+}
+
+/// A number that no other process draws. Not for secrets.
+pub(crate) fn random() -> u64 {
+    Process::current().map_or_else(|| RandomState::new().hash_one(SystemTime::now()), |process| process.random())
+}
+
+pub(crate) fn cores() -> usize {
+    if is_simulated() { SIMULATED_CORES } else { thread::available_parallelism().map_or(1, NonZero::get) }
+}
+
+const SIMULATED_CORES: usize = 4;
+
+/// How often a simulation checks a condition that blocks a thread in production.
+pub(crate) const POLL_PERIOD: Duration = Duration::from_millis(5);

@@ -1,0 +1,293 @@
+//! Runs nodes deterministically, in one thread, on tokio's paused clock. For this project's tests; not a stable API.
+//!
+//! Inside [`run`], a node starts no thread, and takes tasks, wall clock and randomness from the current [`Process`]. Woken
+//! tasks are polled in the order of their start, because tokio's `watch` wakes them in random order.
+
+use core::cell::RefCell;
+use core::fmt;
+use core::future::poll_fn;
+use core::pin::pin;
+use core::task::{Context, Poll, Waker};
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+use std::task::Wake;
+
+use futures::future::LocalBoxFuture;
+use parking_lot::Mutex;
+use tokio::task::coop::has_budget_remaining;
+use tokio::time::Instant;
+
+pub use crate::task_handle::{Cancelled, Task};
+
+/// The wall clock at the start of a run, since 1970.
+pub const EPOCH: Duration = Duration::from_secs(1_800_000_000);
+
+/// Work that has its own thread in production, and can be [delayed](Process::set_delays).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Work {
+    /// A write to the log.
+    Log,
+    /// Applying entries, flushing the catalog, or installing a snapshot.
+    Apply,
+    /// Hashing, catalog scans and other blocking work.
+    Blocking,
+}
+
+/// Tasks that share a wall clock, and crash and pause together. A task spawns into its own process.
+#[derive(Clone)]
+pub struct Process(Arc<Mutex<State>>);
+
+struct State {
+    queue: Arc<Mutex<Queue>>,
+    /// The seed, and the count of numbers drawn.
+    random: (u64, u64),
+    /// When the wall clock was set, and to what.
+    clock: (Instant, Duration),
+    delay: Option<Box<dyn FnMut(Work) -> Duration + Send>>,
+    /// During a pause, the tasks that were woken.
+    paused: Option<Vec<Waker>>,
+    has_crashed: bool,
+}
+
+struct Queue {
+    started: Instant,
+    woken: Vec<Arc<QueueWaker>>,
+    newest: u64,
+    /// The waker of the executor, while it has nothing to poll.
+    idle: Option<Waker>,
+}
+
+struct QueueWaker {
+    queue: std::sync::Weak<Mutex<Queue>>,
+    id: u64,
+    /// If set, this waker is woken instead of a task.
+    forward: Option<Waker>,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<Process>> = const { RefCell::new(None) };
+    /// All tasks but the one being polled.
+    static TASKS: RefCell<BTreeMap<u64, (Process, LocalBoxFuture<'static, ()>)>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// Runs `main` in a root process, and drops all tasks at its end. Needs a current-thread runtime with a paused clock.
+///
+/// # Panics
+/// If a task panics, if tasks never let time advance, or inside another run.
+pub async fn run<T>(seed: u64, main: impl Future<Output = T>) -> T {
+    assert!(Process::current().is_none(), "simulations can't be nested");
+    let queue = Arc::new(Mutex::new(Queue { started: Instant::now(), woken: Vec::new(), newest: 0, idle: None }));
+    let root = Process::with_queue(Arc::clone(&queue), seed);
+    root.waker(None).wake();
+    let _running = Running::begin(root);
+    let (mut main, mut due, mut polls) = (pin!(main), Vec::new(), (Instant::now(), 0));
+    poll_fn(|context| {
+        if polls.0 != Instant::now() {
+            polls = (Instant::now(), 0);
+        }
+        // Only one round, so that tokio's own tasks and deferred wake-ups aren't starved.
+        if due.is_empty() {
+            core::mem::swap(&mut due, &mut queue.lock().woken);
+            due.sort_unstable_by_key(|woken| core::cmp::Reverse(woken.id));
+            due.dedup_by_key(|woken| woken.id);
+        }
+        while let Some(woken) = due.pop_if(|_| has_budget_remaining()) {
+            polls.1 += 1;
+            assert!(polls.1 < POLLS_MAX, "a task is in a loop that never waits");
+            if woken.id != MAIN {
+                woken.run();
+            } else if let Poll::Ready(output) = main.as_mut().poll(&mut Context::from_waker(&woken.into())) {
+                return Poll::Ready(output);
+            }
+        }
+        let mut queue = queue.lock();
+        if due.is_empty() && queue.woken.is_empty() {
+            queue.idle = Some(context.waker().clone());
+        } else {
+            context.waker().wake_by_ref();
+        }
+        Poll::Pending
+    })
+    .await
+}
+
+/// Spawns a task in the current process.
+///
+/// # Panics
+/// Outside of [`run`].
+pub fn spawn<T: 'static>(task: impl Future<Output = T> + 'static) -> Task<T> {
+    Process::current().expect("a simulation is running").spawn(task)
+}
+
+impl Process {
+    /// A process without tasks or delays, whose wall clock is correct.
+    ///
+    /// # Panics
+    /// Outside of [`run`].
+    #[must_use]
+    pub fn new(seed: u64) -> Self {
+        Self::with_queue(Arc::clone(&Self::current().expect("a simulation is running").0.lock().queue), seed)
+    }
+
+    fn with_queue(queue: Arc<Mutex<Queue>>, seed: u64) -> Self {
+        let clock = (queue.lock().started, EPOCH);
+        let state = State { queue, random: (seed, 0), clock, delay: None, paused: None, has_crashed: false };
+        Self(Arc::new(Mutex::new(state)))
+    }
+
+    /// The process of the calling task; `None` outside of [`run`].
+    #[must_use]
+    pub fn current() -> Option<Self> {
+        CURRENT.try_with(|current| current.borrow().clone()).ok().flatten()
+    }
+
+    /// Spawns a task. After a crash, drops it instead.
+    pub fn spawn<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> Task<T> {
+        let ((handle, task), waker) = (Task::simulated(Box::pin(task)), self.waker(None));
+        self.keep(waker.id, Box::pin(task));
+        waker.wake();
+        handle
+    }
+
+    /// Drops all tasks of the process. If the caller is one of them, it runs until it next waits.
+    pub fn crash(&self) {
+        self.0.lock().has_crashed = true;
+        let _entered = self.enter();
+        let tasks: Vec<_> = TASKS
+            .with_borrow_mut(|tasks| tasks.extract_if(.., |_, (owner, _)| Arc::ptr_eq(&owner.0, &self.0)).collect());
+        drop(tasks);
+    }
+
+    /// Polls no task of the process until [`resume`](Self::resume). Its clocks keep running.
+    pub fn pause(&self) {
+        self.0.lock().paused.get_or_insert_default();
+    }
+
+    /// Ends a pause.
+    pub fn resume(&self) {
+        self.0.lock().paused.take().into_iter().flatten().for_each(Waker::wake);
+    }
+
+    /// The time since 1970.
+    #[must_use]
+    pub fn wall_clock(&self) -> Duration {
+        let (set_at, time) = self.0.lock().clock;
+        time + set_at.elapsed()
+    }
+
+    /// Makes the wall clock jump. Timers are not affected.
+    pub fn set_wall_clock(&self, now: Duration) {
+        self.0.lock().clock = (Instant::now(), now);
+    }
+
+    /// Sets the time that passes before each piece of work takes effect.
+    pub fn set_delays(&self, delay: impl FnMut(Work) -> Duration + Send + 'static) {
+        self.0.lock().delay = Some(Box::new(delay));
+    }
+
+    pub(crate) fn delay(&self, work: Work) -> Duration {
+        // The function may call this process, for example to crash it.
+        let Some(mut delay) = self.0.lock().delay.take() else { return Duration::ZERO };
+        let time = delay(work);
+        self.0.lock().delay.get_or_insert(delay);
+        time
+    }
+
+    pub(crate) fn random(&self) -> u64 {
+        let mut state = self.0.lock();
+        state.random.1 += 1;
+        BuildHasherDefault::<DefaultHasher>::new().hash_one(state.random)
+    }
+
+    /// Wraps `waker`. Wrapped wakers that are woken together take effect in the order of these calls.
+    pub(crate) fn ordered(&self, waker: &Waker) -> Waker {
+        self.waker(Some(waker.clone())).into()
+    }
+
+    fn waker(&self, forward: Option<Waker>) -> Arc<QueueWaker> {
+        let state = self.0.lock();
+        let mut queue = state.queue.lock();
+        queue.newest += 1;
+        Arc::new(QueueWaker { queue: Arc::downgrade(&state.queue), id: queue.newest, forward })
+    }
+
+    fn keep(&self, id: u64, task: LocalBoxFuture<'static, ()>) {
+        if !self.0.lock().has_crashed {
+            TASKS.with_borrow_mut(|tasks| tasks.insert(id, (self.clone(), task)));
+        }
+    }
+
+    fn enter(&self) -> Entered {
+        Entered(CURRENT.replace(Some(self.clone())))
+    }
+}
+
+impl fmt::Debug for Process {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Process").finish_non_exhaustive()
+    }
+}
+
+impl QueueWaker {
+    fn run(self: Arc<Self>) {
+        if let Some(waker) = &self.forward {
+            return waker.wake_by_ref();
+        }
+        let (id, waker) = (self.id, Waker::from(self));
+        let Some((process, mut task)) = TASKS.with_borrow_mut(|tasks| tasks.remove(&id)) else { return };
+        let _entered = process.enter();
+        let is_paused = process.0.lock().paused.as_mut().map(|woken| woken.push(waker.clone())).is_some();
+        if is_paused || task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+            process.keep(id, task);
+        }
+    }
+}
+
+impl Wake for QueueWaker {
+    fn wake(self: Arc<Self>) {
+        let Some(queue) = self.queue.upgrade() else { return };
+        let mut queue = queue.lock();
+        queue.woken.push(self);
+        queue.idle.take().into_iter().for_each(Waker::wake);
+    }
+}
+
+/// Restores the previous process when dropped.
+struct Entered(Option<Process>);
+
+impl Drop for Entered {
+    fn drop(&mut self) {
+        CURRENT.set(self.0.take());
+    }
+}
+
+/// Cleans up the thread after a run, even after a panic. Not `Send`, so that the run stays on its thread.
+struct Running(core::marker::PhantomData<*const ()>);
+
+impl Running {
+    fn begin(root: Process) -> Self {
+        CURRENT.set(Some(root));
+        blockraft_files::set_works_in_place(true);
+        Self(core::marker::PhantomData)
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        while let Some(process) = TASKS.with_borrow(|tasks| tasks.values().next().map(|(owner, _)| owner.clone())) {
+            process.crash();
+        }
+        blockraft_files::set_works_in_place(false);
+        CURRENT.take();
+    }
+}
+
+const MAIN: u64 = 1;
+
+/// Polls while virtual time stands still.
+const POLLS_MAX: u32 = 1_000_000;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,90 @@
+//! The handle of a spawned task, on tokio or in a simulation.
+
+use core::pin::Pin;
+use core::task::{Context, Poll};
+
+use futures::FutureExt;
+use futures::future::{AbortHandle, abortable};
+use thiserror::Error;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+
+/// Resolves to the result of a task. Dropping the handle detaches the task.
+#[derive(Debug)]
+pub struct Task<T> {
+    kind: Kind<T>,
+    aborts_on_drop: bool,
+}
+
+#[derive(Debug)]
+enum Kind<T> {
+    Tokio(JoinHandle<T>),
+    Simulated(oneshot::Receiver<T>, AbortHandle),
+}
+
+/// A task was aborted, panicked, or was dropped with its runtime or process.
+#[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
+#[error("the task was cancelled")]
+pub struct Cancelled;
+
+impl<T> Task<T> {
+    pub(crate) const fn on_tokio(handle: JoinHandle<T>) -> Self {
+        Self { kind: Kind::Tokio(handle), aborts_on_drop: false }
+    }
+
+    /// Returns the handle, and the future for the executor.
+    pub(crate) fn simulated(task: Pin<Box<dyn Future<Output = T>>>) -> (Self, impl Future<Output = ()>) {
+        let ((task, abort), (sender, result)) = (abortable(task), oneshot::channel());
+        let finished = abort.clone();
+        let task = task.map(move |output| {
+            finished.abort();
+            drop(output.map(|output| sender.send(output)));
+        });
+        (Self { kind: Kind::Simulated(result, abort), aborts_on_drop: false }, task)
+    }
+
+    /// Drops the task instead of polling it again.
+    pub fn abort(&self) {
+        match &self.kind {
+            Kind::Tokio(handle) => handle.abort(),
+            Kind::Simulated(_, handle) => handle.abort(),
+        }
+    }
+
+    /// Aborts the task when the handle is dropped.
+    #[must_use]
+    pub const fn abort_on_drop(mut self) -> Self {
+        self.aborts_on_drop = true;
+        self
+    }
+
+    pub(crate) fn is_finished(&self) -> bool {
+        match &self.kind {
+            Kind::Tokio(handle) => handle.is_finished(),
+            Kind::Simulated(_, handle) => handle.is_aborted(),
+        }
+    }
+}
+
+impl<T> Future for Task<T> {
+    type Output = Result<T, Cancelled>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        match &mut self.kind {
+            Kind::Tokio(handle) => handle.poll_unpin(context).map_err(|_| Cancelled),
+            Kind::Simulated(result, _) => result.poll_unpin(context).map_err(|_| Cancelled),
+        }
+    }
+}
+
+// As tokio's handle, so that the public types that hold a task stay unwind safe.
+impl<T> core::panic::UnwindSafe for Task<T> {}
+impl<T> core::panic::RefUnwindSafe for Task<T> {}
+
+impl<T> Drop for Task<T> {
+    fn drop(&mut self) {
+        if self.aborts_on_drop {
+            self.abort();
+        }
+    }
+}
