@@ -5,6 +5,7 @@
 
 mod apply;
 mod bounds;
+mod export;
 mod introductions;
 mod log;
 mod notices;
@@ -17,7 +18,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{AnyOutcome, CatalogReader, ExportRow, Importer};
+use blockraft_catalog::{AnyOutcome, CatalogReader, Importer};
 use blockraft_core::Proof;
 use blockraft_driver::proposal::ProposeError;
 use blockraft_driver::proposals::{Proposals, Settled as SettledProposal};
@@ -105,7 +106,7 @@ pub(crate) struct Life {
     operations: BTreeMap<u64, Operation>,
     newest_operation: u64,
     /// Snapshots held still for other members.
-    exports: BTreeMap<ExportTicket, (Vec<ExportRow>, Bytes)>,
+    exports: BTreeMap<ExportTicket, export::OpenExport>,
     /// Whether the store has refused a write.
     was_full: bool,
     /// The committed entries that the log lacked when the last rows of a snapshot arrived, if the store was full before.

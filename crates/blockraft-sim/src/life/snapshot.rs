@@ -1,12 +1,9 @@
 //! Takes the place of the tasks that send and assemble snapshots.
 
 use blockraft_blocks::Multihash;
-use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{Export, ExportPage};
 use blockraft_exchange::message::BulkHeader;
 use blockraft_exchange::ticket::ExportTicket;
-use blockraft_exchange::{Chunk, Input, Manifest, Rest};
-use blockraft_member::export_reader::ExportReader;
+use blockraft_exchange::{Chunk, Input};
 use blockraft_member::snapshot::{self, Job};
 use blockraft_types::{BodyDigest, LogIndex, NodeId, RemoteTicket};
 use blockraft_wire::snapshot::{SnapshotRow, encode_rows};
@@ -16,31 +13,14 @@ use crate::fault::Fault;
 use crate::happening::Frame;
 use crate::law::Law;
 use crate::life::Life;
+use crate::life::export::OpenExport;
 use crate::stage::Stage;
 
 impl Life {
-    /// Holds the whole state still at once, because simulated states are small.
     pub(super) fn open_export(&mut self, stage: &mut Stage, export: ExportTicket) {
-        let manifest = self.still(export);
+        let (open, manifest) = OpenExport::new(self.rows.clone(), self.genesis.clone());
+        self.exports.insert(export, open);
         self.gate(stage, Input::ExportReady { export, manifest });
-    }
-
-    fn still(&mut self, export: ExportTicket) -> Option<Manifest> {
-        let held = self.rows.export().ok()?;
-        let (mut rows, mut after) = (Vec::new(), None);
-        loop {
-            let page = held.rows(after, LIST_LIMIT_MAX).ok()?;
-            rows.extend(page.rows);
-            after = page.next;
-            if after.is_none() {
-                break;
-            }
-        }
-        let manifest = snapshot::manifest_of(held.manifest(), &self.genesis);
-        let clients = last_extras(&held)?;
-        drop(held);
-        self.exports.insert(export, (rows, clients));
-        Some(manifest)
     }
 
     pub(super) fn send_chunk(
@@ -49,20 +29,14 @@ impl Life {
         to: NodeId,
         (export, remote): (ExportTicket, RemoteTicket),
         after: Option<Multihash>,
-        (rows_max, payload_bytes_max): (usize, u64),
+        limits: (usize, u64),
     ) {
-        if let (Some((all, clients)), Some(to)) = (self.exports.get(&export), stage.place(to)) {
-            let behind = all.iter().filter(|row| after.is_none_or(|after| after < row.multihash)).cloned();
-            let rows: Vec<_> = behind.take(rows_max).collect();
-            let next = rows.last().map(|last| last.multihash).filter(|_| rows.len() == rows_max);
-            let page = ExportPage { rows, next };
-            let Chunk { rows, rest, .. } = snapshot::chunk_of(after, page, payload_bytes_max);
+        let chunk = self.exports.get_mut(&export).and_then(|open| open.chunk(after, limits));
+        if let (Some(Chunk { after, rows, rest, clients }), Some(to)) = (chunk, stage.place(to)) {
             let rows: Vec<SnapshotRow> = rows.iter().map(snapshot::sent_row).collect();
-            let clients = if rest == Rest::Nothing { clients.as_ref() } else { &[] };
-            let body = Bytes::from(encode_rows(&rows, clients));
+            let body = Bytes::from(encode_rows(&rows, &clients));
             let header = BulkHeader::Chunk { export: remote, after, rest, digest: BodyDigest::of(&body) };
-            let is_free = stage.upkeep.as_ref().is_some_and(|upkeep| upkeep.records_are_free(stage.now));
-            let bytes = (body.len() - if is_free { clients.len() } else { 0 }) as u64;
+            let bytes = body.len() as u64;
             stage.bulk(self.place, to, Frame::Bulk { header, body }, bytes);
         }
         self.gate(stage, Input::ChunkSent { export });
@@ -93,17 +67,5 @@ impl Life {
             }
             Err(error) => stage.breach(Law::NoPanic, format!("node {}: {error}", self.place + 1)),
         }
-    }
-}
-
-/// What the last chunk carries besides rows. Records of the newest release are all there if the rows fit into one page.
-fn last_extras(held: &Export<'_>) -> Option<Bytes> {
-    let (mut reader, mut after) = (ExportReader::new(held).ok()?, None);
-    loop {
-        let chunk = reader.chunk(after, LIST_LIMIT_MAX, u64::MAX).ok()??;
-        if chunk.rest == Rest::Nothing {
-            return Some(chunk.clients);
-        }
-        after = chunk.rows.last().map(|row| row.named.name);
     }
 }

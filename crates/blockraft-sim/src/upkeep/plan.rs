@@ -37,12 +37,6 @@ impl Upkeep {
         }
     }
 
-    /// Whether the records of a snapshot take no time on the line. Unlike production, a world sends all in its last
-    /// chunk, and with owners they would outlast the receiver's patience.
-    pub(crate) fn records_are_free(&self, now: Time) -> bool {
-        self.is_crowded || self.clocks.is_some_and(|clocks| clocks.healed <= now)
-    }
-
     /// Adds owners, expiry, a kept reference and a setting of the cluster.
     pub(crate) fn with_owners(self, chance: &mut Chance, weather: &Weather) -> Self {
         let clocks = Some(WallClocks { seed: chance.draw(), speed: self.speed, healed: Time(weather.trouble) });
