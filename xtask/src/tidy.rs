@@ -3,6 +3,7 @@
 //! Every check is a pure function over the tree of files, with a test that shows a failure.
 
 mod banned;
+mod determinism;
 mod finding;
 mod floors;
 mod links;
@@ -43,13 +44,14 @@ impl Tidy {
 }
 
 fn findings(tree: &Tree) -> Vec<Finding> {
-    let checks: [fn(&Tree) -> Vec<Finding>; 11] = [
+    let checks: [fn(&Tree) -> Vec<Finding>; 12] = [
         manifests::check,
         floors::check,
         shapes::check,
         words::check,
         proofs::check,
         banned::check,
+        determinism::check,
         links::check,
         pages::check,
         paths::check,

@@ -16,6 +16,7 @@ use futures::future::BoxFuture;
 use tokio::time::timeout;
 
 use crate::node::Node;
+use crate::runtime;
 
 impl Node {
     /// Follows a command that has changed a reference at `position`, or earlier if the command was a repetition.
@@ -30,7 +31,8 @@ impl Node {
     }
 
     async fn write_time(&self, made: &ReferenceChange, position: Position) -> Option<()> {
-        let (times_name, now) = (made.name.times_reference()?, UNIX_EPOCH.elapsed().ok()?.as_secs());
+        let (times_name, now) =
+            (made.name.times_reference()?, runtime::wall_clock().duration_since(UNIX_EPOCH).ok()?.as_secs());
         loop {
             // In this order, a deletion can't remove the time of a later change.
             let times = self.reference(times_name.clone(), Consistency::Linearizable).await.ok()?.value;

@@ -9,6 +9,7 @@ use blockraft_blocks::Multihash;
 use blockraft_wire::client::NodeHealth;
 use tracing::{info, warn};
 
+use crate::runtime;
 use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
 use crate::scrub::file_check::FileCheck;
 
@@ -230,7 +231,7 @@ impl State {
 
 /// Seconds since 1970.
 pub(crate) fn now() -> u64 {
-    UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs())
+    runtime::wall_clock().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs())
 }
 
 /// The most unrepairable blocks that are listed, and the length of the queue at which a pass waits.

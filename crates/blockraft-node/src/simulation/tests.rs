@@ -7,7 +7,7 @@ use std::time::UNIX_EPOCH;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use super::{Cancelled, EPOCH, Process, run, spawn};
@@ -76,4 +76,18 @@ async fn a_panic_ends_the_run() {
         sleep(SECOND).await;
     })
     .await;
+}
+
+#[tokio::test]
+async fn outside_of_a_simulation_work_waits_on_its_own_thread() {
+    let ((ask, asked), (respond, response)) = (oneshot::channel(), oneshot::channel());
+    let work = || async {
+        let (wake, woken) = oneshot::channel();
+        ask.send(wake).unwrap();
+        respond.send((woken.await, std::thread::current()))
+    };
+    runtime::spawn_thread("worker", work).unwrap();
+    asked.await.unwrap().send(7).unwrap();
+    let (number, thread) = response.await.unwrap();
+    assert_eq!((number, thread.name()), (Ok(7), Some("worker")));
 }
