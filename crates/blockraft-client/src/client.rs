@@ -154,7 +154,7 @@ impl Client {
         Ok(Self { pool: Arc::new(Pool::new(roster, first, LeaderRoute::new(prefer.is_none()), options)) })
     }
 
-    fn reach(&self) -> Pin<Box<dyn Future<Output = Result<(), Unavailable>> + Send + Sync + '_>> {
+    pub(crate) fn reach(&self) -> Pin<Box<dyn Future<Output = Result<(), Unavailable>> + Send + Sync + '_>> {
         Box::pin(async move {
             let mut attempts = Attempts::new(self.pool.options.connect_time_max);
             while !attempts.is_over() {

@@ -11,18 +11,26 @@ use blockraft_wire::client::{Answer, Consistency, Request, Response};
 
 use crate::client::{Client, ConnectError};
 use crate::config::{ClientConfig, Member};
-use crate::tests::scripted::{Reply, answered, block, honest, status};
+use crate::tests::scripted::{self, Life, Reply, answered, block, honest, status};
 use crate::unavailable::Trouble;
 
 struct Cluster {
     id: ClusterId,
     authority: Authority,
+    /// Connected to itself, so its port refuses everyone else, and no other test can take it.
+    closed: UdpSocket,
 }
 
 impl Cluster {
     fn new(id: u8) -> Self {
         let id = ClusterId::from_bytes([id; 16]);
-        Self { id, authority: Authority::generate(id).unwrap() }
+        let closed = UdpSocket::bind("127.0.0.1:0").unwrap();
+        closed.connect(closed.local_addr().unwrap()).unwrap();
+        Self { id, authority: Authority::generate(id).unwrap(), closed }
+    }
+
+    fn nobody(&self) -> PeerAddress {
+        self.closed.local_addr().unwrap().into()
     }
 
     fn start(&self, node: u64) -> (QuicTransport, ClientListener) {
@@ -66,36 +74,41 @@ async fn serve(listener: ClientListener, mut script: impl FnMut(&Request) -> Rep
     }
 }
 
-/// A local address with a closed port.
-fn nobody() -> PeerAddress {
-    UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().into()
-}
-
 #[tokio::test]
 async fn a_client_talks_to_a_node_over_quic_though_another_is_not_there() {
     let cluster = Cluster::new(1);
     let (transport, listener) = cluster.start(2);
     let hello = block("hello");
     let serving = tokio::spawn(serve(listener, honest(3, std::slice::from_ref(&hello))));
-    let begun = Instant::now();
-    let config = cluster.config(&[(1, nobody()), (2, transport.local_address().into())]);
+    let config = cluster.config(&[(1, cluster.nobody()), (2, transport.local_address().into())]);
     let client = Client::connect(config).await.unwrap();
     client.put(hello.clone()).await.unwrap();
     assert_eq!(client.get(hello.multihash(), Consistency::Confirmed).await.unwrap(), Some(hello));
-    // A handshake at the closed port would have taken five seconds.
-    assert!(begun.elapsed() < Duration::from_secs(4), "took {:?}", begun.elapsed());
     client.close().await;
     serving.abort();
     transport.close().await;
 }
 
 #[tokio::test]
-async fn a_closed_port_is_known_at_once() {
+async fn a_closed_port_is_known_before_the_handshake_times_out() {
     let cluster = Cluster::new(1);
-    let begun = Instant::now();
-    let error = Client::connect(cluster.config(&[(1, nobody())])).await.unwrap_err();
+    let error = Client::connect(cluster.config(&[(1, cluster.nobody())])).await.unwrap_err();
     let ConnectError::Unreachable { source, .. } = error else { panic!("{error}") };
     assert!(matches!(source.members[0].trouble, Trouble::NobodyListens), "{source}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_does_not_wait_for_a_closed_port() {
+    let (hello, begun) = (block("hello"), tokio::time::Instant::now());
+    let cluster = scripted::Cluster::new([1, 2].map(|_| honest(3, std::slice::from_ref(&hello))));
+    cluster.becomes(1, Life::Killed);
+    let client = cluster.client();
+    client.reach().await.unwrap();
+    client.put(hello.clone()).await.unwrap();
+    assert_eq!(client.get(hello.multihash(), Consistency::Confirmed).await.unwrap(), Some(hello));
+    cluster.becomes(2, Life::Killed);
+    let error = cluster.client().reach().await.unwrap_err();
+    assert!(matches!(error.members[0].trouble, Trouble::NobodyListens), "{error}");
     assert!(begun.elapsed() < Duration::from_secs(4), "took {:?}", begun.elapsed());
 }
 
@@ -125,12 +138,12 @@ async fn another_node_at_the_address_is_not_asked() {
 #[tokio::test]
 async fn credentials_of_a_node_or_of_another_cluster_are_refused_before_anything_is_sent() {
     let (cluster, other) = (Cluster::new(1), Cluster::new(2));
-    let mut config = cluster.config(&[(1, nobody())]);
+    let mut config = cluster.config(&[(1, cluster.nobody())]);
     config.credentials = other.config(&[]).credentials;
     assert!(matches!(Client::connect(config).await, Err(ConnectError::WrongSubject { .. })));
 
     let subject = Subject::Node { cluster: cluster.id, node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]) };
-    let mut config = cluster.config(&[(1, nobody())]);
+    let mut config = cluster.config(&[(1, cluster.nobody())]);
     config.credentials = cluster.authority.issue(&subject).unwrap();
     assert!(matches!(Client::connect(config).await, Err(ConnectError::WrongSubject { .. })));
 }
@@ -146,7 +159,8 @@ async fn a_member_that_moved_is_found_where_another_one_says_that_it_listens() {
         answered(7, Answer::Status(status))
     };
     let serving = [tokio::spawn(serve(of_first, names_it)), tokio::spawn(serve(of_second, names_it))];
-    let client = Client::connect(cluster.config(&[(1, nobody()), (2, second.local_address().into())])).await.unwrap();
+    let client =
+        Client::connect(cluster.config(&[(1, cluster.nobody()), (2, second.local_address().into())])).await.unwrap();
     let found = client.status_all().await;
     assert!(found.iter().all(|(_, said)| said.is_ok()), "{found:?}");
     assert_eq!(found[0].0.address, moved.into());
