@@ -17,8 +17,7 @@ use clap::Args;
 
 use crate::demo::scene::Scene;
 use crate::demo::screen::Screen;
-use crate::live::members::Members;
-use crate::live::node::Lifetime;
+use crate::live::members::{Lifetime, Members};
 use crate::live::programs::{Choice, Programs};
 use crate::live::scratch::Scratch;
 use crate::workspace::Workspace;
@@ -109,10 +108,7 @@ fn stay(programs: &Programs, members: Members, folder: &Path) -> String {
 
 fn stop(mut members: Members) {
     for place in 0..members.count() {
-        if let Some(node) = members.node(place) {
-            // A node that doesn't stop is killed with its owner, right below.
-            let _ = node.stop();
-        }
+        let _killed_otherwise = members.stop(place);
     }
 }
 

@@ -1,5 +1,6 @@
 //! Real clusters of processes on this machine, with faults and a clean end.
 
+pub mod daemon;
 pub mod disk;
 pub mod event;
 pub mod files_verdict;
@@ -7,10 +8,10 @@ pub mod leftovers;
 pub mod load;
 pub mod members;
 pub mod network;
-pub mod node;
+pub mod ports;
 pub mod programs;
+pub mod reply;
 pub mod scratch;
-pub mod server;
 pub mod signal;
 pub mod wait;
 pub mod words;

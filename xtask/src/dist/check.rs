@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::apt;
+use crate::live::daemon::Daemon;
 use crate::process;
 
 /// Fails if the package can't be installed, its program doesn't serve, or removing the package leaves more than data.
@@ -41,9 +42,9 @@ pub(crate) fn install_and_remove(package: &Path, scratch: &Path) -> Result<()> {
 /// Runs a lone node as the package's user, on a free port of loopback.
 fn put_and_get(root: &Root) -> Result<()> {
     let mut serve = root.command(&["blockraft", "serve", "--data", NODE, "--new", "--listen", "127.0.0.1:0", "--json"]);
-    let mut node = Node(serve.stdout(Stdio::piped()).spawn().context("can't start a node")?);
+    let mut node = Daemon::spawn(serve.stdout(Stdio::piped()))?;
     let mut announced = String::new();
-    let output = node.0.stdout.take().context("standard output was piped above")?;
+    let output = node.child.stdout.take().context("standard output was piped above")?;
     BufReader::new(output).read_line(&mut announced)?;
     ensure!(announced.contains("serving"), "the node ended before it served");
 
@@ -57,21 +58,10 @@ fn put_and_get(root: &Root) -> Result<()> {
     let got = root.command(&["blockraft", "get", "--client", &client, cid.trim()]).output()?;
     ensure!(got.stdout == BLOCK, "a get of {} gave other bytes", cid.trim());
 
-    process::capture(Command::new("kill").arg(node.0.id().to_string()))?;
-    let ended = node.0.wait()?;
+    let ended = node.stop()?;
     ensure!(ended.success(), "the node ended with {ended}");
     println!("A node of the package kept the block {}.", cid.trim());
     Ok(())
-}
-
-/// A process that doesn't outlive the check.
-struct Node(Child);
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _already_ended = self.0.kill();
-        let _already_waited = self.0.wait();
-    }
 }
 
 /// An empty Debian system in a folder.

@@ -3,13 +3,14 @@
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use crate::live::daemon::Daemon;
 use crate::live::event::Event;
 use crate::live::signal;
 
@@ -25,7 +26,7 @@ pub struct Loader {
 #[derive(Debug)]
 pub struct Run {
     name: String,
-    child: Child,
+    process: Daemon,
     events: Receiver<Event>,
     complaints: JoinHandle<String>,
 }
@@ -59,9 +60,9 @@ impl Run {
         let mut process = signal::bound_to_parent(program);
         process.arg(command).args(arguments);
         process.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = process.spawn().with_context(|| format!("can't start {}", program.display()))?;
-        let output = child.stdout.take().expect("standard output was piped above");
-        let mut errors = child.stderr.take().expect("standard error was piped above");
+        let mut process = Daemon::spawn(&mut process)?;
+        let output = process.child.stdout.take().expect("standard output was piped above");
+        let mut errors = process.child.stderr.take().expect("standard error was piped above");
         let (told, events) = mpsc::channel();
         thread::spawn(move || {
             let lines = BufReader::new(output).lines().map_while(Result::ok);
@@ -76,12 +77,12 @@ impl Run {
             let _ = errors.read_to_string(&mut text);
             text
         });
-        Ok(Self { name: command.to_owned(), child, events, complaints })
+        Ok(Self { name: command.to_owned(), process, events, complaints })
     }
 
     /// The process id.
     pub fn id(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
     /// Waits for the next event, for at most `limit`.
@@ -104,10 +105,9 @@ impl Run {
                 Err(RecvTimeoutError::Timeout) => bail!("`{}` took longer than {} s", self.name, limit.as_secs()),
             }
         }
-        let status = self.child.wait().context("lost track of the load generator")?;
+        let status = self.process.child.wait().context("lost track of the load generator")?;
         if !status.success() {
-            let complaints = std::mem::replace(&mut self.complaints, thread::spawn(String::new));
-            let complaints = complaints.join().unwrap_or_default();
+            let complaints = self.complaints.join().unwrap_or_default();
             bail!("`{}` failed: {}", self.name, complaints.trim().trim_start_matches("error: "));
         }
         Ok(events)
@@ -120,12 +120,4 @@ pub enum Next {
     Event(Event),
     Silence,
     End,
-}
-
-impl Drop for Run {
-    fn drop(&mut self) {
-        // An error only means that the process has ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }

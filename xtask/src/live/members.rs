@@ -3,21 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs;
-use std::hash::{BuildHasher, RandomState};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus};
-use std::sync::LazyLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use crate::live::daemon::Daemon;
 use crate::live::event::{Event, NodeReport};
 use crate::live::load::Loader;
 use crate::live::network::Network;
-use crate::live::node::{Launch, Lifetime, Node};
+use crate::live::ports::{free_address, free_addresses};
 use crate::live::programs::Programs;
+use crate::live::signal::Signal;
 use crate::live::wait;
 use crate::process;
 
@@ -33,12 +32,23 @@ pub struct Members {
     preload: Option<PathBuf>,
     threads: Vec<u16>,
     settings: Option<String>,
-    nodes: Vec<Option<Node>>,
+    nodes: Vec<Option<Daemon>>,
     addresses: BTreeMap<usize, SocketAddr>,
+    /// The addresses of HTTP servers, by setting and place.
+    listeners: BTreeMap<(&'static str, usize), SocketAddr>,
     /// The length of each log at the last start of its node.
     log_starts: BTreeMap<usize, usize>,
     /// Places without a member, mostly of removed nodes.
     gone: BTreeSet<usize>,
+}
+
+/// Whether a node outlives this process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lifetime {
+    /// The node ends with this process.
+    Ours,
+    /// The node goes on.
+    ItsOwn,
 }
 
 /// The older release of a cluster, with the places that still run it.
@@ -91,6 +101,7 @@ impl Members {
             settings: None,
             nodes,
             addresses: addresses.into_iter().enumerate().collect(),
+            listeners: BTreeMap::new(),
             log_starts: BTreeMap::new(),
             gone: BTreeSet::new(),
         })
@@ -121,10 +132,7 @@ impl Members {
         if let Some(old) = &mut self.old {
             old.places.remove(&place);
         }
-        if let Some(node) = self.node(place) {
-            node.stop()?;
-        }
-        self.kill(place);
+        self.stop(place)?;
         self.start(place)
     }
 
@@ -135,8 +143,28 @@ impl Members {
     }
 
     fn settle(&self, place: usize) -> Result<()> {
-        let Some(text) = &self.settings else { return Ok(()) };
+        self.settings.iter().try_for_each(|text| self.configure(place, text))
+    }
+
+    /// Replaces the settings of one node.
+    pub fn configure(&self, place: usize, text: &str) -> Result<()> {
         fs::write(self.data(place).join("blockraft.toml"), text).context("can't write settings")
+    }
+
+    /// As [`configure`](Self::configure), with a free address for each of the `servers`: [`API`] or [`GATEWAY`].
+    pub fn configure_http(&mut self, place: usize, servers: &[&'static str], text: &str) -> Result<()> {
+        let (mut address, mut lines) = (self.address(place).context("no such node")?, String::new());
+        for server in servers {
+            address.set_port(free_address()?.port());
+            self.listeners.insert((server, place), address);
+            lines += &format!("{server} = \"{address}\"\n");
+        }
+        self.configure(place, &(lines + text))
+    }
+
+    /// The address of a server from [`configure_http`](Self::configure_http).
+    pub fn http(&self, server: &'static str, place: usize) -> Result<SocketAddr> {
+        self.listeners.get(&(server, place)).copied().with_context(|| format!("node {} has no {server}", place + 1))
     }
 
     /// Runs `blockraft` as a user of the cluster does, and returns the output.
@@ -148,7 +176,7 @@ impl Members {
 
     /// Adds a node as a learner, and creates its data directory. The node doesn't run yet.
     pub fn join(&mut self) -> Result<usize> {
-        let free = *free_addresses(1)?.first().context("one was asked for")?;
+        let free = free_address()?;
         let address = free.to_string();
         let token = self.folder.join("node.token").to_string_lossy().into_owned();
         let ca = self.folder.to_string_lossy().into_owned();
@@ -258,20 +286,20 @@ impl Members {
     pub fn start_from(&mut self, place: usize, data: PathBuf) -> Result<()> {
         let old = self.old.as_ref().filter(|old| old.places.contains(&place));
         let programs = old.map_or(&self.programs, |old| &old.programs);
-        let launch = Launch {
-            program: self.server.as_ref().unwrap_or(&programs.blockraft).clone(),
-            data,
-            log: self.log(place),
-            preload: self.preload.clone(),
-            threads: self.threads.iter().cycle().nth(place).copied(),
-            lifetime: self.lifetime,
-            host: (self.network, place),
-        };
-        let slot = self.nodes.get_mut(place).context("no such node")?;
-        if slot.is_none() {
-            self.log_starts.insert(place, fs::metadata(&launch.log).map_or(0, |log| log.len() as usize));
-            *slot = Some(Node::start(&launch)?);
+        let program = self.server.as_ref().unwrap_or(&programs.blockraft);
+        if self.nodes.get(place).context("no such node")?.is_some() {
+            return Ok(());
         }
+        let mut command = match self.lifetime {
+            Lifetime::Ours => self.network.command(place, program),
+            Lifetime::ItsOwn => Command::new(program),
+        };
+        command.args(["serve", "--data"]).arg(data).stdin(Stdio::null());
+        command.envs(self.preload.iter().map(|library| ("LD_PRELOAD", library)));
+        command.envs(self.threads.iter().cycle().nth(place).map(|count| ("BLOCKRAFT_THREADS", count.to_string())));
+        let log = fs::File::options().create(true).append(true).open(self.log(place)).context("can't open a log")?;
+        self.log_starts.insert(place, log.metadata()?.len() as usize);
+        self.nodes[place] = Some(Daemon::spawn(command.stdout(log.try_clone()?).stderr(log))?);
         Ok(())
     }
 
@@ -280,8 +308,24 @@ impl Members {
         self.present().into_iter().try_for_each(|place| self.start(place))
     }
 
+    /// Starts every member that doesn't run, and waits until all are up to date and listen for HTTP.
+    pub fn gather(&mut self, limit: Duration) -> Result<()> {
+        self.start_all()?;
+        self.level(limit)?;
+        self.listeners.values().try_for_each(|address| wait::for_listener(limit, *address))
+    }
+
+    /// Stops a node with SIGTERM, or with SIGKILL after a timeout.
+    pub fn stop(&mut self, place: usize) -> Result<()> {
+        if let Some(mut node) = self.nodes.get_mut(place).and_then(Option::take) {
+            node.signal(Signal::Terminate)?;
+            node.end(STOP_TIME_MAX);
+        }
+        Ok(())
+    }
+
     /// The process of a node, unless killed or not started.
-    pub fn node(&mut self, place: usize) -> Option<&mut Node> {
+    pub fn node(&mut self, place: usize) -> Option<&mut Daemon> {
         self.nodes.get_mut(place)?.as_mut()
     }
 
@@ -294,7 +338,7 @@ impl Members {
 
     /// Process ids, by place.
     pub fn ids(&self) -> Vec<Option<u32>> {
-        self.nodes.iter().map(|node| node.as_ref().and_then(Node::id)).collect()
+        self.nodes.iter().map(|node| node.as_ref().map(Daemon::id)).collect()
     }
 
     /// A sentence for every node that ended unexpectedly. Such nodes count as stopped from now on.
@@ -302,7 +346,7 @@ impl Members {
         let mut fallen = Vec::new();
         for place in 0..self.count() {
             let Some(slot) = self.nodes.get_mut(place) else { continue };
-            if let Some(status) = slot.as_mut().and_then(Node::ended) {
+            if let Some(status) = slot.as_mut().and_then(Daemon::ended) {
                 *slot = None;
                 fallen.push(format!("node {} ended by itself ({status}): {}", place + 1, self.last_words(place)));
             }
@@ -321,43 +365,30 @@ impl Members {
 
     /// Waits until a majority agrees on a leader, and returns the leader's place.
     pub fn leader(&mut self, limit: Duration) -> Result<usize> {
-        let mut last = Vec::new();
-        let leader = wait::until(limit, || {
-            last = self.status().unwrap_or_default();
-            elected(&last, self.present().len())
-        });
-        if let Some(leader) = leader {
-            return Ok(leader);
-        }
-        let fallen = self.fallen();
-        bail!(
-            "no leader after {} s; {}{last:?}",
-            limit.as_secs(),
-            fallen.iter().map(|line| format!("{line}; ")).collect::<String>()
-        )
+        let count = self.present().len();
+        self.until(limit, "no leader", |reports| elected(reports, count))
     }
 
     /// Waits until every node answers and all have applied the same number of entries.
     pub fn level(&mut self, limit: Duration) -> Result<Vec<NodeReport>> {
+        self.until(limit, "the nodes are not level", |reports| is_level(reports).then(|| reports.to_vec()))
+    }
+
+    fn until<T>(&mut self, limit: Duration, failure: &str, find: impl Fn(&[NodeReport]) -> Option<T>) -> Result<T> {
         let mut last = Vec::new();
-        let level = wait::until(limit, || {
+        let found = wait::until(limit, || {
             last = self.status().unwrap_or_default();
-            is_level(&last).then(|| last.clone())
+            find(&last)
         });
-        if let Some(level) = level {
-            return Ok(level);
-        }
-        let fallen = self.fallen();
-        bail!(
-            "the nodes are not level after {} s; {}{last:?}",
-            limit.as_secs(),
-            fallen.iter().map(|line| format!("{line}; ")).collect::<String>()
-        )
+        found.with_context(|| {
+            let fallen: String = self.fallen().into_iter().map(|line| line + "; ").collect();
+            format!("{failure} after {} s; {fallen}{last:?}", limit.as_secs())
+        })
     }
 
     /// Leaves all nodes running, and returns their process ids.
     pub fn release(mut self) -> Vec<u32> {
-        self.nodes.drain(..).flatten().filter_map(Node::release).collect()
+        self.nodes.drain(..).flatten().map(Daemon::release).collect()
     }
 }
 
@@ -375,40 +406,15 @@ fn is_level(reports: &[NodeReport]) -> bool {
     has_leader && reports.iter().all(|report| report.role.is_some() && report.applied == most)
 }
 
-/// Ports that are free now, for UDP and TCP, outside of the range that the system assigns by itself. So a restarted
-/// node finds its port free again.
-pub fn free_addresses(count: usize) -> Result<Vec<SocketAddr>> {
-    let range = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
-    let first_given = range.split_whitespace().next().and_then(|port| port.parse().ok()).unwrap_or(FIRST_GIVEN_PORT);
-    let ours = FIRST_PORT..first_given.max(FIRST_PORT + 1);
-    let ports = ours.clone().filter_map(|_| ours.clone().nth(NEXT_PORT.fetch_add(1, Ordering::Relaxed) % ours.len()));
-    let addresses = ports.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
-    let free = addresses.filter_map(|address| Some((UdpSocket::bind(address).ok()?, TcpListener::bind(address).ok()?)));
-    let sockets: Vec<(UdpSocket, TcpListener)> = free.take(count).collect();
-    if sockets.len() < count {
-        bail!("can't find {count} free ports on loopback in {ours:?}");
-    }
-    sockets.iter().map(|(socket, _)| Ok(socket.local_addr()?)).collect()
-}
+pub const API: &str = "http_api";
+pub const GATEWAY: &str = "http_gateway";
 
-/// Each run begins elsewhere, so that two runs don't try the same ports. Within a run, a port that is handed out but not yet
-/// bound comes again only after all others.
-static NEXT_PORT: LazyLock<AtomicUsize> =
-    LazyLock::new(|| AtomicUsize::new(RandomState::new().hash_one(std::process::id()) as usize));
-
-/// Lower ports belong to well-known services.
-const FIRST_PORT: u16 = 10_000;
-
-/// The first port that Linux assigns by itself, unless configured otherwise.
-const FIRST_GIVEN_PORT: u16 = 32_768;
-
+const STOP_TIME_MAX: Duration = Duration::from_secs(15);
 const STATUS_TIME_MAX: Duration = Duration::from_secs(20);
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
-    use super::{NodeReport, elected, free_addresses, is_level};
+    use super::{NodeReport, elected, is_level};
 
     fn report(node: u64, role: &str, term: u64, leader: Option<u64>) -> NodeReport {
         NodeReport { node, role: Some(role.to_owned()), term, leader, applied: 7, blocks: 0 }
@@ -433,11 +439,5 @@ mod tests {
         reports[2] = NodeReport { node: 3, ..NodeReport::default() };
         assert!(!is_level(&reports));
         assert!(!is_level(&[]));
-    }
-
-    #[test]
-    fn free_addresses_differ_also_between_calls() {
-        let addresses: BTreeSet<_> = (0..200).flat_map(|_| free_addresses(3).unwrap()).collect();
-        assert_eq!(addresses.len(), 600);
     }
 }

@@ -1,5 +1,6 @@
 //! Signals to processes by id, and children that die with their parent.
 
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
@@ -11,6 +12,8 @@ use crate::process;
 pub enum Signal {
     /// Stop gracefully.
     Terminate,
+    /// Ctrl-C.
+    Interrupt,
     /// End at once.
     Kill,
     /// Pause.
@@ -23,6 +26,7 @@ pub enum Signal {
 pub fn send(signal: Signal, id: u32) -> Result<()> {
     let name = match signal {
         Signal::Terminate => "-TERM",
+        Signal::Interrupt => "-INT",
         Signal::Kill => "-KILL",
         Signal::Stop => "-STOP",
         Signal::Continue => "-CONT",
@@ -36,11 +40,19 @@ pub fn send(signal: Signal, id: u32) -> Result<()> {
 
 /// A command that the kernel kills at any end of the spawning thread. Without `setpriv` (part of util-linux), only an
 /// orderly end of this process ends the command.
-pub fn bound_to_parent(program: &std::path::Path) -> Command {
+pub fn bound_to_parent(program: &Path) -> Command {
     if process::exists("setpriv") {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]).arg(program);
         return command;
     }
     Command::new(program)
+}
+
+/// A command in `folder` without the caller's variables, which may name other servers and clusters.
+pub fn isolated(program: &Path, folder: &Path) -> Command {
+    let mut command = bound_to_parent(program);
+    command.current_dir(folder).stdin(Stdio::null()).env_clear().env("HOME", folder);
+    command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+    command
 }

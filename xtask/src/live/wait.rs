@@ -1,7 +1,10 @@
 //! Waiting, always with a bound.
 
+use std::net::{SocketAddr, TcpStream};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
 
 /// Lets `time` pass.
 pub fn pause(time: Duration) {
@@ -23,6 +26,12 @@ pub fn until<T>(limit: Duration, mut answer: impl FnMut() -> Option<T>) -> Optio
         }
         pause(BETWEEN);
     }
+}
+
+/// Waits until a TCP server listens at `address`.
+pub fn for_listener(limit: Duration, address: SocketAddr) -> Result<()> {
+    until(limit, || TcpStream::connect(address).ok().map(drop))
+        .with_context(|| format!("no server listens at {address}"))
 }
 
 const BETWEEN: Duration = Duration::from_millis(100);

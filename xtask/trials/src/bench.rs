@@ -28,7 +28,6 @@ mod rafts;
 mod restarts;
 mod row;
 mod samples;
-mod site;
 mod stage;
 mod stall;
 mod svg;

@@ -22,7 +22,6 @@ mod manual;
 mod nginx;
 mod options;
 mod page;
-mod relay;
 mod row;
 pub(crate) mod rpc;
 mod sample;

@@ -16,8 +16,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use xtask::live::members::{Members, free_addresses};
-use xtask::live::node::Lifetime;
+use xtask::live::members::{Lifetime, Members};
+use xtask::live::ports::free_addresses;
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::workspace::Workspace;
@@ -86,8 +86,7 @@ fn cross(programs: &Programs, folder: &Path, between: Between, line: &Line, at_o
     let mut members = Members::form(programs, &folder.join("cluster"), NODES, Lifetime::Ours)?;
     let client = members.folder().join("client");
     let told = user::told_addresses(&client)?;
-    let others: Vec<SocketAddr> =
-        free_addresses(2 * NODES)?.into_iter().filter(|address| !told.contains(address)).take(NODES).collect();
+    let others = free_addresses(NODES)?;
     let _relays = match between {
         Between::ClientAndNodes => {
             let routes: Vec<_> = others.iter().copied().zip(told).collect();
@@ -95,8 +94,7 @@ fn cross(programs: &Programs, folder: &Path, between: Between, line: &Line, at_o
         }
         Between::Nodes => {
             let lay = |(place, (told, listens)): (usize, (SocketAddr, &SocketAddr))| {
-                let settings = members.data(place).join("blockraft.toml");
-                fs::write(settings, format!("listen = \"{listens}\"\n")).context("can't write settings")?;
+                members.configure(place, &format!("listen = \"{listens}\"\n"))?;
                 line.lay(programs, &[(told, *listens)])
             };
             told.into_iter().zip(&others).enumerate().map(lay).collect::<Result<_>>()?

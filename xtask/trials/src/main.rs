@@ -10,7 +10,6 @@ mod s3;
 
 mod examples;
 mod proxy;
-mod reply;
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! A TCP proxy in front of an S3 server or a peer: it delays, slows and fails requests, and counts them and their bytes.
+//! A TCP proxy in front of a server or a peer: it delays, slows and fails requests, and counts them and their bytes.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -56,6 +56,7 @@ struct State {
     rates: [Option<(u64, Instant)>; 2],
     /// With the count of downloaded bytes at which it begins.
     outage: Option<(Outage, u64)>,
+    observer: Option<mpsc::SyncSender<u64>>,
     is_over: bool,
 }
 
@@ -68,6 +69,21 @@ impl Proxy {
     /// For protocols without turns: every byte takes `latency` in each direction, and holds up no other.
     pub(crate) fn with_latency(server: SocketAddr, latency: Duration) -> Result<Self> {
         Self::open(server, State { latency, ..State::default() })
+    }
+
+    /// Runs `client` with an address that leads to `server`. The upload waits while `sent` hears of further bytes, so
+    /// that a fault comes in mid-upload on a machine of any speed.
+    pub(crate) fn observe_upload<T>(
+        server: SocketAddr,
+        sent: impl FnMut(u64) + Send,
+        client: impl FnOnce(SocketAddr) -> Result<T>,
+    ) -> Result<T> {
+        let (observer, pieces) = mpsc::sync_channel(0);
+        thread::scope(|scope| {
+            let proxy = Self::open(server, State { observer: Some(observer), ..State::default() })?;
+            scope.spawn(move || pieces.iter().for_each(sent));
+            client(proxy.address)
+        })
     }
 
     fn open(server: SocketAddr, state: State) -> Result<Self> {
@@ -116,6 +132,7 @@ impl Proxy {
 impl Drop for Proxy {
     fn drop(&mut self) {
         self.link.state().is_over = true;
+        self.link.state().observer = None;
         let _wakes_listener = TcpStream::connect(self.address);
     }
 }
@@ -173,6 +190,11 @@ impl Link {
                     Err(Outage::Busy | Outage::Cut) => return Ok(()),
                 }
                 send(piece)?;
+                let observer = self.state().observer.clone();
+                if let (Some(observer), Direction::Up) = (observer, direction) {
+                    // The second message is received only after the first has been handled.
+                    observer.send(piece.len() as u64).and(observer.send(0)).map_err(io::Error::other)?;
+                }
                 is_request = false;
             }
         }
@@ -267,6 +289,14 @@ mod tests {
         assert_eq!(proxy.counts(), Counts { requests: 4, failed: 1, up: 36, down: 36 });
         proxy.mend();
         ask(&TcpStream::connect(proxy.address()).unwrap()).unwrap();
+    }
+
+    #[test]
+    fn an_observer_hears_of_a_piece_before_the_next_is_sent() {
+        let (echo, mut sent) = (before_echo(1), 0);
+        let ask_twice = |address| Ok(TcpStream::connect(address).and_then(|link| ask(&link).and(ask(&link)))?);
+        Proxy::observe_upload(echo.address(), |bytes| sent += bytes, ask_twice).unwrap();
+        assert!(matches!(sent, 12 | 24), "{sent}");
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 mod backup;
 pub(crate) mod content;
-pub(crate) mod daemon;
 mod links;
 pub(crate) mod lone;
 pub(crate) mod objects;

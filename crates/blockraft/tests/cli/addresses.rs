@@ -190,8 +190,7 @@ fn members_have_ipv6_addresses() {
     if UdpSocket::bind("[::1]:0").is_err() {
         return;
     }
-    let sockets = [(); 4].map(|()| UdpSocket::bind("[::1]:0").unwrap());
-    let mut free = sockets.map(|socket| socket.local_addr().unwrap().to_string()).to_vec();
+    let mut free = Vec::from_iter(free_addresses(4).iter().map(|address| address.replace("127.0.0.1", "[::1]")));
     let moved = free.pop().unwrap();
     let mut trio = Trio::start_at(&free);
     trio.done(&["members", "move", "--data", "blockraft-data/node-3", "--address", &moved]);

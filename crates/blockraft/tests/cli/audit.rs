@@ -1,19 +1,14 @@
 //! The audit log and the request log of the native protocol.
 
-use std::fs;
-
-use tempfile::NamedTempFile;
-
 use crate::harness::LoneNode;
 
 #[test]
 fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() {
-    let log = NamedTempFile::new().unwrap();
-    let node = LoneNode::start_with(log.reopen().unwrap().into(), &[]);
+    let node = LoneNode::start();
     let cid = node.put(b"a block");
     node.done(&["pin", "add", &cid]);
     node.done(&["stat", &cid]);
-    assert_eq!(lines(&log, "audited"), [""; 0]);
+    assert_eq!(lines(&node, "audited"), [""; 0]);
 
     assert_ne!(node.run(&["rm", &cid]).code, 0);
     node.done(&["pin", "rm", &cid]);
@@ -27,7 +22,7 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
     assert_ne!(node.run(&["token", "add", "own", "--scope", "admin", "--client", "guest"]).code, 0);
     node.done(&["config", "set", "http_sites", "www.localhost=www"]);
     node.done(&["config", "unset", "http_sites"]);
-    let audited = lines(&log, "audited");
+    let audited = lines(&node, "audited");
     assert_eq!(audited.iter().filter(|line| line.contains("http_sites")).count(), 2, "{audited:#?}");
     for (action, object, outcome) in [
         ("block/rm", cid.as_str(), "refused: pinned"),
@@ -49,20 +44,19 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
         line.starts_with("who=\"client:guest\"") && line.ends_with("\"refused: the client may not ask this\"")
     };
     assert!(audited.iter().any(refused), "{audited:#?}");
-    assert_eq!(lines(&log, "requested"), [""; 0]);
+    assert_eq!(lines(&node, "requested"), [""; 0]);
 }
 
 #[test]
 fn a_flag_turns_the_request_log_on() {
-    let log = NamedTempFile::new().unwrap();
-    let node = LoneNode::start_with(log.reopen().unwrap().into(), &["--log-requests"]);
+    let node = LoneNode::start_with(&["--log-requests"]);
     let put = format!("action=\"block/put\" objects=[{:?}] outcome=\"done\" ms=", node.put(b"a block"));
-    let requested = lines(&log, "requested");
+    let requested = lines(&node, "requested");
     assert!(requested.iter().any(|line| line.contains(&put)), "{requested:#?}");
 }
 
 /// The fields of an event's lines.
-fn lines(log: &NamedTempFile, event: &str) -> Vec<String> {
-    let (log, event) = (fs::read_to_string(log.path()).unwrap(), format!(": {event} "));
+fn lines(node: &LoneNode, event: &str) -> Vec<String> {
+    let (log, event) = (node.traces(), format!(": {event} "));
     log.lines().filter_map(|line| Some(line.split_once(&event)?.1.to_owned())).collect()
 }

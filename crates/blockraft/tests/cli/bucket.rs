@@ -1,13 +1,14 @@
 //! The commands about the bucket, with a folder as the bucket.
 
-use std::cell::RefCell;
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
+use xtask::live::daemon::Daemon;
+use xtask::live::signal::Signal;
 
 use crate::harness::{LoneNode, PATIENCE, Run, program, wait_until};
 use crate::trio::Trio;
@@ -120,8 +121,7 @@ fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
 
     let interrupted = Waiting::begin(trio.folder(), &["bucket", "detach"]);
     interrupted.until("node 3");
-    let id = interrupted.process.borrow().id().to_string();
-    assert!(Command::new("kill").args(["-INT", &id]).status().unwrap().success());
+    interrupted.process.signal(Signal::Interrupt).unwrap();
     let (end, said) = interrupted.end();
     assert!(end.signal() == Some(2) && said.contains("the detachment goes on"), "{said}");
     assert_eq!(status(&trio)["phase"], json!("detaching"));
@@ -180,15 +180,16 @@ fn an_adoption_needs_a_confirmation() {
 
 /// A command that runs beside the test, and is killed when the value is dropped.
 struct Waiting {
-    process: RefCell<Child>,
+    process: Daemon,
     stderr: NamedTempFile,
 }
 
 impl Waiting {
     fn begin(folder: &Path, arguments: &[&str]) -> Self {
         let stderr = NamedTempFile::new().unwrap();
-        let process = program(folder).args(arguments).stdout(Stdio::null()).stderr(stderr.reopen().unwrap()).spawn();
-        Self { process: RefCell::new(process.unwrap()), stderr }
+        let mut command = program(folder);
+        command.args(arguments).stdout(Stdio::null()).stderr(stderr.reopen().unwrap());
+        Self { process: Daemon::spawn(&mut command).unwrap(), stderr }
     }
 
     fn said(&self) -> String {
@@ -199,17 +200,8 @@ impl Waiting {
         wait_until(text, PATIENCE, || self.said().contains(text));
     }
 
-    fn end(self) -> (ExitStatus, String) {
-        let ended = || self.process.borrow_mut().try_wait().unwrap();
-        wait_until("the end of the command", PATIENCE, || ended().is_some());
-        (ended().unwrap(), self.said())
-    }
-}
-
-impl Drop for Waiting {
-    fn drop(&mut self) {
-        let _already_ended = self.process.get_mut().kill();
-        let _already_waited = self.process.get_mut().wait();
+    fn end(mut self) -> (ExitStatus, String) {
+        (self.process.end(PATIENCE).expect("the command exits"), self.said())
     }
 }
 

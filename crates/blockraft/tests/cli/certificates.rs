@@ -169,8 +169,7 @@ fn the_end_of_an_authority_is_announced_until_it_has_a_successor() {
         write(&format!("{name}.key"), &credentials.key_pem);
         write(&format!("{name}.pem"), &credentials.certificate_pem);
     }
-    let traces = tempfile::NamedTempFile::new().unwrap();
-    node.start_again_with(traces.reopen().unwrap().into());
+    node.start_again();
     let advice = "blockraft authority renew";
     let status = node.run(&["status"]);
     for warning in [advice, "node 1: its certificate ends in ", "this client: its certificate ends in "] {
@@ -187,7 +186,7 @@ fn the_end_of_an_authority_is_announced_until_it_has_a_successor() {
     // The node presents its new certificate a moment later.
     assert!(status.code == 0 && !status.stderr.contains(advice), "{}", status.stderr);
     assert!(node.terminate().success());
-    let traces = fs::read_to_string(traces.path()).unwrap();
+    let traces = node.traces();
     for warning in [advice, "authority_ends_soon", "certificate_ends_soon"] {
         assert!(traces.contains(warning), "{traces}");
     }
@@ -206,11 +205,10 @@ fn a_node_tells_that_its_certificate_is_not_valid_yet() {
     let early = authority.authority().issue_for(&Subject::Node { cluster, node: id, incarnation }, validity).unwrap();
     fs::write(folder.join("node-1/node.pem"), &early.certificate_pem).unwrap();
     fs::write(folder.join("node-1/node.key"), &early.key_pem).unwrap();
-    let traces = tempfile::NamedTempFile::new().unwrap();
-    node.start_again_with(traces.reopen().unwrap().into());
+    node.start_again();
     assert_eq!(node.run(&["status", "--timeout", "1"]).code, 5, "clients refuse the certificate");
     assert!(node.terminate().success());
-    let traces = fs::read_to_string(traces.path()).unwrap();
+    let traces = node.traces();
     assert!(traces.contains("certificate_not_valid_yet"), "{traces}");
 }
 

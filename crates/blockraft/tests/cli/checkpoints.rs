@@ -1,7 +1,6 @@
 //! The backup commands with the folder of a cluster in a bucket.
 
 use std::fs;
-use std::process::Stdio;
 
 use crate::harness::{LoneNode, PATIENCE, run_in, wait_until};
 
@@ -21,7 +20,7 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
     };
     let serve = |node: &mut LoneNode, dir: &str, folder: &str| {
         node.kill();
-        node.start_again_in(dir);
+        node.start_again_with(&["--data", dir]);
         assert_eq!(node.run(&["cat", "--client", &format!("{dir}/client"), &cid]).stdout, [7; 100_000]);
         wait_until("the first checkpoint", PATIENCE, || !node.done(&["backup", "ls", folder]).is_empty());
     };
@@ -130,6 +129,6 @@ fn the_flag_for_local_bytes_is_checked_and_beats_the_file() {
     assert!(refused.code == 1 && refused.stderr.contains("at least 256 MiB"), "{}", refused.stderr);
     let file = folder.path().join("small.toml");
     fs::write(&file, "local_bytes = 1").unwrap();
-    let node = LoneNode::start_with(Stdio::null(), &["--config", file.to_str().unwrap(), "--local-bytes", "1TiB"]);
+    let node = LoneNode::start_with(&["--config", file.to_str().unwrap(), "--local-bytes", "1TiB"]);
     node.put(b"fits");
 }

@@ -1,8 +1,6 @@
 //! The settings that a cluster holds, at members that were away, wiped or restored.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 
 use serde_json::json;
 
@@ -14,11 +12,7 @@ use crate::trio::{Trio, free_addresses};
 /// The status of an answer of a container's gateway, as soon as that listens.
 fn status(deployment: &Deployment, number: usize, host: &str, path: &str) -> u16 {
     let gateway = HttpClient::from_traces(&deployment.line_with(number, "serving_http api=\"gateway\"")).unwrap();
-    let (mut stream, mut answer) = (TcpStream::connect(gateway.address).unwrap(), String::new());
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n").unwrap();
-    stream.read_to_string(&mut answer).unwrap();
-    answer[9..12].parse().unwrap()
+    gateway.request(&format!("GET {path} | Host: {host}"), None).status
 }
 
 #[test]

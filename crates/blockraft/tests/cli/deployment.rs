@@ -3,12 +3,13 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use rustls::pki_types::CertificateDer;
 use serde_json::Value;
 use tempfile::TempDir;
+use xtask::live::daemon::Daemon;
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::harness::{PATIENCE, Run, program, run_in, wait_until};
@@ -34,7 +35,7 @@ pub(crate) struct Deployment {
     folder: TempDir,
     containers: Vec<Container>,
     addresses: Vec<String>,
-    running: Vec<Option<Child>>,
+    running: Vec<Option<Daemon>>,
     /// The certificate for HTTPS.
     certificate: Option<CertificateDer<'static>>,
 }
@@ -206,8 +207,8 @@ impl Deployment {
         fs::create_dir_all(self.volume(number).join("lost+found")).unwrap();
         let log = fs::File::create(self.volume(number).with_extension("log")).unwrap();
         let mut command = self.program(number);
-        self.running[number] =
-            Some(command.args(&self.containers[number].arguments).stdout(Stdio::null()).stderr(log).spawn().unwrap());
+        command.args(&self.containers[number].arguments).stdout(Stdio::null()).stderr(log);
+        self.running[number] = Some(Daemon::spawn(&mut command).unwrap());
         self.line_with(number, &format!("address={}", self.addresses[number]));
     }
 
@@ -223,17 +224,14 @@ impl Deployment {
     }
 
     pub(crate) fn kill(&mut self, number: usize) {
-        if let Some(mut process) = self.running[number].take() {
-            process.kill().unwrap();
-            process.wait().unwrap();
-        }
+        self.running[number] = None;
     }
 
     /// Stops a container with a signal such as `TERM`, and returns its traces.
     pub(crate) fn stop(&mut self, number: usize, signal: &str) -> String {
         let mut process = self.running[number].take().unwrap();
         assert!(Command::new("kill").args(["-s", signal, &process.id().to_string()]).status().unwrap().success());
-        assert!(process.wait().unwrap().success());
+        assert!(process.child.wait().unwrap().success());
         self.traces(number)
     }
 

@@ -2,17 +2,19 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
+
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::{free_addresses, is_free};
 
 use crate::harness::{PATIENCE, program, run_in, shell, wait_until};
-use crate::trio::free_addresses;
 
 /// A running `blockraft dev`, which is killed when the value is dropped.
 pub(crate) struct Dev {
-    process: Child,
+    process: Daemon,
     pub(crate) printed: String,
 }
 
@@ -21,8 +23,9 @@ impl Dev {
     pub(crate) fn start(dir: &Path, port: u16) -> Self {
         let ports = format!("--base-port={port} --api-port={port} --gateway-port={}", port + 3);
         let mut process =
-            program(dir).arg("dev").args(ports.split(' ')).process_group(0).stdout(Stdio::piped()).spawn().unwrap();
-        let mut stdout = BufReader::new(process.stdout.take().unwrap());
+            Daemon::spawn(program(dir).arg("dev").args(ports.split(' ')).process_group(0).stdout(Stdio::piped()))
+                .unwrap();
+        let mut stdout = BufReader::new(process.child.stdout.take().unwrap());
         let mut dev = Self { process, printed: String::new() };
         while !dev.printed.contains("Ctrl-C") {
             assert_ne!(stdout.read_line(&mut dev.printed).unwrap(), 0, "the cluster did not start");
@@ -34,27 +37,17 @@ impl Dev {
     pub(crate) fn press_ctrl_c(mut self) {
         let kill = format!("kill -INT -- -{}", self.process.id());
         assert!(Command::new("bash").args(["-c", &kill]).status().unwrap().success());
-        assert_eq!(self.process.wait().unwrap().code(), Some(0));
-    }
-}
-
-impl Drop for Dev {
-    fn drop(&mut self) {
-        let _already_exited = self.process.kill();
-        let _already_waited = self.process.wait();
+        assert_eq!(self.process.child.wait().unwrap().code(), Some(0));
     }
 }
 
 /// The first of seven successive ports that are free for UDP and TCP.
 pub(crate) fn free_ports() -> u16 {
-    let candidates = (0..100).map(|_| free_addresses(7).into_iter().map(|at| at.parse::<SocketAddr>().unwrap().port()));
-    let mut successive = candidates.map(Vec::from_iter).filter(|ports| ports[6] == ports[0] + 6);
-    successive.find(|ports| are_free(ports[0])).unwrap()[0]
+    free_addresses(7).unwrap()[0].port()
 }
 
 fn are_free(first: u16) -> bool {
-    let mut addresses = (first..first + 7).map(|port| ("127.0.0.1", port));
-    addresses.all(|address| UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok())
+    (first..first + 7).all(is_free)
 }
 
 #[test]

@@ -1,10 +1,8 @@
 //! The gateway of a node, as the settings say.
 
 use std::fs;
-use std::process::Stdio;
 
 use crate::harness::LoneNode;
-use crate::http_client::HttpClient;
 
 #[test]
 fn a_gateway_can_be_public_for_marked_pins_alone() {
@@ -13,10 +11,9 @@ fn a_gateway_can_be_public_for_marked_pins_alone() {
     node.terminate();
     let settings = node.folder().join("blockraft-data/blockraft.toml");
     fs::write(settings, "http_gateway = \"127.0.0.1:0\"\nhttp_public_shared = true\n").unwrap();
-    let log = node.folder().join("node.log");
-    node.start_again_with(Stdio::from(fs::File::create(&log).unwrap()));
+    node.start_again();
     assert_eq!(node.run(&["pin", "add", "--name", "public/a", &marked]).code, 0);
-    let http = HttpClient::from_traces(&fs::read_to_string(log).unwrap()).expect("the node tells its address");
+    let http = node.http();
     for (cid, expected) in [(marked, 200), (other, 401)] {
         assert_eq!(http.request(&format!("GET /ipfs/{cid}"), None).status, expected, "{cid}");
     }
@@ -32,9 +29,8 @@ fn content_on_the_denylist_is_refused_and_the_rest_is_served() {
     // As an editor on Windows writes the list.
     let list = format!("\u{feff}# orders\r\n/ipfs/{chosen}\r\n/ipfs/{legal} gateway_status=451\r\n");
     fs::write(data.join("denied.txt"), list).unwrap();
-    let log = node.folder().join("node.log");
-    node.start_again_with(Stdio::from(fs::File::create(&log).unwrap()));
-    let http = HttpClient::from_traces(&fs::read_to_string(log).unwrap()).expect("the node tells its address");
+    node.start_again();
+    let http = node.http();
     for (cid, expected) in [(chosen, 410), (legal, 451), (open, 200)] {
         assert_eq!(http.request(&format!("GET /ipfs/{cid}"), None).status, expected, "{cid}");
     }

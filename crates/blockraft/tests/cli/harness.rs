@@ -2,21 +2,30 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
+use std::ops::Deref;
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, ExitStatus, Output, Stdio};
+use std::time::Duration;
 
 use serde_json::Value;
-use tempfile::TempDir;
+use tempfile::{NamedTempFile, TempDir};
+use xtask::live::daemon::Daemon;
+use xtask::live::signal::Signal;
+use xtask::live::wait;
 
 use crate::http_client::{HTTP_API, HttpClient};
 
 /// A lone node that is killed when the value is dropped.
 pub(crate) struct LoneNode {
-    folder: TempDir,
-    process: Child,
+    process: Daemon,
+    folder: Workdir,
+    /// Outside of the folder, whose contents some tests check.
+    log: NamedTempFile,
     pub(crate) announced: Value,
 }
+
+/// The temporary directory of a node or cluster, in which the program runs as its client.
+pub(crate) struct Workdir(pub(crate) TempDir);
 
 /// The result of one run of the program.
 pub(crate) struct Run {
@@ -27,57 +36,86 @@ pub(crate) struct Run {
 
 impl LoneNode {
     pub(crate) fn start() -> Self {
-        Self::start_with(Stdio::null(), &[])
+        Self::start_with(&[])
     }
 
-    /// Starts a node with further arguments, and with its standard error redirected.
-    pub(crate) fn start_with(stderr: Stdio, arguments: &[&str]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let (process, announced) = serve(program(folder.path()), stderr, arguments);
-        Self { folder, process, announced }
+    /// Starts a node with further arguments.
+    pub(crate) fn start_with(arguments: &[&str]) -> Self {
+        Self::start_by(Command::new(PROGRAM), None, arguments)
+    }
+
+    pub(crate) fn start_with_settings(settings: &str) -> Self {
+        let file = NamedTempFile::new().unwrap();
+        fs::write(&file, settings).unwrap();
+        Self::start_with(&["--config", file.path().to_str().unwrap()])
     }
 
     /// Starts a node that serves the RPC and `/pins`.
     pub(crate) fn start_with_http() -> (Self, HttpClient) {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("http.toml"), HTTP_API).unwrap();
-        let log = folder.path().join("node.log");
-        let stderr = fs::File::create(&log).unwrap().into();
-        let (process, announced) = serve(program(folder.path()), stderr, &["--config", "http.toml"]);
-        let node = Self { folder, process, announced };
-        (node, HttpClient::from_traces(&fs::read_to_string(log).unwrap()).unwrap())
+        let node = Self::start_with_settings(HTTP_API);
+        let http = node.http();
+        (node, http)
     }
 
-    /// Starts a node with a soft limit of `soft` open files, and a hard limit of `hard`.
-    pub(crate) fn start_with_open_files(soft: u32, hard: u32, stderr: Stdio) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let mut shell = Command::new("sh");
-        let limited = format!("ulimit -S -n {soft} && ulimit -H -n {hard} && exec \"$0\" \"$@\"");
-        shell.args(["-c", &limited, env!("CARGO_BIN_EXE_blockraft")]);
-        let (process, announced) = serve(in_folder(shell, folder.path()), stderr, &[]);
-        Self { folder, process, announced }
+    /// Starts a node by a command that runs [`PROGRAM`]. `stderr` replaces the log; a pipe is closed after the start.
+    pub(crate) fn start_by(command: Command, stderr: Option<Stdio>, arguments: &[&str]) -> Self {
+        let (folder, log) = (tempfile::tempdir().unwrap(), NamedTempFile::new().unwrap());
+        let stderr = stderr.unwrap_or_else(|| log.reopen().unwrap().into());
+        let (process, announced) = serve(in_folder(command, folder.path()).stderr(stderr), arguments);
+        Self { process, folder: Workdir(folder), log, announced }
     }
 
     /// Starts the node again after it has ended.
     pub(crate) fn start_again(&mut self) {
-        self.start_again_with(Stdio::null());
+        self.start_again_with(&[]);
     }
 
-    /// Starts the node again, with its standard error redirected.
-    pub(crate) fn start_again_with(&mut self, stderr: Stdio) {
-        (self.process, self.announced) = serve(program(self.folder()), stderr, &[]);
+    pub(crate) fn start_again_with(&mut self, arguments: &[&str]) {
+        let log = fs::File::create(&self.log).unwrap();
+        (self.process, self.announced) = serve(program(self.folder()).stderr(log), arguments);
     }
 
-    /// Starts the node again after it has ended, with its directory named by `--data`.
-    pub(crate) fn start_again_in(&mut self, data_dir: &str) {
-        (self.process, self.announced) = serve(program(self.folder()), Stdio::null(), &["--data", data_dir]);
+    /// The node's standard error since its last start.
+    pub(crate) fn traces(&self) -> String {
+        fs::read_to_string(&self.log).unwrap()
     }
 
+    pub(crate) fn http(&self) -> HttpClient {
+        HttpClient::from_traces(&self.traces()).expect("the node tells its address")
+    }
+
+    /// Tells the node to stop, and waits until it has ended.
+    pub(crate) fn terminate(&mut self) -> ExitStatus {
+        self.process.signal(Signal::Terminate).unwrap();
+        self.process.child.wait().unwrap()
+    }
+
+    pub(crate) fn kill(&mut self) {
+        self.process.kill();
+    }
+}
+
+fn serve(command: &mut Command, arguments: &[&str]) -> (Daemon, Value) {
+    command.args(["serve", "--json", "--listen", "127.0.0.1:0"]).args(arguments);
+    let (mut process, mut line) = (Daemon::spawn(command.stdout(Stdio::piped())).unwrap(), String::new());
+    BufReader::new(process.child.stdout.take().unwrap()).read_line(&mut line).unwrap();
+    process.child.stderr = None;
+    (process, serde_json::from_str(&line).unwrap())
+}
+
+impl Deref for LoneNode {
+    type Target = Workdir;
+
+    fn deref(&self) -> &Workdir {
+        &self.folder
+    }
+}
+
+impl Workdir {
     pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+        self.0.path()
     }
 
-    /// Runs the program in the node's folder.
     pub(crate) fn run(&self, arguments: &[&str]) -> Run {
         run_in(self.folder(), arguments, b"")
     }
@@ -98,38 +136,6 @@ impl LoneNode {
         let put = self.run_with(&["put", "--quiet"], bytes);
         assert_eq!(put.code, 0, "{}", put.stderr);
         put.text().trim().to_owned()
-    }
-
-    /// Closes the reading end of the node's standard error.
-    pub(crate) fn close_stderr(&mut self) {
-        drop(self.process.stderr.take());
-    }
-
-    /// Tells the node to stop, and waits until it has ended.
-    pub(crate) fn terminate(&mut self) -> ExitStatus {
-        let told = Command::new("kill").arg(self.process.id().to_string()).status().unwrap();
-        assert!(told.success());
-        self.process.wait().unwrap()
-    }
-
-    pub(crate) fn kill(&mut self) {
-        self.process.kill().unwrap();
-        self.process.wait().unwrap();
-    }
-}
-
-fn serve(mut command: Command, stderr: Stdio, arguments: &[&str]) -> (Child, Value) {
-    command.args(["serve", "--json", "--listen", "127.0.0.1:0"]).args(arguments);
-    let mut process = command.stdout(Stdio::piped()).stderr(stderr).spawn().unwrap();
-    let mut line = String::new();
-    BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-    (process, serde_json::from_str(&line).unwrap())
-}
-
-impl Drop for LoneNode {
-    fn drop(&mut self) {
-        let _already_ended = self.process.kill();
-        let _already_waited = self.process.wait();
     }
 }
 
@@ -159,20 +165,16 @@ pub(crate) fn run_in(folder: &Path, arguments: &[&str], stdin: &[u8]) -> Run {
 
 /// Waits until `holds`.
 pub(crate) fn wait_until(what: &str, time_max: Duration, holds: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < time_max, "{what} takes too long");
-        std::thread::park_timeout(Duration::from_millis(100));
-    }
+    assert!(wait::until(time_max, || holds().then_some(())).is_some(), "{what} takes too long");
 }
 
 pub(crate) fn program(folder: &Path) -> Command {
-    in_folder(Command::new(env!("CARGO_BIN_EXE_blockraft")), folder)
+    in_folder(Command::new(PROGRAM), folder)
 }
 
 /// Bash with the program in its `PATH`, and `folder` as its working and home directory.
 pub(crate) fn shell(folder: &Path) -> Command {
-    let programs = Path::new(env!("CARGO_BIN_EXE_blockraft")).parent().unwrap();
+    let programs = Path::new(PROGRAM).parent().unwrap();
     let mut bash = in_folder(Command::new("bash"), folder);
     bash.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
     bash.env("HOME", folder).env("no_proxy", "*");
@@ -192,6 +194,8 @@ fn in_folder(mut command: Command, folder: &Path) -> Command {
     }
     command
 }
+
+pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_blockraft");
 
 /// How long a step may take on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);

@@ -3,7 +3,6 @@
 use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::process::Stdio;
 
 use serde_json::{Value, json};
 
@@ -146,9 +145,7 @@ fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
 
 #[test]
 fn an_upload_to_a_full_disk_names_the_node() {
-    let settings = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&settings, NO_ROOM).unwrap();
-    let node = LoneNode::start_with(Stdio::null(), &["--config", settings.path().to_str().unwrap()]);
+    let node = LoneNode::start_with_settings(NO_ROOM);
     for command in [&["put", "--timeout", "3"][..], &["add", "--no-pin", "--timeout", "3"]] {
         let run = node.run_with(command, &[7; LENGTH]);
         assert!(run.code != 0 && run.stderr.contains("error: node 1: its disk is full"), "{}", run.stderr);

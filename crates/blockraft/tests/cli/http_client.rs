@@ -1,15 +1,16 @@
-//! An HTTP client that never repeats a request, and whose uploads can pause or break off.
+//! Requests to a node's HTTP server, with uploads that can pause or break off.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use serde_json::Value;
+use xtask::live::reply;
 
 /// A client of one node.
 pub(crate) struct HttpClient {
     pub(crate) address: SocketAddr,
-    /// A whole header line, or empty.
+    /// A header to append to a request, or empty.
     authorization: String,
 }
 
@@ -37,7 +38,7 @@ impl HttpClient {
     }
 
     pub(crate) fn with_token(self, token: &str) -> Self {
-        Self { authorization: format!("Authorization: Bearer {token}\r\n"), ..self }
+        Self { authorization: format!(" | Authorization: Bearer {token}"), ..self }
     }
 
     /// Calls a command of the RPC, such as `pin/ls?type=direct`.
@@ -45,7 +46,7 @@ impl HttpClient {
         self.request(&format!("POST /api/v0/{command}"), None)
     }
 
-    /// Sends a request such as `GET /pins`.
+    /// Sends a request such as `GET /pins` or `GET / | Host: example.org`.
     pub(crate) fn request(&self, line: &str, body: Option<&Value>) -> Reply {
         let body = body.map(Value::to_string).unwrap_or_default();
         let mut stream = self.send_head(line, body.len(), "application/json");
@@ -69,12 +70,10 @@ impl HttpClient {
     }
 
     fn send_head(&self, line: &str, length: usize, media_type: &str) -> TcpStream {
-        let mut stream = TcpStream::connect(self.address).unwrap();
-        stream.set_read_timeout(Some(SILENCE_MAX)).unwrap();
+        let mut stream = reply::connect(self.address, SILENCE_MAX).unwrap();
         stream.set_write_timeout(Some(SILENCE_MAX)).unwrap();
-        let content = format!("{}Content-Type: {media_type}\r\nContent-Length: {length}", self.authorization);
-        let head = format!("{line} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{content}\r\n\r\n", self.address);
-        stream.write_all(head.as_bytes()).unwrap();
+        let request = format!("{line}{} | Content-Type: {media_type}", self.authorization);
+        stream.write_all(reply::request_head(self.address, &request, length).as_bytes()).unwrap();
         stream
     }
 }
@@ -103,28 +102,10 @@ impl Reply {
     }
 
     fn read(stream: TcpStream) -> Self {
-        let mut reader = BufReader::new(stream);
-        let status = next_line(&mut reader).split(' ').nth(1).unwrap().parse().unwrap();
-        let headers: Vec<String> =
-            std::iter::repeat_with(|| next_line(&mut reader)).take_while(|line| !line.is_empty()).collect();
-        let mut body = Vec::new();
-        if !headers.iter().any(|header| header.eq_ignore_ascii_case("transfer-encoding: chunked")) {
-            reader.read_to_end(&mut body).unwrap();
-            return Self { status, body };
-        }
-        loop {
-            let length = u64::from_str_radix(&next_line(&mut reader), 16).unwrap();
-            reader.by_ref().take(length).read_to_end(&mut body).unwrap();
-            assert_eq!(next_line(&mut reader), "", "a trailer tells of a failure");
-            if length == 0 {
-                return Self { status, body };
-            }
-        }
+        let reply::Reply { status, headers, body, has_trailers } = reply::Reply::read(stream, "").unwrap();
+        assert!(!has_trailers, "a trailer tells of a failure: {headers:?}");
+        Self { status, body }
     }
-}
-
-fn next_line(reader: &mut impl BufRead) -> String {
-    reader.lines().next().expect("the response is complete").unwrap()
 }
 
 /// The setting that lets a node serve the RPC and `/pins` on a free port.

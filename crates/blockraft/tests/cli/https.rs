@@ -2,9 +2,7 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,13 +10,9 @@ use rcgen::{CertifiedKey, generate_simple_self_signed};
 use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use xtask::live::reply::{connect, request_head};
 
 use crate::harness::LoneNode;
-
-/// The whole answer to a command.
-fn post(port: u16, trusted: &CertificateDer<'static>, command: &str, token: Option<&str>) -> String {
-    request(port, trusted, &format!("POST /api/v0/{command}"), token)
-}
 
 /// The whole answer to a request such as `GET /ready`.
 pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, token: Option<&str>) -> String {
@@ -28,11 +22,10 @@ pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, 
     let config =
         builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
     let connection = ClientConnection::new(Arc::new(config), ServerName::try_from("localhost").unwrap()).unwrap();
-    let socket = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    socket.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
-    let mut stream = StreamOwned::new(connection, socket);
-    let token = token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default();
-    write!(stream, "{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{token}\r\n").unwrap();
+    let server = ([127, 0, 0, 1], port).into();
+    let mut stream = StreamOwned::new(connection, connect(server, Duration::from_secs(30)).unwrap());
+    let token = token.map(|token| format!(" | Authorization: Bearer {token}")).unwrap_or_default();
+    stream.write_all(request_head(server, &format!("{line} | Host: localhost{token}"), 0).as_bytes()).unwrap();
     let mut answer = Vec::new();
     // A reset connection is an end as well.
     let _ended = stream.read_to_end(&mut answer);
@@ -51,12 +44,9 @@ fn a_token_opens_its_scope_over_tls_until_it_is_removed() {
     // A loopback address would have neither TLS nor tokens.
     let settings = "http_api = '0.0.0.0:0'\nhttp_certificate = 'https.pem'\nhttp_key = 'https.key'\n";
     fs::write(data.join("blockraft.toml"), format!("{settings}http_kubo_version = '0.40.1'\n")).unwrap();
-    let log = node.folder().join("node.log");
-    node.start_again_with(Stdio::from(fs::File::create(&log).unwrap()));
-    let log = fs::read_to_string(log).unwrap();
-    let line = log.lines().find(|line| line.contains("serving_http")).expect("the node tells its address");
-    let port: String = line.rsplit("0.0.0.0:").next().unwrap().chars().take_while(char::is_ascii_digit).collect();
-    let ask = |command: &str, token: Option<&str>| post(port.parse().unwrap(), cert.der(), command, token);
+    node.start_again();
+    let port = node.http().address.port();
+    let ask = |command: &str, token: Option<&str>| request(port, cert.der(), &format!("POST /api/v0/{command}"), token);
 
     let added = node.run(&["token", "add", "ci", "--scope", "read"]);
     let token = Some(added.text().trim());

@@ -32,7 +32,7 @@ fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
     assert_eq!(node.run(&["pin", "expire", "1ms", "--name", "other", &brief]).code, 3);
     node.done(&["pin", "expire", "1ms", &brief]);
     let line = format!("who=\"cluster\" action=\"pin/expire\" objects=[{brief:?}");
-    wait_until("the expiry", PATIENCE, || fs::read_to_string(node.folder().join("node.log")).unwrap().contains(&line));
+    wait_until("the expiry", PATIENCE, || node.traces().contains(&line));
     assert_eq!(pinned(&node), [called, ordered]);
 }
 
@@ -239,7 +239,7 @@ fn an_owner_deploys_complete_content_to_a_granted_reference() {
     let facts = Vec::from_iter(listed.iter().map(|pin| [&pin["cid"], &pin["owner"], &pin["expires"]]));
     assert_eq!(facts, [[&json!(two), &json!("web"), &Value::Null]]);
     assert_eq!(node.done(&["owner", "ls"])[0]["pinned_bytes"], 6);
-    let log = fs::read_to_string(node.folder().join("node.log")).unwrap();
+    let log = node.traces();
     assert!(
         log.contains(&format!("action=\"PUT /references/www\" objects=[\"www\", {two:?}] outcome=\"done\"")),
         "{log}"

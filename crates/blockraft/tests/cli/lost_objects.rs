@@ -79,7 +79,7 @@ fn a_takeover_names_the_intact_state_and_an_adoption_the_later_one_even_after_a_
     let taken = restore(node, prefix, &["--take-over", "--wait", "0", "--id", intact]);
     assert_eq!(taken.objects()[0]["backup"]["blocks"], 2);
 
-    node.start_again_in("new");
+    node.start_again_with(&["--data", "new"]);
     node.done(&["bucket", "checkpoint", "--client", "new/client"]);
     let adopt = ["bucket", "adopt", "--accept-data-loss", "--client", "new/client"];
     let refused = node.run(&adopt);
@@ -87,7 +87,7 @@ fn a_takeover_names_the_intact_state_and_an_adoption_the_later_one_even_after_a_
 
     assert!(node.terminate().success());
     assert_eq!(restore(node, prefix, &["--take-over", "--wait", "0"]).code, 0);
-    node.start_again_in("new");
+    node.start_again_with(&["--data", "new"]);
     let refused = node.run(&adopt);
     assert!(refused.code == 1 && refused.stderr.contains(&newest), "{}", refused.stderr);
     assert_eq!(node.done(&[&adopt[..], &["--discard-later-state"]].concat())[0]["outcome"], "adopted");
@@ -140,14 +140,14 @@ fn an_old_disk_of_a_single_node_is_fenced_until_a_recovery_pauses_expiry() {
     assert!(node.terminate().success());
     let saved = states(&node, &prefix);
 
-    node.start_again_in("old");
+    node.start_again_with(&["--data", "old"]);
     wait_until("the verdict", PATIENCE, || node.run(&["status"]).stderr.contains("this cluster was replaced"));
     assert!(node.terminate().success());
     assert_eq!(states(&node, &prefix), saved);
 
     let Run { code, stderr, .. } = node.run(&["recover", "--data", "old", "--from-snapshot", "--accept-data-loss"]);
     assert!(code == 0 && stderr.contains("a later state") && stderr.contains("expiry is paused"), "{stderr}");
-    node.start_again_in("old");
+    node.start_again_with(&["--data", "old"]);
     node.put(b"accepted");
     assert_eq!(node.done(&["config", "get", "pin_expiry_paused"])[0]["value"], "true");
     assert!(node.run(&["bucket", "adopt", "--accept-data-loss"]).stderr.contains("saved a later state"));

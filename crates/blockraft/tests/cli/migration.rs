@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use multibase::Base;
 use serde_json::{Value, json};
+use xtask::live::ports::free_address;
 
 use crate::cars::{identity, list_of};
 use crate::harness::{LoneNode, Run};
@@ -183,8 +184,7 @@ fn a_repository_on_the_disk_gives_its_blocks() {
 #[test]
 fn a_wrong_source_is_explained() {
     let node = LoneNode::start();
-    // Nobody listens at the address of a closed socket.
-    let closed = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let closed = free_address().unwrap();
     let gateway = Mock::start(|_| (404, b"404 page not found".to_vec()));
     fs::create_dir(node.folder().join("other")).unwrap();
     fs::write(node.folder().join("other/SHARDING"), "/repo/flatfs/shard/v9/x\n").unwrap();

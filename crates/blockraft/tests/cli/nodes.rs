@@ -1,10 +1,11 @@
 use std::fs;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use serde_json::json;
+use xtask::live::daemon::Daemon;
+use xtask::live::signal::Signal;
 
-use crate::harness::{LoneNode, program, run_in};
+use crate::harness::{LoneNode, PATIENCE, PROGRAM, program, run_in, wait_until};
 
 #[test]
 fn init_says_what_it_made_and_refuses_to_make_it_twice() {
@@ -55,7 +56,7 @@ fn serve_never_makes_a_directory_that_was_named() {
 
 #[test]
 fn serve_makes_a_lone_node_in_a_new_directory_when_asked_and_serves_it_again() {
-    let mut node = LoneNode::start_with(Stdio::null(), &["--data", "deep/blocks", "--new"]);
+    let mut node = LoneNode::start_with(&["--data", "deep/blocks", "--new"]);
     let client = node.folder().join("deep/blocks/client");
     let client = client.to_str().unwrap();
     let put = node.run_with(&["put", "--quiet", "--client", client], b"kept");
@@ -66,7 +67,7 @@ fn serve_makes_a_lone_node_in_a_new_directory_when_asked_and_serves_it_again() {
     assert_eq!(again.code, 1);
     assert!(again.stderr.contains("exists already") && again.stderr.contains("without --new"), "{}", again.stderr);
 
-    node.start_again_in("deep/blocks");
+    node.start_again_with(&["--data", "deep/blocks"]);
     let get = node.run(&["get", "--client", client, put.text().trim()]);
     assert_eq!(get.stdout, b"kept", "{}", get.stderr);
 }
@@ -83,8 +84,7 @@ fn new_needs_the_name_of_a_directory() {
 /// As in `blockraft serve 2>&1 | head`: the traces can't be written, and the node must not fail.
 #[test]
 fn a_node_whose_standard_error_is_closed_serves_and_stops_as_told() {
-    let mut node = LoneNode::start_with(Stdio::piped(), &["-vv"]);
-    node.close_stderr();
+    let mut node = LoneNode::start_by(Command::new(PROGRAM), Some(Stdio::piped()), &["-vv"]);
     let cid = node.put(b"unseen");
     assert_eq!(node.run(&["get", &cid]).stdout, b"unseen");
     assert_eq!(node.terminate().code(), Some(0));
@@ -92,12 +92,13 @@ fn a_node_whose_standard_error_is_closed_serves_and_stops_as_told() {
 
 #[test]
 fn a_node_takes_as_many_open_files_as_it_may_have_and_says_so() {
-    let traces = tempfile::NamedTempFile::new().unwrap();
-    let mut node = LoneNode::start_with_open_files(100, 128, traces.reopen().unwrap().into());
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"ulimit -S -n 100 && ulimit -H -n 128 && exec "$0" "$@""#, PROGRAM]);
+    let mut node = LoneNode::start_by(shell, None, &[]);
     let cid = node.put(b"few files");
     assert_eq!(node.run(&["get", &cid]).stdout, b"few files");
     assert_eq!(node.terminate().code(), Some(0));
-    let traces = fs::read_to_string(traces.path()).unwrap();
+    let traces = node.traces();
     assert!(traces.contains("open_files_granted granted=128"), "{traces}");
 }
 
@@ -109,22 +110,13 @@ fn a_node_that_is_still_starting_stops_as_told() {
     let witness = node.folder().join("blockraft-data/node-1/witness");
     let _made_by_then = fs::remove_file(&witness);
     assert!(Command::new("mkfifo").arg(&witness).status().unwrap().success());
-    let mut starting = program(node.folder()).arg("serve").stderr(Stdio::null()).spawn().unwrap();
+    let mut starting = Daemon::spawn(program(node.folder()).arg("serve").stderr(Stdio::null())).unwrap();
     // Opening the pipe returns once the node has begun to read.
     let held = std::thread::spawn(move || fs::File::options().write(true).open(witness).unwrap());
-    let begun = Instant::now();
-    let mut told = false;
-    while starting.try_wait().unwrap().is_none() {
-        if held.is_finished() && !told {
-            told = Command::new("kill").arg(starting.id().to_string()).status().unwrap().success();
-        }
-        if Duration::from_secs(60) < begun.elapsed() {
-            starting.kill().unwrap();
-            panic!("it goes on");
-        }
-        std::thread::park_timeout(Duration::from_millis(20));
-    }
-    assert!(told, "it ended by itself");
+    wait_until("the read of the pipe", PATIENCE, || held.is_finished());
+    assert_eq!(starting.ended(), None, "it ended by itself");
+    starting.signal(Signal::Terminate).unwrap();
+    assert!(starting.end(PATIENCE).is_some(), "it goes on");
 }
 
 /// An empty variable in a unit or compose file counts as unset.
@@ -175,11 +167,10 @@ fn bench_measures_names_what_limits_puts_and_leaves_nothing() {
 /// A field that is recorded again stands beside its old value in every later line.
 #[test]
 fn no_line_of_the_trace_names_a_term_twice() {
-    let traces = tempfile::NamedTempFile::new().unwrap();
-    let mut node = LoneNode::start_with(traces.reopen().unwrap().into(), &[]);
+    let mut node = LoneNode::start();
     node.put(b"x");
     assert!(node.terminate().success());
-    let traces = fs::read_to_string(traces.path()).unwrap();
+    let traces = node.traces();
     let spans: Vec<&str> = traces.lines().filter_map(|line| line.split_once("raft{")?.1.split('}').next()).collect();
     assert!(!spans.is_empty() && spans.iter().all(|span| span.matches("term=").count() < 2), "{traces}");
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use serde_json::{Value, json};
+use xtask::live::ports::free_address;
 
 use crate::cars::list_of;
 use crate::harness::{LoneNode, Run, program, wait_until};
@@ -75,10 +76,7 @@ fn a_pinset_moves_as_its_dry_run_says_and_a_removal_frees_the_blocks() {
     let (tree, alone) = (list_of(&[raw(b"one"), raw(b"two")]), list_of(&[raw(b"absent")]));
     let [root, direct] = [&tree, &alone].map(|block| block.cid(Codec::DAG_JSON).to_string());
     let kubos = [kubo([tree, leaf("one"), leaf("own")]), kubo([alone, leaf("two"), leaf("nameless"), leaf("wide")])];
-    // A connection's own port is taken, and refuses other connections.
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let holder = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-    let closed = holder.local_addr().unwrap();
+    let closed = free_address().unwrap();
     let pins = [
         json!({
             "cid": root, "name": "report", "metadata": { "customer": "7" },

@@ -9,15 +9,9 @@ use blockraft_blocks::{Block, Codec, HashCode};
 
 use crate::harness::{LoneNode, program};
 
-fn node_with(settings: &str) -> LoneNode {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&file, settings).unwrap();
-    LoneNode::start_with(Stdio::null(), &["--config", file.path().to_str().unwrap()])
-}
-
 /// A node that shares all its blocks, and its address.
 fn origin() -> (LoneNode, String) {
-    let node = node_with("swarm_share = \"all\"\nswarm_listen = \"/ip4/127.0.0.1/tcp/0\"\n");
+    let node = LoneNode::start_with_settings("swarm_share = \"all\"\nswarm_listen = \"/ip4/127.0.0.1/tcp/0\"\n");
     let address = node.announced["swarm"]["addresses"][0].as_str().unwrap().to_owned();
     (node, address)
 }
@@ -30,7 +24,7 @@ const FETCHING: &str = "swarm_fetch = true\nswarm_allow = \"127.0.0.0/8\"\n";
 
 #[test]
 fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
-    let ((origin, address), node, absent) = (origin(), node_with(FETCHING), absent());
+    let ((origin, address), node, absent) = (origin(), LoneNode::start_with_settings(FETCHING), absent());
     let bytes: Vec<u8> = (0..300_000_u32).flat_map(u32::to_le_bytes).collect();
     fs::write(origin.folder().join("file"), &bytes).unwrap();
     let root = origin.run(&["add", "--quiet", "file"]).text().trim().to_owned();
@@ -56,7 +50,8 @@ fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
 
 #[test]
 fn a_failed_fetch_tells_its_reason() {
-    let (node, absent) = (node_with(&format!("{FETCHING}swarm_fetch_timeout_seconds = 1\n")), absent());
+    let (node, absent) =
+        (LoneNode::start_with_settings(&format!("{FETCHING}swarm_fetch_timeout_seconds = 1\n")), absent());
     let failed = node.run_with(&["pin", "add", "--fetch", "--direct"], absent.as_bytes());
     assert!(failed.code == 3 && failed.stderr.contains("no progress for 1 s"), "{}", failed.stderr);
     assert!(!failed.stderr.contains("continues"), "{}", failed.stderr);
@@ -93,7 +88,7 @@ fn a_node_without_a_swarm_names_the_settings() {
 
 #[test]
 fn a_key_travels_in_files_that_only_their_owner_reads() {
-    let node = node_with(FETCHING);
+    let node = LoneNode::start_with_settings(FETCHING);
     let id = node.done(&["key", "gen", "site"])[0]["id"].clone();
     assert_eq!(node.run(&["key", "gen", "site"]).code, 1);
     node.done(&["key", "export", "site", "--output", "named"]);
@@ -118,7 +113,8 @@ fn a_key_travels_in_files_that_only_their_owner_reads() {
 fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
     let own = "CAESQJMHsQpH/cCdENULmnZymIqLLGBMIEacU0Hkg3D/CKfh3ALwB9EQd7WoJj87UJ4k0sZQyYfhmtIPkSlCxjS7AVU=";
     let blog = "MCAESQCmMXHqgbiIfLe/Jzgds7AbiRH0dTgf2HQv5Qdk1XQSUEtFe+1OOyZKaPpkSkSIVVM+YNVV4FChAmb+F3GXYMY4=";
-    let (node, peer_id) = (node_with(FETCHING), "12D3KooWQdCTev3PP9JCV3fnni4mJbzM4Q78P8amsaFb8ntisQvQ");
+    let (node, peer_id) =
+        (LoneNode::start_with_settings(FETCHING), "12D3KooWQdCTev3PP9JCV3fnni4mJbzM4Q78P8amsaFb8ntisQvQ");
     let write = |path: &str, bytes: &[u8]| fs::write(node.folder().join(path), bytes).unwrap();
     fs::create_dir_all(node.folder().join("kubo/keystore")).unwrap();
     write("kubo/config", format!(r#"{{"Identity":{{"PrivKey":"{own}"}}}}"#).as_bytes());
@@ -158,7 +154,7 @@ fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
 #[test]
 fn a_published_name_resolves_and_keeps_its_key() {
     let (_peer, address) = origin();
-    let node = node_with(&format!("{FETCHING}swarm_bootstrap = \"{address}\"\n"));
+    let node = LoneNode::start_with_settings(&format!("{FETCHING}swarm_bootstrap = \"{address}\"\n"));
     let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
     assert_eq!(node.run(&["name", "publish", "--key", "other", "www"]).code, 3);
     assert_eq!(node.run(&["name", "publish", "--key", "site", "www"]).code, 3);

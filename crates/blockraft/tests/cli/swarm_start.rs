@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::net::TcpListener;
-use std::process::Stdio;
 
 use crate::harness::{LoneNode, program, run_in};
 
@@ -14,7 +13,7 @@ fn a_node_prints_its_peer_id_and_addresses_and_keeps_the_id() {
     fs::write(data_dir.join("blockraft.toml"), "swarm_listen = '127.0.0.1:0'").unwrap();
     let ids = [(); 2].map(|()| {
         assert!(node.terminate().success());
-        node.start_again_with(Stdio::null());
+        node.start_again();
         let swarm = &node.announced["swarm"];
         let (id, address) = (swarm["id"].as_str().unwrap(), swarm["addresses"][0].as_str().unwrap());
         let port = address.strip_prefix("/ip4/127.0.0.1/tcp/").unwrap().strip_suffix(&format!("/p2p/{id}")).unwrap();

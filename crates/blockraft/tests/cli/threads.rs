@@ -1,18 +1,15 @@
 //! The choice between one thread and several workers.
 
-use std::fs;
-
 use crate::harness::{LoneNode, program, run_in};
 use crate::trio::Trio;
 
 #[test]
 fn a_node_runs_on_the_threads_that_the_flag_names() {
     for (threads, traced) in [("1", ONE), ("3", "chose_threads threads=3 consensus=\"thread\"")] {
-        let log = tempfile::NamedTempFile::new().unwrap();
-        let mut node = LoneNode::start_with(log.reopen().unwrap().into(), &["--threads", threads]);
+        let mut node = LoneNode::start_with(&["--threads", threads]);
         assert_eq!(node.run(&["get", &node.put(b"hello")]).text(), "hello");
         assert!(node.terminate().success());
-        let traces = fs::read_to_string(log.path()).unwrap();
+        let traces = node.traces();
         assert!(traces.contains(traced), "{traces}");
     }
 }

@@ -2,27 +2,26 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::UdpSocket;
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::ops::Deref;
+use std::process::{Command, Stdio};
 
 use blockraft_node::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_transport::Peer;
 use blockraft_types::{BootNonce, NodeId};
-use serde_json::Value;
 use tempfile::TempDir;
+use xtask::live::daemon::Daemon;
+use xtask::live::ports;
+use xtask::live::signal::Signal;
 
-use crate::harness::{PATIENCE, Run, program, run_in, wait_until};
+use crate::harness::{PATIENCE, Workdir, program, run_in, wait_until};
 use crate::http_client::{HTTP_API, HttpClient};
 
 /// A cluster in a temporary folder; its processes are killed when the value is dropped.
 ///
 /// Nodes with odd ids run their tasks on one thread, and nodes with even ids on two workers.
 pub(crate) struct Trio {
-    folder: TempDir,
-    running: BTreeMap<u64, Child>,
+    running: BTreeMap<u64, Daemon>,
+    folder: Workdir,
 }
 
 impl Trio {
@@ -34,11 +33,8 @@ impl Trio {
     /// Forms and starts nodes with the given addresses.
     pub(crate) fn start_at(addresses: &[String]) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let mut arguments = vec!["init".to_owned()];
-        for address in addresses {
-            arguments.extend(["--address".to_owned(), address.clone()]);
-        }
-        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        let mut arguments = vec!["init"];
+        arguments.extend(addresses.iter().flat_map(|address| ["--address", address.as_str()]));
         let formed = run_in(folder.path(), &arguments, b"");
         assert_eq!(formed.code, 0, "{}", formed.stderr);
         let trio = Self::start_in(folder);
@@ -49,35 +45,12 @@ impl Trio {
 
     /// Starts the nodes in `blockraft-data` of a folder.
     pub(crate) fn start_in(folder: TempDir) -> Self {
-        let mut trio = Self { folder, running: BTreeMap::new() };
+        let mut trio = Self { folder: Workdir(folder), running: BTreeMap::new() };
         (1..=3).for_each(|node| trio.serve(node));
         let ready = trio.run(&["status", "--wait", "60"]);
         let traces = || [1, 2, 3].map(|node| fs::read_to_string(trio.log(node)).unwrap_or_default()).concat();
         assert_eq!(ready.code, 0, "{}{}", ready.stderr, traces());
         trio
-    }
-
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
-    }
-
-    /// Runs the program as a client of the cluster.
-    pub(crate) fn run(&self, arguments: &[&str]) -> Run {
-        run_in(self.folder(), arguments, b"")
-    }
-
-    /// Runs the program, which must succeed, and returns the printed JSON objects, one per line.
-    pub(crate) fn done(&self, arguments: &[&str]) -> Vec<Value> {
-        let run = self.run(&[arguments, &["--json"]].concat());
-        assert_eq!(run.code, 0, "{arguments:?}: {}{}", run.text(), run.stderr);
-        run.objects()
-    }
-
-    /// Puts bytes and returns their CID.
-    pub(crate) fn put(&self, bytes: &[u8]) -> String {
-        let put = run_in(self.folder(), &["put", "--quiet"], bytes);
-        assert_eq!(put.code, 0, "{}", put.stderr);
-        put.text().trim().to_owned()
     }
 
     /// Starts a node with an existing data directory.
@@ -96,7 +69,7 @@ impl Trio {
         command.args(["serve", "--data", &data]).args(arguments);
         command.env("BLOCKRAFT_THREADS", if node.is_multiple_of(2) { "2" } else { "1" });
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        self.running.insert(number, command.spawn().unwrap());
+        self.running.insert(number, Daemon::spawn(&mut command).unwrap());
     }
 
     /// Stops a node, copies its data directory, and starts the node again.
@@ -130,17 +103,14 @@ impl Trio {
 
     /// Tells a node to stop, and waits until it has ended.
     pub(crate) fn stop(&mut self, node: u64) {
-        let process = self.running.get(&node).unwrap();
-        assert!(Command::new("kill").arg(process.id().to_string()).status().unwrap().success());
+        self.running[&node].signal(Signal::Terminate).unwrap();
         let (code, said) = self.end(node);
         assert_eq!(code, Some(0), "{said}");
     }
 
     /// Ends a node with SIGKILL.
     pub(crate) fn kill(&mut self, node: u64) {
-        let mut process = self.running.remove(&node).unwrap();
-        process.kill().unwrap();
-        process.wait().unwrap();
+        self.running.remove(&node).unwrap().kill();
     }
 
     /// Waits until `holds`.
@@ -173,17 +143,9 @@ impl Trio {
 
     /// Waits until a node has ended, and returns its exit code and standard error.
     pub(crate) fn end(&mut self, node: u64) -> (Option<i32>, String) {
-        let process = self.running.get_mut(&node).unwrap();
-        let begun = Instant::now();
-        let status = loop {
-            if let Some(status) = process.try_wait().unwrap() {
-                break status;
-            }
-            assert!(begun.elapsed() < PATIENCE, "node {node} goes on: {}", fs::read_to_string(self.log(node)).unwrap());
-            std::thread::park_timeout(Duration::from_millis(20));
-        };
-        self.running.remove(&node);
-        (status.code(), fs::read_to_string(self.log(node)).unwrap())
+        let status = self.running.remove(&node).unwrap().end(PATIENCE);
+        assert!(status.is_some(), "node {node} goes on: {}", self.traces(node));
+        (status.unwrap().code(), self.traces(node))
     }
 
     fn log(&self, node: u64) -> std::path::PathBuf {
@@ -191,12 +153,11 @@ impl Trio {
     }
 }
 
-impl Drop for Trio {
-    fn drop(&mut self) {
-        for process in self.running.values_mut() {
-            let _already_ended = process.kill();
-            let _already_waited = process.wait();
-        }
+impl Deref for Trio {
+    type Target = Workdir;
+
+    fn deref(&self) -> &Workdir {
+        &self.folder
     }
 }
 
@@ -204,16 +165,7 @@ fn copy_of(node: u64) -> String {
     format!("copy-of-node-{node}")
 }
 
-/// Different loopback addresses that were free a moment ago.
-///
-/// The ports lie below the range that the system assigns, so no socket of a client takes them before a node starts.
+/// Loopback addresses that no other test gets, as arguments for the program.
 pub(crate) fn free_addresses(count: usize) -> Vec<String> {
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    let first = std::process::id() % PORTS * 997;
-    let ports = (0..PORTS).map(|_| FIRST_PORT + (first + TRIED.fetch_add(1, Ordering::Relaxed)) % PORTS);
-    let addresses = ports.map(|port| format!("127.0.0.1:{port}"));
-    addresses.filter(|address| UdpSocket::bind(address).is_ok()).take(count).collect()
+    ports::free_addresses(count).unwrap().iter().map(ToString::to_string).collect()
 }
-
-const FIRST_PORT: u32 = 10_000;
-const PORTS: u32 = 20_000;

@@ -103,8 +103,7 @@ fn links_in_a_repository_are_followed_or_named() {
 #[test]
 fn mutable_folders_come_along_and_replace_nothing() {
     let [(source, address), (target, _)] = [serve_rpc(), serve_rpc()];
-    let [theirs, ours] = [&source, &target]
-        .map(|node| HttpClient::from_traces(&fs::read_to_string(node.folder().join("node.log")).unwrap()).unwrap());
+    let [theirs, ours] = [&source, &target].map(LoneNode::http);
     let write = |side: &HttpClient, path: &str, text: &str| {
         side.upload(&format!("files/write?arg={path}&create&parents&truncate"), text.as_bytes()).done();
     };

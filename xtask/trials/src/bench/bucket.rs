@@ -2,7 +2,7 @@
 //! without a bucket.
 
 use std::fs::{self, File};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -10,9 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, value_parser};
 use xtask::live::event::value_of;
-use xtask::live::members::{Members, free_addresses};
-use xtask::live::node::Lifetime;
-use xtask::live::wait;
+use xtask::live::members::{GATEWAY, Lifetime, Members};
 use xtask::process;
 
 use crate::bench::kind::Kind;
@@ -167,9 +165,9 @@ impl BucketBench {
 impl Side {
     fn open(stage: &Stage, folder: &Path, settings: &str, endpoint: SocketAddr) -> Result<Self> {
         let mut members = Members::form(&stage.programs, folder, 3, Lifetime::Ours)?;
-        let gateway = free_addresses(1)?[0];
         members.settings(settings)?;
-        fs::write(members.data(0).join("blockraft.toml"), format!("{settings}http_gateway = \"{gateway}\"\n"))?;
+        members.configure_http(0, &[GATEWAY], settings)?;
+        let gateway = members.http(GATEWAY, 0)?;
         (0..members.count()).try_for_each(|place| give_keys(&members.data(place), endpoint))?;
         let tenant = Tenant { program: stage.programs.blockraft.clone(), client: folder.join("client"), bucket: None };
         let mut side = Self { members, tenant, gateway, peak: 0.0 };
@@ -180,11 +178,8 @@ impl Side {
     /// Stops the first node, and starts all that don't run.
     fn restart(&mut self) -> Result<()> {
         self.peak = self.peak()?;
-        self.members.node(0).map(|node| node.stop()).transpose()?;
-        self.members.kill(0);
-        self.members.start_all()?;
-        self.members.level(START_TIME_MAX)?;
-        wait::until(START_TIME_MAX, || TcpStream::connect(self.gateway).ok()).context("the gateway doesn't listen")?;
+        self.members.stop(0)?;
+        self.members.gather(START_TIME_MAX)?;
         await_idle(&self.ids(), self.members.folder())
     }
 

@@ -6,7 +6,6 @@ use xtask::live::event::value_of;
 use crate::bench::pairs::{Pairs, order};
 use crate::bench::row::Row;
 use crate::bench::samples::Samples;
-use crate::bench::site::Site;
 use crate::bench::stage::{LOAD_TIME_MAX, PutLoad, Stage};
 
 /// Measures fresh clusters in turn. Fails unless blocks go with collection, and only with collection.
@@ -20,7 +19,7 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64, repeats: u32, blocks_per_
             let settings = format!(
                 "collect = \"{mode}\"\ncollect_after_seconds = 1\ncollect_blocks_per_second = {blocks_per_second}\n"
             );
-            let Site { members, .. } = Site::open(stage, &settings)?;
+            let members = stage.serve_http(&settings)?;
             stage.put(&members, GARBAGE)?.finish(LOAD_TIME_MAX)?;
             // The seeds of the stage begin at 1.
             let load = format!("--seed 0 --clients 16 --block-bytes 4096 --seconds {seconds}");

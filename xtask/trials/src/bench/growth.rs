@@ -1,8 +1,7 @@
 //! The cost of puts against the size of the store.
 
 use anyhow::Result;
-use xtask::live::members::Members;
-use xtask::live::node::Lifetime;
+use xtask::live::members::{Lifetime, Members};
 
 use crate::bench::compare::nodes::Nodes;
 use crate::bench::process_table::{await_idle, cpu_seconds, resident_mib_max};

@@ -5,13 +5,12 @@ use std::fs;
 use anyhow::{Context, Result};
 use clap::Args;
 use xtask::live::event::{value_of, values_of};
-use xtask::live::members::Members;
+use xtask::live::members::{API, Members};
 
 use crate::bench::pairs::{Pairs, order};
 use crate::bench::process_table::{forget_resident_bytes_max, resident_mib_max};
 use crate::bench::row::Row;
 use crate::bench::samples::Samples;
-use crate::bench::site::Site;
 use crate::bench::stage::{CAR, LOAD_TIME_MAX, PutLoad, Stage};
 use crate::bench::timed::seconds_and_mib;
 
@@ -38,32 +37,32 @@ impl Imports {
         rows.extend(self.large_blocks(stage, repeats)?);
         eprintln!("import of {} blocks of 4 KiB", self.small_blocks);
         let [root, leaf] = stage.write_car(self.small_blocks, 4 << 10)?;
-        let site = Site::open(stage, "")?;
+        let members = stage.serve_http("")?;
         let singly = PutLoad {
             block_bytes: 4 << 10,
             clients: 1,
             seconds: None,
             bytes_max: Some((self.small_blocks / 100) << 12),
         };
-        let singly = value_of(&stage.put(&site.members, singly)?.finish(LOAD_TIME_MAX)?, "throughput")?;
-        let (seconds, mib) = timed(stage, &site.members, &["import", "--no-pin", CAR])?;
+        let singly = value_of(&stage.put(&members, singly)?.finish(LOAD_TIME_MAX)?, "throughput")?;
+        let (seconds, mib) = timed(stage, &members, &["import", "--no-pin", CAR])?;
         fs::remove_file(stage.folder().join(CAR)).context("can't remove the CAR file")?;
         let title = format!("{} blocks of 4 KiB", self.small_blocks);
         let pace = Pairs(vec![[self.small_blocks as f64 / seconds, singly]]);
         rows.extend(pace.rows(&title, ["import", "single puts"], "blocks/s"));
         rows.push(Row::new(format!("{title}: peak memory of the command"), mib, "MiB"));
         eprintln!("pin of {title}");
-        let (seconds, _) = timed(stage, &site.members, &["pin", "add", root.as_str()])?;
+        let (seconds, _) = timed(stage, &members, &["pin", "add", root.as_str()])?;
         rows.push(Row::new(format!("{title}: pin"), seconds, "s"));
 
         let tenth = self.pins / 10;
-        let few = look_ups(&site, &format!("--to {tenth} --root {root} --leaf {leaf}"))?;
-        let all = look_ups(&site, &format!("--from {tenth} --to {} --root {root} --leaf {leaf}", self.pins))?;
+        let few = look_ups(&members, &format!("--to {tenth} --root {root} --leaf {leaf}"))?;
+        let all = look_ups(&members, &format!("--from {tenth} --to {} --root {root} --leaf {leaf}", self.pins))?;
         let names = [self.pins, tenth].map(|count| format!("{count} pins"));
         for (((title, unit), all), few) in LOOK_UPS.into_iter().zip(all).zip(few) {
             rows.extend(Pairs(vec![[all, few]]).rows(title, names.each_ref().map(String::as_str), unit));
         }
-        stage.clear(site.members)
+        stage.clear(members)
     }
 
     /// Imports a file, or puts the same file in pieces, on a fresh cluster every time.
@@ -76,7 +75,7 @@ impl Imports {
         for round in 0..repeats {
             let mut pair = [(0.0_f64, 0.0_f64); 2];
             for side in order(round) {
-                let Site { members, .. } = Site::open(stage, "")?;
+                let members = stage.serve_http("")?;
                 pair[side] = timed(stage, &members, commands[side])?;
                 stage.clear(members)?;
             }
@@ -95,12 +94,12 @@ fn timed(stage: &Stage, members: &Members, arguments: &[&str]) -> Result<(f64, f
 }
 
 /// Sets pins, and returns the numbers that [`LOOK_UPS`] names.
-fn look_ups(site: &Site, arguments: &str) -> Result<[f64; 4]> {
+fn look_ups(members: &Members, arguments: &str) -> Result<[f64; 4]> {
     eprintln!("further pins, and look-ups");
-    let ids: Vec<u32> = site.members.ids().into_iter().flatten().collect();
+    let ids: Vec<u32> = members.ids().into_iter().flatten().collect();
     ids.iter().copied().try_for_each(forget_resident_bytes_max)?;
-    let arguments = format!("{arguments} --api {}", site.apis[0]);
-    let events = site.members.loader().run("pins", arguments.split(' '), LOAD_TIME_MAX)?;
+    let arguments = format!("{arguments} --api {}", members.http(API, 0)?);
+    let events = members.loader().run("pins", arguments.split(' '), LOAD_TIME_MAX)?;
     let median = |name: &str| -> Result<f64> {
         Ok(values_of(&events, name).collect::<Samples>().spread().context("no look-up was timed")?.median)
     };

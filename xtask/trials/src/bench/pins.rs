@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use xtask::live::reply::Reply;
 use xtask::live::wait;
 
 use crate::bench::process_table::{await_idle, cpu_seconds, resident_mib_max};
@@ -16,7 +17,6 @@ use crate::bench::stage::Stage;
 use crate::clients::stage::Stage as Cluster;
 use crate::cluster::model::graph::Graph;
 use crate::cluster::model::judge;
-use crate::reply::Reply;
 
 /// Each pin has a name and a block of its own.
 pub(crate) fn measure(stage: &Stage, many: u64) -> Result<Vec<Row>> {

@@ -9,9 +9,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use xtask::live::event::value_of;
 use xtask::live::load::Run;
-use xtask::live::members::Members;
+use xtask::live::members::{API, GATEWAY, Lifetime, Members};
 use xtask::live::network::Network;
-use xtask::live::node::Lifetime;
 use xtask::live::programs::Programs;
 use xtask::live::signal;
 use xtask::process;
@@ -55,6 +54,13 @@ impl Stage {
             fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
         }
         Members::form(&self.programs, &folder, 3, Lifetime::Ours)
+    }
+
+    /// Three running nodes with HTTP servers and further `settings`.
+    pub(crate) fn serve_http(&self, settings: &str) -> Result<Members> {
+        let mut members = self.form()?;
+        (0..members.count()).try_for_each(|place| members.configure_http(place, &[API, GATEWAY], settings))?;
+        members.gather(START_TIME_MAX).map(|()| members)
     }
 
     /// Ends the cluster and makes room for the next.

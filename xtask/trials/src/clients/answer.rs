@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::reply::Reply;
+use xtask::live::reply::Reply;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Answer {
@@ -193,7 +193,7 @@ const EXCERPT_MAX: usize = 180;
 #[cfg(test)]
 mod tests {
     use super::Answer;
-    use crate::reply::Reply;
+    use xtask::live::reply::Reply;
 
     fn reply(status: u16, headers: &str, body: &str) -> Answer {
         let head = format!("HTTP/1.1 {status} X\n{headers}\n\n");

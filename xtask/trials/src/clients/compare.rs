@@ -9,7 +9,7 @@ use xtask::live::programs::Programs;
 use xtask::workspace::Workspace;
 
 use crate::clients::cases::{self, Kind};
-use crate::clients::daemon::Daemon;
+use crate::clients::daemon::KuboDaemon;
 use crate::clients::kubo::Kubo;
 use crate::clients::side::{Addresses, Side};
 use crate::clients::stage::{NODES, Stage};
@@ -37,7 +37,7 @@ impl Comparison<'_> {
             Side { client, functions: &functions, fixtures: &fixtures, folder, servers, variables }
         };
 
-        let daemon = Daemon::start(&folder.join("repository"))?;
+        let daemon = KuboDaemon::start(&folder.join("repository"))?;
         let mut stage = Stage::open(programs, &folder.join("cluster"), SETTINGS)?;
         let mut kubo = side("kubo", vec![Addresses { api: daemon.api, gateway: daemon.gateway }], BTreeMap::new());
         let printed = kubo.prepare(&script("fixtures.sh")?).context("can't make the fixtures")?;

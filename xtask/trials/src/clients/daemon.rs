@@ -6,21 +6,21 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use xtask::live::daemon::Daemon;
 use xtask::live::network::Network;
-use xtask::live::server::Server;
 use xtask::live::wait;
 
 use crate::clients::kubo::{Kubo, LACKING};
 
 /// The daemon, killed when dropped.
 #[derive(Debug)]
-pub(crate) struct Daemon {
+pub(crate) struct KuboDaemon {
     pub(crate) api: SocketAddr,
     pub(crate) gateway: SocketAddr,
-    pub(crate) server: Server,
+    pub(crate) server: Daemon,
 }
 
-impl Daemon {
+impl KuboDaemon {
     /// Creates `repository`, and waits until an offline daemon listens at ports of the system's choice.
     pub(crate) fn start(repository: &Path) -> Result<Self> {
         let kubo = Kubo::prepare(repository)?.context(LACKING)?;
@@ -29,7 +29,7 @@ impl Daemon {
     }
 
     /// Waits until the daemon of `repository` listens.
-    pub(crate) fn listening(server: Server, repository: &Path) -> Result<Self> {
+    pub(crate) fn listening(server: Daemon, repository: &Path) -> Result<Self> {
         // Kubo writes an address into each of these files, with the port at the end.
         let address = |file: &str| {
             let port =

@@ -7,7 +7,7 @@ use anyhow::Result;
 use clap::Args;
 use xtask::live::programs::Programs;
 
-use crate::clients::daemon::Daemon;
+use crate::clients::daemon::KuboDaemon;
 use crate::clients::row::Row;
 use crate::clients::rpc::Rpc;
 use crate::clients::script::Ended;
@@ -44,7 +44,7 @@ impl Folders {
     }
 
     fn play(&self, programs: &Programs, folder: &Path, control: bool) -> Result<()> {
-        let kubo = Daemon::start(&folder.join("sequences-kubo"))?;
+        let kubo = KuboDaemon::start(&folder.join("sequences-kubo"))?;
         let stage = Stage::open(programs, &folder.join("sequences"), "")?;
         let nodes = (0..NODES).map(|place| stage.api_address(place).map(Rpc)).collect::<Result<_>>()?;
         Sequences { kubo: Rpc(kubo.api), nodes, control }.check(self.seed..self.seed.saturating_add(self.sequences))

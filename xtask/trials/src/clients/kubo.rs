@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 pub(crate) use xtask::kubo::{LACKING, VERSION, install};
+use xtask::live::daemon::Daemon;
 use xtask::live::network::Network;
-use xtask::live::server::Server;
 use xtask::process;
 
 use crate::clients::script;
@@ -35,16 +35,16 @@ impl Kubo {
     }
 
     /// Starts the daemon on the first host, offline, with the RPC at `api`.
-    pub(crate) fn serve(&self, network: Network, api: SocketAddr) -> Result<Server> {
+    pub(crate) fn serve(&self, network: Network, api: SocketAddr) -> Result<Daemon> {
         process::capture(self.offline().args(["config", "Addresses.API", &multiaddress(api)]))?;
         process::capture(self.offline().args(["config", "--json", "AutoConf.Enabled", "false"]))?;
         self.daemon(network, &["--offline"])
     }
 
     /// Starts the daemon on the first host, as the repository's settings say.
-    pub(crate) fn daemon(&self, network: Network, options: &[&str]) -> Result<Server> {
+    pub(crate) fn daemon(&self, network: Network, options: &[&str]) -> Result<Daemon> {
         let mut daemon = self.with_repository(network.command(0, &self.program));
-        Server::start(daemon.arg("daemon").args(options), &self.repository.join("daemon.log"))
+        Daemon::start(daemon.arg("daemon").args(options), self.repository.join("daemon.log"))
     }
 
     /// `ipfs` by itself.

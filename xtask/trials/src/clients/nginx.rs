@@ -1,13 +1,13 @@
 //! Real nginx in front of a node: with the configuration of the manual, and with two minimal ones.
 
 use std::fs;
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Child;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::members::free_addresses;
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::free_addresses;
 use xtask::live::programs::Programs;
 use xtask::live::{signal, wait};
 use xtask::workspace::Workspace;
@@ -33,7 +33,7 @@ pub(crate) fn check(
     let upstreams = [stage.api(0)?, stage.gateway(0)?];
     let locations = [location, DEFAULTS, BARE].map(|text| upstreams.each_ref().map(|to| text.replace(MANUAL_API, to)));
     let addresses = free_addresses(locations.as_flattened().len())?;
-    let _nginx = Nginx::start(program, folder, &addresses, locations.as_flattened())?;
+    let _nginx = start(program, folder, &addresses, locations.as_flattened())?;
     let mut script = kubo.shell(&workspace.root().join(SCRIPT));
     script.current_dir(folder).arg(token.trim()).args(addresses.iter().map(|address| address.port().to_string()));
     output(script).map(drop).with_context(|| {
@@ -48,36 +48,16 @@ fn fence<'a>(manual: &'a str, language: &str) -> Result<&'a str> {
     code.with_context(|| format!("{MANUAL} has no {language} below {SECTION:?}"))
 }
 
-/// A single process, killed when dropped.
-struct Nginx(Child);
-
-impl Nginx {
-    fn start(program: &Path, folder: &Path, addresses: &[SocketAddr], locations: &[String]) -> Result<Self> {
-        let mut lines =
-            vec!["daemon off; master_process off; pid nginx.pid; events {} http { access_log off;".to_owned()];
-        lines.extend(
-            ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|kind| format!("{kind}_temp_path {kind};")),
-        );
-        lines.extend(
-            addresses.iter().zip(locations).map(|(at, location)| format!("server {{ listen {at}; {location} }}")),
-        );
-        fs::write(folder.join("nginx.conf"), lines.join("\n") + "}\n").context("can't write nginx.conf")?;
-        let mut command = signal::bound_to_parent(program);
-        command.arg("-p").arg(folder).args(["-c", "nginx.conf", "-e", LOG]);
-        let nginx = Self(command.spawn().context("can't start nginx")?);
-        for address in addresses {
-            wait::until(PATIENCE, || TcpStream::connect(address).ok()).context("nginx doesn't listen")?;
-        }
-        Ok(nginx)
-    }
-}
-
-impl Drop for Nginx {
-    fn drop(&mut self) {
-        // The process may have ended before.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts nginx as a single process.
+fn start(program: &Path, folder: &Path, addresses: &[SocketAddr], locations: &[String]) -> Result<Daemon> {
+    let mut lines = vec!["daemon off; master_process off; pid nginx.pid; events {} http { access_log off;".to_owned()];
+    lines.extend(["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|kind| format!("{kind}_temp_path {kind};")));
+    lines.extend(addresses.iter().zip(locations).map(|(at, location)| format!("server {{ listen {at}; {location} }}")));
+    fs::write(folder.join("nginx.conf"), lines.join("\n") + "}\n").context("can't write nginx.conf")?;
+    let mut command = signal::bound_to_parent(program);
+    command.arg("-p").arg(folder).args(["-c", "nginx.conf", "-e", LOG]);
+    let nginx = Daemon::spawn(&mut command)?;
+    addresses.iter().try_for_each(|address| wait::for_listener(PATIENCE, *address)).map(|()| nginx)
 }
 
 const MANUAL: &str = "docs/use/remote-access.md";

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
-
-use crate::reply::Reply;
+use xtask::live::reply::Reply;
 
 /// The RPC of a node, or of Kubo.
 #[derive(Clone, Copy, Debug)]

@@ -8,12 +8,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use xtask::live::reply::Reply;
 use xtask::process;
 
 use crate::clients::answer::Answer;
 use crate::clients::cases::{Case, Kind};
 use crate::clients::kubo::Kubo;
-use crate::reply::Reply;
 
 #[derive(Debug)]
 pub(crate) struct Side<'a> {

@@ -1,23 +1,19 @@
 //! A cluster with HTTP servers.
 
-use std::fs;
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use xtask::live::members::{Members, free_addresses};
-use xtask::live::node::Lifetime;
+use xtask::live::members::{API, GATEWAY, Lifetime, Members};
+use xtask::live::ports::free_address;
 use xtask::live::programs::Programs;
 use xtask::live::signal::Signal;
-use xtask::live::wait;
 
-/// The nodes, and the addresses of their HTTP servers by place.
+/// The nodes.
 #[derive(Debug)]
 pub(crate) struct Stage {
     pub(crate) members: Members,
-    apis: Vec<SocketAddr>,
-    gateways: Vec<SocketAddr>,
 }
 
 /// The places of the nodes while the leader is killed.
@@ -43,30 +39,16 @@ impl Stage {
         count: usize,
         further_settings: impl Fn(SocketAddr) -> String,
     ) -> Result<Self> {
-        let members = Members::form(programs, folder, count, Lifetime::Ours)?;
-        // A node listens for other nodes on UDP only, so the same port for HTTP does no harm.
-        let mut apis = free_addresses(3 * count)?;
-        let spares = apis.split_off(2 * count);
-        let gateways = apis.split_off(count);
-        for (place, ((api, gateway), spare)) in apis.iter().zip(&gateways).zip(spares).enumerate() {
-            let further_settings = further_settings(spare);
-            let settings = format!("http_api = \"{api}\"\nhttp_gateway = \"{gateway}\"\n{further_settings}");
-            fs::write(members.data(place).join("blockraft.toml"), settings).context("can't write settings")?;
+        let mut members = Members::form(programs, folder, count, Lifetime::Ours)?;
+        for place in 0..count {
+            members.configure_http(place, &[API, GATEWAY], &further_settings(free_address()?))?;
         }
-        let mut stage = Self { members, apis, gateways };
-        stage.gather()?;
-        Ok(stage)
+        members.gather(PATIENCE).map(|()| Self { members })
     }
 
     /// Starts every stopped node, and waits until all have the same data and answer over HTTP.
     pub(crate) fn gather(&mut self) -> Result<()> {
-        self.members.start_all()?;
-        self.members.level(PATIENCE)?;
-        for address in self.apis.iter().chain(&self.gateways) {
-            wait::until(PATIENCE, || TcpStream::connect(address).ok())
-                .with_context(|| format!("nobody listens at {address}"))?;
-        }
-        Ok(())
+        self.members.gather(PATIENCE)
     }
 
     /// Waits for a leader, and chooses another node for the client.
@@ -88,7 +70,7 @@ impl Stage {
     }
 
     pub(crate) fn api_address(&self, place: usize) -> Result<SocketAddr> {
-        self.apis.get(place).copied().context("no such node")
+        self.members.http(API, place)
     }
 
     pub(crate) fn api(&self, place: usize) -> Result<String> {
@@ -96,7 +78,7 @@ impl Stage {
     }
 
     pub(crate) fn gateway_address(&self, place: usize) -> Result<SocketAddr> {
-        self.gateways.get(place).copied().context("no such node")
+        self.members.http(GATEWAY, place)
     }
 
     pub(crate) fn gateway(&self, place: usize) -> Result<String> {

@@ -6,9 +6,9 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::clients::kubo::{Kubo, output};
-use crate::clients::relay;
 use crate::clients::sample::{ADD, Sample};
 use crate::clients::stage::{Cast, Stage};
+use crate::proxy::Proxy;
 
 /// Uploads `sample`, and reads the bytes from the third node into `copy`. The moment of the kill varies with `round`.
 pub(crate) fn check(
@@ -33,7 +33,7 @@ pub(crate) fn check(
             is_killed = true;
         }
     };
-    let added = relay::through(api, count, |address| {
+    let added = Proxy::observe_upload(api, count, |address| {
         let mut add = kubo.client_of(address);
         add.args(ADD).arg(&sample.path);
         output(add)

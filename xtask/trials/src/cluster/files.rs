@@ -1,7 +1,7 @@
 //! The workload of HTTP and native clients that race for the same pins and references, beside continuous collection.
 
 use std::fs;
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -31,7 +31,7 @@ impl Files {
     ) -> Result<Self> {
         let apis: Vec<SocketAddr> = stage.apis.lock().values().copied().collect();
         let members = &mut stage.members;
-        apis.iter().try_for_each(listens)?;
+        apis.iter().try_for_each(|api| wait::for_listener(LEVEL_TIME_MAX, *api))?;
         let history = format!("--history={}", members.folder().join("history.jsonl").display());
         let mut site = vec![history.clone(), format!("--seed={seed}")];
         site.extend(apis.iter().map(|api| format!("--api={api}")));
@@ -46,7 +46,7 @@ impl Files {
                 println!("upgrade node {}", place + 1);
                 outcome.fallen.extend(members.fallen());
                 members.upgrade(place)?;
-                listens(api)?;
+                wait::for_listener(LEVEL_TIME_MAX, *api)?;
                 members.leader(LEVEL_TIME_MAX)?;
             }
             load = started(load)?;
@@ -69,7 +69,7 @@ impl Workload for Files {
             outcome.fallen.push("no fault happened: give the run more --seconds".to_owned());
         }
         members.level(LEVEL_TIME_MAX)?;
-        self.apis.iter().try_for_each(listens)?;
+        self.apis.iter().try_for_each(|api| wait::for_listener(LEVEL_TIME_MAX, *api))?;
         members.loader().run("files-verify", &self.site, VERIFY_TIME_MAX)?;
         let check = [self.history, format!("--outages={}", outages.display()), format!("--nodes={}", self.apis.len())];
         for event in Run::start(&members.loader().program, "files-check", check)?.finish(VERIFY_TIME_MAX)? {
@@ -77,11 +77,6 @@ impl Workload for Files {
         }
         Ok(())
     }
-}
-
-fn listens(api: &SocketAddr) -> Result<()> {
-    let connected = wait::until(LEVEL_TIME_MAX, || TcpStream::connect(api).ok());
-    connected.map(drop).with_context(|| format!("no server listens at {api}"))
 }
 
 pub(crate) const COLLECTION: &str =

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Result};
 use xtask::live::disk::{Disk, Journal};
-use xtask::live::members::{Members, free_addresses};
+use xtask::live::members::Members;
+use xtask::live::ports::free_address;
 
 use crate::cluster::links::Links;
 use crate::s3::tenant::give_keys;
@@ -102,7 +103,7 @@ impl Stage {
             settings.push_str(&format!("http_api = \"{api}\"\n"));
         }
         if !settings.is_empty() {
-            fs::write(data.join("blockraft.toml"), settings).context("can't write settings")?;
+            self.members.configure(place, &settings)?;
         }
         if let Some(endpoint) = self.equipment.bucket {
             give_keys(&data, endpoint)?;
@@ -113,10 +114,6 @@ impl Stage {
         }
         Ok(())
     }
-}
-
-fn free_address() -> Result<SocketAddr> {
-    free_addresses(1)?.pop().context("no port is free")
 }
 
 impl Apis {

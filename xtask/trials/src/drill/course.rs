@@ -3,12 +3,14 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::node::Node;
+use xtask::live::daemon::Daemon;
+use xtask::live::members::API;
+use xtask::live::ports::free_address;
+use xtask::live::reply::Reply;
 
 use crate::drill::disaster::{Control, Disaster};
 use crate::drill::owners::{LAPSED, LEASE, Owners, SHARED};
-use crate::drill::site::{DAYS, Site, TIMEOUT, free_address, until};
-use crate::reply::Reply;
+use crate::drill::site::{DAYS, Site, TIMEOUT, until};
 
 pub(super) fn run(site: Site, disaster: Disaster, commands: &[String], control: Option<Control>) -> Result<()> {
     let mut course = Course { site, owners: Owners::default(), disaster, control };
@@ -164,10 +166,11 @@ impl Course {
         if self.disaster.has_bucket() {
             for place in lost {
                 until("each lost member exits or knows that its cluster was replaced", || {
-                    let ready = Reply::send(site.apis[*place], "GET /ready", &[], TIMEOUT).unwrap_or_default();
+                    let ready =
+                        Reply::send(site.members.http(API, *place)?, "GET /ready", &[], TIMEOUT).unwrap_or_default();
                     let is_replaced = ready.status == 503 && String::from_utf8_lossy(&ready.body).contains("replaced");
                     Ok(is_replaced
-                        || lost.iter().any(|place| site.members.node(*place).and_then(Node::ended).is_some()))
+                        || lost.iter().any(|place| site.members.node(*place).and_then(Daemon::ended).is_some()))
                 })?;
             }
         }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
+use xtask::live::reply::Reply;
 
 use crate::drill::site::{Site, TIMEOUT, until};
-use crate::reply::Reply;
 
 #[derive(Debug, Default)]
 pub(super) struct Owners {

@@ -10,24 +10,21 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::members::{Members, free_addresses};
-use xtask::live::node::Lifetime;
+use xtask::live::daemon::Daemon;
+use xtask::live::members::{API, Lifetime, Members};
+use xtask::live::ports::free_address;
 use xtask::live::programs::Programs;
-use xtask::live::server::Server;
+use xtask::live::reply::Reply;
 use xtask::live::{signal, wait};
 use xtask::process;
-
-use crate::reply::Reply;
 
 pub(super) struct Site {
     pub(super) members: Members,
     pub(super) directory: PathBuf,
-    /// The HTTP addresses of the original members, by place.
-    pub(super) apis: Vec<SocketAddr>,
     /// The HTTP address that the owners use: that of node 1, or of the node that the operator started last.
     pub(super) api: SocketAddr,
     variables: BTreeMap<String, String>,
-    jobs: Vec<Server>,
+    jobs: Vec<Daemon>,
     transcript: File,
 }
 
@@ -46,16 +43,12 @@ impl Site {
         fs::set_permissions(&blockraft, fs::Permissions::from_mode(0o755))?;
         fs::write(directory.join("days-ago"), format!("{DAYS}\n"))?;
         let programs = Programs { blockraft, load: programs.load.clone() };
-        let members = Members::form(&programs, &directory.join("blockraft-data"), 3, Lifetime::Ours)?;
-        let apis = free_addresses(3)?;
-        for (place, api) in apis.iter().enumerate() {
-            fs::write(members.data(place).join("blockraft.toml"), format!("http_api = \"{api}\"\n"))?;
-        }
+        let mut members = Members::form(&programs, &directory.join("blockraft-data"), 3, Lifetime::Ours)?;
+        (0..3).try_for_each(|place| members.configure_http(place, &[API], ""))?;
         Ok(Self {
+            api: members.http(API, 0)?,
             members,
             directory: directory.to_owned(),
-            api: apis[0],
-            apis,
             variables: BTreeMap::from([("PATH".to_owned(), format!("{home}:{}", std::env::var("PATH")?))]),
             jobs: Vec::new(),
             transcript: File::create(directory.join("transcript"))?,
@@ -66,18 +59,12 @@ impl Site {
     pub(super) fn start(&mut self, days_ago: u8) -> Result<()> {
         fs::write(self.directory.join("days-ago"), format!("{days_ago}\n"))?;
         self.members.start_all()?;
-        until("the members are ready", || Ok(self.apis.iter().all(|api| is_ready(*api))))
+        until("the members are ready", || Ok((0..3).all(|place| self.members.http(API, place).is_ok_and(is_ready))))
     }
 
     /// Stops the original members with SIGTERM.
     pub(super) fn stop(&mut self) -> Result<()> {
-        for place in 0..self.members.count() {
-            if let Some(node) = self.members.node(place) {
-                node.stop()?;
-            }
-            self.members.kill(place);
-        }
-        Ok(())
+        (0..self.members.count()).try_for_each(|place| self.members.stop(place))
     }
 
     pub(super) fn export(&mut self, name: &str, value: &str) {
@@ -93,7 +80,7 @@ impl Site {
         } else if let Some((serve, _)) = line.split_once(" &").filter(|_| line.contains("blockraft serve ")) {
             self.api = free_address()?;
             let mut shell = self.shell(&format!("exec env BLOCKRAFT_HTTP_API={} {serve}", self.api))?;
-            self.jobs.push(Server::start(&mut shell, &self.directory.join("job.log"))?);
+            self.jobs.push(Daemon::start(&mut shell, self.directory.join("job.log"))?);
             until("the node listens", || Ok(Reply::send(self.api, "GET /health", &[], TIMEOUT).is_ok()))?;
         } else {
             self.run(line)?;
@@ -135,10 +122,6 @@ pub(super) fn until(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Resu
 
 fn is_ready(api: SocketAddr) -> bool {
     Reply::send(api, "GET /ready", &[], TIMEOUT).is_ok_and(|reply| reply.status == 200)
-}
-
-pub(super) fn free_address() -> Result<SocketAddr> {
-    free_addresses(1)?.pop().context("no port is free")
 }
 
 /// The time between the backup and the disaster.

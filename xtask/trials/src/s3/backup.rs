@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use xtask::live::members::free_addresses;
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::free_addresses;
+use xtask::live::signal::isolated;
 use xtask::process;
 
-use crate::s3::daemon::{Daemon, isolated};
 use crate::s3::server::{BUCKET, Server};
 
 /// Backs up a lone node twice, prunes, destroys the node, and reads a file from the restored node.

@@ -8,13 +8,13 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::members::free_addresses;
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::free_addresses;
+use xtask::live::reply::Reply;
 use xtask::process;
 
 use crate::proxy::Proxy;
-use crate::reply::Reply;
 use crate::s3::content::Content;
-use crate::s3::daemon::Daemon;
 use crate::s3::tenant::Tenant;
 
 /// The folder of such a cluster.

@@ -9,12 +9,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use serde_json::json;
-use xtask::live::members::free_addresses;
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::{free_address, free_addresses};
+use xtask::live::reply::Reply;
+use xtask::live::signal::isolated;
 use xtask::{cache, process, tool};
 
 use crate::proxy::Proxy;
-use crate::reply::Reply;
-use crate::s3::daemon::{Daemon, isolated};
 
 /// An implementation of S3. Garage is the smallest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -130,7 +131,7 @@ fn seaweedfs(program: &Path, folder: &Path) -> Result<(Daemon, SocketAddr)> {
 }
 
 fn minio(program: &Path, folder: &Path) -> Result<(Daemon, SocketAddr)> {
-    let address = free_addresses(1)?[0];
+    let address = free_address()?;
     fs::create_dir_all(folder.join("data").join(BUCKET)).context("can't create the bucket's folder")?;
     let mut minio = isolated(program, folder);
     minio.args(["server", "--quiet", "--address", &address.to_string(), "data"]);

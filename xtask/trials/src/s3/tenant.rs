@@ -9,11 +9,11 @@ use std::{fs, io, thread};
 
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
+use xtask::live::signal::isolated;
 use xtask::live::wait;
 use xtask::process;
 
 use crate::s3::content::Content;
-use crate::s3::daemon::isolated;
 use crate::s3::server::{BUCKET, variables};
 
 /// A client of a cluster.

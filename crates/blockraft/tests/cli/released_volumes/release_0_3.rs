@@ -3,14 +3,11 @@
 //! The cluster has two owners with quotas, a pin that expires in 2040, a site that keeps two versions, MFS and a
 //! denylist. `state.txt`, `owners.json` and `pins.json` hold its responses from before all members were killed.
 
-use std::io::{Write, read_to_string};
-use std::net::TcpStream;
-
 use blockraft_node::Consistency;
 use blockraft_server::Server;
 use serde_json::json;
 
-use crate::harness::{PATIENCE, Run};
+use crate::harness::Run;
 use crate::http_client::HttpClient;
 use crate::released::{exported, hashed};
 use crate::released_volumes::{Archive, SOURCES};
@@ -82,8 +79,8 @@ fn assert_final_state(archive: &Archive, server: &Server, client: &str) {
     }
     assert_eq!(archive.with_token(server).rpc("files/ls").done()[0]["Entries"][0]["Name"], "d");
 
-    let page = site_page(server, archive.text("token.txt").trim());
-    assert!(page.ends_with("\r\n\r\nv3\n"), "{page}");
+    let gateway = HttpClient::at(server.http_gateway().unwrap()).with_token(archive.text("token.txt").trim());
+    assert_eq!(gateway.request("GET / HTTP/1.0 | Host: www.example.org", None).text(), "v3\n");
 }
 
 /// The parts of `state.txt` that earlier releases don't have.
@@ -96,13 +93,6 @@ fn added_state(run: &dyn Fn(&str) -> Run) -> String {
     };
     let settings = ["config get http_denylist", "config get http_sites"].map(|command| hashed(command, run(command)));
     [sorted("ref keep site"), settings.concat(), sorted("pin ls --owner one"), sorted("pin ls --owner two")].concat()
-}
-
-fn site_page(server: &Server, token: &str) -> String {
-    let mut stream = TcpStream::connect(server.http_gateway().unwrap()).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    write!(stream, "GET / HTTP/1.0\r\nHost: www.example.org\r\nAuthorization: Bearer {token}\r\n\r\n").unwrap();
-    read_to_string(stream).unwrap()
 }
 
 const COMMIT: &str = "5d76c4c";

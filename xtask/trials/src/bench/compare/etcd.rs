@@ -11,15 +11,15 @@ use anyhow::{Context, Result};
 use xtask::advice;
 use xtask::apt;
 use xtask::cache;
-use xtask::live::members::free_addresses;
+use xtask::live::daemon::Daemon;
 use xtask::live::network::Network;
-use xtask::live::server::Server;
+use xtask::live::ports::free_addresses;
+use xtask::live::reply::Reply;
 use xtask::live::wait;
 use xtask::process;
 
 use crate::bench::compare::contestant::{Contestant, Servers};
 use crate::bench::stage::START_TIME_MAX;
-use crate::reply::Reply;
 
 /// A working etcd program.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct Etcd {
 /// The running members.
 #[derive(Debug)]
 struct Cluster {
-    members: Vec<Server>,
+    members: Vec<Daemon>,
     /// The addresses for clients, in the order of the load generator's connections.
     clients: Vec<SocketAddr>,
 }
@@ -77,7 +77,7 @@ impl Contestant for Etcd {
         let members = members.map(|(number, (peer, client))| {
             self.start_member(network, folder, number, *peer, *client, &cluster.join(","))
         });
-        let members = members.collect::<Result<Vec<Server>>>()?;
+        let members = members.collect::<Result<Vec<Daemon>>>()?;
         let mut cluster = Cluster { members, clients: clients.to_vec() };
         if self.is_at_leader {
             cluster.seat_client(0)?;
@@ -94,7 +94,7 @@ impl Servers for Cluster {
     }
 
     fn processes(&self) -> Vec<u32> {
-        self.members.iter().map(Server::id).collect()
+        self.members.iter().map(Daemon::id).collect()
     }
 
     fn seat_client(&mut self, steps: usize) -> Result<()> {
@@ -121,7 +121,7 @@ impl Etcd {
         peer: SocketAddr,
         client: SocketAddr,
         cluster: &str,
-    ) -> Result<Server> {
+    ) -> Result<Daemon> {
         let (peer, client) = (format!("http://{peer}"), format!("http://{client}"));
         let mut command = network.command(number - 1, &self.program);
         command.arg("--name").arg(number.to_string()).arg("--data-dir").arg(folder.join(number.to_string()));
@@ -130,7 +130,7 @@ impl Etcd {
         command.args(["--initial-cluster", cluster, "--initial-cluster-state", "new"]);
         command.args(["--max-request-bytes", REQUEST_BYTES_MAX, "--quota-backend-bytes", STORE_BYTES_MAX]);
         command.args(["--logger", "zap", "--log-level", "error"]);
-        Server::start(&mut command, &folder.join(format!("{number}.log")))
+        Daemon::start(&mut command, folder.join(format!("{number}.log")))
     }
 }
 

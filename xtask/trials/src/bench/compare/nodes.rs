@@ -5,9 +5,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use xtask::live::members::Members;
+use xtask::live::members::{Lifetime, Members};
 use xtask::live::network::Network;
-use xtask::live::node::Lifetime;
 use xtask::live::programs::Programs;
 
 use crate::bench::compare::contestant::{Contestant, Servers};

@@ -6,6 +6,7 @@ use std::process::Stdio;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
+use xtask::live::daemon::Daemon;
 use xtask::process;
 
 use crate::bench::far_bucket::rig::{self, Rig};
@@ -14,7 +15,6 @@ use crate::bench::row::Row;
 use crate::bench::stage::{CAR, FILL_BYTES};
 use crate::bench::timed::seconds_and_mib;
 use crate::s3::content::blocks;
-use crate::s3::daemon::Daemon;
 use crate::s3::lone::{LOCAL_MIB_MIN, Lone};
 use crate::s3::objects::{Listing, Objects};
 use crate::s3::tenant::target;

@@ -6,6 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use xtask::live::daemon::Daemon;
 use xtask::live::programs::Programs;
 use xtask::live::wait;
 
@@ -13,7 +14,6 @@ use crate::bench::stage::Stage;
 use crate::bench::timed::seconds_and_mib;
 use crate::proxy::Counts;
 use crate::s3::content::{Content, blocks};
-use crate::s3::daemon::Daemon;
 use crate::s3::lone::{LOCAL_MIB_MIN, Lone};
 use crate::s3::server::{Kind, Server};
 

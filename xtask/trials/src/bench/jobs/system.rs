@@ -1,15 +1,15 @@
 //! A running system with Kubo's RPC.
 
-use std::fs;
 use std::io::{self, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::members::{Members, free_addresses};
+use xtask::live::daemon::Daemon;
+use xtask::live::members::{API, Lifetime, Members};
 use xtask::live::network::Network;
-use xtask::live::node::Lifetime;
-use xtask::live::server::Server;
+use xtask::live::ports::free_addresses;
+use xtask::live::reply::{Reply, connect, request_head};
 use xtask::live::wait;
 
 use crate::bench::compare::nodes::Nodes;
@@ -27,22 +27,19 @@ pub(crate) struct System {
 #[derive(Debug)]
 enum Servers {
     Nodes(Box<Members>),
-    Kubo(Server),
+    Kubo(Daemon),
 }
 
 impl System {
     /// Starts `count` nodes. Requests go to a follower, if there is one.
     pub(crate) fn nodes(network: Network, release: &Nodes, folder: &Path, count: usize) -> Result<Self> {
         let mut members = Members::form_on(network, &release.programs, folder, count, Lifetime::Ours)?;
-        let apis = network.spread(free_addresses(count)?);
-        for (place, api) in apis.iter().enumerate() {
-            // Kubo has no TLS, and no other machine reaches the hosts.
-            let settings = format!("http_api = \"{api}\"\nhttp_insecure = {}\n", network == Network::Hosts);
-            fs::write(members.data(place).join("blockraft.toml"), settings).context("can't write settings")?;
-        }
-        members.start_all()?;
-        members.level(START_TIME_MAX)?;
-        let api = apis[(members.leader(START_TIME_MAX)? + 1) % count];
+        // Kubo has no TLS, and no other machine reaches the hosts.
+        let settings = format!("http_insecure = {}\n", network == Network::Hosts);
+        (0..count).try_for_each(|place| members.configure_http(place, &[API], &settings))?;
+        members.gather(START_TIME_MAX)?;
+        let follower = (members.leader(START_TIME_MAX)? + 1) % count;
+        let api = members.http(API, follower)?;
         let name = if count == 1 { release.name.clone() } else { format!("{}, {count} nodes", release.name) };
         Self { name, api, servers: Servers::Nodes(Box::new(members)) }.ready()
     }
@@ -67,14 +64,12 @@ impl System {
 
     /// Calls a command without the start of a client program, and returns the length of the answer.
     pub(crate) fn call(&self, command: &str) -> Result<u64> {
-        let mut stream = TcpStream::connect(self.api)?;
-        stream.set_read_timeout(Some(LOAD_TIME_MAX))?;
-        stream.write_all(
-            format!("POST /api/v0/{command} HTTP/1.0\r\nHost: {}\r\nContent-Length: 0\r\n\r\n", self.api).as_bytes(),
-        )?;
-        let (mut answer, mut status) = (io::BufReader::with_capacity(1 << 20, stream), String::new());
-        io::BufRead::read_line(&mut answer, &mut status)?;
-        ensure!(status.contains(" 200 "), "{command} was answered with {status}{}", io::read_to_string(answer)?);
+        let mut stream = connect(self.api, LOAD_TIME_MAX)?;
+        let request = format!("POST /api/v0/{command} HTTP/1.0 | Content-Length: 0");
+        stream.write_all(request_head(self.api, &request, 0).as_bytes())?;
+        let mut answer = io::BufReader::with_capacity(1 << 20, stream);
+        let status = Reply::head(&mut answer)?.status;
+        ensure!(status == 200, "{command} was answered with {status}: {}", io::read_to_string(answer)?);
         Ok(io::copy(&mut answer, &mut io::sink())?)
     }
 }

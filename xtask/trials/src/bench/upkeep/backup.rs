@@ -7,8 +7,9 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use anyhow::{Context, Result};
-use xtask::live::members::{Members, free_addresses};
-use xtask::live::node::{Launch, Lifetime, Node};
+use xtask::live::daemon::Daemon;
+use xtask::live::members::{Lifetime, Members};
+use xtask::live::ports::free_address;
 use xtask::process;
 
 use crate::bench::row::Row;
@@ -78,21 +79,14 @@ fn restore(stage: &Stage, root: &str) -> Result<()> {
 
     let data = stage.folder().join("restored");
     let client = || stage.command(&data);
-    let address = free_addresses(1)?.first().context("one was asked for")?.to_string();
+    let address = free_address()?.to_string();
     let arguments = ["backup", "restore", TARGET, "--address", &address, "--data"];
     let (restore, mib) = timed(stage, "backup restore", client().args(arguments).arg(&data))?;
     print_speed("restore / import", import / restore);
     Row::new("peak resident memory of backup restore", mib, "MiB").within(MEMORY_MIB_MAX).print();
 
-    let _node = Node::start(&Launch {
-        program: stage.programs.blockraft.clone(),
-        data: data.clone(),
-        log: stage.folder().join("restored.log"),
-        preload: None,
-        threads: None,
-        lifetime: Lifetime::Ours,
-        host: (stage.network, 0),
-    })?;
+    let mut serve = stage.network.command(0, &stage.programs.blockraft);
+    let _node = Daemon::start(serve.args(["serve", "--data"]).arg(&data), stage.folder().join("restored.log"))?;
     let (start, _) = seconds_and_mib(client().args(["status", "--wait", "300"]))?;
     Row::new("first start of the restored node", start, "s").print();
     let again = stage.folder().join("again.car");

@@ -9,12 +9,12 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use clap::{Args, value_parser};
 use xtask::live::event::value_of;
+use xtask::live::members::API;
+use xtask::live::reply::Reply;
 
 use crate::bench::pairs::{Pairs, order};
 use crate::bench::row::Row;
-use crate::bench::site::Site;
 use crate::bench::stage::{LOAD_TIME_MAX, PutLoad, START_TIME_MAX, Stage};
-use crate::reply::Reply;
 
 /// The sizes of the part `scrub`.
 #[derive(Clone, Debug, Args)]
@@ -55,10 +55,11 @@ impl Scrub {
 
     /// Fails unless each node checks blocks with a period, and only with a period.
     fn latency(&self, stage: &mut Stage, period: u64) -> Result<f64> {
-        let Site { mut members, apis, .. } = Site::open(stage, &format!("scrub_period_seconds = {period}\n"))?;
+        let mut members = stage.serve_http(&format!("scrub_period_seconds = {period}\n"))?;
         let load = PutLoad { block_bytes: BLOCK_BYTES, clients: 16, ..PutLoad::default() };
         stage.put(&members, PutLoad { bytes_max: Some(self.scrub_mib << 20), ..load })?.finish(LOAD_TIME_MAX)?;
         members.level(START_TIME_MAX)?;
+        let apis = (0..members.count()).map(|place| members.http(API, place)).collect::<Result<Vec<_>>>()?;
         let before = apis.iter().copied().map(checked).collect::<Result<Vec<u64>>>()?;
         let begun = Instant::now();
         let events = stage.put(&members, PutLoad { seconds: Some(self.seconds), ..load })?.finish(LOAD_TIME_MAX)?;

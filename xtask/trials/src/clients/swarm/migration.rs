@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use xtask::live::server::Server;
+use xtask::live::daemon::Daemon;
 use xtask::live::signal::Signal;
 use xtask::live::wait;
 
@@ -85,7 +85,7 @@ fn through_a_kill(plan: &Plan<'_>, scene: &Scene, kubos: &[Peer; 3], pins: usize
     }
     let (log, begun) = (plan.folder.join("import.log"), Instant::now());
     kubos[2].signal(Signal::Stop)?;
-    let running = Server::start(&mut import(), &log)?;
+    let running = Daemon::start(&mut import(), &log)?;
     let limit = PATIENCE + Duration::from_secs(pins as u64 / 20);
     let third = wait::until(limit, || count().ok().filter(|count| pins <= 3 * count));
     drop(running);

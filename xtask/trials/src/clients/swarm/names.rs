@@ -3,6 +3,7 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
+use xtask::live::reply::Reply;
 use xtask::live::wait;
 
 use crate::clients::kubo::output;
@@ -11,7 +12,6 @@ use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::scene::{LOOPBACK, Scene};
 use crate::clients::swarm::steps::Steps;
-use crate::reply::Reply;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let mut scene = Scene::open(plan, LOOPBACK, "")?;

@@ -4,12 +4,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
+use xtask::live::reply::Reply;
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::peer::Peer;
 use crate::clients::swarm::plan::PATIENCE;
-use crate::reply::Reply;
 
 /// Runs `ipfs pin remote add` at `peer` for a shared pin, with further `options`.
 pub(crate) fn remote_add(peer: &Peer, node: Rpc, cid: &str, options: &[&str]) -> Result<()> {

@@ -7,6 +7,7 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use xtask::live::reply::Reply;
 use xtask::live::wait;
 
 use crate::clients::kubo::output;
@@ -17,7 +18,6 @@ use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::scene::{LOOPBACK, Scene};
 use crate::clients::swarm::steps::Steps;
-use crate::reply::Reply;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let scene = Scene::open(plan, LOOPBACK, "")?;

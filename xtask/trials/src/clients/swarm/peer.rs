@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
-use xtask::live::members::free_addresses;
 use xtask::live::network::Network;
+use xtask::live::ports::free_address;
 use xtask::live::signal::{self, Signal};
 use xtask::live::wait;
 
-use crate::clients::daemon::Daemon;
+use crate::clients::daemon::KuboDaemon;
 use crate::clients::kubo::{Kubo, LACKING, multiaddress, output};
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::plan::PATIENCE;
@@ -25,7 +25,7 @@ pub(crate) struct Peer {
     pub(crate) id: String,
     pub(crate) rpc: Rpc,
     pub(crate) kubo: Kubo,
-    daemon: Daemon,
+    daemon: KuboDaemon,
 }
 
 /// How a Kubo finds others, and is found.
@@ -51,7 +51,7 @@ impl Peer {
 
     /// Starts a daemon that tells peers only the address of a proxy.
     pub(crate) fn behind_proxy(repository: &Path, role: Role, latency: Duration) -> Result<(Self, Proxy)> {
-        let listener = free_addresses(1)?[0];
+        let listener = free_address()?;
         let proxy = Proxy::with_latency(listener, latency)?;
         let peer = Self::start_with(repository, role, |config| {
             config["Addresses"]["Swarm"] = json!([multiaddress(listener)]);
@@ -69,7 +69,7 @@ impl Peer {
         change(&mut config);
         fs::write(&path, config.to_string()).context("can't write Kubo's settings")?;
         let id = config["Identity"]["PeerID"].as_str().context("Kubo has no peer id")?.to_owned();
-        let daemon = Daemon::listening(kubo.daemon(Network::Loopback, &[])?, repository)?;
+        let daemon = KuboDaemon::listening(kubo.daemon(Network::Loopback, &[])?, repository)?;
         Ok(Self { id, rpc: Rpc(daemon.api), kubo, daemon })
     }
 

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use xtask::live::reply::Reply;
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
@@ -14,7 +15,6 @@ use crate::clients::stage::{NODES, Stage};
 use crate::clients::swarm::nuisances::Nuisances;
 use crate::clients::swarm::peer::{Peer, Role, address_of};
 use crate::clients::swarm::plan::{Control, Plan};
-use crate::reply::Reply;
 
 #[derive(Debug)]
 pub(crate) struct Scene {

@@ -37,8 +37,8 @@ pub(crate) fn under_kills(scene: &mut Scene<'_>, blocks: u64) -> Result<()> {
 /// Stops a follower, and starts the follower again under further puts. No put may fail.
 pub(crate) fn beside_laggard(scene: &mut Scene<'_>, blocks: u64) -> Result<()> {
     let laggard = (scene.members.leader(LEVEL_TIME_MAX)? + 1) % scene.members.count();
-    scene.members.node(laggard).context("the follower doesn't run")?.stop()?;
-    scene.members.kill(laggard);
+    ensure!(scene.members.node(laggard).is_some(), "the follower doesn't run");
+    scene.members.stop(laggard)?;
     let log = scene.members.log(laggard);
     let snapshots = || fs::read_to_string(&log).map(|log| log.matches("installed_snapshot").count());
     let (before, numbers, begun) = (snapshots()?, next(scene, blocks), Instant::now());

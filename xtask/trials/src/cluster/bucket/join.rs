@@ -16,7 +16,7 @@ pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
     scene.launch(place)?;
     scene.members.promote(place, LEVEL_TIME_MAX)?;
     scene.members.level(LEVEL_TIME_MAX)?;
-    let id = scene.members.node(place).and_then(|node| node.id()).context("the new node doesn't run")?;
+    let id = scene.members.node(place).map(|node| node.id()).context("the new node doesn't run")?;
     let (written, read) = (bytes_written(id)?, scene.data.tenant.status(place)?.traffic.read_bytes);
     let percent = 100.0 * (written + read) as f64 / scene.data.bytes() as f64;
     scene.passed(&format!(

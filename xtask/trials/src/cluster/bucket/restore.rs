@@ -4,13 +4,13 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use xtask::live::members::free_addresses;
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::free_address;
 use xtask::live::{wait, words};
 use xtask::process;
 
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene, mib};
-use crate::s3::daemon::Daemon;
 use crate::s3::tenant::{give_keys, target};
 
 /// Restores a checkpoint into the same prefix. The new cluster returns all blocks, replaces half, and purges.
@@ -18,7 +18,7 @@ pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
     let original = scene.data.tenant.clone();
     original.work("bucket checkpoint")?;
     let (before, begun) = (scene.rest()?, Instant::now());
-    let (folder, address) = (scene.members.folder().join("restored"), free_addresses(1)?[0]);
+    let (folder, address) = (scene.members.folder().join("restored"), free_address()?);
     let mut restore = original.command(&format!("backup restore {0} --bucket {0} --listen {address}", target()));
     process::capture(restore.arg("--data").arg(&folder))?;
     let took = words::time(begun.elapsed());

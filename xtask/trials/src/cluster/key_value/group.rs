@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use xtask::live::disk::{Disk, Journal};
-use xtask::live::members::free_addresses;
+use xtask::live::ports::{free_address, free_addresses};
 use xtask::live::{signal, wait};
 
 use crate::cluster::key_value::member::{Member, PATIENCE};
@@ -84,7 +84,7 @@ impl Group {
     /// Starts a member with a new id and no relay. It is not in `members`, because it has yet to join.
     pub(crate) fn start_new(&mut self) -> Result<(usize, Member)> {
         let id = self.addresses.len() + 1;
-        self.addresses.insert(id, [free_addresses(1)?[0]; 2]);
+        self.addresses.insert(id, [free_address()?; 2]);
         self.start(&[id], &[self.ids(), vec![id]].concat(), Route::Direct)?;
         self.members.remove_entry(&id).context("the new member didn't start")
     }

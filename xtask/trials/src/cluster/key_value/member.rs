@@ -3,18 +3,19 @@
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use xtask::live::daemon::Daemon;
 use xtask::live::wait;
 
 /// Killed when dropped.
 pub(crate) struct Member {
-    child: Mutex<Child>,
+    process: Mutex<Daemon>,
     answers: Mutex<Receiver<String>>,
     log: PathBuf,
 }
@@ -22,8 +23,8 @@ pub(crate) struct Member {
 impl Member {
     pub(crate) fn start(command: &mut Command, log: PathBuf) -> Result<Self> {
         let events = File::options().create(true).append(true).open(&log)?;
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(events).spawn()?;
-        let (output, (sender, answers)) = (child.stdout.take().context("no output")?, mpsc::sync_channel(1));
+        let mut process = Daemon::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(events))?;
+        let (output, (sender, answers)) = (process.child.stdout.take().context("no output")?, mpsc::sync_channel(1));
         thread::spawn(move || {
             let (mut output, mut line) = (BufReader::new(output), String::new());
             // A kill may cut the last line short.
@@ -31,11 +32,12 @@ impl Member {
                 let _unwanted = sender.send(std::mem::take(&mut line));
             }
         });
-        Ok(Self { child: Mutex::new(child), answers: Mutex::new(answers), log })
+        Ok(Self { process: Mutex::new(process), answers: Mutex::new(answers), log })
     }
 
     pub(crate) fn send(&self, line: &str) -> Result<()> {
-        let sent = lock(&self.child).stdin.as_ref().context("no input")?.write_all(format!("{line}\n").as_bytes());
+        let sent =
+            lock(&self.process).child.stdin.as_ref().context("no input")?.write_all(format!("{line}\n").as_bytes());
         sent.with_context(|| self.last_words())
     }
 
@@ -80,15 +82,15 @@ impl Member {
     }
 
     pub(crate) fn process_id(&self) -> u32 {
-        lock(&self.child).id()
+        lock(&self.process).id()
     }
 
     pub(crate) fn close_input(&self) {
-        lock(&self.child).stdin = None;
+        lock(&self.process).child.stdin = None;
     }
 
     pub(crate) fn exit_status(&self) -> Result<ExitStatus> {
-        let status = wait::until(PATIENCE, || lock(&self.child).try_wait().ok()?);
+        let status = wait::until(PATIENCE, || lock(&self.process).ended());
         status.with_context(|| format!("the process goes on; {}", self.last_words()))
     }
 
@@ -102,19 +104,12 @@ impl Member {
 
     /// SIGKILL.
     pub(crate) fn kill(&self) {
-        let mut child = lock(&self.child);
-        let _gone_in_any_case = (child.kill(), child.wait());
+        lock(&self.process).kill();
     }
 
     pub(crate) fn last_words(&self) -> String {
         let log = fs::read_to_string(&self.log).unwrap_or_default();
         format!("{} ends with `{}`", self.log.display(), log.lines().last().unwrap_or_default())
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        self.kill();
     }
 }
 

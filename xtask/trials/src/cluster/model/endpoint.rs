@@ -10,10 +10,10 @@ use std::{io, thread};
 use anyhow::{Context, Error, Result, anyhow, ensure};
 use cid::Cid;
 use serde_json::Value;
+use xtask::live::reply::Reply;
 use xtask::process;
 
 use crate::cluster::model::graph::{self, Graph};
-use crate::reply::Reply;
 use crate::s3::tenant::Tenant;
 
 #[derive(Clone, Debug)]

@@ -7,7 +7,8 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use cid::Cid;
-use xtask::live::members::free_addresses;
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::free_address;
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
@@ -16,7 +17,6 @@ use crate::cluster::model::graph::{Graph, raw};
 use crate::cluster::model::history::{self, Facts, History};
 use crate::cluster::model::pin;
 use crate::cluster::model::world::World;
-use crate::s3::daemon::Daemon;
 use crate::s3::tenant::Tenant;
 
 /// Judges all nodes, and returns a summary.
@@ -90,13 +90,13 @@ pub(crate) fn restored(
 
 /// The first half of [`restored`].
 pub(crate) fn restore(world: &World, name: &str, source: &[&str]) -> Result<()> {
-    let address = free_addresses(1)?[0];
+    let address = free_address()?;
     world.any()?.run(&format!("backup restore --with-tokens --data ../{name} --address {address}"), source).map(drop)
 }
 
 /// The second half of [`restored`].
 pub(crate) fn serve(world: &World, name: &str, judge: impl FnOnce(&Endpoint) -> Result<()>) -> Result<()> {
-    let (folder, api) = (world.folder.join(name), free_addresses(1)?[0]);
+    let (folder, api) = (world.folder.join(name), free_address()?);
     fs::write(folder.join("blockraft.toml"), format!("http_api = \"{api}\"\n"))?;
     let tenant = Tenant { client: folder.join("client"), ..world.tenant.clone() };
     let at = Endpoint { node: 1, api, tenant };

@@ -1,4 +1,4 @@
-//! The HTTP client of the trials, which sends a request exactly as written.
+//! The HTTP client of end-to-end tests, which sends a request exactly as written and never repeats it.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write as _};
@@ -8,32 +8,32 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reply {
-    pub(crate) status: u16,
+pub struct Reply {
+    pub status: u16,
     /// By name in lower case. The values of a repeated header are joined by commas.
-    pub(crate) headers: BTreeMap<String, String>,
-    pub(crate) body: Vec<u8>,
+    pub headers: BTreeMap<String, String>,
+    pub body: Vec<u8>,
+    /// Trailers report a failure. They are among the `headers`.
+    pub has_trailers: bool,
 }
 
 impl Reply {
     /// Sends a request such as `GET /path | Name: value` to `gateway`, whatever its `Host` says.
-    pub(crate) fn fetch(gateway: SocketAddr, request: &str) -> Result<Self> {
+    pub fn fetch(gateway: SocketAddr, request: &str) -> Result<Self> {
         let host = if request.contains(" | Host:") { "" } else { " | Host: 127.0.0.1:8080" };
         Self::send(gateway, &format!("{request}{host}"), &[], PATIENCE)
     }
 
     /// Sends such a request with a body. The default `Host` is `server`.
-    pub(crate) fn send(server: SocketAddr, request: &str, body: &[u8], patience: Duration) -> Result<Self> {
-        let mut parts = request.split(" | ");
-        let mut lines = vec![format!("{} HTTP/1.1", parts.next().unwrap_or_default())];
-        lines.extend(parts.map(String::from));
-        lines.extend((!request.contains(" | Host:")).then(|| format!("Host: {server}")));
-        lines.extend((!body.is_empty()).then(|| format!("Content-Length: {}", body.len())));
-        let mut stream = TcpStream::connect(server).context("can't connect")?;
-        stream.set_read_timeout(Some(patience))?;
+    pub fn send(server: SocketAddr, request: &str, body: &[u8], patience: Duration) -> Result<Self> {
+        let mut stream = connect(server, patience)?;
         // Kubo refuses some uploads before their end.
-        let _refused =
-            stream.write_all(&[lines.join("\r\n").as_bytes(), b"\r\nConnection: close\r\n\r\n", body].concat());
+        let _refused = stream.write_all(&[request_head(server, request, body.len()).as_bytes(), body].concat());
+        Self::read(stream, request)
+    }
+
+    /// Reads the reply to `request` from a connection that ends with it.
+    pub fn read(stream: impl Read, request: &str) -> Result<Self> {
         let mut from = BufReader::new(stream.take(BYTES_MAX));
         let mut reply = Self::head(&mut from)?;
         if request.starts_with("HEAD ") {
@@ -45,7 +45,7 @@ impl Reply {
     }
 
     /// Reads a reply from a connection that stays open.
-    pub(crate) fn next(from: &mut impl BufRead) -> Result<Self> {
+    pub fn next(from: &mut impl BufRead) -> Result<Self> {
         let mut reply = Self::head(from)?;
         let length = reply.header("content-length").parse().unwrap_or(BYTES_MAX);
         reply.read_body(&mut from.take(length))?;
@@ -56,6 +56,7 @@ impl Reply {
     fn read_body(&mut self, from: &mut impl BufRead) -> Result<()> {
         if self.header("transfer-encoding") == "chunked" {
             self.body = chunks(from)?;
+            self.has_trailers = !from.fill_buf()?.starts_with(b"\r");
             self.read_headers(from)?;
         } else {
             from.read_to_end(&mut self.body).context("can't read the body")?;
@@ -63,7 +64,7 @@ impl Reply {
         Ok(())
     }
 
-    pub(crate) fn head(from: &mut impl BufRead) -> Result<Self> {
+    pub fn head(from: &mut impl BufRead) -> Result<Self> {
         let status = line(from)?.split(' ').nth(1).and_then(|status| status.parse().ok()).context("no status")?;
         let mut reply = Self { status, ..Self::default() };
         reply.read_headers(from)?;
@@ -81,9 +82,24 @@ impl Reply {
     }
 
     /// Empty for an absent header.
-    pub(crate) fn header(&self, name: &str) -> &str {
+    pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", String::as_str)
     }
+}
+
+pub fn connect(server: SocketAddr, timeout: Duration) -> Result<TcpStream> {
+    let stream = TcpStream::connect(server).context("can't connect")?;
+    stream.set_read_timeout(Some(timeout))?;
+    Ok(stream)
+}
+
+/// The head of a request as in [`Reply::send`], for a body of `length` bytes. The default version is HTTP/1.1.
+pub fn request_head(server: SocketAddr, request: &str, length: usize) -> String {
+    let mut lines = Vec::from_iter(request.split(" | ").map(String::from));
+    lines[0] += if request.contains(" HTTP/1.0") { "" } else { " HTTP/1.1" };
+    lines.extend((!request.contains(" | Host:")).then(|| format!("Host: {server}")));
+    lines.extend((0 < length).then(|| format!("Content-Length: {length}")));
+    lines.join("\r\n") + "\r\nConnection: close\r\n\r\n"
 }
 
 fn chunks(from: &mut impl BufRead) -> Result<Vec<u8>> {
@@ -94,7 +110,7 @@ fn chunks(from: &mut impl BufRead) -> Result<Vec<u8>> {
             return Ok(body);
         }
         from.take(length).read_to_end(&mut body)?;
-        line(from)?;
+        ensure!(line(from)?.is_empty(), "a chunk exceeds its length");
     }
 }
 
@@ -118,5 +134,9 @@ mod tests {
         assert_eq!((reply.status, reply.header("vary")), (206, "a, b"));
         assert!(chunks(&mut &bytes[..13]).is_err());
         assert_eq!(chunks(&mut bytes).unwrap(), b"abc");
+        for trailer in ["", "X-Stream-Error: lost\r\n"] {
+            let text = format!("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n{trailer}\r\n");
+            assert_eq!(Reply::read(text.as_bytes(), "GET /").unwrap().has_trailers, !trailer.is_empty());
+        }
     }
 }
