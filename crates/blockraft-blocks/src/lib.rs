@@ -52,6 +52,8 @@ pub mod cid;
 pub mod convert;
 pub mod fault;
 pub mod hash;
+#[doc(hidden)]
+pub mod hooked;
 pub mod known_answers;
 pub mod limits;
 pub mod memory;

@@ -28,7 +28,7 @@
 //! # Ok::<(), blockraft_testkit::Failure>(())
 //! ```
 
-mod hooked;
+mod addresses;
 #[cfg(doctest)]
 mod manual;
 mod simulation;

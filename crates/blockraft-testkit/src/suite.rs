@@ -9,7 +9,7 @@ use std::sync::Arc;
 use blockraft_raft::{COMMAND_BYTES_MAX, NodeId, RaftConfig};
 use blockraft_transport::suite::Fixture;
 
-use crate::hooked::placeholder;
+use crate::addresses::placeholder;
 use crate::suite::cluster::{Cluster, PATIENCE, until};
 
 /// Makes tests that run whole `RaftNode`s over a transport, in real time.

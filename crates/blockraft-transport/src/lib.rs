@@ -57,6 +57,8 @@ pub mod bulk;
 pub mod bulk_inbox;
 pub mod connections;
 pub mod faulty;
+#[doc(hidden)]
+pub mod hooked;
 pub mod inbox;
 pub mod limits;
 pub mod network;

@@ -3,11 +3,10 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use blockraft_transport::hooked::{Hooked, Hooks};
 use blockraft_transport::network::endpoint::Endpoint;
-use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
-use bytes::Bytes;
 use tokio::time::{advance, timeout};
 
 use super::{Guarded, REPEAT_INTERVAL};
@@ -17,38 +16,13 @@ use crate::known_members::KnownMembers;
 #[derive(Debug)]
 struct Custom(Endpoint, u16);
 
-#[async_trait]
-impl Transport for Custom {
-    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
-        self.0.send(to, frame)
-    }
-
-    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        self.0.bulk(to, transfer).await
-    }
-
-    async fn receive(&self) -> Option<Incoming> {
-        self.0.receive().await
-    }
-
-    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
-        self.0.receive_bulk().await
-    }
-
-    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        self.0.set_peer(node, address);
-    }
-
-    fn peers(&self) -> Vec<PeerStatus> {
-        self.0.peers()
+impl Hooks for Custom {
+    fn inner(&self) -> &dyn Transport {
+        &self.0
     }
 
     fn wire_version(&self, _peer: NodeId) -> u16 {
         self.1
-    }
-
-    async fn close(&self) {
-        self.0.close().await;
     }
 }
 
@@ -60,7 +34,7 @@ fn peer(id: u8) -> Peer {
 fn pair(network: &Network, version: u16) -> [Arc<dyn Transport>; 2] {
     let [ours, theirs] = [1, 2].map(|id| network.endpoint(peer(id)));
     ours.set_peer(NodeId(2), Some(network.address()));
-    [Arc::new(Custom(ours, version)), Arc::new(theirs)]
+    [Arc::new(Hooked(Custom(ours, version))), Arc::new(theirs)]
 }
 
 /// The events until the transport has been silent for `millis`.

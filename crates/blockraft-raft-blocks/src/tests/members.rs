@@ -2,10 +2,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
-use blockraft_blocks::{
-    Block, BlockStore, DeleteOutcome, Lookup, MemoryStore, Multihash, Page, PutOutcome, ReadError, WriteError,
-};
+use blockraft_blocks::hooked::{Hooked, Hooks};
+use blockraft_blocks::{BlockStore, MemoryStore};
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{Builder, ErrorKind, MemoryStorage, Network, NodeId, RaftConfig, RaftNode};
 
@@ -29,7 +27,7 @@ async fn readable(node: &RaftNode<Blocks>) -> Vec<u32> {
 
 #[tokio::test]
 async fn a_restart_gives_the_same_blocks_with_a_durable_or_a_volatile_store() {
-    let (directory, durable) = (tempfile::tempdir().unwrap(), Arc::new(NeedsTokio::default()));
+    let (directory, durable) = (tempfile::tempdir().unwrap(), Arc::new(Hooked(NeedsTokio::default())));
     let node = on_disk(single(durable.clone()).bootstrap(), directory.path()).await;
     node.append_entries([1, 2, 3].map(block).map(Put)).await.unwrap();
     node.snapshot().await.unwrap();
@@ -44,7 +42,7 @@ async fn a_restart_gives_the_same_blocks_with_a_durable_or_a_volatile_store() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_member_in_memory_lets_its_store_use_the_only_worker() {
-    let builder = single(Arc::new(NeedsTokio::default())).bootstrap();
+    let builder = single(Arc::new(Hooked(NeedsTokio::default()))).bootstrap();
     let node = builder.in_memory(&MemoryStorage::new()).start().await.unwrap();
     assert_eq!(node.append_entries([1, 1].map(block).map(Put)).await.unwrap(), [true, false]);
     assert_eq!(readable(&node).await, [1]);
@@ -64,9 +62,10 @@ async fn a_full_store_stops_its_member_and_the_next_start_finishes_the_put() {
 
 #[tokio::test]
 async fn a_new_member_gets_the_groups_blocks_and_keeps_its_own() {
-    let (directory, network, store) = (tempfile::tempdir().unwrap(), Network::new(), Arc::new(NeedsTokio::default()));
+    let (directory, network, store) =
+        (tempfile::tempdir().unwrap(), Network::new(), Arc::new(Hooked(NeedsTokio::default())));
     let config = RaftConfig::default().with_max_log_entries(2).with_request_timeout(Duration::from_secs(60));
-    let first = single(Arc::new(NeedsTokio::default())).bootstrap().transport(network.clone()).config(config);
+    let first = single(Arc::new(Hooked(NeedsTokio::default()))).bootstrap().transport(network.clone()).config(config);
     let first = on_disk(first, &directory.path().join("1")).await;
     for command in (1..9).map(block).map(Put).chain((3..9).map(hash).map(Delete)) {
         first.append_entry(command).await.unwrap();
@@ -85,44 +84,9 @@ async fn a_new_member_gets_the_groups_blocks_and_keeps_its_own() {
 #[derive(Debug, Default)]
 struct NeedsTokio(MemoryStore);
 
-impl NeedsTokio {
-    async fn inner(&self) -> &MemoryStore {
+impl Hooks for NeedsTokio {
+    async fn inner(&self) -> &dyn BlockStore {
         tokio::spawn(async {}).await.unwrap();
         &self.0
-    }
-}
-
-#[async_trait]
-impl BlockStore for NeedsTokio {
-    async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
-        self.inner().await.put_many(blocks).await
-    }
-
-    async fn get_many(&self, hashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
-        self.inner().await.get_many(hashes).await
-    }
-
-    async fn stat_many(&self, hashes: &[Multihash]) -> Result<Vec<Option<u32>>, ReadError> {
-        self.inner().await.stat_many(hashes).await
-    }
-
-    async fn delete_many(&self, hashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
-        self.inner().await.delete_many(hashes).await
-    }
-
-    async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
-        self.inner().await.list(after, limit).await
-    }
-
-    async fn count(&self) -> Result<u64, ReadError> {
-        self.inner().await.count().await
-    }
-
-    async fn flush(&self) -> Result<(), WriteError> {
-        self.inner().await.flush().await
-    }
-
-    async fn close(&self) -> Result<(), WriteError> {
-        self.inner().await.close().await
     }
 }

@@ -4,9 +4,9 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use blockraft_frames::node::{self, NodeMessage};
-use blockraft_transport::{Binding, Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::{Binding, Bulk, SendError, Transport};
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -40,7 +40,7 @@ pub(super) struct Traffic {
 }
 
 impl Link {
-    pub(super) fn new(inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<Self> {
+    pub(super) fn new(inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<Hooked<Self>> {
         let ((under_way, mut frames), sender) = (mpsc::unbounded_channel(), Arc::clone(&inner));
         tokio::spawn(async move {
             while let Some((arrival, to, frame)) = frames.recv().await {
@@ -48,12 +48,15 @@ impl Link {
                 let _lost = sender.send(to, frame);
             }
         });
-        Arc::new(Self { inner, traffic, under_way })
+        Arc::new(Hooked(Self { inner, traffic, under_way }))
     }
 }
 
-#[async_trait]
-impl Transport for Link {
+impl Hooks for Link {
+    fn inner(&self) -> &dyn Transport {
+        &*self.inner
+    }
+
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         SendError::check_size(&frame)?;
         let mut traffic = self.traffic.lock();
@@ -69,7 +72,7 @@ impl Transport for Link {
         Ok(())
     }
 
-    async fn bulk(&self, to: NodeId, mut transfer: Bulk) -> Result<(), BulkError> {
+    async fn passes_bulk(&self, _to: NodeId, transfer: &mut Bulk) -> bool {
         if let Some(Message::Chunk { fetch, .. }) = Message::decode(transfer.header.clone()) {
             self.traffic.lock().transfers.insert(fetch.transfer);
         }
@@ -79,31 +82,11 @@ impl Transport for Link {
         }
         let time = self.traffic.lock().chunk_time;
         sleep(time).await;
-        self.inner.bulk(to, transfer).await
-    }
-
-    async fn receive(&self) -> Option<Incoming> {
-        self.inner.receive().await
-    }
-
-    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
-        self.inner.receive_bulk().await
-    }
-
-    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        self.inner.set_peer(node, address);
-    }
-
-    fn peers(&self) -> Vec<PeerStatus> {
-        self.inner.peers()
+        true
     }
 
     fn exchanges_versions(&self) -> bool {
         self.inner.exchanges_versions()
-    }
-
-    async fn close(&self) {
-        self.inner.close().await;
     }
 }
 

@@ -4,10 +4,8 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
-use blockraft_transport::{
-    Binding, Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, SendError, Transport, TransportOpener,
-};
+use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::{Binding, SendError, Transport, TransportOpener};
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use rand::SeedableRng;
@@ -180,7 +178,7 @@ enum Release {
 }
 
 impl Paced {
-    fn new(inner: Arc<dyn Transport>, mbit: usize, release: Release) -> Arc<Self> {
+    fn new(inner: Arc<dyn Transport>, mbit: usize, release: Release) -> Arc<Hooked<Self>> {
         let queues = [1, 2, 3].map(NodeId).map(|to| {
             let ((queue, mut frames), inner) = (mpsc::unbounded_channel::<Queued>(), Arc::clone(&inner));
             tokio::spawn(async move {
@@ -193,12 +191,15 @@ impl Paced {
             });
             (to, (queue, Arc::new(Semaphore::new(8 << 20))))
         });
-        Arc::new(Self { inner, release, queues: queues.into() })
+        Arc::new(Hooked(Self { inner, release, queues: queues.into() }))
     }
 }
 
-#[async_trait]
-impl Transport for Paced {
+impl Hooks for Paced {
+    fn inner(&self) -> &dyn Transport {
+        &*self.inner
+    }
+
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         let frame = match (self.release, frame.as_ref()) {
             (Release::First, [b'b', b'S', kind, ..]) => vec![b'b', b'S', *kind, 1, 0].into(),
@@ -210,30 +211,6 @@ impl Transport for Paced {
         let place = Arc::clone(capacity).try_acquire_many_owned(cost);
         let place = place.map_err(|_| SendError::QueueFull { peer: to })?;
         queue.send((Instant::now(), frame, place)).map_err(|_| SendError::Closed)
-    }
-
-    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        self.inner.bulk(to, transfer).await
-    }
-
-    async fn receive(&self) -> Option<Incoming> {
-        self.inner.receive().await
-    }
-
-    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
-        self.inner.receive_bulk().await
-    }
-
-    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        self.inner.set_peer(node, address);
-    }
-
-    fn peers(&self) -> Vec<PeerStatus> {
-        self.inner.peers()
-    }
-
-    async fn close(&self) {
-        self.inner.close().await;
     }
 }
 

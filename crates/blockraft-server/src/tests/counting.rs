@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use async_trait::async_trait;
-use blockraft_blocks::{Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page, PutOutcome, ReadError, WriteError};
+use blockraft_blocks::hooked::Hooks;
+use blockraft_blocks::{BlockStore, Multihash, ReadError};
 use blockraft_catalog::table::{self, KeyRange, Pair, Table, View, WriteBatch};
 use blockraft_log::{
     Anchor, Batch, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, PersistError, ResetError,
@@ -73,32 +73,14 @@ impl View for Counting<Box<dyn View + '_>> {
     }
 }
 
-#[async_trait]
-impl<T: BlockStore> BlockStore for Counting<Arc<T>> {
-    async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
-        self.0.put_many(blocks).await
+impl<T: BlockStore> Hooks for Counting<Arc<T>> {
+    async fn inner(&self) -> &dyn BlockStore {
+        &*self.0
     }
-    async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
-        self.1.add(Work::BlockReads, multihashes.len());
-        self.0.get_many(multihashes).await
-    }
-    async fn stat_many(&self, multihashes: &[Multihash]) -> Result<Vec<Option<u32>>, ReadError> {
-        self.0.stat_many(multihashes).await
-    }
-    async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
-        self.0.delete_many(multihashes).await
-    }
-    async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
-        self.0.list(after, limit).await
-    }
-    async fn count(&self) -> Result<u64, ReadError> {
-        self.0.count().await
-    }
-    async fn flush(&self) -> Result<(), WriteError> {
-        self.0.flush().await
-    }
-    async fn close(&self) -> Result<(), WriteError> {
-        self.0.close().await
+
+    fn before_read(&self, names: &[Multihash]) -> Result<(), ReadError> {
+        self.1.add(Work::BlockReads, names.len());
+        Ok(())
     }
 }
 

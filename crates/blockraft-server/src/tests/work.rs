@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_backup::Repository;
+use blockraft_blocks::hooked::Hooked;
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;
 use blockraft_exchange::status::SweepStatus;
@@ -190,7 +191,7 @@ impl Stores {
         let parts = Parts {
             log: Box::new(self.counters.wrap(self.log.open())),
             transport: Arc::new(Network::new().endpoint(Peer { node, incarnation, boot })),
-            blocks: Arc::new(self.counters.wrap(Arc::clone(&self.blocks))),
+            blocks: Arc::new(Hooked(self.counters.wrap(Arc::clone(&self.blocks)))),
             table: Arc::new(self.counters.wrap(Arc::clone(&self.table))),
         };
         let node = blockraft_node::start(config, parts).await.unwrap();

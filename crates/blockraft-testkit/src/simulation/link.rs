@@ -8,12 +8,12 @@ use std::hash::DefaultHasher;
 use std::sync::{Arc, Weak};
 
 use blockraft_raft::NodeId;
-use blockraft_transport::{Faulty, SendError, Transport};
+use blockraft_transport::hooked::Hooks;
+use blockraft_transport::{Bulk, Faulty, SendError, Transport};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use crate::hooked::Hooks;
 use crate::simulation::world::{Fault, World};
 
 pub(crate) struct Link {
@@ -32,11 +32,15 @@ impl Link {
         let faulty = Arc::new(Faulty::new(Arc::clone(&sound), world.faults, world.draw(0..u64::MAX)));
         Self { life, node, sound, faulty, arrivals: Mutex::default(), chunks: AtomicU32::new(0) }
     }
+
+    fn current(&self) -> &Arc<dyn Transport> {
+        if self.life.upgrade().is_some_and(|world| world.has_faults()) { &self.faulty } else { &self.sound }
+    }
 }
 
 impl Hooks for Link {
-    fn inner(&self) -> &Arc<dyn Transport> {
-        if self.life.upgrade().is_some_and(|world| world.has_faults()) { &self.faulty } else { &self.sound }
+    fn inner(&self) -> &dyn Transport {
+        self.current().as_ref()
     }
 
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
@@ -48,7 +52,7 @@ impl Hooks for Link {
         [world.report().trace, (arrival - world.began).as_millis() as u64, self.node.0, to.0, frame.len() as u64]
             .hash(&mut trace);
         world.report().trace = trace.finish();
-        let inner = Arc::clone(self.inner());
+        let inner = Arc::clone(self.current());
         world.tasks.spawn(async move {
             sleep_until(arrival).await;
             let _lost_on_the_way = inner.send(to, frame);
@@ -57,7 +61,7 @@ impl Hooks for Link {
     }
 
     /// A small snapshot has three chunks. The receiver stores the last, and its next change begins the installation.
-    async fn passes_bulk(&self, to: NodeId) -> bool {
+    async fn passes_bulk(&self, to: NodeId, _transfer: &mut Bulk) -> bool {
         let Some(world) = self.life.upgrade().as_deref().cloned() else { return false };
         let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;
         if world.one_in(if is_last { 2 } else { 16 }) {

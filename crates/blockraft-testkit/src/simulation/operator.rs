@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_raft::{Error, ErrorKind, NodeId};
 use tokio::time::timeout_at;
 
-use crate::hooked::placeholder;
+use crate::addresses::placeholder;
 use crate::simulation::failure::{Breach, Law};
 use crate::simulation::process::Process;
 use crate::simulation::watcher::Node;

@@ -6,12 +6,13 @@ use core::task::Poll;
 use std::sync::{Arc, Weak};
 
 use blockraft_raft::{Deduplicated, Error, ErrorKind, MemoryStorage, NodeId, RaftNode};
+use blockraft_transport::hooked::Hooked;
 use blockraft_transport::{Binding, TransportOpener};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use crate::hooked::{Hooked, member_list};
+use crate::addresses::member_list;
 use crate::simulation::failure::Law;
 use crate::simulation::link::Link;
 use crate::simulation::watcher::{Remains, Watcher};

@@ -8,7 +8,7 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use tokio::sync::oneshot;
 
-use crate::hooked::{member_list, placeholder};
+use crate::addresses::{member_list, placeholder};
 use crate::simulation::Simulation;
 use crate::simulation::database_tests::queue_simulation;
 use crate::simulation::failure::{Breach, Failure, Law};

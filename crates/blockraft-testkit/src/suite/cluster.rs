@@ -9,11 +9,12 @@ use std::sync::Arc;
 
 use blockraft_raft::{App, MemoryStorage, NodeId, RaftConfig, RaftNode, Snapshot, SnapshotReader};
 use blockraft_transport::Binding;
+use blockraft_transport::hooked::Hooked;
 use blockraft_transport::suite::Fixture;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::hooked::{Hooked, member_list};
+use crate::addresses::member_list;
 use crate::suite::wiring::{Wired, Wiring};
 
 pub(crate) struct Cluster {

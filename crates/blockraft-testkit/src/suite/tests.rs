@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use blockraft_transport::hooked::{Hooked, Hooks};
 use blockraft_transport::suite::{Fixture, Started};
 use blockraft_transport::{AdmitAll, Faults, Faulty, Network, Peer, SendError, Transport};
 use blockraft_transport_quic::{Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
@@ -12,7 +13,6 @@ use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::hooked::{Hooked, Hooks};
 use crate::suite;
 
 #[path = "../../../blockraft-transport/examples/tcp_transport.rs"]
@@ -113,15 +113,11 @@ struct Narrow {
 }
 
 impl Hooks for Narrow {
-    fn inner(&self) -> &Arc<dyn Transport> {
-        &self.inner
+    fn inner(&self) -> &dyn Transport {
+        &*self.inner
     }
 
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         if frame.len() <= self.bytes_max { self.inner.send(to, frame) } else { Ok(()) }
-    }
-
-    async fn passes_bulk(&self, _: NodeId) -> bool {
-        true
     }
 }

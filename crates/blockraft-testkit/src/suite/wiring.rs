@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_raft::NodeId;
+use blockraft_transport::hooked::Hooks;
 use blockraft_transport::suite::Started;
-use blockraft_transport::{PeerAddress, SendError, Transport};
+use blockraft_transport::{Bulk, PeerAddress, SendError, Transport};
 use bytes::Bytes;
 use parking_lot::Mutex;
-
-use crate::hooked::Hooks;
 
 /// Each pair is a source and a target.
 #[derive(Default)]
@@ -49,15 +48,15 @@ impl Wired {
 }
 
 impl Hooks for Wired {
-    fn inner(&self) -> &Arc<dyn Transport> {
-        &self.inner
+    fn inner(&self) -> &dyn Transport {
+        &*self.inner
     }
 
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         if self.reaches(to) { self.inner.send(to, frame) } else { Ok(()) }
     }
 
-    async fn passes_bulk(&self, to: NodeId) -> bool {
+    async fn passes_bulk(&self, to: NodeId, _transfer: &mut Bulk) -> bool {
         self.reaches(to)
     }
 

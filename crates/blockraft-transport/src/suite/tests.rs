@@ -4,17 +4,12 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_types::NodeId;
-use bytes::Bytes;
 use tokio::net::TcpSocket;
 
-use crate::address::PeerAddress;
-use crate::bulk::{Bulk, BulkError};
+use crate::hooked::{Hooked, Hooks};
 use crate::network::Network;
 use crate::network::endpoint::Endpoint;
 use crate::peer::Peer;
-use crate::send::SendError;
-use crate::status::PeerStatus;
 use crate::suite::connection;
 use crate::suite::fixture::{Fixture, Started};
 use crate::transport::{Incoming, Transport};
@@ -83,7 +78,7 @@ struct DialsOnce<T>(T);
 #[async_trait]
 impl Fixture for DialsOnce<Network> {
     async fn start(&self, peer: Peer) -> Started {
-        Started { transport: Arc::new(DialsOnce(self.0.endpoint(peer))), address: self.0.address() }
+        Started { transport: Arc::new(Hooked(DialsOnce(self.0.endpoint(peer)))), address: self.0.address() }
     }
 
     async fn start_at_fixed_address(&self, peer: Peer) -> Option<Started> {
@@ -98,37 +93,16 @@ impl Fixture for DialsOnce<Network> {
     }
 }
 
-#[async_trait]
-impl Transport for DialsOnce<Endpoint> {
+impl Hooks for DialsOnce<Endpoint> {
+    fn inner(&self) -> &dyn Transport {
+        &self.0
+    }
+
     async fn receive(&self) -> Option<Incoming> {
         let incoming = self.0.receive().await;
         if let Some(Incoming::Disconnected(node)) = incoming {
             self.0.set_peer(node, None);
         }
         incoming
-    }
-
-    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
-        self.0.send(to, frame)
-    }
-
-    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        self.0.bulk(to, transfer).await
-    }
-
-    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
-        self.0.receive_bulk().await
-    }
-
-    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        self.0.set_peer(node, address);
-    }
-
-    fn peers(&self) -> Vec<PeerStatus> {
-        self.0.peers()
-    }
-
-    async fn close(&self) {
-        self.0.close().await;
     }
 }

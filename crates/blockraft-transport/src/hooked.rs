@@ -1,0 +1,99 @@
+//! A transport wrapper for tests and simulators, which override only the calls that they change.
+
+use core::fmt;
+
+use async_trait::async_trait;
+use blockraft_types::NodeId;
+use bytes::Bytes;
+
+use crate::address::PeerAddress;
+use crate::bulk::{Bulk, BulkError};
+use crate::peer::Peer;
+use crate::send::SendError;
+use crate::status::PeerStatus;
+use crate::transport::{Incoming, Transport};
+
+pub struct Hooked<H>(pub H);
+
+/// Calls go to the inner transport by default. Versions have the defaults of [`Transport`], as in a custom transport.
+pub trait Hooks: Send + Sync + 'static {
+    fn inner(&self) -> &dyn Transport;
+
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        self.inner().send(to, frame)
+    }
+
+    /// Runs before a transfer, which is lost unless the result is true.
+    fn passes_bulk(&self, _to: NodeId, _transfer: &mut Bulk) -> impl Future<Output = bool> + Send {
+        async { true }
+    }
+
+    fn receive(&self) -> impl Future<Output = Option<Incoming>> + Send {
+        self.inner().receive()
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        self.inner().set_peer(node, address);
+    }
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        self.inner().peers()
+    }
+
+    fn wire_version(&self, _peer: NodeId) -> u16 {
+        1
+    }
+
+    fn exchanges_versions(&self) -> bool {
+        false
+    }
+}
+
+#[async_trait]
+impl<H: Hooks> Transport for Hooked<H> {
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        self.0.send(to, frame)
+    }
+
+    async fn bulk(&self, to: NodeId, mut transfer: Bulk) -> Result<(), BulkError> {
+        if self.0.passes_bulk(to, &mut transfer).await {
+            self.0.inner().bulk(to, transfer).await
+        } else {
+            Err(BulkError::Lost { peer: to })
+        }
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        self.0.receive().await
+    }
+
+    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
+        self.0.inner().receive_bulk().await
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        self.0.set_peer(node, address);
+    }
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        self.0.peers()
+    }
+
+    fn wire_version(&self, peer: NodeId) -> u16 {
+        self.0.wire_version(peer)
+    }
+
+    fn exchanges_versions(&self) -> bool {
+        self.0.exchanges_versions()
+    }
+
+    async fn close(&self) {
+        self.0.inner().close().await;
+    }
+}
+
+impl<H: Hooks> fmt::Debug for Hooked<H> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.inner().fmt(f)
+    }
+}
