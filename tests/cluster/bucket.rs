@@ -7,7 +7,7 @@ use blockraft_node::{
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, attach, block, brisk, put_all, read_all, until, until_evicted};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{DumpAnswer, DumpOperation};
 
@@ -32,7 +32,7 @@ fn hasty(config: &mut blockraft_node::NodeConfig) {
     config.limits.request_timeout = core::time::Duration::from_secs(3);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn each_node_keeps_a_bounded_part_and_serves_all_blocks_also_after_a_restart() {
     let mut cluster = cold(Cluster::start(3).await, 400).await;
     let leader = cluster.leader().await;
@@ -51,7 +51,7 @@ async fn each_node_keeps_a_bounded_part_and_serves_all_blocks_also_after_a_resta
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn no_bucket_is_attached_unless_every_member_can_use_the_same_one() {
     let cluster = Cluster::start_tuned(3, hasty).await;
     cluster.bucket.tune(cluster.running(), brisk);
@@ -78,7 +78,7 @@ async fn no_bucket_is_attached_unless_every_member_can_use_the_same_one() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_second_attachment_marks_the_folder_again_but_never_another_server() {
     let cluster = cold(Cluster::start(1).await, 8).await;
     let node = cluster.node(NodeId(1));
@@ -93,7 +93,7 @@ async fn a_second_attachment_marks_the_folder_again_but_never_another_server() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn an_outage_fails_only_cold_reads_and_evicts_no_unpacked_block() {
     let cluster = cold(Cluster::start_tuned(3, hasty).await, 100).await;
     let (id, name) = (cluster.follower().await, *block(0).multihash());
@@ -117,7 +117,7 @@ async fn an_outage_fails_only_cold_reads_and_evicts_no_unpacked_block() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn failed_cold_reads_leave_most_places_for_repairs_free() {
     let cluster = cold(Cluster::start_tuned(3, hasty).await, 364).await;
     let node = cluster.node(cluster.follower().await);
@@ -129,7 +129,7 @@ async fn failed_cold_reads_leave_most_places_for_repairs_free() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pack_that_is_read_back_with_other_bytes_takes_no_block() {
     let cluster = cold(Cluster::start(1).await, 8).await;
     let node = cluster.node(NodeId(1));
@@ -146,7 +146,7 @@ async fn a_pack_that_is_read_back_with_other_bytes_takes_no_block() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_lagging_member_and_a_new_one_take_only_the_catalog_and_the_unpacked_blocks() {
     let mut cluster = cold(Cluster::start(3).await, 100).await;
     let lagging = cluster.follower().await;
@@ -174,7 +174,7 @@ async fn a_lagging_member_and_a_new_one_take_only_the_catalog_and_the_unpacked_b
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_of_an_evicted_block_brings_its_bytes_and_a_delete_hides_it() {
     let cluster = cold(Cluster::start(3).await, 100).await;
     let node = cluster.node(cluster.follower().await);
@@ -191,7 +191,7 @@ async fn a_put_of_an_evicted_block_brings_its_bytes_and_a_delete_hides_it() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_backup_reads_cold_blocks_and_holds_up_no_eviction() {
     let cluster = cold(Cluster::start(1).await, 100).await;
     let node = cluster.node(NodeId(1));
@@ -204,7 +204,7 @@ async fn a_backup_reads_cold_blocks_and_holds_up_no_eviction() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn the_bucket_repairs_a_copy_that_is_damaged_on_every_member() {
     let cluster = cold(Cluster::start(3).await, 10).await;
     for id in cluster.ids() {
@@ -219,7 +219,7 @@ async fn the_bucket_repairs_a_copy_that_is_damaged_on_every_member() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_detachment_waits_for_room_and_leaves_every_block_on_every_member() {
     let cluster = cold(Cluster::start_tuned(3, hasty).await, 200).await;
     let (node, full) = (cluster.node(cluster.leader().await), cluster.follower().await);

@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_node::{BucketError, BucketOperation, Node};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{Fault, block, put_all, read_all, until};
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 use crate::bucket::cold;
@@ -39,7 +39,7 @@ async fn assert_refuses_writes(node: &Node) {
     assert!(node.is_replaced().await);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_state_is_gone() {
     let (mut cluster, id) = (cold(Cluster::start(1).await, 8).await, NodeId(1));
     cluster.crash(id).await;
@@ -62,7 +62,7 @@ async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_stat
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_second_marker_stops_deletes_and_a_takeover_stops_writes_at_every_member() {
     let cluster = cold(Cluster::start(3).await, 8).await;
     let (node, objects) = (cluster.node(cluster.leader().await), &cluster.bucket.objects);
@@ -90,7 +90,7 @@ async fn a_second_marker_stops_deletes_and_a_takeover_stops_writes_at_every_memb
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_majority_that_returns_after_a_forced_recovery_deletes_nothing_and_the_adoption_replaces_it() {
     let mut cluster = cold(Cluster::start(3).await, 8).await;
     let [survivor, second, third] = [1, 2, 3].map(NodeId);
@@ -127,7 +127,7 @@ async fn a_majority_that_returns_after_a_forced_recovery_deletes_nothing_and_the
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn an_unknown_object_is_deleted_only_after_the_removal_delay() {
     let (mut cluster, id) = (cold(Cluster::start(1).await, 8).await, NodeId(1));
     cluster.crash(id).await;

@@ -4,15 +4,15 @@ use core::pin::pin;
 use core::time::Duration;
 
 use blockraft_node::BucketStatus;
-use blockraft_tests::Cluster;
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
+use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{DumpAnswer, DumpOperation};
 use tokio::time::timeout;
 
 use crate::bucket::cold;
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn puts_at_a_follower_wait_for_a_slow_pack_until_it_arrives_or_fails() {
     let cluster = cold(Cluster::start(3).await, 0).await;
     let node = cluster.node(cluster.follower().await);
@@ -32,7 +32,7 @@ async fn puts_at_a_follower_wait_for_a_slow_pack_until_it_arrives_or_fails() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_member_without_a_bound_fetches_all_packs_that_it_can_read() {
     let cluster = cold(Cluster::start(1).await, 100).await;
     let node = cluster.node(NodeId(1));

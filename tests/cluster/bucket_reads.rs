@@ -3,13 +3,13 @@
 use blockraft_blocks::BlockStore;
 use blockraft_node::Consistency;
 use blockraft_tests::bucket::{Fault, block, put_all, read_all, until, until_evicted};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::NodeId;
 use futures::FutureExt;
 
 use crate::bucket::cold;
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_blocks() {
     let cluster = cold(Cluster::start(1).await, 70).await;
     let (node, store) = (cluster.node(NodeId(1)), cluster.member(NodeId(1)).blocks.as_ref());
@@ -44,7 +44,7 @@ async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_block
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_member_with_a_wrong_key_steps_aside_only_while_its_peers_reach_the_bucket() {
     let cluster = cold(Cluster::start(3).await, 8).await;
     let id = cluster.follower().await;

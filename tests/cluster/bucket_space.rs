@@ -6,7 +6,7 @@ use blockraft_blocks::{BlockStore, Multihash};
 use blockraft_node::{BucketError, BucketOperation, Consistency, Node, ReadError};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 use crate::bucket::cold;
@@ -26,7 +26,7 @@ async fn purge(node: &Node) {
     until(node, "the purge is done", |status| wanted <= status.purge_done).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn deleted_blocks_leave_the_bucket_after_their_checkpoints_and_the_delay() {
     let cluster = cold(Cluster::start(3).await, 160).await;
     let node = cluster.node(cluster.leader().await);
@@ -50,7 +50,7 @@ async fn deleted_blocks_leave_the_bucket_after_their_checkpoints_and_the_delay()
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_checkpoint_keeps_deleted_blocks_until_a_purge_erases_them() {
     let cluster = cold(Cluster::start(3).await, 100).await;
     let node = cluster.node(cluster.follower().await);
@@ -69,7 +69,7 @@ async fn a_checkpoint_keeps_deleted_blocks_until_a_purge_erases_them() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn the_sweep_removes_only_packs_whose_reservation_is_over() {
     let cluster = cold(Cluster::start(1).await, 8).await;
     let (node, objects) = (cluster.node(NodeId(1)), &cluster.bucket.objects);
@@ -86,7 +86,7 @@ async fn the_sweep_removes_only_packs_whose_reservation_is_over() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_lost_pack_is_an_error_until_the_object_or_the_block_comes_back() {
     let cluster = cold(Cluster::start(3).await, 200).await;
     let (node, objects) = (cluster.node(cluster.follower().await), &cluster.bucket.objects);
@@ -110,7 +110,7 @@ async fn a_lost_pack_is_an_error_until_the_object_or_the_block_comes_back() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_scrub_names_the_blocks_of_a_missing_pack_and_fails_without_the_bucket() {
     let cluster = cold(Cluster::start(1).await, 100).await;
     let node = cluster.node(NodeId(1));
@@ -125,7 +125,7 @@ async fn a_scrub_names_the_blocks_of_a_missing_pack_and_fails_without_the_bucket
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn leaders_that_each_scrub_few_packs_reach_the_last_pack() {
     let (mut cluster, id) = (cold(Cluster::start(1).await, 40).await, NodeId(1));
     let (last, bytes) = cluster.bucket.objects_in("/packs/").pop_last().unwrap();
@@ -145,7 +145,7 @@ async fn leaders_that_each_scrub_few_packs_reach_the_last_pack() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_locked_manifest_stops_no_later_checkpoint() {
     let cluster = cold(Cluster::start(1).await, 8).await;
     let node = cluster.node(NodeId(1));
@@ -158,7 +158,7 @@ async fn a_locked_manifest_stops_no_later_checkpoint() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_locked_pack_keeps_no_other_pack_in_the_bucket() {
     let cluster = cold(Cluster::start(1).await, 24).await;
     let node = cluster.node(NodeId(1));
@@ -170,7 +170,7 @@ async fn a_locked_pack_keeps_no_other_pack_in_the_bucket() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn an_unreadable_pack_keeps_no_other_pack_from_being_repacked() {
     let cluster = cold(Cluster::start(1).await, 100).await;
     let node = cluster.node(NodeId(1));
@@ -185,7 +185,7 @@ async fn an_unreadable_pack_keeps_no_other_pack_from_being_repacked() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn the_copies_of_a_vanished_pack_are_packed_again_before_they_are_evicted() {
     let cluster = cold(Cluster::start(1).await, 16).await;
     let node = cluster.node(NodeId(1));
@@ -197,7 +197,7 @@ async fn the_copies_of_a_vanished_pack_are_packed_again_before_they_are_evicted(
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_vanished_folder_gets_no_pack_and_replaces_no_copy() {
     let cluster = cold(Cluster::start(1).await, 16).await;
     let (node, objects) = (cluster.node(NodeId(1)), &cluster.bucket.objects);
@@ -218,7 +218,7 @@ async fn a_vanished_folder_gets_no_pack_and_replaces_no_copy() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_before_the_adoption() {
     let mut cluster = cold(Cluster::start(3).await, 200).await;
     let survivor = cluster.follower().await;
@@ -263,7 +263,7 @@ async fn a_survivor_finds_blocks_that_moved_without_it_and_removes_nothing_befor
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(crate = "virtual_time")]
 async fn a_survivor_finds_a_dropped_block_in_a_pack_whose_upload_it_never_saw_end() {
     let mut cluster = cold(Cluster::start(3).await, 8).await;
     let (survivor, indexes) = (cluster.leader().await, || cluster.bucket.objects_in("/indexes/"));

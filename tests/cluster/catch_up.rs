@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Node, NodeConfig};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 
 const BLOCKS: u64 = 600;
 
@@ -53,7 +53,7 @@ async fn transfers(way: Way, version: Option<u16>) -> u64 {
     transfers
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn fetched_small_blocks_share_transfers() {
     for way in [Way::Log, Way::Snapshot] {
         let transfers = transfers(way, None).await;
@@ -61,7 +61,7 @@ async fn fetched_small_blocks_share_transfers() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn an_older_member_gets_each_fetched_block_by_itself() {
     for (way, version) in [(Way::Log, 1), (Way::Snapshot, 6)] {
         let transfers = transfers(way, Some(version)).await;

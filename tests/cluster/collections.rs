@@ -5,7 +5,7 @@
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{PinMode, Vertex};
 use blockraft_node::{CollectError, CollectionMode, CollectionPolicy, Consistency, Node, Outcome};
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 
 fn block(number: u32) -> Block {
     Block::hash(HashCode::Blake3, number.to_le_bytes().to_vec())
@@ -15,7 +15,7 @@ async fn has(node: &Node, number: u32) -> bool {
     node.has(*block(number).multihash(), Consistency::Linearizable).await.expect("answered").value
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_leader_collects() {
     let cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
@@ -49,7 +49,7 @@ async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_lead
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn with_a_member_of_an_earlier_release_an_open_import_keeps_everything() {
     let (cluster, [leader, old, follower]) = Cluster::start_mixed(3).await;
     for id in [leader, follower] {

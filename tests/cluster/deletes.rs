@@ -4,9 +4,9 @@ use blockraft_blocks::{Block, BlockStore, HashCode, Multihash};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_exchange::Config;
 use blockraft_node::{Consistency, NodeConfig, Outcome};
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_deleted_block_is_absent_everywhere_until_it_is_put_again() {
     let mut cluster = Cluster::start(3).await;
     for bytes in [100, 20_000] {
@@ -52,7 +52,7 @@ async fn push_the_log(cluster: &Cluster, seed: u8) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn bytes_of_deleted_blocks_are_given_back_on_every_node_once_the_log_is_compacted() {
     let cluster = Cluster::start_tuned(3, eager).await;
     let node = cluster.node(cluster.follower().await);
@@ -83,7 +83,7 @@ async fn bytes_of_deleted_blocks_are_given_back_on_every_node_once_the_log_is_co
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_block_put_again_while_its_bytes_are_given_back_keeps_them() {
     let cluster = Cluster::start_tuned(3, eager).await;
     let ids: Vec<_> = cluster.ids().collect();
@@ -109,7 +109,7 @@ async fn a_block_put_again_while_its_bytes_are_given_back_keeps_them() {
 
 /// If a body comes with the log again while the store still has the block, the body is not written a second time. Its
 /// room must be freed nevertheless: otherwise applying stops for good once the bound is full.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_small_block_can_be_deleted_and_put_again_for_ever() {
     let cluster = Cluster::start_tuned(1, |config| {
         config.exchange = Some(Config { inline_bytes_max: 4_000, ..Config::for_ticks_of(10) });

@@ -6,10 +6,9 @@ use blockraft_catalog::{FOLDERS_PIN, Label, ReferenceChange, Target};
 use blockraft_files::mutable::{Change, Source, Stat, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess, cat};
 use blockraft_node::{ClusterVersion, Consistency, Node, PinOptions};
-use blockraft_tests::{Cluster, PATIENCE};
+use blockraft_tests::{Cluster, PATIENCE, settle, virtual_time};
 use futures::TryStreamExt;
 use futures::future::join_all;
-use tokio::time::{interval, timeout};
 
 #[derive(Clone, Copy)]
 struct Blocks<'a>(&'a Node);
@@ -61,13 +60,7 @@ async fn pins(node: &Node) -> usize {
 }
 
 async fn until_pins(node: &Node, count: usize) {
-    let mut looks = interval(PATIENCE / 200);
-    let counted = async {
-        while pins(node).await != count {
-            looks.tick().await;
-        }
-    };
-    timeout(3 * PATIENCE, counted).await.expect("the leader releases the other pins");
+    settle("the other pins are released", 3 * PATIENCE, async || (pins(node).await == count).then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,7 +92,7 @@ async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byt
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_long_write_keeps_what_another_node_wrote_meanwhile() {
     let cluster = Cluster::start(3).await;
     let (node, other) = (cluster.node(cluster.follower().await), cluster.node(cluster.leader().await));
@@ -120,7 +113,7 @@ async fn a_long_write_keeps_what_another_node_wrote_meanwhile() {
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_pin_and_the_turn_of_a_dead_node_go_and_the_pin_of_the_root_stays() {
     let mut cluster = Cluster::start(3).await;
     let (dead, leader) = (cluster.follower().await, cluster.leader().await);

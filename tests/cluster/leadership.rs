@@ -8,7 +8,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_node::{Consistency, NodeConfig, Outcome, StopReason, WriteError};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::{NodeId, Turns};
 use futures::FutureExt;
 use futures::future::{join, join_all};
@@ -26,7 +26,7 @@ fn never_giving_up(config: &mut NodeConfig) {
     config.limits.request_timeout = PATIENCE * 10;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn leadership_is_handed_to_whom_it_is_asked_for() {
     let cluster = Cluster::start(3).await;
     for _ in 0..3 {
@@ -39,7 +39,7 @@ async fn leadership_is_handed_to_whom_it_is_asked_for() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_leader_that_is_stopped_hands_over_in_one_term() {
     let mut cluster = Cluster::start_tuned(3, |config| config.driver.handover_ticks_max = 500).await;
     cluster.level().await;
@@ -60,7 +60,7 @@ async fn a_leader_that_is_stopped_hands_over_in_one_term() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn the_others_write_while_a_finished_leader_has_yet_to_stop() {
     let cluster = Cluster::start_tuned(3, calm).await;
     cluster.level().await;
@@ -74,7 +74,7 @@ async fn the_others_write_while_a_finished_leader_has_yet_to_stop() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn writes_that_wait_for_a_leader_surely_did_not_happen_once_their_node_finishes() {
     let mut cluster = Cluster::start(3).await;
     for other in [2, 3] {
@@ -100,7 +100,7 @@ async fn writes_that_wait_for_a_leader_surely_did_not_happen_once_their_node_fin
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn puts_and_deletes_while_leadership_moves_happen_once_or_not_at_all() {
     const MOVES: u32 = 8;
     let cluster = Cluster::start(3).await;
@@ -164,7 +164,7 @@ async fn puts_and_deletes_while_leadership_moves_happen_once_or_not_at_all() {
 }
 
 /// A killed leader sends no message, and its connections end only seconds later.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn what_a_leader_that_fell_silent_was_asked_for_is_unknown_once_another_one_leads() {
     let cluster = Cluster::start_tuned(3, |config| config.limits.request_timeout = PATIENCE * 10).await;
     let (silent, through) = (cluster.leader().await, cluster.follower().await);
@@ -181,12 +181,12 @@ async fn what_a_leader_that_fell_silent_was_asked_for_is_unknown_once_another_on
 }
 
 /// A deposed leader with a stalled disk learns the outcome of its proposals as soon as the disk recovers.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_deposed_leader_that_lives_is_waited_for_and_stands_in_nobodys_way() {
     let cluster = Cluster::start_tuned(3, never_giving_up).await;
     let (slow, through) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(through);
-    let stall = cluster.member(slow).log_faults.stall();
+    let stall = cluster.member(slow).stall_log(PATIENCE / 2);
     // One by one, for more entries than may be in flight at once.
     let mut asked: Vec<_> = (0..20).map(|seed| Box::pin(node.put(block(seed, 600)))).collect();
     for put in &mut asked {
@@ -201,23 +201,23 @@ async fn a_deposed_leader_that_lives_is_waited_for_and_stands_in_nobodys_way() {
     let mut asked = join_all(asked);
     let answered = timeout(Duration::from_millis(500), &mut asked).await;
     assert!(answered.is_err(), "given up although it lives: {answered:?}");
-    drop(stall);
+    stall.await;
     for written in timeout(PATIENCE, asked).await.expect("the old leader has caught up") {
         assert_eq!(written.map(|written| written.outcome), Ok(Outcome::Created));
     }
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_write_of_a_session_does_not_wait_for_a_deposed_leader() {
     let cluster = Cluster::start_tuned(3, never_giving_up).await;
     let (slow, through) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(through);
     let mut turns = Turns::new(node.open_session().await.expect("a session"));
     let sequence = turns.begin(1).expect("none is unanswered");
-    let stall = cluster.member(slow).log_faults.stall();
+    let stall = cluster.member(slow).stall_log(PATIENCE);
     let written = timeout(PATIENCE, node.put_in(turns.turn(sequence), block(1, 600))).await;
-    drop(stall);
+    stall.await;
     assert_eq!(written.expect("the new leader answers").map(|written| written.outcome), Ok(Outcome::Created));
     cluster.stop().await;
 }

@@ -9,7 +9,7 @@ use blockraft_core::{Config, Options};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, MembersError, MembersOutcome, Node, NodeConfig, Standing, StartError};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_transport::{Incoming, Peer, Transport};
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote};
 use blockraft_types::{
@@ -58,7 +58,7 @@ async fn write(nodes: Vec<Node>, stop: Arc<AtomicBool>) -> u32 {
     seed
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn under_load_two_nodes_come_the_leader_goes_and_a_dead_node_is_replaced_by_one_request() {
     let mut cluster = Cluster::start(3).await;
     let keeps: Vec<Node> = [2, 3].map(|id| cluster.node(NodeId(id)).clone()).into();
@@ -108,7 +108,7 @@ async fn under_load_two_nodes_come_the_leader_goes_and_a_dead_node_is_replaced_b
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn members_outlive_power_cuts_and_the_compaction_of_their_entries() {
     fn compacting(config: &mut NodeConfig) {
         calm(config);
@@ -149,7 +149,7 @@ async fn members_outlive_power_cuts_and_the_compaction_of_their_entries() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_removed_node_learns_of_it_and_never_starts_again_under_its_id() {
     let mut cluster = Cluster::start(3).await;
     let gone = cluster.follower().await;
@@ -167,7 +167,7 @@ async fn a_removed_node_learns_of_it_and_never_starts_again_under_its_id() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_wiped_node_is_refused_under_its_old_id_and_has_no_vote() {
     let mut cluster = Cluster::start(3).await;
     let wiped = cluster.follower().await;
@@ -208,7 +208,7 @@ async fn a_wiped_node_is_refused_under_its_old_id_and_has_no_vote() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn changes_without_a_quorum_are_not_yet_and_change_nothing() {
     let mut cluster = Cluster::start_tuned(3, |config| {
         calm(config);
@@ -227,7 +227,7 @@ async fn changes_without_a_quorum_are_not_yet_and_change_nothing() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_change_that_cannot_be_committed_is_given_up_when_asked_and_asking_again_is_safe() {
     // No node gives up by itself during the test.
     fn patient(config: &mut NodeConfig) {

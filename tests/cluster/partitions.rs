@@ -5,14 +5,14 @@ use core::time::Duration;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_node::{Consistency, ReadError, WriteError};
 use blockraft_tests::tuning::{calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use tokio::time::Instant;
 
 fn block(seed: u8, bytes: usize) -> Block {
     Block::hash(HashCode::Blake3, vec![seed; bytes])
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_follower_cut_off_neither_writes_nor_confirms_reads() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let follower = cluster.follower().await;
@@ -38,7 +38,7 @@ async fn a_follower_cut_off_neither_writes_nor_confirms_reads() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_leader_cut_off_acknowledges_nothing_and_the_others_go_on() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let leader = cluster.leader().await;
@@ -64,7 +64,7 @@ async fn a_leader_cut_off_acknowledges_nothing_and_the_others_go_on() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_follower_that_is_heard_but_hears_nothing_deposes_nobody() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, deaf) = (cluster.leader().await, cluster.follower().await);
@@ -90,7 +90,7 @@ async fn a_follower_that_is_heard_but_hears_nothing_deposes_nobody() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_follower_that_hears_but_is_not_heard_stops_no_put() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, mute) = (cluster.leader().await, cluster.follower().await);
@@ -110,7 +110,7 @@ async fn a_follower_that_hears_but_is_not_heard_stops_no_put() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_of_a_block_that_is_there_tries_no_longer_than_it_may_where_nobody_confirms_it() {
     const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
     let cluster = Cluster::start_tuned(3, |config| config.limits.request_timeout = REQUEST_TIMEOUT).await;

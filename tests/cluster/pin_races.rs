@@ -9,7 +9,7 @@ use core::task::Poll;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{Label, Links, PinMode, Vertex};
 use blockraft_node::{Node, Outcome, PinError, Pinning};
-use blockraft_tests::{Cluster, PATIENCE};
+use blockraft_tests::{Cluster, PATIENCE, virtual_time};
 
 async fn pin_shared(node: &Node, root: Vertex) -> Result<(), PinError> {
     let name = Label::new("shared").expect("short");
@@ -18,7 +18,7 @@ async fn pin_shared(node: &Node, root: Vertex) -> Result<(), PinError> {
 }
 
 /// Round `n` pauses the slow request before its `n`th step, until a request ends without a pause.
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_failed_request_never_takes_an_acknowledged_pin_wherever_it_pauses() {
     let cluster = Cluster::start(3).await;
     let (fast, slow) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await));

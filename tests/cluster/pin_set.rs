@@ -8,7 +8,7 @@ use blockraft_catalog::{Label, PinRoot, ReferenceChange, Target};
 use blockraft_files::Keeping;
 use blockraft_node::{Node, Outcome, PinError, PinExtent, PinOptions, PinOutcome, Pinning, UnpinOptions};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, until, virtual_time};
 use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{NodeId, Turns};
 use futures::FutureExt;
@@ -33,13 +33,13 @@ async fn with_lost_answer<T>(cluster: &mut Cluster, at: NodeId, call: impl Futur
     cluster.level().await;
     let third = cluster.ids().find(|id| ![leader, at].contains(id)).expect("there are three");
     // Reads go on, and the commit waits for the two followers' disks.
-    let stalls = [at, third].map(|id| cluster.member(id).log_faults.stall());
+    let stalls = [at, third].map(|id| cluster.member(id).stall_log(Duration::from_millis(100)));
     let before = cluster.node(leader).status().last_applied();
     let kill = async {
         let status = || cluster.node(leader).status();
         eventually("the proposal", PATIENCE, || (before.index < status().driver.last().index).then_some(())).await;
         cluster.network().cut(leader, at);
-        drop(stalls);
+        join_all(stalls).await;
         eventually("the commit", PATIENCE, || (before < status().last_applied()).then_some(())).await;
         cluster.crash(leader).await;
     };
@@ -50,11 +50,10 @@ async fn with_lost_answer<T>(cluster: &mut Cluster, at: NodeId, call: impl Futur
 }
 
 async fn until_no_import_is_open(node: &Node) {
-    let ended = async { while !node.imports().await.is_ok_and(|open| open.value.is_empty()) {} };
-    timeout(PATIENCE, ended).await.expect("the imports end");
+    until(async || node.imports().await.is_ok_and(|open| open.value.is_empty())).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn each_step_of_an_upload_takes_effect_once_when_its_answer_dies_with_the_leader() {
     let mut cluster = Cluster::start_tuned(3, calm).await;
     let at = cluster.follower().await;
@@ -83,7 +82,7 @@ async fn each_step_of_an_upload_takes_effect_once_when_its_answer_dies_with_the_
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn late_attempts_at_another_node_neither_bring_a_pin_back_nor_take_a_new_one() {
     let cluster = Cluster::start(3).await;
     let (node, late) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await).pin_set());
@@ -102,7 +101,7 @@ async fn late_attempts_at_another_node_neither_bring_a_pin_back_nor_take_a_new_o
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_replaces_its_expired_sessions() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(NodeId(1));
@@ -114,7 +113,7 @@ async fn a_node_replaces_its_expired_sessions() {
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_that_nobody_polls_stalls_no_other_put() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(NodeId(1));
@@ -127,7 +126,7 @@ async fn a_put_that_nobody_polls_stalls_no_other_put() {
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_import_of_an_upload_ends_when_the_upload_is_dropped() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(NodeId(1));
@@ -140,7 +139,7 @@ async fn the_import_of_an_upload_ends_when_the_upload_is_dropped() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn the_import_of_a_dead_node_expires() {
     let mut cluster = Cluster::start_tuned(3, |config| config.limits.import_lease = Duration::from_secs(2)).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
@@ -150,7 +149,7 @@ async fn the_import_of_a_dead_node_expires() {
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn pins_work_beside_an_old_member_and_record_spellings_once_the_leader_sees_its_upgrade() {
     let (cluster, [leader, old, new]) = Cluster::start_mixed(5).await;
     let (node, pins) = (cluster.node(new), cluster.node(new).pin_set());

@@ -9,7 +9,7 @@ use blockraft_catalog::{Label, Links, Notes, PinId, PinMode, ReferenceChange, Ta
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, Node, NodeConfig, Obstacle, Outcome, PinError, PinOptions, PinProgress, WriteError};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 fn block(number: u32) -> Block {
@@ -35,7 +35,7 @@ async fn open(node: &Node, root: Vertex) -> Result<PinId, WriteError> {
     node.open_pin(root, PinMode::Recursive, name, Notes::default()).await.map(|opened| opened.pin)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_goes_on_at_another_node_when_the_leader_dies_in_its_middle() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
@@ -59,13 +59,13 @@ async fn a_pin_goes_on_at_another_node_when_the_leader_dies_in_its_middle() {
 }
 
 /// Logs of a few entries, and chunks of a few rows.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn an_unpin_at_a_follower_that_is_behind_releases_the_first_gradual_pin_too() {
     let cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
     let root = put_star(leader, 3).await;
     leader.pin(root, PinMode::Recursive).await.expect("pinned");
-    let stall = cluster.member(follower).log_faults.stall();
+    let stall = cluster.member(follower).stall_log(Duration::from_millis(200));
     let opened = leader.open_pin(root, PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
     leader.advance_pin(opened.pin, PATIENCE).await.expect("all blocks are there");
     let before = leader.status().last_applied();
@@ -73,7 +73,7 @@ async fn an_unpin_at_a_follower_that_is_behind_releases_the_first_gradual_pin_to
         eventually("the unpin", PATIENCE, || (before < leader.status().last_applied()).then_some(())).await;
         // The answer to this write follows the answer to the unpin, on the same connection.
         cluster.node(follower).delete(*block(99).multihash()).await.expect("deleted");
-        drop(stall);
+        stall.await;
     };
     let (unpinned, ()) = tokio::join!(cluster.node(follower).unpin(root, PinMode::Recursive), catch_up);
     assert_eq!(unpinned.expect("unpinned").outcome, Outcome::Unpinned);
@@ -91,7 +91,7 @@ fn forgetful(config: &mut NodeConfig) {
     config.exchange = Some(exchange);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_references() {
     let mut cluster = Cluster::start_tuned(3, forgetful).await;
     let late = cluster.follower().await;
@@ -145,7 +145,7 @@ async fn lead(cluster: &Cluster, member: NodeId) {
     cluster.leader().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn wide_blocks_and_inlined_roots_wait_for_the_last_upgrade() {
     let (cluster, [leader, old, _]) = Cluster::start_mixed(5).await;
     let node = cluster.node(leader);
@@ -174,7 +174,7 @@ async fn wide_blocks_and_inlined_roots_wait_for_the_last_upgrade() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_member_of_an_earlier_release_makes_the_first_command_be_refused_by_name() {
     let (cluster, [leader, old, follower]) = Cluster::start_mixed(3).await;
     cluster.node(leader).put(block(1)).await.expect("put");

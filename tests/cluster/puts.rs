@@ -5,8 +5,9 @@ use core::time::Duration;
 use blockraft_blocks::{Block, BlockLimits, BlockStore, HashCode};
 use blockraft_exchange::Config;
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, WriteError};
+use blockraft_tests::tuning::calm;
 use blockraft_tests::tuning::impatient;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, until, virtual_time};
 use blockraft_types::Turns;
 use futures::future::{join, join_all};
 use tokio::time::timeout;
@@ -23,7 +24,7 @@ async fn read_everywhere(cluster: &Cluster, block: &Block) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_through_any_node_is_readable_through_every_node() {
     let cluster = Cluster::start(3).await;
     for (seed, node) in cluster.running().enumerate() {
@@ -38,7 +39,7 @@ async fn a_put_through_any_node_is_readable_through_every_node() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_lone_node_keeps_blocks() {
     let cluster = Cluster::start(1).await;
     let block = block(1, 100_000);
@@ -49,7 +50,7 @@ async fn a_lone_node_keeps_blocks() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_block_over_the_limit_is_refused_by_name_and_at_the_limit_taken() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower().await);
@@ -58,7 +59,7 @@ async fn a_block_over_the_limit_is_refused_by_name_and_at_the_limit_taken() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn acknowledged_puts_survive_the_leaders_crash() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
@@ -80,7 +81,7 @@ async fn acknowledged_puts_survive_the_leaders_crash() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn two_puts_of_one_block_at_once_create_it_once() {
     let cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
@@ -95,7 +96,7 @@ async fn two_puts_of_one_block_at_once_create_it_once() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn blocks_ride_in_the_log_up_to_the_limit_and_beside_it_above() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower().await);
@@ -109,7 +110,7 @@ async fn blocks_ride_in_the_log_up_to_the_limit_and_beside_it_above() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_block_one_byte_below_and_at_a_smaller_limit_is_taken_and_one_above_is_refused() {
     let cluster = Cluster::start_tuned(1, |config| {
         config.limits.blocks = BlockLimits::new(10_000).expect("a valid limit");
@@ -124,7 +125,7 @@ async fn a_block_one_byte_below_and_at_a_smaller_limit_is_taken_and_one_above_is
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn puts_given_up_midway_leave_nothing_leased_and_nothing_waiting() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower().await);
@@ -151,6 +152,7 @@ async fn puts_given_up_midway_leave_nothing_leased_and_nothing_waiting() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn more_bytes_than_the_budget_wait_and_none_is_dropped() {
     let cluster = Cluster::start_tuned(3, |config| {
+        calm(config);
         config.limits.put_bytes_max = 300_000;
         config.limits.puts_max = 8;
     })
@@ -178,7 +180,7 @@ async fn more_bytes_than_the_budget_wait_and_none_is_dropped() {
 
 /// Small blocks are part of the log, so no put waits for their copies in the store. The copies of consecutive puts are
 /// written with one sync.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn small_blocks_that_are_put_one_after_the_other_are_stored_together() {
     let cluster = Cluster::start(3).await;
     let node = cluster.running().next().expect("it runs");
@@ -197,7 +199,7 @@ async fn small_blocks_that_are_put_one_after_the_other_are_stored_together() {
 
 /// Small blocks are part of the log, many in one entry. The data plane stores them after the news of the entry, so
 /// applying must not wait for the store in the middle of an entry.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied() {
     let cluster = Cluster::start_tuned(1, |config| {
         config.exchange = Some(Config { inline_bytes_max: 4_000, ..Config::for_ticks_of(10) });
@@ -214,7 +216,7 @@ async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied(
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn small_blocks_of_one_call_are_put_across_an_election_and_cost_no_entry_again() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
@@ -244,7 +246,7 @@ async fn small_blocks_of_one_call_are_put_across_an_election_and_cost_no_entry_a
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn small_blocks_of_one_call_end_at_the_deadline_without_a_quorum() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let leader = cluster.leader().await;
@@ -259,7 +261,7 @@ async fn small_blocks_of_one_call_end_at_the_deadline_without_a_quorum() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn many_small_blocks_of_one_call_go_beside_the_log_unless_they_are_tiny() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower().await);
@@ -284,7 +286,7 @@ async fn many_small_blocks_of_one_call_go_beside_the_log_unless_they_are_tiny() 
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn small_blocks_on_their_way_beside_the_log_are_refused_when_the_node_stops() {
     let cluster = Cluster::start(3).await;
     let follower = cluster.follower().await;
@@ -300,7 +302,7 @@ async fn small_blocks_on_their_way_beside_the_log_are_refused_when_the_node_stop
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
     let cluster = Cluster::start(3).await;
     cluster.level().await;
@@ -323,9 +325,7 @@ async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
     for (seed, quick) in [(2, staged), (3, block(1, 100))] {
         set(Trouble::Stalled);
         let recover = async {
-            while !is_present(&quick).await {
-                tokio::task::yield_now().await;
-            }
+            until(async || is_present(&quick).await).await;
             set(Trouble::None);
         };
         let both = join(node.put_many(vec![block(seed, 6_000), quick.clone()]), recover);
@@ -335,7 +335,7 @@ async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_call_with_new_present_long_and_refused_blocks_has_its_results_in_order() {
     // The second node has less capacity than a full group needs.
     let tunings: [fn(&mut NodeConfig); 2] = [
@@ -371,7 +371,7 @@ async fn a_call_with_new_present_long_and_refused_blocks_has_its_results_in_orde
 }
 
 /// One by one, the first blocks would find the node idle, and be inlined.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn the_small_blocks_of_a_large_mixed_call_are_put_in_groups() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(cluster.leader().await);
@@ -383,7 +383,7 @@ async fn the_small_blocks_of_a_large_mixed_call_are_put_in_groups() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_repeated_call_writes_the_copies_that_the_store_has_lost() {
     let cluster = Cluster::start(1).await;
     let leader = cluster.leader().await;

@@ -6,12 +6,12 @@ use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_core::{Config, Options};
 use blockraft_node::{Consistency, NodeConfig, ReadError};
 use blockraft_tests::tuning::{STALL, calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, Trouble};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, virtual_time};
 use blockraft_types::NodeId;
 use futures::poll;
 use tokio::runtime::Builder;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, advance, pause, resume, timeout};
+use tokio::time::{Instant, advance, timeout};
 
 const ONE_WAY: Duration = Duration::from_millis(300);
 
@@ -23,7 +23,7 @@ fn far(config: &mut NodeConfig) {
 
 /// With a round of heartbeats, the question crosses the distance four times. A follower that can't state its term, as
 /// beside an earlier release, is the control.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_follower_far_from_the_leader_answers_absent_after_one_round_trip() {
     let cluster = Cluster::start_apart(3, ONE_WAY, far).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
@@ -34,14 +34,14 @@ async fn a_follower_far_from_the_leader_answers_absent_after_one_round_trip() {
         assert_eq!(read.map(|read| read.value), Ok(None));
         begun.elapsed()
     };
-    // The first read waits for the term's first commit, and a busy machine may delay others.
+    // The first read waits for the term's first commit.
     timeout(PATIENCE, async { while 4 * ONE_WAY <= timed_read().await {} }).await.expect("a read without a round");
     cluster.versions.set(follower, leader, Some(1));
     assert!(4 * ONE_WAY <= timed_read().await);
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn only_listed_blocks_with_the_right_checksum_count_as_intact_copies() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
@@ -60,7 +60,7 @@ async fn only_listed_blocks_with_the_right_checksum_count_as_intact_copies() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn absent_is_never_said_without_a_quorum() {
     let cluster = Cluster::start_tuned(3, |config| config.limits.request_timeout = Duration::from_millis(700)).await;
     let follower = cluster.follower().await;
@@ -75,7 +75,7 @@ async fn absent_is_never_said_without_a_quorum() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_damaged_copy_is_repaired_from_a_peer_and_never_served() {
     let cluster = Cluster::start(3).await;
     let block = Block::hash(HashCode::Sha2_256, vec![3; 50_000]);
@@ -88,7 +88,7 @@ async fn a_damaged_copy_is_repaired_from_a_peer_and_never_served() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_client_that_hops_with_its_position_never_goes_back_in_time() {
     let cluster = Cluster::start(3).await;
     for seed in 0..20_u8 {
@@ -108,7 +108,7 @@ async fn a_client_that_hops_with_its_position_never_goes_back_in_time() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_listing_in_pages_names_every_block_once() {
     let cluster = Cluster::start(3).await;
     let blocks: Vec<Block> = (0..50_u8).map(|seed| Block::hash(HashCode::Blake3, vec![seed; 10])).collect();
@@ -145,12 +145,10 @@ async fn with_a_fresh_follower(block: &Block) -> (Cluster, NodeId) {
 
 /// Lets time pass as for a stopped process: the clocks go on, but at first no loop has ticked yet.
 async fn stand_still() {
-    pause();
     advance(STALL).await;
-    resume();
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_that_was_stopped_does_not_serve_what_was_deleted_meanwhile() {
     let block = Block::hash(HashCode::Blake3, vec![5; 50_000]);
     let (cluster, stopped) = with_a_fresh_follower(&block).await;
@@ -171,7 +169,7 @@ async fn a_node_that_was_stopped_does_not_serve_what_was_deleted_meanwhile() {
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_that_was_stopped_while_it_read_the_bytes_looks_again_whether_they_are_still_wanted() {
     let block = Block::hash(HashCode::Blake3, vec![6; 50_000]);
     let (cluster, stopped) = with_a_fresh_follower(&block).await;
@@ -186,7 +184,7 @@ async fn a_node_that_was_stopped_while_it_read_the_bytes_looks_again_whether_the
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_read_that_took_long_is_not_excused_by_what_others_asked_meanwhile() {
     let block = Block::hash(HashCode::Blake3, vec![8; 50_000]);
     let (cluster, slow) = with_a_fresh_follower(&block).await;
@@ -203,7 +201,7 @@ async fn a_read_that_took_long_is_not_excused_by_what_others_asked_meanwhile() {
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_batch_that_took_long_looks_again_which_of_its_blocks_are_still_wanted() {
     let block = Block::hash(HashCode::Blake3, vec![9; 50_000]);
     let (cluster, slow) = with_a_fresh_follower(&block).await;
@@ -240,9 +238,10 @@ fn long_reads_of_the_catalog_leave_the_runtimes_workers_alone() {
     });
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_copy_that_never_comes_or_is_never_good_ends_a_read_in_time() {
-    let cluster = Cluster::start_tuned(3, impatient).await;
+    // Repairs follow each other without a pause, so only the distance lets time pass.
+    let cluster = Cluster::start_apart(3, Duration::from_millis(5), impatient).await;
     let block = Block::hash(HashCode::Blake3, vec![7; 50_000]);
     let (leader, troubled) = (cluster.leader().await, cluster.follower().await);
     cluster.node(leader).put(block.clone()).await.expect("put");
@@ -258,7 +257,7 @@ async fn a_copy_that_never_comes_or_is_never_good_ends_a_read_in_time() {
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_long_batch_keeps_the_order_of_inlined_stored_repeated_and_absent_blocks() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(cluster.leader().await);

@@ -3,21 +3,21 @@
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
 use blockraft_log::memory::Syncs;
 use blockraft_node::Consistency;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::NodeId;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn acknowledged_blocks_survive_a_power_cut_of_all_nodes() {
     assert_eq!(lost_after_power_cut(Syncs::Honoured).await, 0);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_disk_that_swallows_syncs_loses_blocks_so_the_check_has_teeth() {
     assert_ne!(lost_after_power_cut(Syncs::Swallowed).await, 0);
 }
 
 /// Damage to the log of a stopped node must not take the only copy of a block that its catalog names.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_that_stops_leaves_no_inlined_block_in_its_log_alone() {
     // The store of node 3 keeps no checksums.
     for (id, trouble) in [(1, Trouble::None), (3, Trouble::None), (1, Trouble::Full), (3, Trouble::Full)] {
@@ -36,7 +36,7 @@ async fn a_node_that_stops_leaves_no_inlined_block_in_its_log_alone() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn the_next_start_stores_an_inlined_block_that_a_stop_could_not() {
     let mut cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
@@ -57,7 +57,7 @@ async fn the_next_start_stores_an_inlined_block_that_a_stop_could_not() {
 }
 
 /// A follower's log loses a synced part at its end, including entries with inlined blocks.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_whose_log_lost_its_end_makes_it_good_and_votes_again() {
     let mut cluster = Cluster::start(3).await;
     let (unlucky, writer) = (cluster.follower().await, cluster.leader().await);
@@ -88,7 +88,7 @@ async fn a_node_whose_log_lost_its_end_makes_it_good_and_votes_again() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn one_of_two_nodes_whose_log_lost_its_end_refuses_to_start() {
     let mut cluster = Cluster::start(2).await;
     let unlucky = cluster.follower().await;

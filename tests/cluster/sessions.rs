@@ -5,7 +5,7 @@ use blockraft_driver::config::CompactionPolicy;
 use blockraft_exchange::Config;
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, Session, WriteError, Written};
 use blockraft_tests::tuning::{calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::{NodeId, Sequence, Turn, Turns};
 use futures::future::{BoxFuture, Either, join, join_all, select};
 use futures::stream::FuturesUnordered;
@@ -49,7 +49,7 @@ async fn lead(cluster: &Cluster, id: NodeId) {
 
 /// A small block that was just put is in the log of each node, but not yet in any store. Another put of the block
 /// doesn't wait for the stores. An entry that names the block without its bytes would wait for ever here.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_small_block_is_put_again_before_any_store_has_it() {
     let cluster = Cluster::start_tuned(3, |config| {
         calm(config);
@@ -74,7 +74,7 @@ async fn a_small_block_is_put_again_before_any_store_has_it() {
 }
 
 /// Attempt 1 is stuck on its way, attempt 2 succeeds, a delete succeeds, attempt 1 arrives: the block must not be back.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_late_attempt_through_another_node_does_not_bring_back_what_was_deleted_since() {
     let cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
@@ -105,7 +105,7 @@ async fn a_late_attempt_through_another_node_does_not_bring_back_what_was_delete
 }
 
 /// The same without a session, to show the purpose of sessions.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn without_a_session_a_late_attempt_brings_it_back() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(cluster.leader().await);
@@ -116,7 +116,7 @@ async fn without_a_session_a_late_attempt_brings_it_back() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn what_was_carried_out_is_known_to_the_next_leader_and_after_a_restart_of_all() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
@@ -157,7 +157,7 @@ fn forgetful(config: &mut NodeConfig) {
         CompactionPolicy { entries_max: 20, entries_kept: 10, ..CompactionPolicy::default() };
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_member_that_got_a_snapshot_knows_what_was_carried_out_before() {
     let mut cluster = Cluster::start_tuned(3, forgetful).await;
     let late = cluster.follower().await;
@@ -188,7 +188,7 @@ async fn a_member_that_got_a_snapshot_knows_what_was_carried_out_before() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn an_expired_session_is_refused_by_name_and_never_treated_as_new() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(cluster.leader().await);
@@ -206,7 +206,7 @@ async fn an_expired_session_is_refused_by_name_and_never_treated_as_new() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_of_a_block_that_is_there_carries_no_bytes() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower().await);
@@ -236,7 +236,7 @@ async fn a_put_of_a_block_that_is_there_carries_no_bytes() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn no_write_of_a_session_ends_unknown_when_the_leader_dies_under_it() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
@@ -271,7 +271,7 @@ async fn until_unknown<'a>(node: &Node, turn: Turn, writing: Writing<'a>) -> Wri
     writing
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_session_asks_until_it_is_known_what_became_of_a_write() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let leader = cluster.leader().await;
@@ -287,7 +287,7 @@ async fn a_session_asks_until_it_is_known_what_became_of_a_write() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_session_whose_node_stops_calls_unknown_what_it_never_learnt() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let leader = cluster.leader().await;
@@ -301,7 +301,7 @@ async fn a_session_whose_node_stops_calls_unknown_what_it_never_learnt() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn small_blocks_of_one_call_have_a_turn_each_and_are_put_once() {
     let cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);

@@ -7,7 +7,7 @@ use blockraft_exchange::Config;
 use blockraft_exchange::status::StoreStatus;
 use blockraft_node::NodeConfig;
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::NodeId;
 use futures::executor::block_on;
 
@@ -39,7 +39,7 @@ fn holds(cluster: &Cluster, id: NodeId, numbers: Range<u32>) -> bool {
     !block_on(cluster.member(id).blocks.has_many(&names)).expect("a store in memory").contains(&false)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_full_follower_gets_to_the_deletes_that_free_it() {
     let cluster = Cluster::start_tuned(3, brisk).await;
     let (leader, small) = (cluster.leader().await, cluster.follower().await);
@@ -56,7 +56,7 @@ async fn a_full_follower_gets_to_the_deletes_that_free_it() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_new_member_gets_all_blocks_but_a_lost_one_which_it_lists_until_the_next_put() {
     let mut cluster = Cluster::start_tuned(3, brisk).await;
     let (leader, away) = (cluster.leader().await, cluster.follower().await);

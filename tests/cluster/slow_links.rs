@@ -2,11 +2,11 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::NodeId;
 use futures::future::join_all;
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_burst_of_inlined_blocks_on_a_slow_link_causes_no_election() {
     let cluster = Cluster::start_slow(3, MBIT, calm).await;
     cluster.level().await;
@@ -17,7 +17,7 @@ async fn a_burst_of_inlined_blocks_on_a_slow_link_causes_no_election() {
 }
 
 /// The negative control: wire version 9 has no parts.
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_same_burst_in_whole_frames_deposes_the_leader() {
     let cluster = Cluster::start_slow(3, MBIT, calm).await;
     cluster.level().await;

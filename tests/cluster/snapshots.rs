@@ -5,7 +5,7 @@ use blockraft_driver::config::CompactionPolicy;
 use blockraft_exchange::Config;
 use blockraft_node::{Consistency, Node, NodeConfig};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 /// Logs of a few entries, chunks of a few rows, and few fetches at a time.
@@ -95,7 +95,7 @@ async fn a_member_that_is_far_behind_catches_up_by_a_snapshot_while_others_write
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_member_that_dies_during_a_transfer_goes_on_and_fetches_hardly_anything_twice() {
     let mut cluster = Cluster::start_tuned(3, unhurried).await;
     let late = cluster.follower().await;
@@ -115,7 +115,7 @@ async fn a_member_that_dies_during_a_transfer_goes_on_and_fetches_hardly_anythin
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_transfer_survives_the_death_of_the_leader_that_gave_it() {
     let mut cluster = Cluster::start_tuned(5, unhurried).await;
     let late = cluster.follower().await;
@@ -137,7 +137,7 @@ async fn a_transfer_survives_the_death_of_the_leader_that_gave_it() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_full_cluster_takes_in_a_node_with_room() {
     let mut cluster = Cluster::start_tuned(3, unhurried).await;
     put_all(&cluster, 0..60).await;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use blockraft_blocks::BlockStore;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
-use tokio::time::{pause, timeout};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
+use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_stops_close_the_store_once() {
@@ -15,7 +15,7 @@ async fn concurrent_stops_close_the_store_once() {
     assert_eq!(cluster.member(id).store.closes(), 1);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_handle_of_a_stopped_node_leaves_a_reopened_store_open() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
@@ -26,7 +26,7 @@ async fn a_handle_of_a_stopped_node_leaves_a_reopened_store_open() {
     assert_eq!(store.count().await.expect("the store is open"), 0);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_stop_finishes_the_work_of_a_cancelled_stop() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
@@ -41,7 +41,7 @@ async fn a_stop_finishes_the_work_of_a_cancelled_stop() {
     member.blocks.count().await.expect_err("the store is closed");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_stop_ends_although_the_store_never_closes() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
@@ -49,6 +49,5 @@ async fn a_stop_ends_although_the_store_never_closes() {
     store.set(Trouble::StalledClose);
     let stop = tokio::spawn(async move { node.shutdown().await });
     eventually("the store is closing", PATIENCE, || (store.closes() == 1).then_some(())).await;
-    pause();
     timeout(Duration::from_secs(60), stop).await.expect("the stop ends").expect("without a panic");
 }

@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
 use blockraft_exchange::status::StoreStatus;
 use blockraft_node::{Consistency, NodeConfig, Obstacle, StopReason, WriteError};
 use blockraft_tests::tuning::{STALL, calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::{NodeId, Turns};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
@@ -38,7 +38,7 @@ async fn holds_all(cluster: &Cluster, id: NodeId, blocks: &[Block]) {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_follower_that_was_down_fetches_every_payload_it_missed() {
     let mut cluster = Cluster::start(3).await;
     let down = cluster.follower().await;
@@ -54,7 +54,7 @@ async fn a_follower_that_was_down_fetches_every_payload_it_missed() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_follower_without_room_stops_no_put_and_catches_up_when_it_has_room() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, full) = (cluster.leader().await, cluster.follower().await);
@@ -69,7 +69,7 @@ async fn a_follower_without_room_stops_no_put_and_catches_up_when_it_has_room() 
 }
 
 /// Under load, small blocks go beside the log, which needs room at the node that takes the put.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_follower_without_room_takes_small_puts_under_any_load() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, full) = (cluster.leader().await, cluster.follower().await);
@@ -94,7 +94,7 @@ async fn a_follower_without_room_takes_small_puts_under_any_load() {
 
 /// A leader refuses small puts for a second after a failed write. Puts that retried for so long would go into
 /// the reserve.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_full_leader_refuses_small_puts_under_load_without_retries() {
     let cluster = Cluster::start_tuned(1, calm).await;
     let leader = cluster.leader().await;
@@ -106,7 +106,7 @@ async fn a_full_leader_refuses_small_puts_under_load_without_retries() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
@@ -133,7 +133,7 @@ async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn full_stores_keep_their_leader_and_find_new_room_without_a_put() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let leader = cluster.leader().await;
@@ -163,7 +163,7 @@ async fn full_stores_keep_their_leader_and_find_new_room_without_a_put() {
 }
 
 /// No put makes the logs grow, but the space of deleted blocks is freed nevertheless.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn disks_that_are_full_everywhere_refuse_small_puts_too_and_deletes_give_the_space_back() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let leader = cluster.leader().await;
@@ -197,7 +197,7 @@ async fn disks_that_are_full_everywhere_refuse_small_puts_too_and_deletes_give_t
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, stalled) = (cluster.leader().await, cluster.follower().await);
@@ -206,7 +206,8 @@ async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
     cluster.member(stalled).store.set(Trouble::Stalled);
     let stalled_until = Instant::now() + STALL;
     let mut put: Vec<Block> = Vec::new();
-    while Instant::now() < stalled_until {
+    let mut rounds = tokio::time::interval(STALL / 50);
+    while rounds.tick().await < stalled_until {
         let first = put.len() as u32;
         let round: Vec<Block> = (first..first + 8).map(|seed| block(seed, 250_000)).collect();
         let through = [leader, other].into_iter().cycle();
@@ -269,7 +270,7 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
 }
 
 /// Two of three nodes can store the blocks, and one of the two has to lead.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_leader_whose_store_stalls_or_is_full_hands_over_and_puts_go_on() {
     for trouble in [Trouble::Stalled, Trouble::Full] {
         let cluster = Cluster::start_tuned(3, calm).await;
@@ -290,7 +291,7 @@ async fn a_leader_whose_store_stalls_or_is_full_hands_over_and_puts_go_on() {
 }
 
 /// No node can lead better than another: the role goes round once, and then rests.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn stores_that_stall_everywhere_cost_at_most_one_hand_over_for_each_node() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let through = cluster.leader().await;
@@ -311,7 +312,7 @@ async fn stores_that_stall_everywhere_cost_at_most_one_hand_over_for_each_node()
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn damage_on_every_node_but_one_is_repaired_by_a_read() {
     let cluster = Cluster::start(3).await;
     for (seed, bytes) in [(1, 60_000), (2, 700)] {
@@ -337,7 +338,7 @@ async fn damage_on_every_node_but_one_is_repaired_by_a_read() {
 }
 
 /// Any client with the bytes can restore the block, although the catalog reports the block as present all the while.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_of_a_block_that_is_damaged_on_every_node_heals_it() {
     let cluster = Cluster::start(3).await;
     let through = cluster.follower().await;
@@ -364,7 +365,7 @@ async fn a_put_of_a_block_that_is_damaged_on_every_node_heals_it() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn damage_on_every_node_is_told_as_no_copy_and_never_as_absent() {
     let cluster = Cluster::start_tuned(3, impatient).await;
     let block = block(1, 60_000);
@@ -378,7 +379,7 @@ async fn damage_on_every_node_is_told_as_no_copy_and_never_as_absent() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
     let mut cluster = Cluster::start(3).await;
     for (round, bytes) in [(0, 60_000), (1, 700)] {
@@ -397,7 +398,7 @@ async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_whose_store_stalls_can_still_be_stopped() {
     let cluster = Cluster::start_tuned(3, |config| {
         let mut exchange = blockraft_exchange::Config::for_ticks_of(10);
@@ -415,7 +416,7 @@ async fn a_node_whose_store_stalls_can_still_be_stopped() {
 }
 
 /// More lost blocks than the data plane repairs at once, and a start before any peer can help.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_whose_store_lost_hundreds_of_blocks_gets_them_all_back_without_being_read() {
     let mut cluster = Cluster::start(3).await;
     let (leader, unlucky) = (cluster.leader().await, cluster.follower().await);
@@ -432,7 +433,7 @@ async fn a_node_whose_store_lost_hundreds_of_blocks_gets_them_all_back_without_b
 }
 
 /// Bodies that only the lost end of the log had, and a second power cut before they are restored.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn bodies_that_were_lost_with_the_end_of_a_log_come_back_without_being_read() {
     let mut cluster = Cluster::start(3).await;
     let (leader, unlucky) = (cluster.leader().await, cluster.follower().await);

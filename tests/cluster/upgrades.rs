@@ -4,7 +4,7 @@ use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{Block, BlockStore, Codec, HashCode};
 use blockraft_catalog::Label;
 use blockraft_node::{ClusterVersion, Order, OrderError, WriteError};
-use blockraft_tests::{Cluster, PATIENCE, eventually};
+use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 /// Too long to ride in the log, and short enough to share a transfer.
@@ -24,7 +24,7 @@ async fn mixed_cluster() -> (Cluster, [NodeId; 3]) {
     (cluster, [leader, old, new])
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_cluster_version_waits_for_the_last_member_and_then_rises_by_itself() {
     let (cluster, [leader, old, new]) = Cluster::start_mixed(8).await;
     // Only the leader knows that the member is old.
@@ -45,7 +45,7 @@ async fn the_cluster_version_waits_for_the_last_member_and_then_rises_by_itself(
     cluster.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_gets_new_metadata_beside_a_member_that_cannot_change_it_in_place() {
     let (cluster, [leader, ..]) = Cluster::start_mixed(10).await;
     let pins = cluster.node(leader).pin_set();
@@ -62,7 +62,7 @@ async fn a_pin_gets_new_metadata_beside_a_member_that_cannot_change_it_in_place(
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn an_old_member_gets_only_frames_that_it_can_read() {
     let (cluster, [leader, old, new]) = mixed_cluster().await;
     let before = [old, new].map(|id| cluster.versions.newer_frames(id));
@@ -75,7 +75,7 @@ async fn an_old_member_gets_only_frames_that_it_can_read() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(crate = "virtual_time")]
 async fn damaged_bytes_are_not_stored_with_or_without_a_checksum() {
     let (cluster, [leader, old, new]) = mixed_cluster().await;
     for (seed, receiver) in [(1, old), (2, new)] {

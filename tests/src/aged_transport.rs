@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use async_trait::async_trait;
 use blockraft_exchange::message::{BulkHeader, Message};
-use blockraft_transport::{Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_transport::hooked::Hooks;
+use blockraft_transport::{Bulk, SendError, Transport};
 use blockraft_types::NodeId;
 use blockraft_wire::Kind;
 use blockraft_wire::frame::{self, DecodeError};
@@ -70,8 +70,11 @@ impl Versions {
     }
 }
 
-#[async_trait]
-impl<T: Transport> Transport for AgedTransport<T> {
+impl<T: Transport> Hooks for AgedTransport<T> {
+    fn inner(&self) -> &dyn Transport {
+        &self.inner
+    }
+
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         if frame::kind(&frame) == Ok(Kind::Exchange)
             && is_newer(frame::decode::<Message>(Kind::Exchange, frame.clone()))
@@ -81,30 +84,14 @@ impl<T: Transport> Transport for AgedTransport<T> {
         self.inner.send(to, frame)
     }
 
-    async fn bulk(&self, to: NodeId, mut transfer: Bulk) -> Result<(), BulkError> {
+    async fn passes_bulk(&self, to: NodeId, transfer: &mut Bulk) -> bool {
         let is_newer = is_newer(frame::decode::<BulkHeader>(Kind::Exchange, transfer.header.clone()));
         self.versions.receivers().entry(to).or_default().newer_frames += u64::from(is_newer);
         self.versions.receivers().entry(to).or_default().transfers += 1;
         if core::mem::take(&mut self.versions.receivers().entry(to).or_default().damages_next) {
             transfer.body = transfer.body.iter().map(|byte| !byte).collect();
         }
-        self.inner.bulk(to, transfer).await
-    }
-
-    async fn receive(&self) -> Option<Incoming> {
-        self.inner.receive().await
-    }
-
-    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
-        self.inner.receive_bulk().await
-    }
-
-    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        self.inner.set_peer(node, address);
-    }
-
-    fn peers(&self) -> Vec<PeerStatus> {
-        self.inner.peers()
+        true
     }
 
     fn exchanges_versions(&self) -> bool {
@@ -113,10 +100,6 @@ impl<T: Transport> Transport for AgedTransport<T> {
 
     fn wire_version(&self, peer: NodeId) -> u16 {
         self.versions.get(self.node, peer).unwrap_or_else(|| self.inner.wire_version(peer))
-    }
-
-    async fn close(&self) {
-        self.inner.close().await;
     }
 }
 

@@ -6,18 +6,22 @@ use std::sync::Arc;
 use blockraft_blocks::memory::MemoryStore;
 use blockraft_catalog::memory::{Fault, MemoryTable};
 use blockraft_log::memory::MemoryDisk;
-use blockraft_log::{FaultyLog, LogFaults};
 use blockraft_node::forced_recovery::Stopped;
+use blockraft_node::simulation::{Process, Work};
 use blockraft_node::{Identity, NewMember, Node, NodeConfig, Origin, Parts, StartError};
+use blockraft_transport::hooked::Hooked;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId, Term};
+use futures::future::join_all;
+use tokio::time::{Instant, sleep_until};
 
 use crate::aged_transport::{AgedTransport, Versions};
 use crate::bucket::TestBucket;
 use crate::distant_transport::{Delays, DistantTransport};
-use crate::settle::eventually;
+use crate::settle::{PATIENCE, eventually};
 use crate::troubled_store::{Trouble, TroubledStore};
 use crate::tuning::calm;
+use crate::virtual_time::runtime::delay;
 
 /// A cluster of nodes with ids from 1.
 #[derive(Debug)]
@@ -40,10 +44,10 @@ pub struct Member {
     incarnation: Incarnation,
     origin: Origin,
     boots: u64,
+    /// `None` on real threads.
+    process: Option<Process>,
     /// The disk of the log.
     pub disk: MemoryDisk,
-    /// Injected faults in writing the log.
-    pub log_faults: LogFaults,
     /// The blocks, for access behind the back of the node.
     pub blocks: Arc<MemoryStore>,
     /// The node's view of the blocks, for tests to fill, stall and repair.
@@ -110,9 +114,9 @@ impl Cluster {
         let mut cluster = Self { network, genesis, tune, delays, members, versions, bucket: TestBucket::default() };
         // All at once, since each node asks the others about its own past.
         let prepared: Vec<_> = (1..=size).map(|id| (NodeId(id), cluster.prepare(NodeId(id)))).collect();
-        let starting = prepared.into_iter().map(|(id, (config, parts))| (id, tokio::spawn(start(config, parts))));
-        for (id, started) in starting.collect::<Vec<_>>() {
-            let node = started.await.expect("a start doesn't panic");
+        let starting = prepared.into_iter().map(|(id, (config, parts))| cluster.member(id).start(config, parts));
+        let started = join_all(starting).await;
+        for (id, node) in cluster.ids().zip(started) {
             cluster.run(id, node.expect("a member starts"));
         }
         cluster.leader().await;
@@ -259,7 +263,8 @@ impl Cluster {
     /// If the member runs already.
     pub async fn try_restart(&mut self, id: NodeId) -> Result<(), StartError> {
         let (config, parts) = self.prepare(id);
-        self.run(id, start(config, parts).await?);
+        let node = self.member(id).start(config, parts).await?;
+        self.run(id, node);
         Ok(())
     }
 
@@ -295,9 +300,9 @@ impl Cluster {
         let identity = Identity { cluster: cluster_id(), node: id, incarnation, boot };
         let inner = network.endpoint(Peer { node: id, incarnation, boot });
         let transport: Arc<dyn Transport> = if delays == Delays::default() {
-            Arc::new(AgedTransport { node: id, versions, inner })
+            Arc::new(Hooked(AgedTransport { node: id, versions, inner }))
         } else {
-            Arc::new(AgedTransport { node: id, versions, inner: DistantTransport::new(inner, delays) })
+            Arc::new(Hooked(AgedTransport { node: id, versions, inner: Hooked(DistantTransport::new(inner, delays)) }))
         };
         for other in others {
             network.reconnect(id, other);
@@ -306,7 +311,7 @@ impl Cluster {
         let mut config = NodeConfig { origin: member.origin, ..NodeConfig::new(identity, genesis) };
         tune(&mut config);
         let parts = Parts {
-            log: Box::new(FaultyLog::new(member.disk.open(), member.log_faults.clone())),
+            log: Box::new(member.disk.open()),
             transport,
             blocks: Arc::clone(&member.store) as _,
             table: Arc::clone(&member.table) as _,
@@ -345,22 +350,38 @@ impl Cluster {
 }
 
 impl Member {
+    /// Holds log writes for `time`. The returned future waits for the rest of that time.
+    ///
+    /// # Panics
+    /// On real threads. The future panics if the stall has ended before it is awaited.
+    pub fn stall_log(&self, time: Duration) -> impl Future<Output = ()> + use<> {
+        let (process, end) = (self.process.as_ref().expect("time is virtual"), Instant::now() + time);
+        process.set_delays(move |work| match work {
+            Work::Log => delay(work) + end.saturating_duration_since(Instant::now()),
+            Work::Apply | Work::Blocking => delay(work),
+        });
+        async move {
+            assert!(Instant::now() < end, "the stall ended too early");
+            sleep_until(end).await;
+        }
+    }
+
+    /// On real threads, the consensus loop is a task for even ids and a thread for odd ids, so a cluster has both forms.
+    async fn start(&self, config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
+        match &self.process {
+            Some(process) => process.spawn(blockraft_node::start(config, parts)).await.expect("the process runs"),
+            None if self.id.0.is_multiple_of(2) => blockraft_node::start_with_loop_task(config, parts).await,
+            None => blockraft_node::start(config, parts).await,
+        }
+    }
+
     fn formatted(id: NodeId, origin: Origin) -> Self {
         let blocks = Arc::new(MemoryStore::new());
         // Some members rely on the hashes of other members, and some hash for themselves.
         let store = Arc::new(TroubledStore::new(Arc::clone(&blocks), !id.0.is_multiple_of(3)));
         let (disk, table) = (MemoryDisk::new(), Arc::new(MemoryTable::new()));
-        let (incarnation, log_faults) = (incarnation(id), LogFaults::none());
-        Self { id, incarnation, origin, boots: 0, disk, log_faults, blocks, store, table, node: None }
-    }
-}
-
-/// Starts a node. The consensus loop is a task for even ids and a thread for odd ids, so that a cluster has both forms.
-async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
-    if config.identity.node.0.is_multiple_of(2) {
-        blockraft_node::start_with_loop_task(config, parts).await
-    } else {
-        blockraft_node::start(config, parts).await
+        let process = Process::current().map(|_| Process::new(id.0)).inspect(|process| process.set_delays(delay));
+        Self { id, incarnation: incarnation(id), origin, boots: 0, process, disk, blocks, store, table, node: None }
     }
 }
 
@@ -371,6 +392,3 @@ fn cluster_id() -> ClusterId {
 fn incarnation(id: NodeId) -> Incarnation {
     Incarnation::from_bytes([id.0 as u8; 16])
 }
-
-/// How long a cluster may take to settle on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(20);

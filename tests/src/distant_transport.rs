@@ -3,10 +3,9 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use async_trait::async_trait;
-use blockraft_transport::{Bulk, BulkError, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_transport::hooked::Hooks;
+use blockraft_transport::{Incoming, PathStatus, PeerStatus, Transport};
 use blockraft_types::NodeId;
-use bytes::Bytes;
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep_until};
@@ -53,14 +52,9 @@ impl<T: Transport + 'static> DistantTransport<T> {
     }
 }
 
-#[async_trait]
-impl<T: Transport + 'static> Transport for DistantTransport<T> {
-    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
-        self.inner.send(to, frame)
-    }
-
-    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        self.inner.bulk(to, transfer).await
+impl<T: Transport> Hooks for DistantTransport<T> {
+    fn inner(&self) -> &dyn Transport {
+        &*self.inner
     }
 
     async fn receive(&self) -> Option<Incoming> {
@@ -71,14 +65,6 @@ impl<T: Transport + 'static> Transport for DistantTransport<T> {
         let (due, _) = arriving.next.as_ref()?;
         sleep_until(*due).await;
         arriving.next.take().map(|(_, incoming)| incoming)
-    }
-
-    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
-        self.inner.receive_bulk().await
-    }
-
-    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        self.inner.set_peer(node, address);
     }
 
     fn peers(&self) -> Vec<PeerStatus> {
@@ -92,9 +78,5 @@ impl<T: Transport + 'static> Transport for DistantTransport<T> {
 
     fn wire_version(&self, peer: NodeId) -> u16 {
         self.inner.wire_version(peer)
-    }
-
-    async fn close(&self) {
-        self.inner.close().await;
     }
 }

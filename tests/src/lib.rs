@@ -4,6 +4,8 @@
 //! The parts of a member outlive its crashes: [`Cluster::crash`] isolates and stops the node, and cuts the power of its
 //! disks; [`Cluster::restart`] starts the node from the surviving state, as another boot of the same incarnation.
 //!
+//! Most tests run in [`virtual_time`]. A few use real threads, to cover the node's threads and the races between them.
+//!
 //! # Where it stands
 //!
 //! Floor 5: the harness uses all other crates, and only tests use the harness. A second harness doesn't exist.
@@ -15,8 +17,9 @@ mod distant_transport;
 pub mod settle;
 pub mod troubled_store;
 pub mod tuning;
+pub mod virtual_time;
 
 pub use aged_transport::Versions;
-pub use cluster::{Cluster, Member, PATIENCE};
-pub use settle::eventually;
+pub use cluster::{Cluster, Member};
+pub use settle::{PATIENCE, eventually, settle, until};
 pub use troubled_store::{Trouble, TroubledStore};

@@ -4,15 +4,19 @@ use core::time::Duration;
 
 use blockraft_core::{Config, Options};
 use blockraft_node::NodeConfig;
+use blockraft_node::simulation::Process;
 
-/// Election timeouts of half a second to a second: a busy machine causes no election, but holding a node up for
-/// [`STALL`] does.
+/// Election timeouts of half a second to a second in virtual time, where only a fault such as a [`STALL`] causes an
+/// election. On real threads they are six times as long, to outlast the stalls of a busy machine.
 ///
 /// # Panics
 /// Never: the times fit together.
 pub fn calm(config: &mut NodeConfig) {
-    let options = Options { election_ticks_min: 50, election_ticks_max: 100, ..Options::default() };
-    config.driver.replica.core = Config::new(options).expect("heartbeats are ten times as frequent as elections");
+    let (scale, usual) = (if Process::current().is_some() { 1 } else { 6 }, Options::default());
+    let commit_stall_ticks = usual.commit_stall_ticks * scale;
+    let options =
+        Options { election_ticks_min: 50 * scale, election_ticks_max: 100 * scale, commit_stall_ticks, ..usual };
+    config.driver.replica.core = Config::new(options).expect("heartbeats are more frequent than elections");
 }
 
 /// Requests that give up soon, for tests of requests that can't succeed.

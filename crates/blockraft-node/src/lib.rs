@@ -209,3 +209,8 @@ pub use write::{session, verifier};
 
 /// The released name of [`ReadBatch`].
 pub use read::batch::ReadBatch as Batch;
+
+#[cfg(test)]
+extern crate self as blockraft_node;
+#[cfg(test)]
+mod testing;

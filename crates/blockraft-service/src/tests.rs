@@ -4,7 +4,13 @@ mod batches;
 mod graphs;
 mod outcomes;
 mod references;
+#[path = "../../../tests/src/settle.rs"]
+#[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]
+mod settle;
 mod swarm;
+#[path = "../../../tests/src/virtual_time.rs"]
+#[allow(unreachable_pub, reason = "shared with the cluster tests")]
+mod virtual_time;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +30,7 @@ use blockraft_wire::client::{
 };
 use bytes::Bytes;
 use futures::future::join_all;
-use tokio::time::{interval, timeout};
+use tokio::time::timeout;
 
 use crate::service::Answering;
 use crate::{About, Service};
@@ -86,7 +92,7 @@ fn answer(response: Response) -> Answer {
     answer
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_page_of_the_longest_names_ends_where_the_lanes_header_does() {
     let service = service(1 << 20).await;
     let blocks: Vec<_> = (0..1_000_u32).map(|n| Block::hash(HashCode::Sha2_512, n.to_be_bytes().to_vec())).collect();
@@ -110,7 +116,7 @@ async fn a_page_of_the_longest_names_ends_where_the_lanes_header_does() {
     assert_eq!(pages, 2, "a page holds what fits");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_batch_with_a_block_over_the_limit_is_refused_before_any_of_it_is_written() {
     let service = service(100).await;
     let blocks = [vec![1; 100], vec![2; 101], vec![3; 5]].map(|bytes| Block::hash(HashCode::Blake3, bytes));
@@ -124,7 +130,7 @@ async fn a_batch_with_a_block_over_the_limit_is_refused_before_any_of_it_is_writ
     assert_eq!(answer(put(&service, &fitting).await), Answer::Put { outcomes: vec![PutOutcome::Created; 2] });
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_empty_block_is_a_block_like_any_other() {
     let service = service(100).await;
     let empty = Block::hash(HashCode::Sha2_256, Vec::new());
@@ -140,7 +146,7 @@ async fn the_empty_block_is_a_block_like_any_other() {
     assert_eq!(answer(stat), Answer::Stat { presences: vec![Presence::Present { length: 0 }] });
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_finished_put_has_no_progress() {
     let service = service(1 << 20).await;
     let block = Block::hash(HashCode::Blake3, vec![1; 100_000]);
@@ -155,7 +161,7 @@ fn get(multihashes: Vec<Multihash>) -> (Bytes, Bytes) {
     Request { position: Position::ZERO, operation }.encode().unwrap().into_parts()
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn one_name_asked_for_many_times_fills_no_more_than_one_answer() {
     let service = service(2 << 20).await;
     let block = Block::hash(HashCode::Blake3, vec![1; 2 << 20]);
@@ -172,7 +178,7 @@ async fn one_name_asked_for_many_times_fills_no_more_than_one_answer() {
     assert!(blocks[4..].iter().all(|found| *found == Found::LeftOut), "what doesn't fit is left out");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn answers_that_a_client_does_not_take_hold_up_nobody_else() {
     let service = service(8 << 20).await;
     let long = Block::hash(HashCode::Blake3, vec![1; 8 << 20]);
@@ -193,7 +199,7 @@ async fn answers_that_a_client_does_not_take_hold_up_nobody_else() {
     assert_eq!(fifth.await.tail.len(), 8 << 20);
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn status_tells_of_a_log_that_lost_its_end() {
     let (network, disks) = (Network::new(), [MemoryDisk::new(), MemoryDisk::new()]);
     let starting = [1, 2].map(|id| start(config(id, 3), &network, &disks[usize::from(id) - 1]));
@@ -217,21 +223,12 @@ async fn status_tells_of_a_log_that_lost_its_end() {
     assert!(group.log_last.index < lost.index, "{group:?}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_leader_knows_what_its_members_lack_and_a_lone_one_has_nobody_in_reserve() {
     let service = service(1 << 20).await;
     answer(put(&service, &[Block::hash(HashCode::Blake3, vec![1; 5_000])]).await);
-    let told = async {
-        let mut looks = interval(Duration::from_millis(20));
-        loop {
-            let group = group(&service).await;
-            if group.reserve.is_some() {
-                return group;
-            }
-            looks.tick().await;
-        }
-    };
-    let group = timeout(Duration::from_secs(20), told).await.unwrap();
+    let told = async || Some(group(&service).await).filter(|group| group.reserve.is_some());
+    let group = settle::settle("the reserve is known", settle::PATIENCE, told).await;
     assert_eq!(group.reserve, Some(Reserve::Impossible));
     assert_eq!(group.members[0].payload_lag_bytes, Some(0));
 }

@@ -11,7 +11,6 @@ use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, DumpOperation};
 use futures::future::join_all;
-use tokio::time::{Instant, interval};
 
 use crate::audit::records::fault_among;
 use crate::audit::task::is_due;
@@ -20,14 +19,8 @@ use crate::node::Node;
 use crate::parts::Parts;
 use crate::read::read_error::ReadError;
 use crate::start::start;
-
-async fn until(holds: impl AsyncFn() -> bool) {
-    let (begun, mut looks) = (Instant::now(), interval(Duration::from_millis(5)));
-    while !holds().await {
-        assert!(begun.elapsed() < Duration::from_secs(60), "not in time");
-        looks.tick().await;
-    }
-}
+use crate::testing::settle::until;
+use crate::testing::virtual_time;
 
 async fn put(node: &Node, number: u64) {
     node.put_many_once(vec![Block::hash(HashCode::Blake3, number.to_le_bytes().to_vec())]).await.remove(0).unwrap();
@@ -69,7 +62,7 @@ async fn serves_backups(node: &Node) -> bool {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_named_member_neither_leads_nor_serves_backups() {
     let (nodes, tables, [lose, restore]) = trio().await;
     let leads = async || {
@@ -89,7 +82,7 @@ async fn a_named_member_neither_leads_nor_serves_backups() {
     join_all(nodes.iter().map(Node::shutdown)).await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_differing_member_stops_the_collection_until_all_members_are_found_equal() {
     let (nodes, tables, [lose, restore]) = trio().await;
     let (node, differs) = (&nodes[0], Some(CatalogAlarm::Differs(vec![NodeId(3)])));
@@ -116,7 +109,7 @@ async fn a_differing_member_stops_the_collection_until_all_members_are_found_equ
     join_all(nodes.iter().map(Node::shutdown)).await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn equal_wrong_counts_stop_the_collection_until_they_are_accepted() {
     let (nodes, tables, [lose, _]) = trio().await;
     let node = &nodes[0];

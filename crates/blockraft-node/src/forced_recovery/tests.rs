@@ -15,6 +15,7 @@ use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, No
 use super::{RecoverError, Stopped, SurveyError};
 use crate::node::Node;
 use crate::start::tests::Kept;
+use crate::testing::virtual_time;
 
 /// The disks of node 1, a founding voter of its group.
 struct Disks {
@@ -58,7 +59,7 @@ fn appended(plan: Plan) -> Succession {
 
 /// The catalog has applied entries that the log has lost, so the log must first be reset to the catalog's position.
 /// Otherwise a new entry would get the index of another entry that the catalog has already applied.
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_lone_node_whose_log_lost_its_end_goes_on_with_what_its_catalog_holds() {
     let disks = Disks::of_voters(1);
     let node = disks.start().await.expect("it starts from nothing");
@@ -83,7 +84,7 @@ async fn a_lone_node_whose_log_lost_its_end_goes_on_with_what_its_catalog_holds(
 
 /// When the power goes, the body of a small block may be in the log alone. Resetting the log to the catalog's position
 /// would delete the body.
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_body_that_only_the_log_holds_outlives_the_reset_of_the_log() {
     let mut disks = Disks::of_voters(1);
     let node = disks.start().await.expect("it starts from nothing");
@@ -104,7 +105,7 @@ async fn a_body_that_only_the_log_holds_outlives_the_reset_of_the_log() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn one_of_two_goes_on_alone_in_a_term_of_its_own_and_takes_writes() {
     let disks = Disks::of_voters(2);
     disks.start().await.expect("it starts from nothing").shutdown().await;
@@ -118,7 +119,7 @@ async fn one_of_two_goes_on_alone_in_a_term_of_its_own_and_takes_writes() {
     assert_eq!(disks.recover(&[2]).await.expect("again, after it has served"), Plan::AlreadySo);
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn what_is_refused_leaves_the_log_as_it_was() {
     let disks = Disks::of_voters(1);
     disks.start().await.expect("it starts from nothing").shutdown().await;
@@ -128,13 +129,13 @@ async fn what_is_refused_leaves_the_log_as_it_was() {
     assert_eq!(disks.kept.disk.open().load(GROUP).expect("it is there"), before);
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_that_never_ran_has_nothing_to_go_on_with() {
     let refused = Disks::of_voters(3).recover(&[2, 3]).await;
     assert!(matches!(refused, Err(RecoverError::NeverRan { .. })), "{refused:?}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_log_of_another_cluster_is_refused() {
     let disks = Disks::of_voters(2);
     disks.start().await.expect("it starts from nothing").shutdown().await;

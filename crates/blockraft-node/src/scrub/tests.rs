@@ -3,7 +3,8 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_blocks::store::{DeleteOutcome, Page, PutOutcome, ReadError, WriteError};
+use blockraft_blocks::hooked::{Hooked, Hooks};
+use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup, MemoryStore, Multihash};
 use blockraft_catalog::MemoryTable;
 use blockraft_log::MemoryDisk;
@@ -13,13 +14,15 @@ use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use futures::future::join_all;
 use parking_lot::Mutex;
-use tokio::time::{Instant, interval};
+use tokio::time::Instant;
 
 use crate::node::Node;
 use crate::parts::Parts;
 use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
 use crate::scrub::state::{LISTED_MAX, ScrubPolicy, State, Verdict, WarningLimit};
 use crate::start::start;
+use crate::testing::settle::until;
+use crate::testing::virtual_time;
 
 fn block(number: usize) -> Block {
     Block::hash(HashCode::Blake3, number.to_le_bytes().repeat(4_096))
@@ -27,14 +30,6 @@ fn block(number: usize) -> Block {
 
 fn name(number: usize) -> Multihash {
     *block(number).multihash()
-}
-
-async fn until(holds: impl AsyncFn() -> bool) {
-    let (begun, mut looks) = (Instant::now(), interval(Duration::from_millis(5)));
-    while !holds().await {
-        assert!(begun.elapsed() < Duration::from_secs(60), "not in time");
-        looks.tick().await;
-    }
 }
 
 /// Members that all have `blocks` blocks of 32 KiB.
@@ -70,7 +65,7 @@ async fn cluster_over(
     (nodes, stores)
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn lost_blocks_delay_no_repair_and_are_listed_until_put_or_deleted() {
     let (nodes, stores) = cluster(2, 40).await;
     let node = &nodes[0];
@@ -91,7 +86,7 @@ async fn lost_blocks_delay_no_repair_and_are_listed_until_put_or_deleted() {
     join_all(nodes.iter().map(Node::shutdown)).await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn blocks_that_are_deleted_during_their_repair_stay_deleted() {
     let (nodes, stores) = cluster(2, 40).await;
     let (node, names) = (&nodes[0], (0..40).map(name).collect::<Vec<_>>());
@@ -109,7 +104,7 @@ async fn blocks_that_are_deleted_during_their_repair_stay_deleted() {
     join_all(nodes.iter().map(Node::shutdown)).await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pass_keeps_to_its_rate() {
     let node = cluster(1, 48).await.0.remove(0);
     let begun = Instant::now();
@@ -121,7 +116,7 @@ async fn a_pass_keeps_to_its_rate() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_read_and_a_run_report_the_damage_that_they_find() {
     let (nodes, stores) = cluster(1, 40).await;
     let node = &nodes[0];
@@ -138,7 +133,7 @@ async fn a_read_and_a_run_report_the_damage_that_they_find() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn short_steps_over_many_bad_copies_skip_no_block() {
     let (nodes, stores) = cluster(1, 100).await;
     assert!(!nodes[0].health().await.lacks_copies);
@@ -158,51 +153,26 @@ async fn short_steps_over_many_bad_copies_skip_no_block() {
 #[derive(Debug)]
 struct Unreadable(Arc<dyn BlockStore>, Arc<Mutex<Vec<Multihash>>>);
 
-#[async_trait::async_trait]
-impl BlockStore for Unreadable {
-    async fn get_many(&self, names: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
+impl Hooks for Unreadable {
+    async fn inner(&self) -> &dyn BlockStore {
+        &*self.0
+    }
+
+    fn before_read(&self, names: &[Multihash]) -> Result<(), ReadError> {
         if self.1.lock().extract_if(.., |name| names.contains(name)).next().is_some() {
             return Err(ReadError::Failed {
                 attempt: "read".to_owned(),
                 source: Arc::new(std::io::Error::other("loose cable")),
             });
         }
-        self.0.get_many(names).await
-    }
-
-    async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
-        self.0.put_many(blocks).await
-    }
-
-    async fn stat_many(&self, names: &[Multihash]) -> Result<Vec<Option<u32>>, ReadError> {
-        self.0.stat_many(names).await
-    }
-
-    async fn delete_many(&self, names: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
-        self.0.delete_many(names).await
-    }
-
-    async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
-        self.0.list(after, limit).await
-    }
-
-    async fn count(&self) -> Result<u64, ReadError> {
-        self.0.count().await
-    }
-
-    async fn flush(&self) -> Result<(), WriteError> {
-        self.0.flush().await
-    }
-
-    async fn close(&self) -> Result<(), WriteError> {
-        self.0.close().await
+        Ok(())
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn only_a_lasting_error_of_one_copy_is_damage() {
     let failures = Arc::new(Mutex::new(Vec::new()));
-    let node = cluster_over(1, 2, |store| Arc::new(Unreadable(store, Arc::clone(&failures)))).await.0.remove(0);
+    let node = cluster_over(1, 2, |store| Arc::new(Hooked(Unreadable(store, Arc::clone(&failures))))).await.0.remove(0);
     let step = async |failing| {
         *failures.lock() = failing;
         node.scrub_now().step().await.map(|step| step.expect("a step").unrepairable)

@@ -25,6 +25,8 @@ use tokio::time::timeout;
 use super::start;
 use crate::node::Node;
 use crate::parts::Parts;
+use crate::testing::settle::eventually;
+use crate::testing::virtual_time;
 
 /// The storage of a lone node between its runs.
 pub(crate) struct Kept {
@@ -69,17 +71,8 @@ impl Kept {
         for seed in 0..20_u8 {
             node.put(Block::hash(HashCode::Blake3, vec![seed; 300])).await.expect("put");
         }
-        let compacted = async {
-            let mut looks = tokio::time::interval(Duration::from_millis(5));
-            loop {
-                let status = node.status();
-                if status.log_entries() < status.commit_index().0 {
-                    return;
-                }
-                looks.tick().await;
-            }
-        };
-        timeout(Duration::from_secs(20), compacted).await.expect("the log keeps four entries");
+        let compacted = || Some(node.status()).filter(|status| status.log_entries() < status.commit_index().0);
+        eventually("the log keeps four entries", Duration::from_secs(20), compacted).await;
         node.shutdown().await;
         kept
     }
@@ -106,7 +99,7 @@ async fn of_a_node_that_has_shut_down_nobody_holds_the_catalog() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_that_its_cluster_was_born_without_is_refused() {
     let mut config = lone(1, 1);
     config.identity.node = NodeId(2);
@@ -114,7 +107,7 @@ async fn a_node_that_its_cluster_was_born_without_is_refused() {
     assert!(matches!(refused, Err(StartError::NotAMember { node: NodeId(2) })), "{refused:?}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn another_incarnation_than_the_members_know_is_refused() {
     let mut config = lone(1, 1);
     config.identity.incarnation = Incarnation::from_bytes([2; 16]);
@@ -122,7 +115,7 @@ async fn another_incarnation_than_the_members_know_is_refused() {
     assert!(matches!(refused, Err(StartError::OtherIncarnation { node: NodeId(1) })), "{refused:?}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_log_of_another_cluster_is_refused() {
     let kept = Kept::nothing();
     kept.start(lone(1, 1)).await.expect("it starts from nothing").shutdown().await;
@@ -132,7 +125,7 @@ async fn a_log_of_another_cluster_is_refused() {
     assert!(matches!(refused, Err(StartError::ForeignLog { .. })), "{refused:?}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_log_of_other_founding_members_is_refused() {
     let kept = Kept::nothing();
     kept.start(lone(1, 1)).await.expect("it starts from nothing").shutdown().await;
@@ -141,7 +134,7 @@ async fn a_log_of_other_founding_members_is_refused() {
     assert!(matches!(refused, Err(StartError::ForeignLog { .. })), "{refused:?}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_catalog_of_another_cluster_is_refused() {
     let kept = Kept::after_a_life(1).await;
     let mixed = Kept { table: kept.table, ..Kept::nothing() };
@@ -149,7 +142,7 @@ async fn a_catalog_of_another_cluster_is_refused() {
     assert!(matches!(refused, Err(StartError::Catalog(_))), "{refused:?}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_catalog_that_outlived_its_log_is_refused() {
     let kept = Kept::after_a_life(1).await;
     let mixed = Kept { disk: MemoryDisk::new(), ..kept };
@@ -157,7 +150,7 @@ async fn a_catalog_that_outlived_its_log_is_refused() {
     assert!(refused.is_err(), "a node that lost its log would vote without its memory");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_compacted_log_that_outlived_its_catalog_is_refused() {
     let kept = Kept::after_a_life(1).await;
     let mixed = Kept { table: Arc::new(MemoryTable::new()), ..kept };
@@ -165,13 +158,13 @@ async fn a_compacted_log_that_outlived_its_catalog_is_refused() {
     assert!(refused.is_err(), "what the log was compacted away would be missing");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn parts_that_belong_together_start_again() {
     let kept = Kept::after_a_life(1).await;
     kept.start(lone(1, 1)).await.expect("it starts from what it kept").shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn bounds_that_contradict_each_other_are_refused() {
     let mut config = lone(1, 1);
     let mut exchange = blockraft_exchange::Config::for_ticks_of(10);
@@ -181,7 +174,7 @@ async fn bounds_that_contradict_each_other_are_refused() {
     assert!(matches!(refused, Err(StartError::ExchangeConfig(_))), "{refused:?}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_anything_else() {
     let network = Network::new();
     let (two, incarnation) = (NodeId(2), Incarnation::from_bytes([2; 16]));
@@ -216,7 +209,7 @@ async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_
     assert!(source.to_string().starts_with("node 1 is behind its own past: node 2 has seen it in term 9"), "{source}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_change_of_members_beyond_the_limit_is_not_begun() {
     let network = Network::new();
     let (two, incarnation) = (NodeId(2), Incarnation::from_bytes([2; 16]));
@@ -249,7 +242,7 @@ async fn a_change_of_members_beyond_the_limit_is_not_begun() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_write_that_waits_for_its_entry_surely_did_not_happen_once_the_node_finishes() {
     let node = Kept::nothing().start(lone(1, 1)).await.expect("it starts from nothing");
     node.put(Block::hash(HashCode::Sha2_256, "first")).await.expect("put");
@@ -262,7 +255,7 @@ async fn a_write_that_waits_for_its_entry_surely_did_not_happen_once_the_node_fi
     assert_eq!(node.status().catalog.blocks, 1);
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_write_that_waits_for_its_entry_surely_did_not_happen_if_the_driver_stopped_first() {
     let node = Kept::nothing().start(lone(1, 1)).await.expect("it starts from nothing");
     node.shared.driver.shutdown().await;

@@ -10,7 +10,7 @@ use blockraft_types::Position;
 use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, NamedPin, PINS_MAX, Pin, PinExtent, Vertex};
 use blockraft_wire::client::{GiveUpReason, GraphAnswer, GraphOperation, GraphRequest, GraphResponse, Refusal};
 
-use super::{client, config, put, service, service_of, start};
+use super::{client, config, put, service, service_of, start, virtual_time};
 use crate::Service;
 use crate::service::Answering;
 
@@ -39,7 +39,7 @@ fn blocks(count: u16) -> Vec<Block> {
     (0..count).map(|seed| Block::hash(HashCode::Sha2_256, seed.to_le_bytes().to_vec())).collect()
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_holds_a_graph_until_the_pin_goes() {
     let service = service(1 << 20).await;
     let leaves = blocks(3);
@@ -78,7 +78,7 @@ async fn a_pin_holds_a_graph_until_the_pin_goes() {
     assert_eq!(answered(&service, unpin).await, GraphAnswer::Unpinned { existed: false });
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_without_all_its_blocks_is_listed_as_incomplete() {
     let node = start(config(1, 1), &Network::new(), &MemoryDisk::new()).await;
     let service = service_of(node.clone());
@@ -91,7 +91,7 @@ async fn a_pin_without_all_its_blocks_is_listed_as_incomplete() {
     assert_eq!(answered(&service, GraphOperation::NamedPins { after: None }).await, one);
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn only_the_administrator_removes_what_has_no_pin() {
     let service = service(1 << 20).await;
     let operation = GraphOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Remove };
@@ -99,7 +99,7 @@ async fn only_the_administrator_removes_what_has_no_pin() {
     assert_eq!(ask(&service, "alice", operation).await, refused);
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_graph_that_cannot_be_pinned_has_a_reason() {
     let service = service(1 << 20).await;
     let block = &blocks(1)[0];
@@ -110,7 +110,7 @@ async fn a_graph_that_cannot_be_pinned_has_a_reason() {
     assert!(reason.contains("pin the block directly"), "{reason}");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn pages_of_pins_have_all_of_them() {
     let service = service(1 << 20).await;
     let mut all: Vec<Pin> = Vec::new();
@@ -137,7 +137,7 @@ async fn pages_of_pins_have_all_of_them() {
     assert!(listed == all, "{} of {} pins were listed", listed.len(), all.len());
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_deep_chain_is_pinned_to_its_end_with_and_without_a_name() {
     let service = service(1 << 20).await;
     let mut chain = vec![Block::hash(HashCode::Sha2_256, b"[]".to_vec())];

@@ -13,7 +13,7 @@ use blockraft_wire::client::{
 };
 use bytes::Bytes;
 
-use super::{answer, ask, config, service_of, start};
+use super::{answer, ask, config, service_of, start, virtual_time};
 use crate::Service;
 
 /// A service with its node, which leads. Requests give up after half a second.
@@ -62,7 +62,7 @@ fn names(blocks: &[Block]) -> Operation {
     Operation::Put { blocks: blocks.iter().map(name).collect() }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_without_bytes_finds_out_which_block_has_to_be_sent() {
     let (service, _node) = served().await;
     let empty = Block::hash(HashCode::Sha2_256, Vec::new());
@@ -83,7 +83,7 @@ async fn a_put_without_bytes_finds_out_which_block_has_to_be_sent() {
     assert_eq!(ask(&service, names(&[block(1)])).await, refused(GiveUpReason::HashMismatch { number: 0 }));
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_is_created_or_already_present() {
     let (service, _node) = served().await;
     let put = |number| Operation::Put { blocks: vec![block(number).into()] };
@@ -95,7 +95,7 @@ async fn a_put_is_created_or_already_present() {
     assert_eq!(in_session, Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent] });
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_delete_is_deleted_absent_or_held_by_a_pin() {
     let (service, node) = served().await;
     let delete = |number| Operation::Delete { multihashes: vec![*block(number).multihash()] };
@@ -108,7 +108,7 @@ async fn a_delete_is_deleted_absent_or_held_by_a_pin() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_turn_that_is_asked_again_is_answered_with_what_it_did_first() {
     let (service, node) = served().await;
     let session = session(&service).await;
@@ -120,7 +120,7 @@ async fn a_turn_that_is_asked_again_is_answered_with_what_it_did_first() {
     assert_eq!(read.value, None, "the block that somebody deleted in between doesn't come back");
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_turn_that_a_delete_used_is_no_put() {
     let (service, node) = served().await;
     let session = session(&service).await;
@@ -136,7 +136,7 @@ async fn a_turn_that_a_delete_used_is_no_put() {
     assert_eq!(ask(&service, two).await, Response::Refused(Refusal::OutcomeUnknown));
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_turn_that_a_put_used_is_no_delete() {
     let (service, _node) = served().await;
     let session = session(&service).await;
@@ -145,7 +145,7 @@ async fn a_turn_that_a_put_used_is_no_delete() {
     assert_eq!(deleted, refused(GiveUpReason::SessionExpired));
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_turn_of_no_session_is_expired() {
     let (service, _node) = served().await;
     let session = SessionId { number: 7, ..session(&service).await };
@@ -153,7 +153,7 @@ async fn a_turn_of_no_session_is_expired() {
     assert_eq!(put, refused(GiveUpReason::SessionExpired));
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_turn_that_the_client_gave_up_is_unknown() {
     let (service, _node) = served().await;
     let session = session(&service).await;
@@ -162,7 +162,7 @@ async fn a_turn_that_the_client_gave_up_is_unknown() {
     assert_eq!(late, Response::Refused(Refusal::OutcomeUnknown));
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_turn_of_a_full_session_may_be_tried_later() {
     let (service, node) = served().await;
     let session = session(&service).await;

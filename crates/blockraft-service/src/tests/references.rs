@@ -6,7 +6,7 @@ use blockraft_wire::client::reference::{REFERENCES_MAX, Reference, ReferenceChan
 use blockraft_wire::client::{Consistency, GiveUpReason, GraphAnswer, GraphOperation, GraphResponse, Refusal};
 
 use super::graphs::{answered, ask};
-use super::{put, service};
+use super::{put, service, virtual_time};
 
 fn cid(seed: u16) -> Cid {
     Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, &seed.to_le_bytes()))
@@ -20,7 +20,7 @@ fn read(name: &str) -> GraphOperation {
     GraphOperation::Reference { name: name.to_owned(), consistency: Consistency::Confirmed }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_reference_moves_only_from_where_it_is_expected() {
     let service = service(1 << 20).await;
     assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
@@ -39,7 +39,7 @@ async fn a_reference_moves_only_from_where_it_is_expected() {
     assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn pages_of_references_have_all_with_the_prefix() {
     let service = service(1 << 20).await;
     let names: Vec<String> = (0..REFERENCES_MAX + 20).map(|number| format!("a/{number:04}")).collect();
@@ -60,7 +60,7 @@ async fn pages_of_references_have_all_with_the_prefix() {
     assert_eq!(listed, names);
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn an_import_ends_with_the_change_of_a_reference_or_stays_open() {
     let service = service(1 << 20).await;
     let GraphAnswer::ImportOpened { import } = answered(&service, GraphOperation::OpenImport).await else { panic!() };
@@ -83,7 +83,7 @@ async fn an_import_ends_with_the_change_of_a_reference_or_stays_open() {
     assert_eq!(answered(&service, publish(Some(cid(1)))).await, GraphAnswer::ImportExpired);
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn only_the_administrator_changes_tokens() {
     let service = service(1 << 20).await;
     let token = || change("blockraft/token/ci", None, Some(cid(1)));

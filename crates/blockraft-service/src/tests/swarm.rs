@@ -17,10 +17,11 @@ use blockraft_wire::client::swarm::{
 };
 use blockraft_wire::client::{GiveUpReason, Refusal, Response};
 use tokio::sync::watch;
-use tokio::time::{Duration, interval, timeout};
+use tokio::time::Duration;
 
 use crate::service::{Answering, Service};
-use crate::tests::{client, config, service, service_of, start};
+use crate::tests::settle::settle;
+use crate::tests::{client, config, service, service_of, start, virtual_time};
 
 /// A swarm with 100 keys, whose peer sends a block once the test has given it one.
 #[derive(Clone, Debug)]
@@ -126,17 +127,11 @@ async fn ask(service: &Service, operation: SwarmOperation) -> SwarmAnswer {
 }
 
 async fn status_when(service: &Service, question: SwarmOperation, holds: fn(&FetchStatus) -> bool) -> FetchStatus {
-    let mut looks = interval(Duration::from_millis(20));
-    let looking = async {
-        loop {
-            looks.tick().await;
-            let SwarmAnswer::Fetch(status) = ask(service, question.clone()).await else { panic!("no status") };
-            if holds(&status) {
-                return *status;
-            }
-        }
+    let look = async || {
+        let SwarmAnswer::Fetch(status) = ask(service, question.clone()).await else { panic!("no status") };
+        Some(*status).filter(holds)
     };
-    timeout(Duration::from_secs(60), looking).await.unwrap()
+    settle("the status of the fetch", Duration::from_secs(60), look).await
 }
 
 fn order(root: &Cid, origin: &str) -> SwarmOperation {
@@ -144,7 +139,7 @@ fn order(root: &Cid, origin: &str) -> SwarmOperation {
     SwarmOperation::OrderFetch { root: root.clone(), options, origins: vec![origin.to_owned()] }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
     let ((service, swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "far away"));
     let root = block.cid(Codec::RAW);
@@ -159,7 +154,7 @@ async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
     status_when(&service, SwarmOperation::Fetch(pin), |status| status.phase == FetchPhase::Complete).await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_fetch_is_found_by_the_other_spelling_of_its_root() {
     let ((service, _swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "a"));
     let v0 = Cid::v0(*block.multihash()).unwrap();
@@ -168,7 +163,7 @@ async fn a_fetch_is_found_by_the_other_spelling_of_its_root() {
     assert_eq!(status_when(&service, question, |_| true).await.phase, FetchPhase::Running(NodeId(1)));
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_without_a_swarm_names_the_setting() {
     let (service, root) = (service(100).await, Block::hash(HashCode::Sha2_256, "a").cid(Codec::RAW));
     for (request, setting) in [(order(&root, "/peer"), "swarm_fetch"), (SwarmOperation::Keys(None), "swarm_bootstrap")]
@@ -181,7 +176,7 @@ async fn a_node_without_a_swarm_names_the_setting() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn only_the_administrator_touches_private_keys() {
     let ((service, _swarm), name) = (with_swarm().await, || "site".to_owned());
     let forbidden = Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
@@ -194,7 +189,7 @@ async fn only_the_administrator_touches_private_keys() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn only_the_administrator_publishes_unpublishes_and_sets_a_peer_id() {
     let ((service, _swarm), key, reference) = (with_swarm().await, "site".to_owned(), "www".to_owned());
     let forbidden = Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
@@ -216,7 +211,7 @@ async fn only_the_administrator_publishes_unpublishes_and_sets_a_peer_id() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn keys_come_in_ordered_pages() {
     let (service, _swarm) = with_swarm().await;
     let SwarmAnswer::Keys(first) = ask(&service, SwarmOperation::Keys(None)).await else { panic!("no keys") };
@@ -225,7 +220,7 @@ async fn keys_come_in_ordered_pages() {
     assert!([first, rest].concat().into_iter().map(|key| key.id).eq((0..100).map(|number| format!("{number:02}"))));
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn names_get_their_times_and_keep_the_kinds_of_their_errors() {
     let (service, _swarm) = with_swarm().await;
     for (lifetime_seconds, ttl_seconds, times) in

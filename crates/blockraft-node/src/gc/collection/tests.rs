@@ -9,14 +9,16 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::{Completeness, Label, Links, Notes, Outcome, PinMode, PinPhase};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{Sequence, Turn};
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::{Collector, LONG_PAUSE, Pause, Walk};
 use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
 use crate::node::Node;
 use crate::pins::graph::CollectError;
-use crate::pins::graph::tests::{HOUR, block, file, is_there, leaf, lone_node, root, until};
+use crate::pins::graph::tests::{HOUR, block, file, is_there, leaf, lone_node, root};
 use crate::pins::linking::{LINK_READS_MAX, Pinning};
+use crate::testing::settle::until;
+use crate::testing::virtual_time;
 
 const CONTINUOUS: CollectionPolicy =
     CollectionPolicy { mode: CollectionMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1_000 };
@@ -31,7 +33,7 @@ async fn collect(node: &Node) -> u64 {
     node.collect(None, 1_000).await.expect("collected").blocks
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn an_import_keeps_what_it_put_or_asked_for_and_all_else_is_collected() {
     let node = lone_node(HOUR).await;
     assert_eq!(collect(&node).await, 0);
@@ -62,7 +64,7 @@ async fn an_import_keeps_what_it_put_or_asked_for_and_all_else_is_collected() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_leader_collects_old_blocks_once_it_is_told_to() {
     let node = lone_node(HOUR).await;
     assert_eq!(node.collection_policy().mode, CollectionMode::Off);
@@ -74,22 +76,21 @@ async fn a_leader_collects_old_blocks_once_it_is_told_to() {
 
     node.set_collection_policy(CollectionPolicy { mode: CollectionMode::Off, ..CONTINUOUS });
     let survey = async || node.survey(None, 1_000).await.expect("listed");
-    let aging = async { while survey().await.old_blocks < 4 {} };
-    timeout(Duration::from_secs(30), aging).await.expect("in time");
+    until(async || 4 <= survey().await.old_blocks).await;
     assert_eq!(survey().await.old_bytes, 1_200);
 
     node.set_collection_policy(CONTINUOUS);
-    until(|| (1..5).all(|seed| !sees(leaf(seed).multihash))).await;
+    until(async || (1..5).all(|seed| !sees(leaf(seed).multihash))).await;
     assert!(is_there(&node, leaf(0)).await);
 
     // An import stops the collection of its own blocks alone.
     put(&node, [5]).await;
     let import = node.open_import().await.expect("opened");
     put(&node, [6]).await;
-    until(|| !sees(leaf(5).multihash)).await;
+    until(async || !sees(leaf(5).multihash)).await;
     assert!(sees(leaf(6).multihash));
     import.end().await.expect("ended");
-    until(|| !sees(leaf(6).multihash)).await;
+    until(async || !sees(leaf(6).multihash)).await;
     node.shutdown().await;
 }
 
@@ -127,7 +128,7 @@ async fn created(node: &Node, seed: u8) -> u64 {
     node.stat(leaf(seed).multihash, Consistency::default()).await.expect("read").value.expect("present").created.index.0
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_block_that_lost_its_pin_before_the_first_collection_stays_for_the_grace_age() {
     let node = lone_node(HOUR).await;
     let mut steps = Steps::of(&node);
@@ -143,7 +144,7 @@ async fn a_block_that_lost_its_pin_before_the_first_collection_stays_for_the_gra
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_age_of_an_imports_blocks_is_counted_from_the_end_of_the_import() {
     let node = lone_node(HOUR).await;
     let mut steps = Steps::of(&node);
@@ -158,7 +159,7 @@ async fn the_age_of_an_imports_blocks_is_counted_from_the_end_of_the_import() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn old_blocks_stay_while_a_pin_takes_hold_of_them() {
     let node = lone_node(HOUR).await;
     let mut steps = Steps::of(&node);
@@ -186,7 +187,7 @@ async fn old_blocks_stay_while_a_pin_takes_hold_of_them() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_graph_stays_between_two_calls_for_its_pin() {
     let node = lone_node(HOUR).await;
     let (root, blocks) = file();
@@ -198,7 +199,7 @@ async fn a_graph_stays_between_two_calls_for_its_pin() {
     assert!(matches!(call().await, Pinning::GoesOn { .. }));
     assert_eq!(imports(), 1);
     // The next call is long in coming.
-    until(|| imports() == 0).await;
+    until(async || imports() == 0).await;
 
     assert!(matches!(call().await, Pinning::GoesOn { .. }));
     assert!(matches!(node.collect(None, 1_000).await, Err(CollectError::Held)));
@@ -212,7 +213,7 @@ async fn a_graph_stays_between_two_calls_for_its_pin() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_whose_client_is_gone_becomes_complete_by_itself() {
     let node = lone_node(HOUR).await;
     assert_eq!(collect(&node).await, 0);
@@ -226,12 +227,12 @@ async fn a_pin_whose_client_is_gone_becomes_complete_by_itself() {
     let pin = rows.find_pin(&root, PinMode::Recursive, &Label::default()).expect("readable").value.expect("open");
     let phase = || rows.gradual_pin(&pin).expect("readable").value.map(|pin| pin.phase);
     assert_eq!(phase(), Some(PinPhase::Filling));
-    until(|| phase() == Some(PinPhase::Complete)).await;
+    until(async || phase() == Some(PinPhase::Complete)).await;
     assert_eq!(collect(&node).await, 0);
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_put_of_a_present_block_renews_its_age_unless_the_block_is_young() {
     let node = lone_node(HOUR).await;
     put(&node, [1, 2]).await;
@@ -263,7 +264,7 @@ async fn a_put_of_a_present_block_renews_its_age_unless_the_block_is_young() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
     let node = lone_node(HOUR).await;
     assert_eq!(collect(&node).await, 0);
@@ -279,7 +280,7 @@ async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_root_of_a_waiting_pin_stays_when_it_comes() {
     let node = lone_node(HOUR).await;
     put(&node, [1]).await;
@@ -292,7 +293,7 @@ async fn the_root_of_a_waiting_pin_stays_when_it_comes() {
 }
 
 /// The first collection of a cluster finds no gradual pin, and later ones do.
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_graph_stays_whose_links_are_read_for_a_pin() {
     let node = lone_node(HOUR).await;
     let (root, blocks) = file();
@@ -306,10 +307,10 @@ async fn a_graph_stays_whose_links_are_read_for_a_pin() {
             async move { node.pin_with_links(root, PinMode::Recursive, HOUR).await }
         });
         if is_first {
-            until(|| !node.shared.rows.imports().expect("readable").value.is_empty()).await;
+            until(async || !node.shared.rows.imports().expect("readable").value.is_empty()).await;
             assert!(matches!(node.collect(None, 1_000).await, Err(CollectError::Held)));
         } else {
-            until(|| !node.shared.rows.pins(None, 1).expect("readable").value.items.is_empty()).await;
+            until(async || !node.shared.rows.pins(None, 1).expect("readable").value.items.is_empty()).await;
             assert_eq!(collect(&node).await, 0);
         }
         drop(places);

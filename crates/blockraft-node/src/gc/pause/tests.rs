@@ -21,6 +21,8 @@ use crate::pins::pin_set::PinSet;
 use crate::pins::placing::tests::{cid, order, upgraded_node};
 use crate::read::read_error::ReadError;
 use crate::read::reader::SCANS_MAX;
+use crate::testing::settle::until;
+use crate::testing::virtual_time;
 use crate::{BucketOpener, BucketOperation, ColdPolicy};
 
 async fn put_json(node: &Node, text: String) -> Vertex {
@@ -34,7 +36,7 @@ async fn put_parent(node: &Node, child: Vertex) -> Vertex {
     put_json(node, format!(r#"[{{"/":"{}"}}]"#, cid(child))).await
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_stay() {
     let (node, is_over) = (&upgraded_node().await, &AtomicBool::new(false));
     let (pins, (old_root, old_blocks)) = (&node.pin_set(), file());
@@ -69,14 +71,12 @@ async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_busy_node_reports_no_failure_of_its_storage() {
     let node = upgraded_node().await;
     let reader = &node.shared.reader;
     let places = reader.scans.acquire_many(SCANS_MAX as u32).await.expect("open");
-    time::pause();
     let (followed, ()) = join(reader.follow_pins(), time::advance(2 * reader.limits.request_timeout)).await;
-    time::resume();
     assert!(matches!(followed, Err(ReadError::NotConfirmed { .. })), "{followed:?}");
     drop(places);
     reader.follow_pins().await.expect("a place is free");
@@ -96,7 +96,7 @@ async fn large_pin_in(node: &Node, pins: &PinSet, name: Label) -> PinId {
     pins.order(PinRoot::for_cid(&cid(root())), name, Notes::default()).await.expect("opened").pin
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
     let (node, alice) = (upgraded_node().await, "alice".parse::<Owner>().expect("a name"));
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.expect("set");
@@ -107,7 +107,7 @@ async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_large_pin_pauses_collection_by_name_until_it_lacks_only_absent_blocks() {
     let node = upgraded_node().await;
     let pin = large_pin(&node, Label::new("site").expect("short")).await;
@@ -120,7 +120,7 @@ async fn a_large_pin_pauses_collection_by_name_until_it_lacks_only_absent_blocks
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_small_change_of_the_mutable_folders_stops_no_collection() {
     let node = upgraded_node().await;
     large_pin(&node, Label::folders_pin()).await;
@@ -150,7 +150,7 @@ impl Replica for At {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
     let (node, guard) = (upgraded_node().await, Guard::default());
     let pin = node.pin_set().place(order(root())).await.expect("placed");
@@ -180,7 +180,7 @@ impl BucketOpener for Server {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_that_stands_still_counts_while_the_bucket_fails() {
     let (node, server, mut policy) = (upgraded_node().await, Arc::<Server>::default(), ColdPolicy::default());
     policy.beat = Duration::from_millis(1);
@@ -192,14 +192,12 @@ async fn a_pin_that_stands_still_counts_while_the_bucket_fails() {
     node.graph_command(GraphCommand::AdvancePin { pin }).await.expect("advanced");
     let is_spared = async || node.shared.reader.unneeded([leaf(0).multihash].into()).await == Ok(Some([].into()));
     assert!(is_spared().await);
-    time::pause();
     time::advance(Duration::from_secs(120)).await;
-    time::resume();
     assert!(!is_spared().await);
 
     server.is_down.store(true, Ordering::Relaxed);
     node.set_bucket_opener(server);
-    timeout(Duration::from_secs(30), async { while !is_spared().await {} }).await.expect("in time");
+    until(is_spared).await;
     drop(no_reads);
     node.shutdown().await;
 }

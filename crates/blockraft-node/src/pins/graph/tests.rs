@@ -11,7 +11,6 @@ use blockraft_catalog::{
 use blockraft_graph::file::FileBuilder;
 use blockraft_graph::profile::{Leaves, Profile};
 use blockraft_member::consistency::Consistency;
-use tokio::time::{interval, timeout};
 
 use super::{CollectError, PinError};
 use crate::gc::import::ImportError;
@@ -20,6 +19,8 @@ use crate::pins::gradual_pins::{PinProgress, ReleaseProgress};
 use crate::pins::linking::Pinning;
 use crate::pins::references::{Publication, PublishError, ReferenceError};
 use crate::start::tests::{Kept, lone};
+use crate::testing::settle::until;
+use crate::testing::virtual_time;
 
 pub(crate) async fn lone_node(import_lease: Duration) -> Node {
     let mut config = lone(1, 1);
@@ -43,7 +44,7 @@ pub(crate) async fn is_there(node: &Node, vertex: Vertex) -> bool {
     node.stat(vertex.multihash, Consistency::Linearizable).await.expect("stat").value.is_some()
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_there() {
     let node = lone_node(HOUR).await;
     let import = node.open_import().await.expect("opened");
@@ -87,7 +88,7 @@ pub(crate) fn file() -> (Vertex, Vec<Block>) {
     (root, blocks.into_iter().map(|named| named.block).collect())
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
     let node = lone_node(HOUR).await;
     let (root, blocks) = file();
@@ -122,7 +123,7 @@ async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
 }
 
 /// More blocks than one command may pin.
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_graph_too_large_for_one_command_is_pinned_in_steps_and_treated_like_any_other() {
     let node = lone_node(HOUR).await;
     let profile = Profile { chunk_bytes: 4, links_per_node: 1_000, ..Profile::default() };
@@ -140,7 +141,7 @@ async fn a_graph_too_large_for_one_command_is_pinned_in_steps_and_treated_like_a
 
     let mut calls = 0;
     let written = loop {
-        match node.pin_with_links(root, PinMode::Recursive, Duration::from_millis(300)).await.expect("whole") {
+        match node.pin_with_links(root, PinMode::Recursive, Duration::from_millis(30)).await.expect("whole") {
             Pinning::Done(written) => break written,
             Pinning::GoesOn { .. } => calls += 1,
         }
@@ -173,12 +174,12 @@ async fn a_graph_too_large_for_one_command_is_pinned_in_steps_and_treated_like_a
     assert_eq!(pinned().await, []);
     assert_eq!(node.unpin(root, PinMode::Recursive).await.expect("answered").outcome, Outcome::NotPinned);
     // The leader gives back what the request had no time for.
-    until(|| node.shared.rows.gradual_pin(&pin).expect("readable").value.is_none()).await;
+    until(async || node.shared.rows.gradual_pin(&pin).expect("readable").value.is_none()).await;
     assert_eq!(node.delete(leaf).await.expect("answered").outcome, Outcome::Deleted);
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
     let node = lone_node(HOUR).await;
     let (root, blocks) = file();
@@ -211,7 +212,7 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
 }
 
 /// A pin of this kind grows by one long layer of blocks whose links the log lacks.
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn few_steps_are_in_vain_while_links_are_read() {
     let node = lone_node(HOUR).await;
     let profile = Profile { chunk_bytes: 4, links_per_node: 5_000, leaves: Leaves::DagPb, ..Profile::default() };
@@ -235,7 +236,7 @@ async fn few_steps_are_in_vain_while_links_are_read() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_in_vain_leaves_a_pin_with_notes_that_waits_for_blocks() {
     let node = lone_node(HOUR).await;
     let (root, blocks) = file();
@@ -260,7 +261,7 @@ async fn a_pin_in_vain_leaves_a_pin_with_notes_that_waits_for_blocks() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_all() {
     let node = lone_node(HOUR).await;
     let import = node.open_import().await.expect("opened");
@@ -293,7 +294,7 @@ async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_a
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn publications_have_times_that_no_page_of_all_references_shows() {
     let node = lone_node(HOUR).await;
     let names = ["a", "b", "c", "d", "e"];
@@ -319,7 +320,7 @@ async fn publications_have_times_that_no_page_of_all_references_shows() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_block_that_its_codec_does_not_explain_is_named() {
     let node = lone_node(HOUR).await;
     node.put(block(1)).await.expect("put");
@@ -332,14 +333,14 @@ async fn a_block_that_its_codec_does_not_explain_is_named() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_expires() {
     let node = lone_node(Duration::from_secs(1)).await;
     node.put(block(1)).await.expect("put");
     let (kept, dropped) = (node.open_import().await.expect("opened"), node.open_import().await.expect("opened"));
     drop(dropped);
     let open = || node.shared.rows.imports().expect("readable").value;
-    until(|| open().len() == 1).await;
+    until(async || open().len() == 1).await;
     assert!(open().last_kept(&kept.id()).is_some_and(|at| kept.id().opened < at), "it was kept meanwhile");
     assert!(kept.is_kept());
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Held)));
@@ -348,18 +349,18 @@ async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn an_import_whose_keeper_was_away_for_too_long_is_told_so() {
     let node = lone_node(Duration::from_millis(100)).await;
     let import = node.open_import().await.expect("opened");
     import.keeper.abort();
-    until(|| node.shared.rows.imports().expect("readable").value.is_empty()).await;
+    until(async || node.shared.rows.imports().expect("readable").value.is_empty()).await;
     assert!(!import.is_kept());
     assert!(matches!(import.end().await, Err(ImportError::Expired)));
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_takes_hold_of_a_block_that_came_while_others_are_absent() {
     let node = lone_node(HOUR).await;
     node.put(block(0)).await.expect("put");
@@ -368,11 +369,11 @@ async fn a_pin_takes_hold_of_a_block_that_came_while_others_are_absent() {
     assert!(matches!(node.advance_pin(opened.pin, HOUR).await, Err(PinError::Incomplete { .. })));
     node.put(block(1)).await.expect("put");
     let held = || node.shared.rows.gradual_pin(&opened.pin).expect("readable").value.map(|pin| pin.blocks);
-    until(|| held() == Some(2)).await;
+    until(async || held() == Some(2)).await;
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_leader_converts_an_earlier_pin_and_a_pin_above_gets_its_exact_size() {
     let node = lone_node(HOUR).await;
     for seed in 0..4 {
@@ -386,7 +387,7 @@ async fn the_leader_converts_an_earlier_pin_and_a_pin_above_gets_its_exact_size(
     let is_private = || node.shared.rows.gradual_pin(&old).expect("readable").value.expect("set").needs_converting();
     assert!(is_private());
     node.finish_upgrade().await.expect("alone");
-    until(|| !is_private()).await;
+    until(async || !is_private()).await;
 
     node.pin_set().add(&Cid::v1(above.codec, above.multihash), &crate::PinOptions::default()).await.expect("pinned");
     node.release_pin(old, HOUR).await.expect("released");
@@ -394,16 +395,6 @@ async fn the_leader_converts_an_earlier_pin_and_a_pin_above_gets_its_exact_size(
     let told: Vec<_> = pins.iter().map(|pin| (pin.root.vertex(), pin.progress.map(|held| held.bytes))).collect();
     assert_eq!(told, [(above, Some(4 * 300))]);
     node.shutdown().await;
-}
-
-pub(crate) async fn until(mut holds: impl FnMut() -> bool) {
-    let looking = async {
-        let mut looks = interval(Duration::from_millis(5));
-        while !holds() {
-            looks.tick().await;
-        }
-    };
-    timeout(Duration::from_secs(30), looking).await.expect("in time");
 }
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);

@@ -12,6 +12,7 @@ use super::VERTICES_MAX;
 use crate::node::Node;
 use crate::pins::graph::PinError;
 use crate::pins::graph::tests::{HOUR, lone_node};
+use crate::testing::virtual_time;
 use crate::write::writer::recent_leaves::{GENERATION_MAX, RecentLeaves};
 
 fn vertex(codec: Codec, block: &Block) -> Vertex {
@@ -65,7 +66,7 @@ async fn the_pin_of_a_chain_reads_each_block_once_and_takes_few_entries() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_pin_of_an_upload_reads_no_leaf_even_beyond_the_limit_of_a_walk() {
     let node = lone_node(HOUR).await;
     let profile = Profile { chunk_bytes: 4, leaves: Leaves::DagPb, ..Profile::default() };
@@ -81,7 +82,7 @@ async fn the_pin_of_an_upload_reads_no_leaf_even_beyond_the_limit_of_a_walk() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_remembered_leaf_that_was_deleted_is_missing() {
     let (node, leaf) = (lone_node(HOUR).await, vertex(Codec::DAG_PB, &pb_leaf(0)));
     let parent = list(&[leaf]);
@@ -94,7 +95,7 @@ async fn a_remembered_leaf_that_was_deleted_is_missing() {
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_malformed_block_is_reported_only_when_the_pin_reaches_it() {
     let (node, block) = (lone_node(HOUR).await, Block::hash(HashCode::Sha2_256, vec![0x0a, 9]));
     let malformed = vertex(Codec::DAG_PB, &block);

@@ -8,8 +8,10 @@ use blockraft_catalog::{
 use blockraft_wire::client::PinOptions;
 
 use crate::node::Node;
-use crate::pins::graph::tests::{HOUR, block, leaf, lone_node, root, until};
+use crate::pins::graph::tests::{HOUR, block, leaf, lone_node, root};
 use crate::pins::order::{Order, OrderError};
+use crate::testing::settle::until;
+use crate::testing::virtual_time;
 
 pub(crate) async fn upgraded_node() -> Node {
     let node = lone_node(HOUR).await;
@@ -37,21 +39,21 @@ async fn chain(node: &Node) -> [PinId; 3] {
     pins.fill(first).await.expect("complete");
     let second = pins.place_instead(first, order(leaf(1))).await.expect("placed");
     let third = pins.place_instead(second, order(leaf(2))).await.expect("placed");
-    until(|| node.shared.rows.imports().expect("readable").value.is_empty()).await;
+    until(async || node.shared.rows.imports().expect("readable").value.is_empty()).await;
     [first, second, third]
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_leader_finishes_a_replacement_without_http() {
     let node = upgraded_node().await;
     let [first, second, third] = chain(&node).await;
     assert_eq!(phase(&node, first), Some(PinPhase::Complete));
     node.put(block(2)).await.expect("put");
-    until(|| [first, second, third].map(|pin| phase(&node, pin)) == [None, None, Some(PinPhase::Complete)]).await;
+    until(async || [first, second, third].map(|pin| phase(&node, pin)) == [None, None, Some(PinPhase::Complete)]).await;
     node.shutdown().await;
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
     for (request, expected) in [
         ("none", [false, false]),
@@ -94,7 +96,7 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn the_leader_abandons_the_pin_of_a_broken_request_and_keeps_an_order() {
     let node = upgraded_node().await;
     node.link(root(), Links::new([leaf(1)]).expect("few")).await.expect("linked");
@@ -102,7 +104,7 @@ async fn the_leader_abandons_the_pin_of_a_broken_request_and_keeps_an_order() {
     let request = NewPin::new(PinRoot::for_cid(&cid(root())), PinMode::Recursive, Label::default(), Notes::default());
     let (opened, _) = node.request(None, RequestCommand::AddPin(request)).await.expect("applied");
     let GraphOutcome::PinOpened { pin } = opened else { panic!("{opened:?}") };
-    until(|| phase(&node, pin).is_none()).await;
+    until(async || phase(&node, pin).is_none()).await;
     assert_eq!(phase(&node, ordered), Some(PinPhase::Filling));
     node.shutdown().await;
 }

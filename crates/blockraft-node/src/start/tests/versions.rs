@@ -2,23 +2,23 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{MemoryTable, Vertex};
 use blockraft_graph::dag_jose;
 use blockraft_log::MemoryDisk;
 use blockraft_member::config::{Identity, NodeConfig};
 use blockraft_member::write_error::WriteError;
+use blockraft_transport::hooked::{Hooked, Hooks};
 use blockraft_transport::network::endpoint::Endpoint;
-use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
-use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
 
 use crate::node::Node;
 use crate::parts::Parts;
 use crate::pins::graph::PinError;
 use crate::start::start;
+use crate::testing::virtual_time;
 
 /// A transport with the default `wire_version`.
 #[derive(Debug)]
@@ -28,38 +28,13 @@ struct Custom {
     insists_on_version_1: bool,
 }
 
-#[async_trait]
-impl Transport for Custom {
-    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
-        self.inner.send(to, frame)
-    }
-
-    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        self.inner.bulk(to, transfer).await
-    }
-
-    async fn receive(&self) -> Option<Incoming> {
-        self.inner.receive().await
-    }
-
-    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
-        self.inner.receive_bulk().await
-    }
-
-    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
-        self.inner.set_peer(node, address);
-    }
-
-    fn peers(&self) -> Vec<PeerStatus> {
-        self.inner.peers()
+impl Hooks for Custom {
+    fn inner(&self) -> &dyn Transport {
+        &self.inner
     }
 
     fn exchanges_versions(&self) -> bool {
         self.insists_on_version_1
-    }
-
-    async fn close(&self) {
-        self.inner.close().await;
     }
 }
 
@@ -72,7 +47,7 @@ async fn put_and_upgrade(old: Option<NodeId>) -> Result<(), WriteError> {
         inner.set_peer(NodeId(3 - node.0), Some(network.address()));
         let parts = Parts {
             log: Box::new(MemoryDisk::new().open()),
-            transport: Arc::new(Custom { inner, insists_on_version_1: old == Some(node) }),
+            transport: Arc::new(Hooked(Custom { inner, insists_on_version_1: old == Some(node) })),
             blocks: Arc::new(MemoryStore::new()),
             table: Arc::new(MemoryTable::new()),
         };
@@ -95,12 +70,12 @@ async fn put_and_upgrade(old: Option<NodeId>) -> Result<(), WriteError> {
     upgraded
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn nodes_over_a_transport_without_versions_take_the_newer_commands() {
     assert_eq!(put_and_upgrade(None).await, Ok(()));
 }
 
-#[tokio::test]
+#[tokio::test(crate = "virtual_time")]
 async fn a_node_that_never_greets_takes_part_with_version_1() {
     let refused = put_and_upgrade(Some(NodeId(2))).await;
     assert!(matches!(refused, Err(WriteError::MemberTooOld { .. })), "{refused:?}");
