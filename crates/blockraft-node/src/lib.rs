@@ -117,9 +117,13 @@ pub mod status;
 pub mod swarm;
 pub mod token;
 
+#[doc(hidden)]
+pub mod simulation;
+
 mod account;
 mod audit;
 mod cold;
+mod consensus_loop;
 mod driver;
 mod dump;
 mod folders;
@@ -130,8 +134,10 @@ mod peers;
 mod pins;
 mod plane;
 mod read;
+mod runtime;
 mod scrub;
 mod settings_state;
+mod task_handle;
 mod tasks;
 mod waiting;
 mod work_tracker;
@@ -203,3 +209,8 @@ pub use write::{session, verifier};
 
 /// The released name of [`ReadBatch`].
 pub use read::batch::ReadBatch as Batch;
+
+#[cfg(test)]
+extern crate self as blockraft_node;
+#[cfg(test)]
+mod testing;
