@@ -115,6 +115,26 @@ impl Denylist {
         self.of_path(&Cid::v1(Codec::RAW, *name), &[])
     }
 
+    /// The number of denials that `new` doesn't repeat in any spelling. A wider rule of `new` may still cover them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn denials_dropped_by(&self, new: &Self) -> usize {
+        let pairs = self.exact.paired_with(&new.exact).chain(self.hashed.paired_with(&new.hashed));
+        let dropped = pairs
+            .chain(self.beginnings.paired_with(&new.beginnings))
+            .filter(|(old, kept)| self.reason(*old).is_some() && kept.and_then(|number| new.reason(number)).is_none());
+        dropped.map(|(old, _)| old).collect::<BTreeSet<_>>().len()
+    }
+
+    /// The line numbers of the `/ipns/` rules whose name is neither a key nor a domain.
+    #[doc(hidden)]
+    pub fn lines_with_invalid_names(text: &str) -> impl Iterator<Item = usize> {
+        lines(text).enumerate().filter_map(|(place, line)| {
+            let name = Line::parse(line.trim())?.item.strip_prefix("/ipns/")?.split('/').next()?;
+            matches!(Subject::of_name(name), Subject::Domain(domain) if !domain.contains('.')).then_some(place + 1)
+        })
+    }
+
     /// Parses a list without holding its text in memory. The result has no fingerprint.
     ///
     /// # Errors

@@ -200,7 +200,7 @@ impl ServerBuilder {
     pub async fn start(self) -> Result<Server, ServerError> {
         known_answers::check().or_kind(ErrorKind::Failed)?;
         let (found, loaded) = self.load()?;
-        let swarm = self.check(&loaded)?;
+        let swarm = self.check(found.as_deref(), &loaded)?;
         let Loaded { settings, beside, report } = loaded;
         info!(file = ?report.file.as_deref().unwrap_or(Path::new("none")), "read_settings");
         let path = match (found, &self.plan) {
@@ -233,7 +233,7 @@ impl ServerBuilder {
     /// Those of a start before it opens a store or binds a port.
     pub fn check_settings(&self) -> Result<Report, ServerError> {
         let (found, mut loaded) = self.load()?;
-        self.check(&loaded)?;
+        self.check(found.as_deref(), &loaded)?;
         if let Some((path, plan)) = found.as_ref().zip(self.plan.as_ref()) {
             Volume::check(path, plan)?;
         }
@@ -279,7 +279,11 @@ impl ServerBuilder {
     }
 
     /// Checks the settings and their files, before anything is created.
-    fn check(&self, Loaded { settings, beside, report }: &Loaded) -> Result<Option<CheckedSwarm>, ServerError> {
+    fn check(
+        &self,
+        data_dir: Option<&Path>,
+        Loaded { settings, beside, report }: &Loaded,
+    ) -> Result<Option<CheckedSwarm>, ServerError> {
         let check = || {
             if self.custom.stores.blocks.is_some() && settings.disk_reserve_bytes.is_some() {
                 return Err(anyhow!("disk_reserve_bytes is a setting of the default block store: remove the setting"));
@@ -290,7 +294,10 @@ impl ServerBuilder {
             }
             settings.check_over(self.overrides.raft)?;
             http_server::check_settings(beside)?;
-            beside.http_denylist.as_deref().map(DenylistFile::open).transpose()?;
+            let denylist = beside.http_denylist.as_deref().map(DenylistFile::open).transpose()?;
+            if let Some(((file, _), data_dir)) = denylist.zip(data_dir) {
+                file.check_in(data_dir)?;
+            }
             beside.swarm.clone().map(|swarm| CheckedSwarm::new(swarm, self.swarm_opener.clone())).transpose()
         };
         check().map_err(|error| ErrorKind::Configuration.because(report.blame(error)))

@@ -14,6 +14,8 @@ use tracing::{debug, info, warn};
 
 use crate::durable_file;
 
+const MARKER_FILE: &str = "had-denylist";
+
 /// A file, and what is known about its versions.
 #[derive(Debug)]
 pub(crate) struct DenylistFile {
@@ -46,10 +48,15 @@ impl DenylistFile {
     }
 
     /// Refuses a blank file if this node had a list before, so that a restart doesn't lift its denials.
+    pub(crate) fn check_in(&self, data_dir: &Path) -> Result<(), anyhow::Error> {
+        ensure!(!(self.is_blank && data_dir.join(MARKER_FILE).exists()), self.blank_message());
+        Ok(())
+    }
+
+    /// Checks the file, and records for later starts that this node has a list.
     pub(crate) fn used_in(mut self, data_dir: &Path) -> Result<Self, anyhow::Error> {
-        let marker = data_dir.join("had-denylist");
-        ensure!(!(self.is_blank && marker.exists()), self.blank_message());
-        self.marker = Some(marker);
+        self.check_in(data_dir)?;
+        self.marker = Some(data_dir.join(MARKER_FILE));
         self.mark();
         Ok(self)
     }

@@ -22,7 +22,26 @@ impl<T> Rules<T> {
     }
 
     pub(super) fn matching(&self, hash: Multihash) -> impl Iterator<Item = (Number, &T)> {
-        let wanted = key(&hash);
+        self.with_key(key(&hash))
+    }
+
+    /// Each rule that no equal rule overrides, with the last equal rule of `other`.
+    pub(super) fn paired_with(&self, other: &Self) -> impl Iterator<Item = (Number, Option<Number>)>
+    where
+        T: PartialEq,
+    {
+        let effective = self.0.iter().filter(move |(key, number, data)| self.last_equal(*key, data) == Some(*number));
+        effective.map(move |(key, number, data)| (*number, other.last_equal(*key, data)))
+    }
+
+    fn last_equal(&self, key: Key, wanted: &T) -> Option<Number>
+    where
+        T: PartialEq,
+    {
+        self.with_key(key).filter(|(_, data)| *data == wanted).map(|(number, _)| number).max()
+    }
+
+    fn with_key(&self, wanted: Key) -> impl Iterator<Item = (Number, &T)> {
         let rules = self.0.iter().skip(self.0.partition_point(|(key, ..)| *key < wanted));
         rules.take_while(move |(key, ..)| *key == wanted).map(|(_, number, data)| (*number, data))
     }

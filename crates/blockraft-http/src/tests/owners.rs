@@ -241,3 +241,16 @@ async fn an_owners_token_never_passes_for_one_without_an_owner() {
         assert_eq!(User::with(&site, &text).call("pin/ls", b"").await.status, if is_owned { 401 } else { 200 });
     }
 }
+
+#[tokio::test]
+async fn an_import_of_stored_blocks_reports_the_quota_for_each_root() {
+    let site = Site::new().await;
+    let (alice, bob) = (User::new(&site, "alice", quota(10)).await, User::new(&site, "bob", quota(5)).await);
+    read(&alice.call("block/put?pin=true", b"sixsix").await, 200);
+    let car = alice.call(&format!("dag/export?arg={}", remote("sixsix")), b"").await.body;
+    let answer = bob.call("dag/import", &car).await;
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    let line: Value = serde_json::from_slice(&answer.body).unwrap();
+    assert!(line["Root"]["PinErrorMsg"].as_str().unwrap().contains("quota"), "{line}");
+    assert_eq!(bob.used().await, 0);
+}

@@ -63,7 +63,11 @@ fn compare(members: &BTreeMap<NodeId, Vec<Stance>>, is_set: impl Fn(&str) -> boo
         if 1 < groups.len() && (*key == DENYLIST || !is_set(key)) {
             let mut groups: Vec<String> = groups.into_values().map(|nodes| nodes.join(", ")).collect();
             groups.sort();
-            let rest = if *key == DENYLIST { "FILE --append` for each own list, then empty those" } else { "VALUE`" };
+            let rest = if *key == DENYLIST {
+                "FILE --append` for each own list, then leave only a comment line (#) in those files"
+            } else {
+                "VALUE`"
+            };
             let groups = groups.join(" | ");
             sentences.push(format!("members differ in {key} ({groups}): run `blockraft config set {key} {rest}"));
         }
@@ -90,6 +94,7 @@ mod tests {
         assert_eq!(compare(&members, |_| false).len(), KEYS.len());
         let left = compare(&members, |_| true);
         assert!(left.len() == 1 && left[0].contains("http_denylist (node 1, node 2 | node 3)"), "{left:?}");
+        assert!(left[0].contains("comment line"), "a node doesn't start with an emptied file");
         assert!(left[0].contains("--append"), "without it, the advice would lift the takedowns of the cluster");
     }
 }

@@ -94,6 +94,19 @@ fn a_mistake_is_refused_with_its_cure() {
 }
 
 #[tokio::test]
+async fn the_settings_check_refuses_an_emptied_denylist() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("denied.txt");
+    let builder = || lone(folder.path()).set(DENYLIST, file.display());
+    fs::write(&file, "/ipns/a.test").unwrap();
+    let _server = builder().start().await.unwrap();
+    for (text, is_valid) in [("", false), ("#", true)] {
+        fs::write(&file, text).unwrap();
+        assert_eq!(builder().check_settings().is_ok(), is_valid, "{text:?}");
+    }
+}
+
+#[tokio::test]
 async fn both_denylists_hold_and_damage_lifts_no_denial() {
     let folder = tempfile::tempdir().unwrap();
     let ([(first, own), (second, common)], file) = (["own", "common"].map(block), folder.path().join("denied.txt"));

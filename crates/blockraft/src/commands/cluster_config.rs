@@ -6,6 +6,7 @@ use std::io;
 
 use blockraft_catalog::settings_records::SHORT_VALUE_BYTES_MAX;
 use blockraft_client::Client;
+use blockraft_http::Denylist;
 use blockraft_input::text;
 use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX};
 use blockraft_server::typed::{path, refuse_secret};
@@ -84,14 +85,44 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
             let hosts = dropped.join(", ");
             output.warn(format_args!("no longer served: {hosts}. Use --append to add a site and keep the others"));
         }
+    } else if key == DENYLIST {
+        replace_denylist(client, &value, output).await?;
     } else {
-        if key == DENYLIST && (SHORT_VALUE_BYTES_MAX..=VALUE_BYTES_MAX).contains(&value.len()) {
-            output.remark("storing a long list can take minutes; the previous list applies until then");
-        }
         cluster_settings::set(client, key, &value).await.map_err(failure)?;
     }
     output.line(format_args!("{key}  set"), || json!({ "key": key, "outcome": "set" }))?;
     Ok(Exit::Done)
+}
+
+async fn replace_denylist(client: &Client, list: &str, output: &Output) -> Result<(), Failure> {
+    if (SHORT_VALUE_BYTES_MAX..=VALUE_BYTES_MAX).contains(&list.len()) {
+        output.remark("storing a long list can take minutes; the previous list applies until then");
+    }
+    let old = match cluster_settings::get(client, DENYLIST).await {
+        Err(ClusterSettingError::Cluster(error)) => return Err(pin::failure(&error)),
+        // A damaged list must stay replaceable.
+        old => old.ok().flatten().and_then(|old| old.parse::<Denylist>().ok()),
+    };
+    cluster_settings::set(client, DENYLIST, list).await.map_err(failure)?;
+    let lifted = old.and_then(|old| list.parse::<Denylist>().ok().map(|new| old.denials_dropped_by(&new)));
+    if let Some(lifted @ 1..) = lifted {
+        let advice = "Use --append to add rules and keep the others";
+        output.warn(format_args!("takedowns lifted: {lifted}, unless other rules cover them. {advice}"));
+    }
+    warn_of_invalid_names(list, output);
+    Ok(())
+}
+
+/// Such rules aren't refused, because earlier releases accepted them.
+fn warn_of_invalid_names(rules: &str, output: &Output) {
+    let mut lines = Denylist::lines_with_invalid_names(rules);
+    let Some(first) = lines.next() else { return };
+    let more = match lines.count() {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    let advice = "/ipns/ needs a domain, or a key's complete id as in `blockraft key list`";
+    output.warn(format_args!("line {first}{more} can never match: {advice}"));
 }
 
 async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
@@ -103,6 +134,7 @@ async fn append(client: &Client, key: &str, value: &str, output: &mut Output) ->
                 return Err(Failure::usage("there are no rules to append"));
             }
             cluster_settings::deny(client, &rules).await.map_err(failure)?;
+            warn_of_invalid_names(&rules, output);
         }
         _ => return Err(Failure::usage("--append works only with http_denylist and http_sites")),
     }

@@ -194,7 +194,8 @@ fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, Failure> {
         output.warn(escaped(format_args!("{conflict}: {CONFLICT_HINT}")));
     }
     if list.names().into_iter().any(|name| keys.get(name).is_ok_and(|key| !key.lacking.is_empty())) {
-        output.remark("`blockraft key copy` copies the keys to the members that lack them");
+        output.remark("`ipfs key rm` and `ipfs key rename` change only one member: finish with `blockraft key rm` or `blockraft key rename`");
+        output.remark("Otherwise, `blockraft key copy` copies the keys to the members that lack them");
     }
     Ok(Exit::Done)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use blockraft_blocks::{Block, Multihash};
+use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_client::{Client, Consistency, GraphError, OnUnknown, PutError};
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -27,6 +27,8 @@ pub(crate) struct Carrier<'a> {
     done: Mutex<blockraft_files::Progress>,
     /// Blocks that were reported, and can't be taken over.
     left_out: Mutex<BTreeSet<Multihash>>,
+    /// Those of them that the source's denylist blocks.
+    denied: Mutex<BTreeSet<Multihash>>,
 }
 
 /// Whether the cluster is changed.
@@ -53,7 +55,16 @@ impl Effect {
 impl<'a> Carrier<'a> {
     pub(crate) fn new(client: &'a Client, effect: Effect, block_max: usize, format: Format) -> Self {
         let (progress, output) = (Progress::new(None, format), Output::new(format));
-        Self { client, effect, block_max, progress, output, done: Mutex::default(), left_out: Mutex::default() }
+        Self {
+            client,
+            effect,
+            block_max,
+            progress,
+            output,
+            done: Mutex::default(),
+            left_out: Mutex::default(),
+            denied: Mutex::default(),
+        }
     }
 
     /// Keeps the blocks that `work` puts or finds from collection until its end.
@@ -113,6 +124,28 @@ impl<'a> Carrier<'a> {
         if self.left_out.lock().insert(name) {
             let fate = self.effect.choose("was left out", "would be left out");
             self.progress.suspend(|| self.output.complain(format_args!("{told} {fate}: {reason}")));
+        }
+    }
+
+    /// Reports a block that no Kubo returns.
+    pub(crate) fn leave_out_refused(&self, name: Multihash, cid: &Cid, reason: &str) {
+        // Kubo has no status or code for this case.
+        if reason.contains("blocked and cannot be provided") {
+            self.denied.lock().insert(name);
+        }
+        self.leave_out(name, cid, reason);
+    }
+
+    pub(crate) fn has_denied_blocks(&self) -> bool {
+        !self.denied.lock().is_empty()
+    }
+
+    /// Why a DAG without this block has no pin.
+    pub(crate) fn lack(&self, cid: &Cid) -> String {
+        if cid.multihash().is_some_and(|name| self.denied.lock().contains(name)) {
+            format!("Kubo's denylist blocks {cid}")
+        } else {
+            format!("blocks are missing, such as {cid}")
         }
     }
 

@@ -1,6 +1,7 @@
 //! Compares the pins of Kubo or of a pinset with those of the cluster.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 
 use blockraft_blocks::Cid;
@@ -46,7 +47,13 @@ pub(crate) async fn compare(
     if carrier.effect == Effect::Move {
         let (equal, lacking) = check_source(carrier.client, pins, output).await?;
         let scope = if reverse.is_some() { "Compared both sides" } else { "Checked the source's pins" };
-        let cure = if lacking == 0 { "" } else { "; keep the source, and repeat the command" };
+        let cure = match lacking {
+            0 => "",
+            _ if carrier.has_denied_blocks() => {
+                "; keep the source. Denied content fails until you remove its pin or its denylist rule there"
+            }
+            _ => "; keep the source, and repeat the command",
+        };
         output.remark(format_args!("{scope}: the cluster has {equal} of {} pins{cure}", equal + lacking));
         differences.lacking = lacking;
     }
@@ -69,7 +76,7 @@ async fn check_cluster(
     output: &Output,
 ) -> Result<Option<Differences>, Failure> {
     let hasher = RandomState::new();
-    let key = |root: &Cid, extent: PinExtent, name: &str| hasher.hash_one((root.codec(), root.target(), extent, name));
+    let key = |root: &Cid, extent: PinExtent, name: &str| pin_key(&hasher, root, extent, name);
     let mut expiries = Vec::new();
     for pin in pins.read()? {
         let pin = pin?;
@@ -93,7 +100,7 @@ async fn check_cluster(
             let (count, difference) = match place.ok().and_then(|place| expiries.get(place)) {
                 None => (&mut found.only_in_cluster, "is pinned only in the cluster"),
                 Some(&(_, theirs)) if theirs < ours => (&mut found.other_expiry, "expires earlier in the source"),
-                Some(&(_, theirs)) if ours < theirs && carrier.effect == Effect::Move => {
+                Some(&(_, theirs)) if ours < theirs && (carrier.effect == Effect::Move || pin.owner.is_some()) => {
                     (&mut found.other_expiry, "expires earlier in the cluster")
                 }
                 Some(_) => continue,
@@ -137,6 +144,47 @@ async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> R
         }
     }
     Ok((equal, lacking))
+}
+
+/// The pins that the cluster has only with an owner. Adding such a pin again would create a second, ownerless one.
+#[derive(Debug)]
+pub(crate) struct OwnedPins {
+    hasher: RandomState,
+    /// By the hash of root, extent and name: whether all such pins have an owner.
+    pins: BTreeMap<u64, bool>,
+}
+
+impl OwnedPins {
+    pub(crate) async fn of(client: &Client) -> Result<Self, Failure> {
+        let mut found = Self { hasher: RandomState::new(), pins: BTreeMap::new() };
+        // This only saves the listing, which reports any failure itself.
+        if client.owners(None).await.is_ok_and(|owners| owners.is_empty()) {
+            return Ok(found);
+        }
+        let mut search = PinSearch::default();
+        loop {
+            let page = match client.pin_set().search(&search).await {
+                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => return Ok(found),
+                page => page.map_err(|error| failure(&error))?,
+            };
+            for pin in &page.pins {
+                let key = pin_key(&found.hasher, &pin.cid, pin.extent, &pin.name);
+                *found.pins.entry(key).or_insert(true) &= pin.owner.is_some();
+            }
+            search.after = page.next;
+            if search.after.is_none() {
+                return Ok(found);
+            }
+        }
+    }
+
+    pub(crate) fn contains(&self, root: &Cid, pin: &ForeignPin) -> bool {
+        self.pins.get(&pin_key(&self.hasher, root, pin.extent(), &pin.name)) == Some(&true)
+    }
+}
+
+fn pin_key(hasher: &RandomState, root: &Cid, extent: PinExtent, name: &str) -> u64 {
+    hasher.hash_one((root.codec(), root.target(), extent, name))
 }
 
 impl Counterpart {

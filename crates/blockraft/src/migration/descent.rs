@@ -97,7 +97,7 @@ impl<'a> Descent<'a> {
         let mut absent = Vec::new();
         for ((name, cid), is_present) in batch.into_iter().zip(self.carrier.has(names).await?) {
             if self.carrier.is_left_out(&name) {
-                walk.obstacle.get_or_insert_with(|| lack(&cid));
+                walk.obstacle.get_or_insert_with(|| self.carrier.lack(&cid));
             } else if !is_present {
                 absent.push((name, cid));
             } else if looks_below && cid.codec() != Codec::RAW {
@@ -118,8 +118,8 @@ impl<'a> Descent<'a> {
                     blocks.push(block);
                 }
                 Err(Miss::Refused(reason)) => {
-                    walk.obstacle.get_or_insert_with(|| lack(&cid));
-                    self.carrier.leave_out(name, &cid, reason);
+                    self.carrier.leave_out_refused(name, &cid, &reason);
+                    walk.obstacle.get_or_insert_with(|| self.carrier.lack(&cid));
                 }
                 Err(Miss::Postponed) => {
                     drop(answers);
@@ -146,11 +146,6 @@ impl Walk<'_> {
             }
         }
     }
-}
-
-/// Why a graph without this block has no pin.
-pub(crate) fn lack(cid: &Cid) -> String {
-    format!("blocks are missing, such as {cid}")
 }
 
 /// The blocks in memory at a time.

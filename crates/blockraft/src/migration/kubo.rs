@@ -18,8 +18,8 @@ use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{Carrier, Effect, admin_refusal};
-use crate::migration::comparison::{Counterpart, Differences, compare};
-use crate::migration::descent::{Descent, Halt, lack};
+use crate::migration::comparison::{Counterpart, Differences, OwnedPins, compare};
+use crate::migration::descent::{Descent, Halt};
 use crate::migration::folders::{Merged, is_barring, merge};
 use crate::migration::foreign_pin::ForeignPin;
 use crate::migration::pin_list::PinList;
@@ -61,6 +61,7 @@ struct Move<'a> {
     client: &'a Client,
     carrier: &'a Carrier<'a>,
     descent: Descent<'a>,
+    owned: OwnedPins,
 }
 
 pub(crate) async fn run(
@@ -75,7 +76,9 @@ pub(crate) async fn run(
         Pins::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
     };
     let (client, mut counts) = (carrier.client, Counts::default());
-    let moving = Move { client, carrier, descent: Descent::new(Sources::new(rpcs, carrier.block_max), carrier) };
+    let owned = Box::pin(OwnedPins::of(client)).await?;
+    let descent = Descent::new(Sources::new(rpcs, carrier.block_max), carrier);
+    let moving = Move { client, carrier, descent, owned };
     let moved = carrier.during_import(async {
         moving.all(&mut pins, &mut counts, output).await?;
         let Pins::Kubo(rpc) = from else { return Ok(Exit::Done) };
@@ -220,8 +223,21 @@ impl Move<'_> {
             Ok(request) => request,
             Err(reason) => return Ok(Outcome::Failed(reason)),
         };
-        if self.carrier.effect == Effect::DryRun {
-            return self.predict(root, &options, search).await;
+        let (is_owned, is_dry) = (self.owned.contains(&root, pin), self.carrier.effect == Effect::DryRun);
+        // A real run adds an ownerless pin again, which makes the same comparison and extends the expiry.
+        if is_owned || is_dry {
+            let found = Counterpart::find(self.client, &root, &options).await?;
+            if found.is_equal {
+                return Ok(Outcome::Present);
+            }
+            if found.has_other_meta && !is_owned {
+                let reason = "the cluster has this pin with other metadata; remove that pin first";
+                return Ok(Outcome::Failed(reason.to_owned()));
+            }
+        }
+        if is_dry {
+            let obstacle = self.descent.fetch(vec![root], options.extent, search).await?;
+            return Ok(obstacle.map_or(Outcome::Pinned, Outcome::Failed));
         }
         let pins = self.client.pin_set().expiring(pin.expires).dated(pin.created);
         let (mut wanted, mut missed) = (vec![root.clone()], Vec::new());
@@ -242,20 +258,10 @@ impl Move<'_> {
             let is_wanted = |cid: &&Cid| cid.multihash().is_some_and(|name| !self.carrier.is_left_out(name));
             wanted = missing.iter().filter(is_wanted).cloned().collect();
             if wanted.is_empty() || missing == missed {
-                return Ok(Outcome::Failed(lack(missing.first().unwrap_or(&root))));
+                return Ok(Outcome::Failed(self.carrier.lack(missing.first().unwrap_or(&root))));
             }
             missed = missing;
         }
-    }
-
-    async fn predict(&self, root: Cid, options: &PinOptions, search: &Search) -> Result<Outcome, Halt> {
-        Ok(match Counterpart::find(self.client, &root, options).await? {
-            Counterpart { is_equal: true, .. } => Outcome::Present,
-            Counterpart { has_other_meta: true, .. } => {
-                Outcome::Failed("the cluster has this pin with other metadata; remove that pin first".to_owned())
-            }
-            _ => self.descent.fetch(vec![root], options.extent, search).await?.map_or(Outcome::Pinned, Outcome::Failed),
-        })
     }
 
     /// Takes over the files of `ipfs files` and of IPFS Desktop, which Kubo keeps without a pin.

@@ -116,3 +116,19 @@ fn status_warns_of_sites_until_one_member_has_a_gateway() {
     trio.serve_with(3, 3, &["--config", "gateway.toml"]);
     trio.wait_until("the end of the warning", |trio| !warns(trio));
 }
+
+#[test]
+fn lifted_takedowns_and_rules_that_never_match_are_reported() {
+    let node = LoneNode::start();
+    let set = |list: &str, options: &[&str]| {
+        let run = node.run_with(&[&["config", "set", "http_denylist", "-"][..], options].concat(), list.as_bytes());
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        run.stderr
+    };
+    let key = "/ipns/k51qzi5uqu5dhaja0bs0jqhll9eqi69tggqd731jdbpddsfp5t0eujlpmec4jy";
+    assert_eq!(set(&format!("{key}\n{key}\n/ipns/a.test\n/ipns/b.test/x*\n!/ipns/c.test"), &[]), "");
+    let said = set("/ipns/A.test\n/ipns/site", &[]);
+    assert!(said.contains("takedowns lifted: 2,") && said.contains("line 2 can never match"), "{said}");
+    let said = set(&format!("{}\n/ipns/blog/a.html", key.trim_end_matches('y')), &["--append"]);
+    assert!(said.contains("line 1 and 1 more can never match") && !said.contains("lifted"), "{said}");
+}

@@ -294,3 +294,35 @@ fn a_swarm_key_denylists_and_a_filestore_are_reported_for_every_source() {
         }
     }
 }
+
+#[test]
+fn a_pin_that_was_given_an_owner_is_not_imported_again() {
+    let ((source, address), target) = (serve_rpc(), LoneNode::start());
+    let cid = source.put(b"handed over");
+    source.done(&["pin", "add", "--name", "docs", &cid]);
+    target.done(&["import", "--from", &address]);
+    target.done(&["token", "add", "laptop", "--owner", "bob"]);
+    target.done(&["pin", "edit", "--name", "docs", "--set-owner", "bob", &cid]);
+    for command in [&["import", "--dry-run"][..], &["import"]] {
+        let sums = sums(&target.run(&[command, &["--json", "--from", &address]].concat()), 0);
+        assert_eq!((&sums["pinned"], &sums["present"]), (&json!(0), &json!(1)), "{command:?}");
+    }
+}
+
+#[test]
+fn a_pin_on_the_denylist_of_the_source_fails_with_that_cause() {
+    let pin = json!({ "Cid": raw(b"denied").to_string(), "Type": "recursive" }).to_string();
+    let kubo = Mock::start(move |command| match command {
+        "pin/ls?type=recursive&names=true&stream=true" => (200, pin.clone().into_bytes()),
+        _ if command.starts_with("block/get") => {
+            (500, br#"{"Message":"x is blocked and cannot be provided"}"#.to_vec())
+        }
+        _ => (200, Vec::new()),
+    });
+    let (node, url) = (LoneNode::start(), format!("http://{}", kubo.address));
+    for command in [&["import", "--dry-run"][..], &["import"]] {
+        let run = node.run(&[command, &["--from", &url]].concat());
+        assert!(run.code == 1 && run.stderr.contains("Kubo's denylist blocks"), "{}", run.stderr);
+        assert!(!run.stderr.contains("repeat the command"), "{}", run.stderr);
+    }
+}
