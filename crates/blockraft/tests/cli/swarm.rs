@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use blockraft_blocks::{Block, Codec, HashCode};
 
 use crate::harness::{LoneNode, program};
+use crate::trio::Trio;
 
 /// A node that shares all its blocks, and its address.
 fn origin() -> (LoneNode, String) {
@@ -175,4 +176,21 @@ fn a_published_name_resolves_and_keeps_its_key() {
     node.done(&["ref", "set", "www", &cid]);
     assert_eq!(node.run(&["ref", "rm", "www"]).stderr, "");
     node.done(&["key", "rm", "site"]);
+}
+
+#[test]
+fn the_key_list_says_how_to_finish_a_removal_at_one_member() {
+    let mut trio = Trio::start();
+    let settings = "election_min_ms = 600\nelection_max_ms = 1200\ndisk_reserve_bytes = 0\n";
+    fs::write(trio.folder().join("swarm.toml"), [settings, FETCHING].concat()).unwrap();
+    for node in 1..=3 {
+        trio.stop(node);
+        trio.serve_with(node, node, &["--config", "swarm.toml"]);
+    }
+    trio.done(&["status", "--wait", "60"]);
+    trio.wait_until("each member's own key", |trio| trio.run(&["key", "list"]).text().lines().count() == 3);
+    trio.done(&["key", "gen", "site"]);
+    trio.done(&["key", "rm", "--of", "1", "site"]);
+    let said = trio.run(&["key", "list"]).stderr;
+    assert!(["rm", "rename", "copy"].iter().all(|verb| said.contains(&format!("`blockraft key {verb}`"))), "{said}");
 }
