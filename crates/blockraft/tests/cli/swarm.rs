@@ -181,8 +181,8 @@ fn a_published_name_resolves_and_keeps_its_key() {
 #[test]
 fn the_key_list_says_how_to_finish_a_removal_at_one_member() {
     let mut trio = Trio::start();
-    let settings = "election_min_ms = 600\nelection_max_ms = 1200\ndisk_reserve_bytes = 0\n";
-    fs::write(trio.folder().join("swarm.toml"), [settings, FETCHING].concat()).unwrap();
+    let settings = fs::read_to_string(trio.folder().join("blockraft-data/node-1/blockraft.toml")).unwrap();
+    fs::write(trio.folder().join("swarm.toml"), [FETCHING, &settings].concat()).unwrap();
     for node in 1..=3 {
         trio.stop(node);
         trio.serve_with(node, node, &["--config", "swarm.toml"]);
@@ -190,7 +190,7 @@ fn the_key_list_says_how_to_finish_a_removal_at_one_member() {
     trio.done(&["status", "--wait", "60"]);
     trio.wait_until("each member's own key", |trio| trio.run(&["key", "list"]).text().lines().count() == 3);
     trio.done(&["key", "gen", "site"]);
-    trio.done(&["key", "rm", "--of", "1", "site"]);
+    trio.http(1).rpc("key/rm?arg=site").done();
     let said = trio.run(&["key", "list"]).stderr;
     assert!(["rm", "rename", "copy"].iter().all(|verb| said.contains(&format!("`blockraft key {verb}`"))), "{said}");
 }
