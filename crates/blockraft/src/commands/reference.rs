@@ -17,8 +17,8 @@ use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, par
 use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::{Format, Output};
 use crate::removals::Removals;
-use crate::tally::Tally;
 use crate::span::utc;
+use crate::tally::Tally;
 use crate::typed;
 use crate::versions::{self, Staging};
 

@@ -100,7 +100,7 @@ async fn check_cluster(
             let (count, difference) = match place.ok().and_then(|place| expiries.get(place)) {
                 None => (&mut found.only_in_cluster, "is pinned only in the cluster"),
                 Some(&(_, theirs)) if theirs < ours => (&mut found.other_expiry, "expires earlier in the source"),
-                Some(&(_, theirs)) if ours < theirs && (carrier.effect == Effect::Move || pin.owner.is_some()) => {
+                Some(&(_, theirs)) if ours < theirs && carrier.effect == Effect::Move => {
                     (&mut found.other_expiry, "expires earlier in the cluster")
                 }
                 Some(_) => continue,
@@ -146,7 +146,7 @@ async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> R
     Ok((equal, lacking))
 }
 
-/// The pins that the cluster has only with an owner. Adding such a pin again would create a second, ownerless one.
+/// The pins that the cluster has only with an owner. An import doesn't rely on them, and adds its own.
 #[derive(Debug)]
 pub(crate) struct OwnedPins {
     hasher: RandomState,

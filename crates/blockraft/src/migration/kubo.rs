@@ -61,7 +61,8 @@ struct Move<'a> {
     client: &'a Client,
     carrier: &'a Carrier<'a>,
     descent: Descent<'a>,
-    owned: OwnedPins,
+    /// Only a dry run needs these.
+    owned: Option<OwnedPins>,
 }
 
 pub(crate) async fn run(
@@ -76,7 +77,7 @@ pub(crate) async fn run(
         Pins::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
     };
     let (client, mut counts) = (carrier.client, Counts::default());
-    let owned = Box::pin(OwnedPins::of(client)).await?;
+    let owned = if carrier.effect == Effect::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
     let descent = Descent::new(Sources::new(rpcs, carrier.block_max), carrier);
     let moving = Move { client, carrier, descent, owned };
     let moved = carrier.during_import(async {
@@ -223,19 +224,18 @@ impl Move<'_> {
             Ok(request) => request,
             Err(reason) => return Ok(Outcome::Failed(reason)),
         };
-        let (is_owned, is_dry) = (self.owned.contains(&root, pin), self.carrier.effect == Effect::DryRun);
-        // A real run adds an ownerless pin again, which makes the same comparison and extends the expiry.
-        if is_owned || is_dry {
+        // In a real run, the catalog makes this comparison when the pin is added.
+        if self.owned.as_ref().is_some_and(|owned| !owned.contains(&root, pin)) {
             let found = Counterpart::find(self.client, &root, &options).await?;
             if found.is_equal {
                 return Ok(Outcome::Present);
             }
-            if found.has_other_meta && !is_owned {
+            if found.has_other_meta {
                 let reason = "the cluster has this pin with other metadata; remove that pin first";
                 return Ok(Outcome::Failed(reason.to_owned()));
             }
         }
-        if is_dry {
+        if self.carrier.effect == Effect::DryRun {
             let obstacle = self.descent.fetch(vec![root], options.extent, search).await?;
             return Ok(obstacle.map_or(Outcome::Pinned, Outcome::Failed));
         }

@@ -296,7 +296,7 @@ fn a_swarm_key_denylists_and_a_filestore_are_reported_for_every_source() {
 }
 
 #[test]
-fn a_pin_that_was_given_an_owner_is_not_imported_again() {
+fn neither_a_dry_nor_a_real_import_relies_on_the_pin_of_an_owner() {
     let ((source, address), target) = (serve_rpc(), LoneNode::start());
     let cid = source.put(b"handed over");
     source.done(&["pin", "add", "--name", "docs", &cid]);
@@ -305,7 +305,7 @@ fn a_pin_that_was_given_an_owner_is_not_imported_again() {
     target.done(&["pin", "edit", "--name", "docs", "--set-owner", "bob", &cid]);
     for command in [&["import", "--dry-run"][..], &["import"]] {
         let sums = sums(&target.run(&[command, &["--json", "--from", &address]].concat()), 0);
-        assert_eq!((&sums["pinned"], &sums["present"]), (&json!(0), &json!(1)), "{command:?}");
+        assert_eq!((&sums["pinned"], &sums["present"]), (&json!(1), &json!(0)), "{command:?}");
     }
 }
 
