@@ -2,11 +2,12 @@
 
 use core::time::Duration;
 
+use blockraft_catalog::Catalog;
 use blockraft_node::{BucketError, BucketOperation, Node};
 use blockraft_objects::ObjectStore;
-use blockraft_tests::bucket::{Fault, block, put_all, read_all, until};
+use blockraft_tests::bucket::{Fault, attach, block, put_all, read_all, until};
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
-use blockraft_types::NodeId;
+use blockraft_types::{ChainDigest, GroupId, NodeId};
 
 use crate::bucket::cold;
 use crate::bucket_space::{checkpoint, delete_all};
@@ -59,6 +60,22 @@ async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_stat
     until(node, "the purge ends", |status| wanted <= status.purge_done).await;
     assert!(!cluster.bucket.objects_in("").contains_key(&pack));
     put_all(node, [8]).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn the_first_write_waits_for_the_bucket_check_if_only_the_log_has_the_attachment() {
+    let (mut cluster, id) = (Cluster::start(1).await, NodeId(1));
+    attach(cluster.node(cluster.leader().await)).await;
+    let folder = cluster.bucket.objects_in("/cluster").into_keys().next().expect("the prefix has a marker");
+    cluster.crash(id).await;
+    let catalog = Catalog::open(cluster.member(id).table.copy(), GroupId(0), ChainDigest::from_bytes([0; 16])).unwrap();
+    assert!(catalog.reader().tier().unwrap().value.is_none(), "the crash has undone the attachment");
+
+    let point = folder.replace("/cluster", "/points/29990101T000000Z-00000000");
+    cluster.bucket.objects.put(&point, "bytes".into()).await.unwrap();
+    cluster.restart(id).await;
+    assert_refuses_writes(cluster.node(id)).await;
     cluster.stop().await;
 }
 

@@ -30,7 +30,7 @@ use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 
 use crate::audit::task::audit;
 use crate::cold::bucket::Bucket;
-use crate::cold::fence::Fence;
+use crate::cold::fence::{Fence, replays_attachment};
 use crate::cold::host::ColdHost;
 use crate::cold::stop_notice::record_return;
 use crate::consensus_loop::{ConsensusLoop, start_log};
@@ -132,6 +132,7 @@ async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) 
         waiting: Arc::new(Waiting::default()),
         log_holds: LogHolds::default(),
         bucket: Arc::new(Bucket::new(identity.cluster)),
+        replays_attachment: replays_attachment(&assembly.rows, &*log.reader(), group, assembly.log.last.position.index),
         rollback_guard,
         verifier: Verifier::timed_by(Arc::clone(&put_timer)),
         put_timer,
@@ -213,6 +214,7 @@ struct Wiring {
     waiting: Arc<Waiting>,
     log_holds: LogHolds,
     bucket: Arc<Bucket>,
+    replays_attachment: bool,
     rollback_guard: Arc<RollbackGuard>,
     verifier: Verifier,
     put_timer: Arc<PutTimer>,
@@ -296,7 +298,7 @@ impl Wiring {
             Arc::clone(&put_timer),
             Arc::clone(&self.transport),
             distance.clone(),
-            Fence::new(Arc::clone(&self.bucket.gauge), self.rows.clone()),
+            Fence::new(Arc::clone(&self.bucket.gauge), self.rows.clone(), self.replays_attachment),
         );
         let (rounds, askers) = mpsc::channel(READ_ASKERS_MAX);
         let (renewals, renewed) = mpsc::channel(RENEWALS_MAX);
