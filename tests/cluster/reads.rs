@@ -240,8 +240,7 @@ fn long_reads_of_the_catalog_leave_the_runtimes_workers_alone() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_copy_that_never_comes_or_is_never_good_ends_a_read_in_time() {
-    // Repairs follow each other without a pause, so only the distance lets time pass.
-    let cluster = Cluster::start_apart(3, Duration::from_millis(5), impatient).await;
+    let cluster = Cluster::start_tuned(3, impatient).await;
     let block = Block::hash(HashCode::Blake3, vec![7; 50_000]);
     let (leader, troubled) = (cluster.leader().await, cluster.follower().await);
     cluster.node(leader).put(block.clone()).await.expect("put");

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::answer::Answer;
 use crate::read::read_error::ReadError;
-use crate::read::reader::{Reader, SyncFuture};
+use crate::read::reader::{Reader, SyncFuture, pace_repairs};
 
 /// Blocks with known rows, whose bytes are still to be read.
 ///
@@ -90,6 +90,7 @@ impl ReadBatch {
             return Ok(None);
         };
         self.reader.note_read(&multihash);
+        let mut was_repaired = false;
         loop {
             if let Some(block) = self.reader.copy_or_cold(multihash, deadline).await? {
                 return Ok(Some(block));
@@ -102,6 +103,7 @@ impl ReadBatch {
             if deadline <= Instant::now() {
                 return Err(ReadError::NoCopy { multihash });
             }
+            pace_repairs(&mut was_repaired, deadline).await;
             self.reader.repair(multihash, row.length, deadline).await?;
         }
     }

@@ -25,7 +25,7 @@ use blockraft_peers::{ReadIndexAsker, ReadIndexFailure};
 use blockraft_types::{LogIndex, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::answer::{Answer, Count, ListPage};
 use crate::cold::bucket::Bucket;
@@ -397,6 +397,7 @@ impl Reader {
             let mut deadline = self.deadline();
             let multihash = course.multihash();
             let mut step = course.begin(self.sight()).map_err(storage)?;
+            let mut was_repaired = false;
             loop {
                 step = match step {
                     Step::ComeUp { at_least } => {
@@ -416,6 +417,7 @@ impl Reader {
                         course.copied(copy, self.sight()).map_err(storage)?
                     }
                     Step::Repair { length } => {
+                        pace_repairs(&mut was_repaired, deadline).await;
                         self.repair(multihash, length, deadline).await?;
                         Step::Copy
                     }
@@ -554,6 +556,15 @@ pub(crate) const CHECKS_MAX: usize = 4;
 
 /// Rows read on the caller's thread: fewer than a switch to another thread is worth.
 const LOOKED_UP_HERE_MAX: usize = 64;
+
+/// Waits before each repair of a read but the first, so that a disk that damages every copy causes no busy loop.
+pub(crate) async fn pace_repairs(was_repaired: &mut bool, deadline: Instant) {
+    if core::mem::replace(was_repaired, true) {
+        sleep_until(deadline.min(Instant::now() + REPAIR_PAUSE)).await;
+    }
+}
+
+const REPAIR_PAUSE: Duration = Duration::from_millis(50);
 
 /// Pause before the leader is asked again, unless role, term or leader changes.
 const READ_INDEX_PAUSE: Duration = Duration::from_millis(50);
