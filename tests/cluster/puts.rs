@@ -199,7 +199,7 @@ async fn small_blocks_that_are_put_one_after_the_other_are_stored_together() {
 
 /// Small blocks are part of the log, many in one entry. The data plane stores them after the news of the entry, so
 /// applying must not wait for the store in the middle of an entry.
-#[tokio::test(crate = "virtual_time")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied() {
     let cluster = Cluster::start_tuned(1, |config| {
         config.exchange = Some(Config { inline_bytes_max: 4_000, ..Config::for_ticks_of(10) });

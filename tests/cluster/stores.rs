@@ -398,9 +398,10 @@ async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
     cluster.stop().await;
 }
 
-#[tokio::test(crate = "virtual_time")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_whose_store_stalls_can_still_be_stopped() {
     let cluster = Cluster::start_tuned(3, |config| {
+        calm(config);
         let mut exchange = blockraft_exchange::Config::for_ticks_of(10);
         exchange.inline_bytes_max = 5_000;
         config.exchange = Some(exchange);

@@ -132,8 +132,8 @@ impl SettingsWatch {
         let (node, gate) = (&self.node, &self.node.shared.settings);
         tokio::select! {
             biased;
-            () = gate.is_awaited.notified() => return,
             _ = self.ticks.tick() => {}
+            () = gate.is_awaited.notified() => return,
         }
         // A new member that hasn't come to its own admission may have a block, but not the later denial.
         let is_member = node.memberships().borrow().membership.incarnation(node.shared.identity.node).is_some();

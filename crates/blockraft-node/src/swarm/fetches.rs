@@ -89,8 +89,8 @@ async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
             let work = async {
                 let end = tokio::select! {
                     biased;
-                    end = fetch.work() => end,
                     end = fetch.watch() => end,
+                    end = fetch.work() => end,
                 };
                 if end == End::Complete { Ok(end) } else { Err(end) }
             };
