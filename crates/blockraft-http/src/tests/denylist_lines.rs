@@ -116,8 +116,8 @@ async fn rules_for_a_name_apply_on_every_route() {
     let mut config = HttpConfig::new("1.2.3");
     config.public_reads = true;
     let site = Site::of(1, config).await;
-    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("d/a", "a"), ("d/b", "b")]).await);
-    let value = Resolved::new(format!("/ipfs/{root}/d"), std::time::Duration::ZERO);
+    let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("a", "a"), ("b", "b")]).await);
+    let value = Resolved::new(format!("/ipfs/{root}"), std::time::Duration::ZERO);
     swarm.state.lock().names.insert("a.test".to_owned(), Ok(value));
     for (rule, others) in [("/ipns/a.test", 410), ("/ipns/a.test/a", 200)] {
         site.denylist.replace(rule.parse().unwrap());
@@ -126,6 +126,6 @@ async fn rules_for_a_name_apply_on_every_route() {
             assert_eq!(site.get(path, &["Host: a.test"]).await.status, status, "{rule}: {path}");
         }
         assert_eq!(site.get("/routing/v1/ipns/a.test", &[]).await.status, others);
-        assert_eq!(site.get(&format!("/ipfs/{root}/d/a"), &[]).await.status, 200);
+        assert_eq!(site.get(&format!("/ipfs/{root}/a"), &[]).await.status, 200);
     }
 }

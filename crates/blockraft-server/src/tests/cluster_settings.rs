@@ -99,11 +99,12 @@ async fn the_settings_check_refuses_an_emptied_denylist() {
     let file = folder.path().join("denied.txt");
     let builder = || lone(folder.path()).set(DENYLIST, file.display());
     fs::write(&file, "/ipns/a.test").unwrap();
-    let _server = builder().start().await.unwrap();
+    let server = builder().start().await.unwrap();
     for (text, is_valid) in [("", false), ("#", true)] {
         fs::write(&file, text).unwrap();
         assert_eq!(builder().check_settings().is_ok(), is_valid, "{text:?}");
     }
+    server.shutdown().await.unwrap();
 }
 
 #[tokio::test]
