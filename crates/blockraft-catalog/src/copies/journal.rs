@@ -45,6 +45,8 @@ pub(crate) fn write(
 }
 
 /// Visits the names that changed after `since`, some of them repeatedly. Returns how far the journal has no gap.
+///
+/// A batch that spans `since` counts as a gap: it may omit a record that it changed before `since` and changed back after.
 pub(crate) fn read(
     view: &dyn View,
     keys: Keys,
@@ -55,7 +57,7 @@ pub(crate) fn read(
     loop {
         let page = scan(view, &keys.journal(LogIndex(reached.0.saturating_add(1))), &end, PAGE_BATCHES)?;
         for (key, value) in &page {
-            let batch = decode::<(LogIndex, Vec<&[u8]>)>(value).ok().filter(|(before, _)| *before <= reached);
+            let batch = decode::<(LogIndex, Vec<&[u8]>)>(value).ok().filter(|(before, _)| *before == reached);
             let Some(((_, names), last)) = batch.zip(key.last_chunk()) else { return Ok(reached) };
             names.into_iter().for_each(&mut visit);
             reached = LogIndex(u64::from_be_bytes(*last));

@@ -132,6 +132,16 @@ fn the_journal_begins_at_the_newest_checkpoint_or_snapshot() {
     assert!(knows(&bench, begun.index()) && !knows(&bench, start));
 }
 
+/// A new leader, or the old one after a restart, may have applied the parent's last entry together with later ones.
+#[test]
+fn no_increment_begins_inside_a_batch() {
+    let mut bench = Bench::new(0);
+    let (start, entries) = (bench.index(), [put(1), delete(1)].map(|command| bench.log.commands([command])));
+    bench.catalog.apply_many(&entries).unwrap();
+    let knows = |since| bench.catalog.reader().knows_changes(since).unwrap();
+    assert_eq!([start, start.next(), bench.index()].map(knows), [true, false, true]);
+}
+
 #[test]
 fn bases_and_the_oldest_point_never_go_back_and_the_newest_point_stays() {
     use HistoryChange::{Begin, Expire, Publish, Share};
