@@ -26,7 +26,8 @@ fn campaign(from: u64, to: u64, times: Times) -> Campaign {
 
 #[test]
 fn no_law_is_broken_in_the_first_worlds_and_they_meet_most_situations() {
-    let sum = campaign(0, 60, Times::Once).run(|_| {});
+    assert_eq!(campaign(0, 10, Times::Once).run(|_| {}).failures, []);
+    let sum = campaign(10, 70, Times::Once).run(|_| {});
     assert_eq!(sum.failures, []);
     assert_eq!(sum.seeds, 60);
     let missing: Vec<&str> = sum.missing().filter(|mark| !OF_POINTS.contains(mark)).map(Mark::name).collect();
