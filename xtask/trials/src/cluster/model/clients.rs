@@ -46,12 +46,16 @@ impl Clients {
     }
 
     fn spawn(&mut self, count: u32, scripts: &[(&'static str, Script)], pause: Duration) {
-        let turn = Arc::new(AtomicUsize::new(0));
+        let (turn, end) = (Arc::new(AtomicUsize::new(0)), self.end);
         for _ in (0..count).filter(|_| !scripts.is_empty()) {
             let (world, scripts, turn) = (Arc::clone(&self.world), scripts.to_vec(), Arc::clone(&turn));
             self.threads.push(thread::spawn(move || {
                 while wait::until(pause, || (!world.records().is_under_load).then_some(())).is_none() {
-                    let (feature, script) = scripts[turn.fetch_add(1, Ordering::Relaxed) % scripts.len()];
+                    let next = turn.fetch_add(1, Ordering::Relaxed) % scripts.len();
+                    // On a busy machine, a whole round of scripts can outlast the overtime.
+                    let is_overdue = |(feature, _): &&(&str, Script)| end < Instant::now() && is_idle(&world, feature);
+                    let overdue = scripts[next..].iter().chain(&scripts).find(is_overdue);
+                    let (feature, script) = *overdue.unwrap_or(&scripts[next]);
                     let _working = world.gate.read();
                     world.play(feature, script);
                 }
@@ -61,9 +65,8 @@ impl Clients {
 
     /// The features without an effect under load.
     fn idle(&self) -> Vec<&'static str> {
-        let records = self.world.records();
         let names = self.world.features.iter().map(|feature| feature.name);
-        names.filter(|name| records.effects.get(name).is_none_or(|count| *count == 0)).collect()
+        names.filter(|name| is_idle(&self.world, name)).collect()
     }
 }
 
@@ -132,6 +135,10 @@ fn last_change(case: &mut Case<'_>) -> Result<()> {
         case.ask("the control", |at| pin::remove(at, &pinned.0))?;
     }
     Ok(())
+}
+
+fn is_idle(world: &World, feature: &str) -> bool {
+    world.records().effects.get(feature).is_none_or(|count| *count == 0)
 }
 
 fn scripts(feature: &Feature) -> Vec<(&'static str, Script)> {
