@@ -21,7 +21,7 @@ pub(crate) enum Chore {
     Measure,
     MeasureLarge,
     Convert,
-    /// Releases a pin of the mutable folders, or an interim pin, whose change broke off.
+    /// Releases an MFS pin or an interim pin that an interrupted change left behind.
     DropLeftover,
 }
 
