@@ -1,11 +1,12 @@
 //! A background process, such as a node or a server of another system.
 
 use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use crate::live::signal::{self, Signal};
 use crate::live::wait;
@@ -49,6 +50,16 @@ impl Daemon {
         let found =
             wait::until(TIMEOUT, || if self.ended().is_some() { Some(None) } else { ready(&output()).map(Some) });
         found.flatten().with_context(|| format!("a process didn't get ready; {}:\n{}", log.display(), output()))
+    }
+
+    /// Reads the piped standard output up to the line with `text`. The pipe stays open, but later output may be lost.
+    pub fn read_until(&mut self, text: &str) -> Result<String> {
+        let mut stdout = BufReader::new(self.child.stdout.as_mut().context("standard output is not a pipe")?);
+        let mut printed = String::new();
+        while !printed.contains(text) {
+            ensure!(0 < stdout.read_line(&mut printed)?, "a process exited before it printed {text:?}: {printed}");
+        }
+        Ok(printed)
     }
 
     /// The exit status, if the process has exited.

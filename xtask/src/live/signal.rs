@@ -14,6 +14,8 @@ pub enum Signal {
     Terminate,
     /// Ctrl-C.
     Interrupt,
+    /// SIGHUP.
+    Hangup,
     /// End at once.
     Kill,
     /// Pause.
@@ -27,6 +29,7 @@ pub fn send(signal: Signal, id: u32) -> Result<()> {
     let name = match signal {
         Signal::Terminate => "-TERM",
         Signal::Interrupt => "-INT",
+        Signal::Hangup => "-HUP",
         Signal::Kill => "-KILL",
         Signal::Stop => "-STOP",
         Signal::Continue => "-CONT",
