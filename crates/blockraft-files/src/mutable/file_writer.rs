@@ -3,6 +3,7 @@
 //! Overwritten leaves keep their bounds, and further bytes extend the trickle layout. Both is as in Kubo, so the CIDs are
 //! Kubo's for writes of up to 2 MiB. Beyond that, Kubo's leaves depend on how the upload is cut into packets.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use blockraft_blocks::{Cid, Codec};
@@ -35,7 +36,8 @@ pub(super) async fn write_file(
     let raw_leaves = options.raw_leaves.unwrap_or(naming != Naming::V0);
     let input = Input { pieces: pieces.fuse().boxed(), at_hand: Bytes::new(), taken: 0, zeros: 0, zeros_per_leaf: 0 };
     let produce = |sink| async move {
-        let mut writer = Writer { access, sink, input, naming, raw_leaves, raw_zeros: raw_leaves, zero_leaf: None };
+        let (raw_zeros, overwritten) = (raw_leaves, BTreeMap::new());
+        let mut writer = Writer { access, sink, input, naming, raw_leaves, raw_zeros, zero_leaf: None, overwritten };
         let root = writer.run(file, options).await?;
         Ok((root, writer.input.taken))
     };
@@ -53,6 +55,8 @@ struct Writer<'a> {
     raw_zeros: bool,
     /// The last leaf of a gap.
     zero_leaf: Option<Stat>,
+    /// The last overwritten node at each depth. An append reopens these, possibly before the sink has stored them.
+    overwritten: BTreeMap<usize, (Cid, UnixFsNode)>,
 }
 
 /// A node of the file while it is changed.
@@ -160,7 +164,8 @@ impl Writer<'_> {
                     }
                     let mut child = self.open(&link.cid, Some(*size), depth + 1).await?;
                     self.overwrite(&mut child, offset.saturating_sub(start), depth + 1).await?;
-                    let child = self.close(child).await;
+                    let (node, child) = (child.node.clone(), self.close(child).await);
+                    self.overwritten.insert(depth + 1, (child.cid.clone(), node));
                     (link.cid, link.size) = (child.cid, Some(child.total_size));
                 }
                 start += size;
@@ -234,7 +239,11 @@ impl Writer<'_> {
         if DEPTH_MAX < depth {
             return Err(ReadFileError::TooLarge { cid: cid.clone() }.into());
         }
-        let open = Open { node: read_node(self.access, cid).await?.0, codec: cid.codec(), naming: Naming::of(cid) };
+        let node = match self.overwritten.get(&depth) {
+            Some((new, node)) if new == cid => node.clone(),
+            _ => read_node(self.access, cid).await?.0,
+        };
+        let open = Open { node, codec: cid.codec(), naming: Naming::of(cid) };
         let UnixFsNode { links, message } = &open.node;
         if !matches!(message.kind, UnixFsKind::File | UnixFsKind::Raw) {
             return Err(ReadFileError::Kind { cid: cid.clone(), kind: message.kind }.into());

@@ -54,6 +54,22 @@ proptest! {
 }
 
 #[test]
+fn a_write_across_the_end_of_a_file_with_subtrees_reads_no_block_before_it_is_stored() {
+    run(async {
+        // The last leaf is one, two and three levels below the root.
+        for leaves in [174, 175, 1_100] {
+            let store = Counted::new();
+            let (mut draft, end) = (Draft::new(&store, None), leaves * 4096);
+            for step in 1..=4 {
+                write(&mut draft, at(leaves * step / 4 * 4096), b"").await;
+            }
+            let file = write(&mut draft, at(end - 3), b"across").await;
+            assert!(content(&store, &file).await == [&vec![0; end as usize - 3][..], b"across"].concat());
+        }
+    });
+}
+
+#[test]
 fn appended_leaves_form_the_trickle_layout_of_add() {
     run(async {
         let store = Counted::new();
