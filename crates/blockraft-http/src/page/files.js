@@ -43,11 +43,14 @@ function pathOf (text) {
 async function show (path, offset) {
   const turn = ++wanted
   const browser = byId('browser')
+  browser.ariaBusy = path.length > 0
   if (!path.length) {
     renew(browser, element('p', { className: 'quiet' }, 'Upload something, open a pin, or enter a CID.'))
     return
   }
-  const loading = setTimeout(() => renew(browser, trail(path), element('p', { className: 'quiet' }, 'Loading…')), 150)
+  const loading = setTimeout(() => {
+    if (turn === wanted) renew(browser, trail(path), element('p', { className: 'quiet' }, 'Loading…'))
+  }, 150)
   let shown
   try {
     const cid = (await (await call('resolve', { arg: `/ipfs/${path.join('/')}` })).json()).Path.replace('/ipfs/', '')
@@ -55,13 +58,16 @@ async function show (path, offset) {
     const entries = found.flatMap((line) => line.Objects[0].Links)
     // The chunks of a file are listed without names.
     const isFile = entries.every((entry) => !entry.Name) && !offset && await hasBytes(cid)
+    if (turn !== wanted) return
     byId('said').textContent = `${visible(short(path.at(-1)))}: ${isFile ? 'a file' : count(entries.length, 'entry', 'entries')}`
     shown = [trail(path), actions(path, cid, isFile), isFile ? null : listing(path, entries, offset, more)]
   } catch (error) {
     shown = [trail(path), failure(error, () => show(path, offset))]
   }
   clearTimeout(loading)
-  if (turn === wanted) renew(browser, ...shown)
+  if (turn !== wanted) return
+  renew(browser, ...shown)
+  browser.ariaBusy = false
 }
 
 /** A list without entries is a file or an empty folder. */
@@ -107,7 +113,7 @@ const download = (what, path, name, text = 'Download', label = text) => button(t
   try {
     await save(what, { arg: `/ipfs/${path.join('/')}` }, name)
   } catch (error) {
-    target.closest('#browser').prepend(failure(error))
+    byId('browser').prepend(failure(error))
   }
   target.disabled = false
 }, { ariaLabel: label })

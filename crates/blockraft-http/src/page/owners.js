@@ -6,11 +6,16 @@ import { send } from './server.js'
 const COLUMNS = ['Owner', 'Usage', 'Pins', 'Sharing', 'References']
 const NEARLY_FULL = 0.9
 
+/** The number of the latest call: responses to earlier ones are dropped. */
+let wanted = 0
+
 /** Shows a further page below the owners that are `known`. */
 export async function showOwners (known = [], after = null) {
+  const turn = ++wanted
   const place = byId('owner-list')
   try {
     const { owners, next } = await (await send(`/page/owners?${new URLSearchParams(after ? { after } : {})}`)).json()
+    if (turn !== wanted) return
     const all = [...known, ...owners]
     renew(place,
       all.length
@@ -18,7 +23,7 @@ export async function showOwners (known = [], after = null) {
         : element('p', { className: 'quiet' }, 'No owners yet. Create a tenant with blockraft owner set NAME --quota 10GiB.'),
       next && button('Show more owners', () => showOwners(all, next)))
   } catch (error) {
-    renew(place, failure(error, () => showOwners()))
+    if (turn === wanted) renew(place, failure(error, () => showOwners()))
   }
 }
 

@@ -110,7 +110,7 @@ const unpinAll = (cid) => unpin(cid,
 
 /** A button that pins, or says that a pin is there. */
 export function pinButton (cid) {
-  const place = element('span', {})
+  const place = element('span', { ariaBusy: true })
   const set = button('Pin', async () => {
     set.disabled = true
     set.textContent = 'Pinning…'
@@ -124,6 +124,7 @@ export function pinButton (cid) {
   })
   // Without the type, the node would search the graphs of all pins for the block.
   call('pin/ls', { arg: cid, type: 'recursive' }).then(() => place.replaceChildren(...pinned(cid)), () => place.replaceChildren(set))
+    .finally(() => { place.ariaBusy = false })
   return place
 }
 
