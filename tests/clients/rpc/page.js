@@ -91,6 +91,8 @@ const go = async (name) => {
   await page.locator('#views').getByRole('link', { name }).click()
   await page.getByRole('heading', { name, level: 1 }).waitFor()
 }
+/** Waits until the file browser has loaded. A click is lost if its target is replaced or moves meanwhile. */
+const filesLoaded = () => page.locator('#files-view:not(:has([aria-busy=true]))').waitFor()
 /** Stores a site that tries to use the API, and returns its CID. */
 const deploy = async (name, heading, headers) => {
   const call = `${url}/api/v0/files/mkdir?arg=/intruder`
@@ -121,6 +123,11 @@ const assertStyled = async (frame, heading) => {
   await (await (await frame.locator('h1').elementHandle()).ownerFrame()).waitForLoadState()
   assert.equal(await frame.locator('h1').evaluate((h1) => getComputedStyle(h1).color), 'rgb(0, 90, 160)')
   assert.equal(await frame.locator('#logo').evaluate((logo) => logo.naturalWidth), 40)
+}
+const assertPreviewed = async (cid, heading) => {
+  // Playwright fails if a sandboxed frame is removed during a query. The caption shows that the previous frame is gone.
+  await page.locator('#site figcaption').getByText(`${cid.slice(0, 10)}…${cid.slice(-6)}`).waitFor()
+  await assertStyled(previewed, heading)
 }
 const assertConfined = async () => {
   for (const text of ['inert', 'Send', 'Leave']) await previewed.getByText(text).click({ noWaitAfter: true })
@@ -168,14 +175,23 @@ const steps = {
     await page.getByText('Stored and pinned.').waitFor()
   },
 
+  // The notices move everything below them, so this step precedes the clicks there.
+  async 'the page says that a member is away' () {
+    await page.getByText('2 of 3 members reachable').waitFor()
+    await page.getByText(/Node \d is unreachable\./).waitFor()
+    await page.getByText('The cluster has no leader').waitFor({ state: 'detached' })
+  },
+
   async 'the folder is browsed in pages' () {
     const cid = await page.locator('#uploaded-cid').textContent()
     assert.match(cid, /^bafy/)
     for (const name of ['notes.txt', '<img src=x onerror=alert(1)>.html', 'empty']) {
       await page.locator('#browser').getByRole('link', { name, exact: true }).waitFor()
     }
+    await filesLoaded()
     await page.getByRole('link', { name: 'many', exact: true }).click()
     await page.getByRole('link', { name: '000', exact: true }).waitFor()
+    await filesLoaded()
     await button('Next').click()
     await page.getByRole('link', { name: '129', exact: true }).waitFor()
     await page.goBack()
@@ -200,8 +216,10 @@ const steps = {
       await page.locator('#path').fill(text)
       await page.locator('#path').press('Enter')
       assert.equal(await page.evaluate(() => location.hash), `#/${cid}${path}`, text)
+      if (path) await page.locator('#browser [aria-current]').getByText(decodeURIComponent(path.split('/').at(-1))).waitFor()
     }
     await button(`Download ${name}`).waitFor()
+    await filesLoaded()
   },
 
   async 'a file is downloaded' () {
@@ -223,6 +241,7 @@ const steps = {
     await go('Pins')
     await rows.filter({ hasText: cid }).waitFor()
     await page.goBack()
+    await filesLoaded()
     const opened = page.locator('#browser')
     await opened.getByRole('button', { name: 'Unpin', exact: true }).click()
     await button('Remove the pin').click()
@@ -235,16 +254,13 @@ const steps = {
     const copied = await fetch(`${url}/api/v0/files/cp?arg=/ipfs/${cid}&arg=/album`, { method: 'POST' })
     assert.equal(copied.status, 200, await copied.text())
     await page.reload()
+    await page.getByText('2 of 3 members reachable').waitFor()
+    await filesLoaded()
     await page.locator('#folders').getByRole('link', { name: 'album', exact: true }).click()
     await page.locator('#browser nav').getByText('album').waitFor()
     await page.locator('#browser').getByRole('link', { name: 'notes.txt', exact: true }).waitFor()
     await go('Sites')
     await page.locator('#references').getByRole('link', { name: 'www', exact: true }).waitFor()
-  },
-
-  async 'the page says that a member is away' () {
-    await page.getByText(/Node \d is unreachable\./).waitFor()
-    await page.getByText('2 of 3 members reachable').waitFor()
   },
 
   async 'many pins are paged and searched' () {
@@ -254,6 +270,7 @@ const steps = {
     }))
     await go('Pins')
     await page.reload()
+    await page.getByText('2 of 3 members reachable').waitFor()
     await rows.nth(49).waitFor()
     const first = await rows.getByRole('link').allTextContents()
     assert.equal(first.length, 50)
@@ -283,7 +300,11 @@ const steps = {
 
   async 'a stuck pin is listed with its reason' () {
     const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
-    await post('/pins', JSON.stringify({ cid, name: 'twin-absent' }), { 'Content-Type': 'application/json' })
+    let pin = JSON.parse(await post('/pins', JSON.stringify({ cid, name: 'twin-absent' }), { 'Content-Type': 'application/json' }))
+    // The node responds after a second even if it is still working, and the list doesn't refresh by itself.
+    const signal = AbortSignal.timeout(PATIENCE_MS)
+    while (['queued', 'pinning'].includes(pin.status)) pin = await (await fetch(`${url}/pins/${pin.requestid}`, { signal })).json()
+    assert.equal(pin.status, 'failed')
     await search('twin-', 2)
     await page.getByLabel('Only stuck pins').check()
     await button('Unpin twin-b').waitFor({ state: 'detached' })
@@ -291,13 +312,13 @@ const steps = {
   },
 
   async 'a site is previewed, and the preview reaches nothing' () {
-    for (const heading of ['First', 'Second']) await deploy('www', heading)
+    const [first, second] = [await deploy('www', 'First'), await deploy('www', 'Second')]
     await go('Sites')
     await page.getByText('www.localhost').waitFor()
-    await assertStyled(previewed, 'Second')
+    await assertPreviewed(second, 'Second')
     await assertConfined()
     await button('Preview').nth(1).click()
-    await assertStyled(previewed, 'First')
+    await assertPreviewed(first, 'First')
   },
 
   async 'a site opens at the gateway, where its script cannot use the API' () {
@@ -314,7 +335,7 @@ const steps = {
     await page.getByText('Someone else has deployed').waitFor()
     assert.equal(await liveCid(), third)
     await rollBack()
-    await assertStyled(previewed, 'Second')
+    await assertPreviewed(second, 'Second')
     assert.equal(await liveCid(), second)
   },
 
@@ -352,8 +373,10 @@ const steps = {
       await go(view)
       await page.locator('.view:visible').getByText(MARKUP).first().waitFor()
       if (['Sites', 'Files'].includes(view)) await page.getByRole('link', { name }).click()
-      if (view === 'Sites') await assertStyled(previewed, 'Markup')
+      if (view === 'Sites') await assertPreviewed(cid, 'Markup')
       if (view === 'Files') {
+        await button('Preview').waitFor()
+        await filesLoaded()
         await button('Preview').click()
         await assertStyled(page.frameLocator('#browser iframe').frameLocator('iframe'), 'Markup')
       }
@@ -374,6 +397,7 @@ const steps = {
     await page.locator('#token').fill(token)
     await button('Continue').click()
     await page.getByText('1 pin · ann uses 5 B of 1.0 MiB').waitFor()
+    await rows.first().waitFor()
     assert.deepEqual(await rows.getByRole('link').allTextContents(), ['of-ann'])
     assert.equal(await page.locator('.notice:visible, .cluster:visible').count(), 0)
     await button('Unpin of-ann').click()
@@ -382,13 +406,14 @@ const steps = {
   },
 
   async 'an owner previews and rolls back only its own site, and signs out' () {
-    for (const heading of ['Old', 'New']) await deploy('ann-site', heading, { Authorization: `Bearer ${process.env.OWNER_TOKEN}` })
+    const headers = { Authorization: `Bearer ${process.env.OWNER_TOKEN}` }
+    const [older, newer] = [await deploy('ann-site', 'Old', headers), await deploy('ann-site', 'New', headers)]
     await go('Sites')
-    await assertStyled(previewed, 'New')
+    await assertPreviewed(newer, 'New')
     await assertConfined()
     assert.deepEqual(await page.locator('#views a:visible, #references a').allTextContents(), ['Sites', 'Files', 'Pins', 'ann-site'])
     await rollBack()
-    await assertStyled(previewed, 'Old')
+    await assertPreviewed(older, 'Old')
     await assertFits('owner')
     await page.goto(`${url}/#sites/www`)
     await page.getByText('there is no such reference').waitFor()
