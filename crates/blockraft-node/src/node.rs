@@ -40,7 +40,6 @@ use crate::scrub::copies::Copies;
 use crate::status::Status;
 use crate::swarm::attachment::Attachment;
 use crate::tasks::{TaskWatch, Tasks};
-use crate::work_tracker::WorkTracker;
 use crate::write::put_timer::PutTimer;
 use crate::write::register::OwnSession;
 use crate::write::verifier::Verifier;
@@ -96,7 +95,6 @@ pub(crate) struct Shared {
     pub(crate) swarm: Attachment,
     pub(crate) settings: crate::settings_state::SettingsState,
     pub(crate) tasks: Tasks,
-    pub(crate) work_tracker: WorkTracker,
     /// Set once a stop has closed the parts, which a later node may open again.
     pub(crate) closed: OnceCell<()>,
 }
@@ -537,7 +535,7 @@ impl Node {
         tokio::join!(shared.transport.close(), write_at_stop(shared.blocks.as_ref(), shared.inline.blocks()));
         close_at_stop(shared.blocks.as_ref()).await;
         shared.tasks.abort();
-        shared.work_tracker.end(shared.reader.close()).await;
+        shared.tasks.tracker.end(shared.reader.close()).await;
     }
 }
 

@@ -69,7 +69,7 @@ use crate::scrub::state::State as ScrubState;
 use crate::swarm::attachment::Attachment;
 use crate::tasks::Tasks;
 use crate::waiting::Waiting;
-use crate::work_tracker::{WorkToken, WorkTracker};
+use crate::work_tracker::WorkToken;
 use crate::write::distance::Distance;
 use crate::write::put_timer::{PutTimer, trace_times};
 use crate::write::register::OwnSession;
@@ -298,13 +298,12 @@ impl Wiring {
             Arc::clone(&put_timer),
             Arc::clone(&self.transport),
             distance.clone(),
-            Fence::new(Arc::clone(&self.bucket.gauge), self.rows.clone(), self.replays_attachment),
+            Fence::new(Arc::clone(&self.bucket.gauge), Arc::downgrade(&releases), self.replays_attachment),
         );
         let (rounds, askers) = mpsc::channel(READ_ASKERS_MAX);
         let (renewals, renewed) = mpsc::channel(RENEWALS_MAX);
         let collection = Arc::new(Collection::begin());
         let reader = self.reader(&driver, config, Arc::clone(&collection), (rounds, renewals));
-        let (work_token, work_tracker) = WorkTracker::new();
         let (exchange, gauges) = (data_plane.status.clone(), Arc::clone(&data_plane.gauges));
         let copies = Arc::new(Copies::new(reader.clone()));
         if data_plane.is_in_doubt {
@@ -312,6 +311,7 @@ impl Wiring {
         }
 
         let tasks = Tasks::new(driver.clone(), &writer.closing);
+        let work_token = tasks.tracker.token();
         self.data_plane_tasks(&tasks, &driver, data_plane, &work_token, reader.scrub.clone(), genesis);
         let inbox = self.inbox(&driver, config, Arc::clone(&proposer));
         (0..BULK_TASKS).for_each(|_| tasks.spawn("bulk inbox", inbox.clone().run_bulk()));
@@ -338,15 +338,15 @@ impl Wiring {
         };
         tasks.spawn("bucket", cold.do_chores());
         let returned = record_return(writer.clone(), reader.clone(), Arc::clone(&proposer));
-        tasks.spawn("return", work_token.clone().at(returned));
+        tasks.spawn("return", returned);
         tasks.spawn("inbox", inbox.run());
         let upgrade = finish_upgrade(Arc::clone(&releases), writer.clone());
-        tasks.spawn_finite("upgrade", work_token.clone().at(upgrade));
+        tasks.spawn_finite("upgrade", upgrade);
         tasks.spawn("read index", confirm_rounds(askers, proposer.requests.clone()));
-        tasks.spawn("replication lag", work_token.clone().at(lag));
-        tasks.spawn("import expiry", work_token.clone().at(abandoned));
-        tasks.spawn("collection", work_token.clone().at(collector.run()));
-        tasks.spawn("scrub", work_token.clone().at(scrub(Arc::clone(&copies))));
+        tasks.spawn("replication lag", lag);
+        tasks.spawn("import expiry", abandoned);
+        tasks.spawn("collection", collector.run());
+        tasks.spawn("scrub", scrub(Arc::clone(&copies)));
         tasks.spawn("renewals", renew_blocks(renewed, writer.clone()));
         let (memberships, transport) = (driver.memberships(), Arc::clone(&self.transport));
         tasks.spawn("addresses", keep_addresses(self.identity.node, memberships, transport, BTreeSet::new()));
@@ -388,13 +388,11 @@ impl Wiring {
             swarm: Attachment::default(),
             settings: Default::default(),
             tasks,
-            work_tracker,
             closed: OnceCell::new(),
         };
         let shared = Arc::new(shared);
-        shared.tasks.spawn_finite("audit", audit(&shared, work_token.clone()));
-        let weak = || Arc::downgrade(&shared);
-        shared.tasks.spawn("pins", work_token.at(keep_pins(weak())));
+        shared.tasks.spawn_finite("audit", audit(&shared, work_token));
+        shared.tasks.spawn("pins", keep_pins(Arc::downgrade(&shared)));
         Node { shared }
     }
 
@@ -493,7 +491,7 @@ impl Wiring {
         tasks.spawn("data plane", plane.run(effects));
         tasks.spawn("snapshot import", import_all(work_token.clone(), importer, import_jobs, driver.clone(), gauges));
         tasks.spawn("applied entries", tell);
-        tasks.spawn_finite("log repair", work_token.clone().at(log_repair.run(named)));
+        tasks.spawn_finite("log repair", log_repair.run(named));
     }
 }
 

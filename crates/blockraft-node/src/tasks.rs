@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::driver::NodeDriver;
 use crate::runtime;
 use crate::task_handle::Task;
+use crate::work_tracker::WorkTracker;
 
 /// Stops a node when a task dies. The [reason](crate::Node::stopped) has the task's name in its source.
 ///
@@ -25,10 +26,11 @@ pub struct TaskWatch {
     may_end: CancellationToken,
 }
 
-/// The tasks that a node aborts at its stop.
+/// The tasks that a node aborts and waits for at its stop.
 #[derive(Debug)]
 pub(crate) struct Tasks {
     pub(crate) watch: TaskWatch,
+    pub(crate) tracker: WorkTracker,
     running: Mutex<Vec<Task<()>>>,
 }
 
@@ -70,15 +72,16 @@ impl TaskWatch {
 
 impl Tasks {
     pub(crate) fn new(driver: NodeDriver, closing: &CancellationToken) -> Self {
-        Self { watch: TaskWatch { driver, may_end: closing.child_token() }, running: Mutex::default() }
+        let watch = TaskWatch { driver, may_end: closing.child_token() };
+        Self { watch, tracker: WorkTracker::default(), running: Mutex::default() }
     }
 
     pub(crate) fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.running.lock().push(runtime::spawn(self.watch.endless(name, task)));
+        self.running.lock().push(runtime::spawn(self.tracker.track(self.watch.endless(name, task))));
     }
 
     pub(crate) fn spawn_finite(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.running.lock().push(runtime::spawn(self.watch.finite(name, task)));
+        self.running.lock().push(runtime::spawn(self.tracker.track(self.watch.finite(name, task))));
     }
 
     /// From now on, only a panic of a task stops the node.

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
-use tokio_util::task::task_tracker::TaskTrackerToken;
+use tokio_util::task::task_tracker::{TaskTrackerToken, TrackedFuture};
 use tracing::warn;
 
 /// Held by a task for as long as it works on the disks.
@@ -17,23 +17,19 @@ pub(crate) struct WorkToken {
 }
 
 /// Waits until all tokens are dropped.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct WorkTracker {
     tokens: TaskTracker,
 }
 
-impl WorkToken {
-    /// Runs `work`, and holds the token until the work has ended or is dropped.
-    pub(crate) async fn at<T>(self, work: impl Future<Output = T>) -> T {
-        work.await
-    }
-}
-
 impl WorkTracker {
-    /// Returns the first token, to be cloned for every task, with its tracker.
-    pub(crate) fn new() -> (WorkToken, Self) {
-        let tokens = TaskTracker::new();
-        (WorkToken { _token: tokens.token() }, Self { tokens })
+    pub(crate) fn token(&self) -> WorkToken {
+        WorkToken { _token: self.tokens.token() }
+    }
+
+    /// Holds a token until after `work` is dropped, even if it was never polled.
+    pub(crate) fn track<F: Future>(&self, work: F) -> TrackedFuture<F> {
+        self.tokens.track_future(work)
     }
 
     /// Waits until all tokens are dropped and `others` has ended, for [`PATIENCE`] at most: a disk may never answer.

@@ -1,7 +1,7 @@
 //! Refuses writes in a cluster that was replaced, since it could never save them to the bucket.
 
 use core::time::Duration;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use blockraft_catalog::cold::Tier;
 use blockraft_catalog::{AnyCommand, AnyRequest, GraphCommand, batch};
@@ -11,12 +11,14 @@ use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::{GroupId, LogIndex};
 use tokio::time::{Instant, timeout_at};
 
+use crate::peers::releases::Releases;
 use crate::runtime;
 
 #[derive(Debug)]
 pub(crate) struct Fence {
     gauge: Arc<Gauge>,
-    rows: Rows,
+    /// Leads to the catalog. Weak, because a task with a writer may end a moment after the node.
+    releases: Weak<Releases>,
     /// See [`replays_attachment`].
     replays_attachment: bool,
     /// The end of the wait for the first check of the bucket.
@@ -24,13 +26,14 @@ pub(crate) struct Fence {
 }
 
 impl Fence {
-    pub(crate) const fn new(gauge: Arc<Gauge>, rows: Rows, replays_attachment: bool) -> Self {
-        Self { gauge, rows, replays_attachment, deadline: OnceLock::new() }
+    pub(crate) const fn new(gauge: Arc<Gauge>, releases: Weak<Releases>, replays_attachment: bool) -> Self {
+        Self { gauge, releases, replays_attachment, deadline: OnceLock::new() }
     }
 
     /// Fails if the cluster was replaced. Right after a start, this waits briefly until the bucket has been checked.
     pub(crate) async fn pass(&self) -> Result<(), WriteError> {
-        let attachment = || self.rows.tier().ok()?.value.filter(Tier::is_in_use).map(|tier| tier.id);
+        let attachment =
+            || self.releases.upgrade()?.rows.tier().ok()?.value.filter(Tier::is_in_use).map(|tier| tier.id);
         if let Some(checked) = self.gauge.first_check()
             && (self.replays_attachment || attachment().is_some())
         {

@@ -93,6 +93,8 @@ async fn of_a_node_that_has_shut_down_nobody_holds_the_catalog() {
         for seed in 0..20_u8 {
             node.put(Block::hash(HashCode::Blake3, vec![seed; 5_000])).await.expect("put");
         }
+        // As held by a detached task that ends late.
+        let _writer = node.shared.writer.clone();
         node.shutdown().await;
         drop(node);
         assert_eq!(kept.table_holders(), 1);

@@ -1,14 +1,18 @@
 //! The tasks of a lone node.
 
 use core::error::Error;
+use core::future::pending;
 use core::time::Duration;
+use std::sync::Arc;
 
 use blockraft_catalog::ClusterVersion;
 use blockraft_driver::StopReason;
+use futures::FutureExt;
 use tokio::time::timeout;
 
 use crate::node::Node;
 use crate::start::tests::{Kept, lone};
+use crate::tasks::Tasks;
 
 async fn started() -> Node {
     Kept::nothing().start(lone(1, 1)).await.unwrap()
@@ -27,6 +31,17 @@ async fn a_task_that_panics_or_ends_stops_the_node_with_its_name() {
     let node = started().await;
     node.shared.transport.close().await;
     assert!(cause_of_stop(&node).await.contains("inbox` ended"));
+}
+
+#[tokio::test]
+async fn the_stop_waits_until_an_aborted_task_has_dropped_its_values() {
+    let (node, value) = (started().await, Arc::new(()));
+    let (tasks, held) = (Tasks::new(node.shared.driver.clone(), &node.shared.writer.closing), Arc::clone(&value));
+    tasks.spawn("holder", pending().map(move |()| drop(held)));
+    tasks.abort();
+    tasks.tracker.end(async {}).await;
+    assert_eq!(Arc::strong_count(&value), 1);
+    node.shutdown().await;
 }
 
 #[tokio::test]
