@@ -329,8 +329,7 @@ impl Cli {
             Command::Relay { routes, line } => {
                 let relay = Relay::open(&routes, line.options())?;
                 Event::Started { bytes: 0 }.tell();
-                relay.run().await;
-                Ok(())
+                relay.run().await
             }
         }
     }

@@ -1,24 +1,24 @@
 //! Forwards datagrams on loopback with the delay, loss and bandwidth of a slow or lossy line.
 //!
-//! A relay works like a router with NAT. Datagrams to a route's front address go on to the target, and answers come
-//! back the same way. Each sender gets its own port towards the target, and loses the port after a long time without
-//! answers. All routes share one line.
+//! All routes share one line.
 
-use std::collections::HashMap;
-use std::net::SocketAddr;
+mod nat;
+
+use std::io;
+use std::net::{SocketAddr, UdpSocket};
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use parking_lot::Mutex;
 use socket2::{Domain, Protocol, Socket, Type};
-use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
-use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
 
 use crate::line::{Line, LineOptions};
+use crate::relay::nat::Medium;
 
 /// A front address, and the target behind it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,14 +32,12 @@ pub struct Route {
 /// A relay with bound sockets.
 #[derive(Debug)]
 pub struct Relay {
-    fronts: Vec<(Arc<UdpSocket>, SocketAddr)>,
+    fronts: Vec<(UdpSocket, SocketAddr)>,
     options: LineOptions,
 }
 
 impl Relay {
     /// Binds the front address of each route.
-    ///
-    /// Must be called inside a tokio runtime.
     ///
     /// # Errors
     ///
@@ -49,7 +47,7 @@ impl Relay {
             if !front.ip().is_loopback() || !target.ip().is_loopback() {
                 bail!("a relay is for loopback alone, and {front} or {target} is elsewhere");
             }
-            Ok((Arc::new(listen(*front)?), *target))
+            Ok((Way::bind(*front).with_context(|| format!("can't listen on {front}"))?, *target))
         });
         Ok(Self { fronts: fronts.collect::<Result<_>>()?, options })
     }
@@ -64,14 +62,19 @@ impl Relay {
     }
 
     /// Forwards datagrams until the future is dropped.
-    pub async fn run(self) {
+    ///
+    /// # Errors
+    ///
+    /// A socket can't be configured.
+    pub async fn run(self) -> Result<()> {
         let mut tasks = JoinSet::new();
         let there = Way::open(self.options, &mut tasks);
         let back = Way::open(LineOptions { seed: self.options.seed.wrapping_add(1), ..self.options }, &mut tasks);
         for (front, target) in self.fronts {
-            tasks.spawn(forward(front, target, there.clone(), back.clone()));
+            nat::start(front, target, there.clone(), back.clone())?;
         }
         while tasks.join_next().await.is_some() {}
+        Ok(())
     }
 }
 
@@ -96,7 +99,8 @@ struct Way {
 #[derive(Debug)]
 struct Datagram {
     leaves_at: Instant,
-    socket: Arc<UdpSocket>,
+    /// Weak, so that queued datagrams don't keep an expired port open.
+    socket: Weak<UdpSocket>,
     target: SocketAddr,
     payload: Box<[u8]>,
 }
@@ -110,81 +114,43 @@ impl Way {
                     sleep_until(leaves_at).await;
                 }
                 // Like any datagram, it may be lost.
-                let _lost = socket.send_to(&payload, target).await;
+                let _lost = socket.upgrade().map(|socket| socket.send_to(&payload, target));
             }
         });
         Self { line: Arc::new(Mutex::new(Line::new(options))), under_way }
     }
+}
+
+impl Medium for Way {
+    const IDLE_TIME_MAX: Duration = Duration::from_secs(60);
+    const SOURCES_MAX: usize = 1_024;
+
+    /// Binds a socket with buffers large enough for bursts, because overflowing buffers would add unwanted loss.
+    fn bind(address: SocketAddr) -> io::Result<UdpSocket> {
+        let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
+        socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
+        socket.set_send_buffer_size(SOCKET_BUFFER_BYTES)?;
+        socket.bind(&address.into()).map(|()| socket.into())
+    }
+
+    fn is_open(&self) -> bool {
+        !self.under_way.is_closed()
+    }
 
     /// Puts a datagram on the line, or drops it.
-    fn carry(&self, payload: &[u8], socket: &Arc<UdpSocket>, target: SocketAddr) {
+    fn carry(&self, [_, target]: [SocketAddr; 2], payload: &[u8], socket: &Arc<UdpSocket>) {
         // The lock is held until the datagram is queued, so that the queue has the order in which datagrams leave the
         // line.
         let mut line = self.line.lock();
         if let Some(leaves_at) = line.carry(Instant::now(), payload.len()) {
-            let datagram = Datagram { leaves_at, socket: Arc::clone(socket), target, payload: payload.into() };
+            let datagram = Datagram { leaves_at, socket: Arc::downgrade(socket), target, payload: payload.into() };
             let _lost = self.under_way.try_send(datagram);
         }
     }
 }
 
-/// Forwards datagrams from `front` to `target`, and answers back.
-async fn forward(front: Arc<UdpSocket>, target: SocketAddr, there: Way, back: Way) {
-    let mut known: HashMap<SocketAddr, (Arc<UdpSocket>, AbortHandle)> = HashMap::new();
-    let mut returning = JoinSet::new();
-    let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
-    loop {
-        let Ok((bytes, source)) = front.recv_from(&mut buffer).await else { continue };
-        let payload = buffer.get(..bytes).unwrap_or_default();
-        if let Some((towards, answers)) = known.get(&source)
-            && !answers.is_finished()
-        {
-            there.carry(payload, towards, target);
-            continue;
-        }
-        while returning.try_join_next().is_some() {}
-        known.retain(|_, (_, answers)| !answers.is_finished());
-        if SOURCES_MAX <= known.len() {
-            continue;
-        }
-        let Ok(towards) = listen(SocketAddr::new(target.ip(), 0)).map(Arc::new) else { continue };
-        let answers = returning.spawn(bring_back(Arc::clone(&towards), Arc::clone(&front), source, back.clone()));
-        there.carry(payload, &towards, target);
-        known.insert(source, (towards, answers));
-    }
-}
-
-/// Returns answers to the sender until none has come for a while.
-async fn bring_back(towards: Arc<UdpSocket>, front: Arc<UdpSocket>, source: SocketAddr, back: Way) {
-    let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
-    while let Ok(received) = timeout(FORGOTTEN_AFTER, towards.recv_from(&mut buffer)).await {
-        if let Ok((bytes, _)) = received {
-            back.carry(buffer.get(..bytes).unwrap_or_default(), &front, source);
-        }
-    }
-}
-
-/// Binds a socket with buffers large enough for bursts, because overflowing buffers would add unwanted loss.
-fn listen(address: SocketAddr) -> Result<UdpSocket> {
-    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
-    socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
-    socket.set_send_buffer_size(SOCKET_BUFFER_BYTES)?;
-    socket.set_nonblocking(true)?;
-    socket.bind(&address.into()).with_context(|| format!("can't listen on {address}"))?;
-    Ok(UdpSocket::from_std(socket.into())?)
-}
-
-/// The longest datagram of UDP.
-const DATAGRAM_BYTES_MAX: usize = 1 << 16;
-
 /// How many datagrams may be on the line in each direction; more are dropped.
 const DATAGRAMS_MAX: usize = 1 << 16;
-
-/// How many senders may use a route at once; datagrams of others are dropped.
-const SOURCES_MAX: usize = 1_024;
-
-/// After this time without an answer, a sender's port is closed. Live connections are never silent for so long.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
 const SOCKET_BUFFER_BYTES: usize = 4 << 20;
 

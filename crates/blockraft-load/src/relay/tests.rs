@@ -4,14 +4,21 @@ use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout};
 
-use super::{Relay, Route};
+use super::{Medium, Relay, Route, Way};
 use crate::line::LineOptions;
 
 const ANY: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 0);
 
+/// A socket whose buffer holds a whole burst.
+fn bind() -> UdpSocket {
+    let socket = Way::bind(ANY).unwrap();
+    socket.set_nonblocking(true).unwrap();
+    UdpSocket::from_std(socket).unwrap()
+}
+
 /// Starts an echo server behind a relay, and returns the relay's address.
 async fn echo_behind(options: LineOptions) -> SocketAddr {
-    let echo = UdpSocket::bind(ANY).await.unwrap();
+    let echo = bind();
     let relay = Relay::open(&[Route { front: ANY, target: echo.local_addr().unwrap() }], options).unwrap();
     let front = relay.fronts().unwrap()[0];
     tokio::spawn(relay.run());
@@ -27,7 +34,7 @@ async fn echo_behind(options: LineOptions) -> SocketAddr {
 
 /// The time until a burst of `count` datagrams is back.
 async fn round_trip(front: SocketAddr, count: u8) -> Duration {
-    let socket = UdpSocket::bind(ANY).await.unwrap();
+    let socket = bind();
     let begun = Instant::now();
     for number in 0..count {
         socket.send_to(&[number; 972], front).await.unwrap();

@@ -2,11 +2,13 @@
 //!
 //! A member sends from the socket at which it listens, so a datagram's source tells the member. Clients always pass.
 
+#[path = "../../../../crates/blockraft-load/src/relay/nat.rs"]
+mod nat;
+
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::thread;
 use std::time::Duration;
 
 /// The relays, which end some seconds after the drop.
@@ -22,26 +24,8 @@ type Cuts = Mutex<BTreeMap<[SocketAddr; 2], u64>>;
 impl Links {
     /// Relays from `front` to the member at `place`.
     pub(crate) fn relay(&mut self, place: usize, front: UdpSocket, listener: SocketAddr) -> io::Result<()> {
-        front.set_read_timeout(Some(IDLE_TIME_MAX))?;
         self.listeners.insert(place, listener);
-        let (front, cuts) = (Arc::new(front), Arc::downgrade(&self.cuts));
-        thread::spawn(move || {
-            let (mut flows, mut buffer) = (BTreeMap::<SocketAddr, Weak<UdpSocket>>::new(), vec![0; DATAGRAM_MAX]);
-            while 0 < cuts.strong_count() {
-                let Ok((length, source)) = front.recv_from(&mut buffer) else { continue };
-                if !passes(&cuts, [source, listener]) {
-                    continue;
-                }
-                let back = flows.get(&source).and_then(Weak::upgrade).or_else(|| {
-                    let back = way_back(Arc::clone(&front), cuts.clone(), [listener, source]).ok()?;
-                    flows.retain(|_, flow| 0 < flow.strong_count());
-                    flows.insert(source, Arc::downgrade(&back));
-                    Some(back)
-                });
-                let _lost_otherwise = back.map(|back| back.send_to(&buffer[..length], listener));
-            }
-        });
-        Ok(())
+        nat::start(front, listener, Arc::downgrade(&self.cuts), Arc::downgrade(&self.cuts))
     }
 
     /// Drops all datagrams from the first place to the second.
@@ -55,23 +39,16 @@ impl Links {
     }
 }
 
-/// A socket that relays the member's answers to one source, until the member is silent.
-fn way_back(front: Arc<UdpSocket>, cuts: Weak<Cuts>, direction: [SocketAddr; 2]) -> io::Result<Arc<UdpSocket>> {
-    let back = Arc::new(UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?);
-    back.set_read_timeout(Some(IDLE_TIME_MAX))?;
-    let (socket, mut buffer) = (Arc::clone(&back), vec![0; DATAGRAM_MAX]);
-    thread::spawn(move || {
-        loop {
-            match socket.recv_from(&mut buffer) {
-                Ok((length, source)) if source == direction[0] && passes(&cuts, direction) => {
-                    let _lost_otherwise = front.send_to(&buffer[..length], direction[1]);
-                }
-                Err(error) if error.kind() != io::ErrorKind::Interrupted => return,
-                _ => {}
-            }
-        }
-    });
-    Ok(back)
+impl nat::Medium for Weak<Cuts> {
+    const IDLE_TIME_MAX: Duration = IDLE_TIME_MAX;
+
+    fn is_open(&self) -> bool {
+        0 < self.strong_count()
+    }
+
+    fn carry(&self, direction: [SocketAddr; 2], payload: &[u8], socket: &Arc<UdpSocket>) {
+        let _lost_otherwise = passes(self, direction).then(|| socket.send_to(payload, direction[1]));
+    }
 }
 
 fn passes(cuts: &Weak<Cuts>, direction: [SocketAddr; 2]) -> bool {
@@ -83,7 +60,6 @@ fn lock(cuts: &Cuts) -> MutexGuard<'_, BTreeMap<[SocketAddr; 2], u64>> {
 }
 
 const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
-const DATAGRAM_MAX: usize = 1 << 16;
 
 #[cfg(test)]
 mod tests {
