@@ -7,22 +7,35 @@ use blockraft_blocks::{Block, Cid, Codec, Multihash};
 use bytes::Bytes;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Full};
-use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::TokioExecutor;
 
-/// A client for a single address. Connections are used again.
+/// A client for a single address.
 #[derive(Clone, Debug)]
 pub struct HttpClient {
     client: Client<HttpConnector, Full<Bytes>>,
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
 }
 
 impl HttpClient {
+    /// Connections are used again.
     pub(crate) fn new(address: SocketAddr) -> Self {
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
         Self { client: Client::builder(TokioExecutor::new()).build(connector), address }
+    }
+
+    /// Opens a connection for each request.
+    pub(crate) fn unpooled(address: SocketAddr) -> Self {
+        Self { client: Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build_http(), address }
+    }
+
+    /// Calls a command of the RPC. The body is a [`form`], or empty.
+    pub(crate) fn post(&self, command: &str, body: Vec<u8>) -> Result<ResponseFuture> {
+        let request = Request::post(format!("http://{}/api/v0/{command}", self.address));
+        let request = if body.is_empty() { request } else { request.header("content-type", FORM) };
+        Ok(self.client.request(request.body(body.into())?))
     }
 
     /// Gets a block from the gateway, and hashes the bytes as the native client does.
@@ -41,11 +54,7 @@ impl HttpClient {
 
     /// Sends a file to a command of the RPC that answers with a size.
     pub(crate) async fn upload(&self, command: &str, content: &[u8]) -> Result<()> {
-        let head = "--end-of-file\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\n";
-        let request = Request::post(format!("http://{}/api/v0/{command}", self.address))
-            .header("content-type", "multipart/form-data; boundary=end-of-file")
-            .body([head.as_bytes(), content, b"\r\n--end-of-file--\r\n"].concat().into())?;
-        let answer = self.client.request(request).await?.into_body().collect().await?.to_bytes();
+        let answer = self.post(command, form([("f", content)]))?.await?.into_body().collect().await?.to_bytes();
         let text = String::from_utf8_lossy(&answer);
         ensure!(text.contains(r#""Size":"#), "{command} was answered with {text}");
         Ok(())
@@ -53,8 +62,7 @@ impl HttpClient {
 
     /// Calls a command of the RPC, and returns once `count` lines have arrived.
     pub(crate) async fn lines(&self, command: &str, count: usize) -> Result<()> {
-        let request = Request::post(format!("http://{}/api/v0/{command}", self.address)).body(Full::default())?;
-        let answer = self.client.request(request).await?;
+        let answer = self.post(command, Vec::new())?.await?;
         ensure!(answer.status().is_success(), "{command} was answered with {}", answer.status());
         let mut body = answer.into_body();
         let mut lines = 0;
@@ -65,3 +73,13 @@ impl HttpClient {
         Ok(())
     }
 }
+
+/// The body of an upload of files, each with its name.
+pub(crate) fn form<'a>(files: impl IntoIterator<Item = (&'a str, &'a [u8])>) -> Vec<u8> {
+    let head = b"--between-files\r\nContent-Disposition: form-data; name=\"file\"; filename=\"";
+    let parts = files.into_iter().flat_map(|(name, bytes)| [head, name.as_bytes(), b"\"\r\n\r\n", bytes, b"\r\n"]);
+    Vec::from_iter(parts.chain([b"--between-files--\r\n".as_slice()])).concat()
+}
+
+/// The content type of a [`form`].
+pub(crate) const FORM: &str = "multipart/form-data; boundary=between-files";

@@ -4,31 +4,25 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::Request;
-use http::header::CONTENT_TYPE;
-use http_body_util::{BodyExt, Full};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use http_body_util::BodyExt;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::files::operation::{Action, Outcome, Selection, Spelling};
 use crate::files::tree::{CHUNK_BYTES, Tree};
+use crate::http_client::{self, FORM, HttpClient};
 
 /// The RPC of a node.
 pub(crate) struct Rpc {
     pub(crate) node: u64,
-    address: SocketAddr,
-    client: Client<HttpConnector, Full<Bytes>>,
+    client: HttpClient,
 }
 
 impl Rpc {
     pub(crate) fn new(node: u64, address: SocketAddr) -> Self {
         // A connection from before a restart would break a request to a node that is up.
-        let client = Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build_http();
-        Self { node, address, client }
+        Self { node, client: HttpClient::unpooled(address) }
     }
 
     pub(crate) async fn perform(&self, action: &Action, tree: &Tree) -> Outcome {
@@ -74,7 +68,7 @@ impl Rpc {
 
     async fn break_off(&self, tree: &Tree) -> std::io::Result<Outcome> {
         let mut body = form(tree);
-        let (command, host, length) = (add(), self.address, body.len());
+        let (command, host, length) = (add(), self.client.address, body.len());
         let head = format!(
             "POST /api/v0/{command} HTTP/1.1\r\nHost: {host}\r\nContent-Type: {FORM}\r\nContent-Length: {length}\r\n\r\n"
         );
@@ -86,12 +80,8 @@ impl Rpc {
     }
 
     async fn call(&self, command: &str, body: Vec<u8>) -> Result<Bytes, Outcome> {
-        let mut request = Request::post(format!("http://{}/api/v0/{command}", self.address));
-        if !body.is_empty() {
-            request = request.header(CONTENT_TYPE, FORM);
-        }
-        let request = request.body(body.into()).expect("commands consist of plain words and CIDs");
-        let answer = match self.client.request(request).await {
+        let request = self.client.post(command, body).expect("commands consist of plain words and CIDs");
+        let answer = match request.await {
             Err(error) if error.is_connect() => return Err(Outcome::Failed("no connection".to_owned())),
             answer => answer.map_err(unknown)?,
         };
@@ -106,16 +96,7 @@ fn add() -> String {
 }
 
 fn form(tree: &Tree) -> Vec<u8> {
-    let mut form = Vec::new();
-    for (name, bytes) in &tree.files {
-        let head =
-            format!("--between-files\r\nContent-Disposition: form-data; name=\"file\"; filename=\"{name}\"\r\n\r\n");
-        form.extend_from_slice(head.as_bytes());
-        form.extend_from_slice(bytes);
-        form.extend_from_slice(b"\r\n");
-    }
-    form.extend_from_slice(b"--between-files--\r\n");
-    form
+    http_client::form(tree.files.iter().map(|(name, bytes)| (&name[..], &bytes[..])))
 }
 
 /// The RPC tells its errors apart by words alone.
@@ -131,8 +112,6 @@ fn failure(text: &str) -> Outcome {
 fn unknown(error: impl Into<anyhow::Error>) -> Outcome {
     Outcome::Unknown(format!("no answer: {:#}", error.into()))
 }
-
-const FORM: &str = "multipart/form-data; boundary=between-files";
 
 /// Time for the node to open the import of an upload that will break off.
 const BREAK_AFTER: Duration = Duration::from_millis(100);
