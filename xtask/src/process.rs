@@ -111,6 +111,17 @@ pub fn capture(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
+/// The exit status, standard output and standard error of `command`, which is bounded as in [`wait`].
+pub fn outcome(command: &mut Command, limit: Duration) -> Result<(ExitStatus, String, String)> {
+    let piped = command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = piped.spawn().with_context(|| format!("can't start {}", piped.get_program().display()))?;
+    let (output, errors) = child.stdout.take().zip(child.stderr.take()).context("no pipes")?;
+    let readers = [thread::spawn(|| io::read_to_string(output)), thread::spawn(|| io::read_to_string(errors))];
+    let status = wait(child, limit)?;
+    let [output, errors] = readers.map(|reader| reader.join().ok().context("lost track of a command's output"));
+    Ok((status, output??, errors??))
+}
+
 /// Waits for `child`. After `limit`, the process is killed with all its descendants, and the result is an error.
 pub fn wait(mut child: Child, limit: Duration) -> Result<ExitStatus> {
     let id = child.id();

@@ -42,6 +42,16 @@ pub struct Members {
     gone: BTreeSet<usize>,
 }
 
+/// The places of the nodes while the leader is killed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Cast {
+    pub leader: usize,
+    /// The node of the client.
+    pub own: usize,
+    /// The third node.
+    pub other: usize,
+}
+
 /// Whether a node outlives this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lifetime {
@@ -107,6 +117,25 @@ impl Members {
         })
     }
 
+    /// Forms [`NODES`] nodes with HTTP servers in `folder`, which must not exist yet, and waits until all answer.
+    pub fn open(programs: &Programs, folder: &Path, further_settings: &str) -> Result<Self> {
+        Self::open_each(programs, folder, NODES, |_| further_settings.to_owned())
+    }
+
+    /// As [`open`](Self::open), for `count` nodes. `further_settings` gets another free address for each node.
+    pub fn open_each(
+        programs: &Programs,
+        folder: &Path,
+        count: usize,
+        further_settings: impl Fn(SocketAddr) -> String,
+    ) -> Result<Self> {
+        let mut members = Self::form(programs, folder, count, Lifetime::Ours)?;
+        for place in 0..count {
+            members.configure_http(place, &[API, GATEWAY], &further_settings(free_address()?))?;
+        }
+        members.gather(START_TIME_MAX).map(|()| members)
+    }
+
     /// From now on, the nodes at `places` run another release; `load` chooses the release of the load generator.
     pub fn run_old(&mut self, programs: Programs, places: BTreeSet<usize>, load: Load) -> Result<()> {
         if fs::read(&programs.blockraft)? == fs::read(&self.programs.blockraft)? {
@@ -165,6 +194,22 @@ impl Members {
     /// The address of a server from [`configure_http`](Self::configure_http).
     pub fn http(&self, server: &'static str, place: usize) -> Result<SocketAddr> {
         self.listeners.get(&(server, place)).copied().with_context(|| format!("node {} has no {server}", place + 1))
+    }
+
+    pub fn api_address(&self, place: usize) -> Result<SocketAddr> {
+        self.http(API, place)
+    }
+
+    pub fn api(&self, place: usize) -> Result<String> {
+        Ok(format!("http://{}", self.api_address(place)?))
+    }
+
+    pub fn gateway_address(&self, place: usize) -> Result<SocketAddr> {
+        self.http(GATEWAY, place)
+    }
+
+    pub fn gateway(&self, place: usize) -> Result<String> {
+        Ok(format!("http://{}", self.gateway_address(place)?))
     }
 
     /// Runs `blockraft` as a user of the cluster does, and returns the output.
@@ -315,6 +360,17 @@ impl Members {
         self.listeners.values().try_for_each(|address| wait::for_listener(limit, *address))
     }
 
+    /// Starts every stopped node, and waits until all have the same data and answer over HTTP.
+    pub fn recover(&mut self) -> Result<()> {
+        self.gather(START_TIME_MAX)
+    }
+
+    /// Starts every member that doesn't run, and returns the place of the elected leader.
+    pub fn elect(&mut self, limit: Duration) -> Result<usize> {
+        self.start_all()?;
+        self.leader(limit)
+    }
+
     /// Stops a node with SIGTERM, or with SIGKILL after a timeout.
     pub fn stop(&mut self, place: usize) -> Result<()> {
         if let Some(mut node) = self.nodes.get_mut(place).and_then(Option::take) {
@@ -369,6 +425,24 @@ impl Members {
         self.until(limit, "no leader", |reports| elected(reports, count))
     }
 
+    /// Waits for a leader, and chooses another node for the client.
+    pub fn cast(&mut self) -> Result<Cast> {
+        Ok(Cast::around(self.leader(START_TIME_MAX)?))
+    }
+
+    /// The cast for a client at `own`. If the client's node leads, the node is paused until another node does.
+    pub fn cast_with_follower(&mut self, own: usize) -> Result<Cast> {
+        let mut leader = self.leader(START_TIME_MAX)?;
+        if leader == own {
+            self.node(own).context("no such node")?.signal(Signal::Stop)?;
+            let next = self.leader(START_TIME_MAX);
+            self.node(own).context("no such node")?.signal(Signal::Continue)?;
+            leader = next?;
+        }
+        let other = (0..NODES).find(|place| ![leader, own].contains(place)).context("no third node")?;
+        Ok(Cast { leader, own, other })
+    }
+
     /// Waits until every node answers and all have applied the same number of entries.
     pub fn level(&mut self, limit: Duration) -> Result<Vec<NodeReport>> {
         self.until(limit, "the nodes are not level", |reports| is_level(reports).then(|| reports.to_vec()))
@@ -392,6 +466,12 @@ impl Members {
     }
 }
 
+impl Cast {
+    const fn around(leader: usize) -> Self {
+        Self { leader, own: (leader + 1) % NODES, other: (leader + 2) % NODES }
+    }
+}
+
 /// The place of the leader in the latest term, if a majority follows.
 fn elected(reports: &[NodeReport], count: usize) -> Option<usize> {
     let leader =
@@ -409,12 +489,16 @@ fn is_level(reports: &[NodeReport]) -> bool {
 pub const API: &str = "http_api";
 pub const GATEWAY: &str = "http_gateway";
 
+/// The size of the usual cluster.
+pub const NODES: usize = 3;
+
+const START_TIME_MAX: Duration = Duration::from_secs(60);
 const STOP_TIME_MAX: Duration = Duration::from_secs(15);
 const STATUS_TIME_MAX: Duration = Duration::from_secs(20);
 
 #[cfg(test)]
 mod tests {
-    use super::{NodeReport, elected, is_level};
+    use super::{Cast, NODES, NodeReport, elected, is_level};
 
     fn report(node: u64, role: &str, term: u64, leader: Option<u64>) -> NodeReport {
         NodeReport { node, role: Some(role.to_owned()), term, leader, applied: 7, blocks: 0 }
@@ -439,5 +523,15 @@ mod tests {
         reports[2] = NodeReport { node: 3, ..NodeReport::default() };
         assert!(!is_level(&reports));
         assert!(!is_level(&[]));
+    }
+
+    #[test]
+    fn the_client_never_uses_the_node_that_is_killed() {
+        for leader in 0..NODES {
+            let Cast { own, other, .. } = Cast::around(leader);
+            let mut places = [leader, own, other];
+            places.sort_unstable();
+            assert_eq!(places, [0, 1, 2]);
+        }
     }
 }

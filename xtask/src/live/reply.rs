@@ -81,10 +81,44 @@ impl Reply {
         Ok(())
     }
 
+    pub fn text(&self) -> String {
+        String::from_utf8_lossy(&self.body).into_owned()
+    }
+
     /// Empty for an absent header.
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", String::as_str)
     }
+}
+
+/// Whether the node at `api` responds to `/ready` with status 200.
+pub fn is_ready(api: SocketAddr, timeout: Duration) -> bool {
+    Reply::send(api, "GET /ready", &[], timeout).is_ok_and(|reply| reply.status == 200)
+}
+
+/// The sum of a server's metric over its labels.
+pub fn metric(server: SocketAddr, name: &str) -> Result<f64> {
+    let text = Reply::send(server, "GET /metrics", &[], PATIENCE)?.text();
+    let lines = text.lines().filter(|line| line.split([' ', '{']).next() == Some(name));
+    let values = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
+    values.reduce(|sum, value| sum + value).with_context(|| format!("{server} has no metric {name}"))
+}
+
+/// A [`form`] with a single file.
+pub fn file_form(bytes: &[u8]) -> Vec<u8> {
+    form([("f".to_owned(), None, bytes)])
+}
+
+/// The body of a request with the header [`FORM`]. Each part has a file name, an optional content type, and bytes.
+pub fn form<'a>(parts: impl IntoIterator<Item = (String, Option<&'a str>, &'a [u8])>) -> Vec<u8> {
+    let (mut body, boundary) = (Vec::new(), FORM.rsplit('=').next().unwrap_or_default());
+    for (name, kind, bytes) in parts {
+        let head = format!("--{boundary}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"{name}\"\r\n");
+        let kind = kind.map(|kind| format!("Content-Type: {kind}\r\n")).unwrap_or_default();
+        body.extend([head.as_bytes(), kind.as_bytes(), b"\r\n", bytes, b"\r\n"].concat());
+    }
+    body.extend(format!("--{boundary}--\r\n").bytes());
+    body
 }
 
 pub fn connect(server: SocketAddr, timeout: Duration) -> Result<TcpStream> {
@@ -119,6 +153,8 @@ fn line(from: &mut impl BufRead) -> Result<String> {
     ensure!(0 < from.read_until(b'\n', &mut bytes)?, "the reply broke off");
     Ok(String::from_utf8_lossy(&bytes).trim_end().to_owned())
 }
+
+pub const FORM: &str = "Content-Type: multipart/form-data; boundary=a-line-that-no-file-has";
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const BYTES_MAX: u64 = 4 << 30;

@@ -28,7 +28,6 @@ mod sample;
 mod script;
 mod sequences;
 mod side;
-pub(crate) mod stage;
 mod swarm;
 mod tally;
 mod tools;
@@ -43,6 +42,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::{ArgGroup, Args};
+use xtask::live::members::{Cast, Members};
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::runtimes::lacking;
@@ -57,7 +57,6 @@ use crate::clients::page::Page;
 use crate::clients::row::{Row, table};
 use crate::clients::sample::Sample;
 use crate::clients::script::Ended;
-use crate::clients::stage::{Cast, Stage};
 use crate::clients::swarm::Swarm;
 use crate::clients::swarm::plan::{Control, Plan};
 
@@ -157,15 +156,15 @@ impl Clients {
         if self.control.is_some() {
             kit.expect_a_wrong_cid()?;
         }
-        let mut stage = Stage::open(programs, &folder.join("cluster"), "")?;
+        let mut members = Members::open(programs, &folder.join("cluster"), "")?;
         let played = if self.page.is_chosen {
             let chromium = tools::chromium().context(NO_CHROMIUM)?;
-            use_page(&mut stage, &kit, &self.page, &chromium, folder).map(|row| rows.push(row))
+            use_page(&mut members, &kit, &self.page, &chromium, folder).map(|row| rows.push(row))
         } else {
-            play(&mut stage, &kit, folder, rows)
-                .and_then(|()| watch(&mut stage, &kit, &self.page, workspace, folder, rows))
+            play(&mut members, &kit, folder, rows)
+                .and_then(|()| watch(&mut members, &kit, &self.page, workspace, folder, rows))
         };
-        let mut failures = stage.members.fallen();
+        let mut failures = members.fallen();
         failures.extend(played.err().map(|error| format!("{error:#}")));
         ensure!(failures.is_empty(), "{}", failures.join("\n"));
         Ok(())
@@ -207,12 +206,13 @@ impl Clients {
         let cluster = folder.join("upload");
         for round in 1..=self.rounds.get() {
             for (scenario, sample) in &samples {
-                let mut stage = Stage::open(programs, &cluster, "")?;
-                let cast = stage.cast()?;
-                let ended = Ended::of(|| upload::check(&mut stage, cast, &kubo, sample, round, &cluster.join("copy")));
+                let mut members = Members::open(programs, &cluster, "")?;
+                let cast = members.cast()?;
+                let ended =
+                    Ended::of(|| upload::check(&mut members, cast, &kubo, sample, round, &cluster.join("copy")));
                 println!("round {round}, {scenario}: {}", ended.failure.as_deref().unwrap_or("ok"));
                 rows.push(Row { scenario, client: "Kubo", place: cast.own, ended });
-                drop(stage);
+                drop(members);
                 fs::remove_dir_all(&cluster).with_context(|| format!("can't remove {}", cluster.display()))?;
             }
         }
@@ -236,48 +236,48 @@ impl Clients {
 }
 
 /// Runs all scripts one after another, since each removes all blocks without a pin.
-fn play(stage: &mut Stage, kit: &Kit, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
+fn play(members: &mut Members, kit: &Kit, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
     for (place, client) in Client::ALL.into_iter().enumerate() {
         let mut command = client.command(kit, Task::UseAll);
-        command.arg(stage.api(place)?);
+        command.arg(members.api(place)?);
         let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
         rows.push(Row { scenario: "all calls", client: client.name(), place, ended });
     }
     for client in Client::ALL {
-        let cast = stage.cast()?;
+        let cast = members.cast()?;
         let mut command = client.command(kit, Task::UseAll);
-        command.arg(stage.api(cast.own)?);
-        let ended = run_and_kill(stage, cast, command, 1, SCRIPT_TIME_MAX)?;
+        command.arg(members.api(cast.own)?);
+        let ended = run_and_kill(members, cast, command, 1, SCRIPT_TIME_MAX)?;
         rows.push(Row { scenario: "all calls, leader killed", client: client.name(), place: cast.own, ended });
-        stage.gather()?;
+        members.recover()?;
 
-        let cast = stage.cast()?;
+        let cast = members.cast()?;
         let list = folder.join(format!("{}.jsonl", client.name()));
         let mut command = client.command(kit, Task::Store);
-        command.arg(stage.api(cast.own)?).arg(&list);
-        let ended = run_and_kill(stage, cast, command, ROUNDS_BEFORE, SCRIPT_TIME_MAX)?;
+        command.arg(members.api(cast.own)?).arg(&list);
+        let ended = run_and_kill(members, cast, command, ROUNDS_BEFORE, SCRIPT_TIME_MAX)?;
         rows.push(Row { scenario: "storing, leader killed", client: client.name(), place: cast.own, ended });
-        let command = client::read_back(kit, &stage.gateway(cast.other)?, &list);
+        let command = client::read_back(kit, &members.gateway(cast.other)?, &list);
         let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
         rows.push(Row { scenario: "reading back all that was stored", client: "gateway", place: cast.other, ended });
-        stage.gather()?;
+        members.recover()?;
     }
     Ok(())
 }
 
 /// Lets Prometheus judge metrics and alerts. A browser visits sites, and uses the web page while the leader is killed.
 fn watch(
-    stage: &mut Stage,
+    members: &mut Members,
     kit: &Kit,
     page: &Page,
     workspace: &Workspace,
     folder: &Path,
     rows: &mut Vec<Row>,
 ) -> Result<()> {
-    let cast = stage.cast()?;
+    let cast = members.cast()?;
     if let Some(promtool) = tools::promtool()? {
         let mut command = kit.node("promtool.js");
-        command.arg(stage.api(cast.leader)?).arg(promtool).arg(workspace.root().join(ALERTS));
+        command.arg(members.api(cast.leader)?).arg(promtool).arg(workspace.root().join(ALERTS));
         let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
         rows.push(Row { scenario: "metrics and alert rules", client: "promtool", place: cast.leader, ended });
     } else {
@@ -288,27 +288,27 @@ fn watch(
         return Ok(());
     };
     let mut command = kit.node("site.js");
-    command.arg(stage.api(cast.own)?).arg(stage.gateway(cast.other)?).arg(&chromium).arg(folder.join("site"));
+    command.arg(members.api(cast.own)?).arg(members.gateway(cast.other)?).arg(&chromium).arg(folder.join("site"));
     let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
     rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", place: cast.own, ended });
-    rows.push(use_page(stage, kit, page, &chromium, folder)?);
+    rows.push(use_page(members, kit, page, &chromium, folder)?);
     Ok(())
 }
 
-fn use_page(stage: &mut Stage, kit: &Kit, page: &Page, chromium: &Path, folder: &Path) -> Result<Row> {
-    let (mut command, cast) = (page.script(stage, kit, folder)?, stage.cast()?);
-    command.arg(stage.api(cast.own)?).arg(chromium).arg(folder.join("page"));
-    let ended = run_and_kill(stage, cast, command, 1, SCRIPT_TIME_MAX + page.filling_time_max())?;
+fn use_page(members: &mut Members, kit: &Kit, page: &Page, chromium: &Path, folder: &Path) -> Result<Row> {
+    let (mut command, cast) = (page.script(members, kit, folder)?, members.cast()?);
+    command.arg(members.api(cast.own)?).arg(chromium).arg(folder.join("page"));
+    let ended = run_and_kill(members, cast, command, 1, SCRIPT_TIME_MAX + page.filling_time_max())?;
     Ok(Row { scenario: "web page, leader killed", client: "Chromium", place: cast.own, ended })
 }
 
 /// Runs a script, and kills the leader after `before` steps of the script.
-fn run_and_kill(stage: &mut Stage, cast: Cast, command: Command, before: usize, limit: Duration) -> Result<Ended> {
+fn run_and_kill(members: &mut Members, cast: Cast, command: Command, before: usize, limit: Duration) -> Result<Ended> {
     let mut done = 0;
     let mut ended = script::run(command, limit, |line| {
         done += usize::from(line.starts_with(STEP_DONE));
         if done == before {
-            stage.members.kill(cast.leader);
+            members.kill(cast.leader);
         }
     })?;
     if ended.failure.is_none() && done <= before {

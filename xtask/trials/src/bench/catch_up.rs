@@ -18,8 +18,7 @@ pub(crate) fn measure(stage: &mut Stage, mib: u64) -> Result<Vec<Row>> {
     eprintln!("a new node catches up on {mib} MiB and is killed on the way");
     let mut members = stage.form()?;
     members.settings(SETTINGS)?;
-    members.start_all()?;
-    members.leader(START_TIME_MAX)?;
+    members.elect(START_TIME_MAX)?;
     let state = put(stage, &members, mib)?;
     let place = members.join()?;
     let givers: Vec<u32> = members.ids().into_iter().flatten().collect();

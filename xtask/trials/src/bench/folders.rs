@@ -4,18 +4,18 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::Result;
+use xtask::live::members::Members;
 
 use crate::bench::row::Row;
 use crate::bench::samples::Samples;
 use crate::bench::stage::Stage;
 use crate::clients::rpc::Rpc;
-use crate::clients::stage::Stage as Cluster;
 
 /// Each size has a cluster of its own. The changes go through a follower, to both clusters by turns.
 pub(crate) fn measure(stage: &Stage) -> Result<Vec<Row>> {
     let mut clusters = Vec::new();
     for files in SIZES {
-        let mut cluster = Cluster::open(&stage.programs, &stage.folder().join(format!("folder-{files}")), "")?;
+        let mut cluster = Members::open(&stage.programs, &stage.folder().join(format!("folder-{files}")), "")?;
         let follower = cluster.cast()?.own;
         let node = Rpc(cluster.api_address(follower)?);
         let upload = (0..files).map(|file| (format!("folder/file-{file}.txt"), file.to_string().into_bytes()));

@@ -14,8 +14,7 @@ pub(crate) fn measure(stage: &mut Stage, releases: &[Nodes], blocks: u64) -> Res
     for (place, release) in releases.iter().enumerate() {
         let folder = stage.folder().join(format!("growth-{place}"));
         let mut node = Members::form_on(stage.network, &release.programs, &folder, 1, Lifetime::Ours)?;
-        node.start_all()?;
-        node.leader(START_TIME_MAX)?;
+        node.elect(START_TIME_MAX)?;
         nodes.push((&release.name, node, None));
     }
     let (step, mut rows) = (blocks / 10, Vec::new());

@@ -20,8 +20,7 @@ use crate::bench::stage::{PutLoad, START_TIME_MAX, Stage};
 pub(crate) fn measure(stage: &mut Stage, kills: u32) -> Result<Vec<Row>> {
     eprintln!("{kills} leader kills under load");
     let mut members = stage.form()?;
-    members.start_all()?;
-    members.leader(START_TIME_MAX)?;
+    members.elect(START_TIME_MAX)?;
     let load = stage.put(&members, PutLoad { block_bytes: 1 << 10, clients: 16, ..PutLoad::default() })?;
     let mut gaps_ms = Samples::default();
     for kill in 1..=kills {

@@ -33,8 +33,7 @@ pub(crate) fn measure(stage: &mut Stage, mib: u64) -> Result<Vec<Row>> {
         let title = format!("64 clients put {mib} MiB, {name}");
         eprintln!("memory while {title}");
         let mut members = stage.form()?;
-        members.start_all()?;
-        let leader = members.leader(START_TIME_MAX)?;
+        let leader = members.elect(START_TIME_MAX)?;
         let load = PutLoad { block_bytes: BLOCK_BYTES, clients: 64, bytes_max: Some(mib << 20), ..PutLoad::default() };
         let load = stage.put(&members, load)?;
         let measured = watch(&mut members, load, (leader + 1) % 3, fate);

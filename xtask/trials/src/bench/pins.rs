@@ -1,27 +1,27 @@
 //! The requests of a pinning service, memory and restarts of a lone node, among few and many pins.
 
 use std::io::{BufReader, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use xtask::live::reply::Reply;
+use xtask::live::members::Members;
+use xtask::live::reply::{FORM, Reply, connect, file_form, request_head};
 use xtask::live::wait;
 
 use crate::bench::process_table::{await_idle, cpu_seconds, resident_mib_max};
 use crate::bench::row::Row;
 use crate::bench::samples::Samples;
 use crate::bench::stage::Stage;
-use crate::clients::stage::Stage as Cluster;
 use crate::cluster::model::graph::Graph;
 use crate::cluster::model::judge;
 
 /// Each pin has a name and a block of its own.
 pub(crate) fn measure(stage: &Stage, many: u64) -> Result<Vec<Row>> {
-    let mut cluster = Cluster::open_each(&stage.programs, &stage.folder().join("pins"), 1, |_| String::new())?;
-    cluster.members.leader(PATIENCE)?;
+    let mut cluster = Members::open_each(&stage.programs, &stage.folder().join("pins"), 1, |_| String::new())?;
+    cluster.leader(PATIENCE)?;
     let (api, cid) = (cluster.api_address(0)?, Graph::leaf("file 0").root.to_string());
     let (by_cid, order) = (format!("GET /pins?cid={cid}"), json!({ "cid": cid, "name": "pin-0" }).to_string());
     // The order is the first of the pins.
@@ -50,16 +50,16 @@ pub(crate) fn measure(stage: &Stage, many: u64) -> Result<Vec<Row>> {
             rows.push(limit.replace(row.value.mul_add(30.0, 50.0).floor() / 10.0).into_iter().fold(row, Row::within));
         }
         rows.push(Row::new(name("peak memory"), resident_mib_max(process(&cluster)?)?, "MiB"));
-        cluster.members.kill(0);
+        cluster.kill(0);
         let begun = Instant::now();
-        cluster.members.start(0)?;
+        cluster.start(0)?;
         wait::until(PATIENCE, || ask(api, "GET /ready", "", None).ok()).context("the node doesn't start")?;
         ask(api, "GET /pins", "", Some(size))?;
         let row = Row::new(name("from a start after SIGKILL to the first list"), begun.elapsed().as_secs_f64(), "s");
         rows.push(Row { cpu_ms_per_node: Some(cpu_seconds(process(&cluster)?)? * 1e3), ..row });
         rows.push(Row::new(name("peak memory of that start"), resident_mib_max(process(&cluster)?)?, "MiB"));
     }
-    stage.clear(cluster.members)?;
+    stage.clear(cluster)?;
     Ok(rows)
 }
 
@@ -67,19 +67,14 @@ pub(crate) fn measure(stage: &Stage, many: u64) -> Result<Vec<Row>> {
 /// machine would run out of ports.
 fn fill(api: SocketAddr, numbers: &Range<u64>, option: fn(u64) -> String) -> Result<()> {
     let add_share = |client: &usize| {
-        let mut link = BufReader::new(TcpStream::connect(api)?);
-        link.get_ref().set_read_timeout(Some(PATIENCE))?;
+        let mut link = BufReader::new(connect(api, PATIENCE)?);
         for number in numbers.clone().skip(*client).step_by(CLIENTS) {
-            let body = format!("--x\r\n{PART}\r\n\r\nfile {number}\r\n--x--\r\n");
-            let request = format!(
-                "POST /api/v0/add?cid-version=1&{} HTTP/1.1\r\nHost: {api}\r\n\
-                 Content-Type: multipart/form-data; boundary=x\r\nContent-Length: {}\r\n\r\n{body}",
-                option(number),
-                body.len()
-            );
-            link.get_mut().write_all(request.as_bytes())?;
+            let body = file_form(format!("file {number}").as_bytes());
+            let request = format!("POST /api/v0/add?cid-version=1&{} | {FORM}", option(number));
+            let head = request_head(api, &request, body.len()).replace("Connection: close\r\n", "");
+            link.get_mut().write_all(&[head.into_bytes(), body].concat())?;
             let reply = Reply::next(&mut link)?;
-            ensure!(reply.status == 200, "add: {}", String::from_utf8_lossy(&reply.body));
+            ensure!(reply.status == 200, "add: {}", reply.text());
             if (number + 1).is_multiple_of(100_000) {
                 eprintln!("{} pins", number + 1);
             }
@@ -93,19 +88,18 @@ fn fill(api: SocketAddr, numbers: &Range<u64>, option: fn(u64) -> String) -> Res
 fn ask(api: SocketAddr, request: &str, body: &str, count: Option<u64>) -> Result<f64> {
     let begun = Instant::now();
     let reply = Reply::send(api, request, body.as_bytes(), PATIENCE)?;
-    let (time, text) = (begun.elapsed(), String::from_utf8_lossy(&reply.body));
+    let (time, text) = (begun.elapsed(), reply.text());
     let told = serde_json::from_str::<Value>(&text).unwrap_or_default()["count"].as_u64();
     ensure!(reply.status < 300 && told == count, "{request}, for {count:?} pins: {} {text:.300}", reply.status);
     Ok(time.as_secs_f64() * 1e3)
 }
 
-fn process(cluster: &Cluster) -> Result<u32> {
-    cluster.members.ids().pop().flatten().context("the node doesn't run")
+fn process(cluster: &Members) -> Result<u32> {
+    cluster.ids().pop().flatten().context("the node doesn't run")
 }
 
 pub(crate) const FEW: u64 = 2_000;
 const ROUNDS: usize = 9;
 /// Below a node's limit for one address.
 const CLIENTS: usize = 56;
-const PART: &str = "Content-Disposition: form-data; name=\"file\"; filename=\"f\"";
 const PATIENCE: Duration = Duration::from_secs(300);

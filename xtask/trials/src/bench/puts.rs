@@ -16,8 +16,7 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64, repeats: u32) -> Result<V
     let mut floors = Floors::default();
     for (name, block_bytes) in [("1 KiB", 1_u64 << 10), ("256 KiB", 256 << 10)] {
         let mut members = stage.form()?;
-        members.start_all()?;
-        members.leader(START_TIME_MAX)?;
+        members.elect(START_TIME_MAX)?;
         for clients in [1, 16, 64] {
             eprintln!("puts of {name}, {clients} clients");
             let load = PutLoad { block_bytes, clients, seconds: Some(seconds), bytes_max: None };

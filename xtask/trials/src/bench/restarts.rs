@@ -15,8 +15,7 @@ use crate::bench::stage::{START_TIME_MAX, Stage};
 pub(crate) fn measure(stage: &Stage, restarts: u32) -> Result<Vec<Row>> {
     eprintln!("{restarts} restarts of two nodes of three");
     let mut members = stage.form()?;
-    members.start_all()?;
-    members.leader(START_TIME_MAX)?;
+    members.elect(START_TIME_MAX)?;
     members.kill(DEAD);
     let mut times_ms = Samples::default();
     for restart in 1..=restarts {

@@ -27,8 +27,7 @@ pub(crate) fn measure(stage: &mut Stage, seconds: u64) -> Result<Vec<Row>> {
             let image = stage.folder().join(format!("disk-{}.img", place + 1));
             disks.push(Disk::in_place_of(&members.data(place).join("blocks"), image, Journal::Usual)?);
         }
-        members.start_all()?;
-        let leader = members.leader(START_TIME_MAX)?;
+        let leader = members.elect(START_TIME_MAX)?;
         let victim = (leader + from_leader) % members.count();
         let disk = disks.get(victim).context("each node has a disk")?;
         let seen = stall(stage, &mut members, disk, time)?;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::{fs, thread};
 
 use anyhow::{Context, Result, anyhow, ensure};
+use xtask::live::members::{Members, NODES};
 use xtask::live::programs::Programs;
 use xtask::workspace::Workspace;
 
@@ -12,7 +13,6 @@ use crate::clients::cases::{self, Kind};
 use crate::clients::daemon::KuboDaemon;
 use crate::clients::kubo::Kubo;
 use crate::clients::side::{Addresses, Side};
-use crate::clients::stage::{NODES, Stage};
 use crate::clients::tally::{EQUAL_PERCENT_MIN, Tally};
 
 /// What to play.
@@ -38,14 +38,14 @@ impl Comparison<'_> {
         };
 
         let daemon = KuboDaemon::start(&folder.join("repository"))?;
-        let mut stage = Stage::open(programs, &folder.join("cluster"), SETTINGS)?;
+        let mut members = Members::open(programs, &folder.join("cluster"), SETTINGS)?;
         let mut kubo = side("kubo", vec![Addresses { api: daemon.api, gateway: daemon.gateway }], BTreeMap::new());
         let printed = kubo.prepare(&script("fixtures.sh")?).context("can't make the fixtures")?;
         let variables = printed.lines().filter_map(|line| line.split_once('='));
         kubo.variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         ensure!(kubo.variables.values().all(|value| !value.is_empty()), "a fixture is missing:\n{printed}");
         let addresses =
-            |place| Ok(Addresses { api: stage.api_address(place)?, gateway: stage.gateway_address(place)? });
+            |place| Ok(Addresses { api: members.api_address(place)?, gateway: members.gateway_address(place)? });
         let mut nodes = side("nodes", (0..NODES).map(addresses).collect::<Result<_>>()?, kubo.variables.clone());
         if self.control {
             nodes.variables.insert("HELLO".to_owned(), kubo.variables.get("BIG").context("no $BIG")?.clone());
@@ -64,7 +64,7 @@ impl Comparison<'_> {
         for (case, (theirs, ours)) in cases.iter().zip(theirs.iter().zip(&ours)) {
             tally.add(case, theirs, ours);
         }
-        self.judge(&tally, stage.members.fallen())
+        self.judge(&tally, members.fallen())
     }
 
     fn judge(self, tally: &Tally, mut failures: Vec<String>) -> Result<()> {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
+use xtask::live::members::{Members, NODES};
 use xtask::live::programs::Programs;
 
 use crate::clients::daemon::KuboDaemon;
@@ -12,7 +13,6 @@ use crate::clients::row::Row;
 use crate::clients::rpc::Rpc;
 use crate::clients::script::Ended;
 use crate::clients::sequences::Sequences;
-use crate::clients::stage::{NODES, Stage};
 use crate::clients::writers;
 
 #[derive(Debug, Args)]
@@ -45,8 +45,8 @@ impl Folders {
 
     fn play(&self, programs: &Programs, folder: &Path, control: bool) -> Result<()> {
         let kubo = KuboDaemon::start(&folder.join("sequences-kubo"))?;
-        let stage = Stage::open(programs, &folder.join("sequences"), "")?;
-        let nodes = (0..NODES).map(|place| stage.api_address(place).map(Rpc)).collect::<Result<_>>()?;
+        let members = Members::open(programs, &folder.join("sequences"), "")?;
+        let nodes = (0..NODES).map(|place| members.api_address(place).map(Rpc)).collect::<Result<_>>()?;
         Sequences { kubo: Rpc(kubo.api), nodes, control }.check(self.seed..self.seed.saturating_add(self.sequences))
     }
 }

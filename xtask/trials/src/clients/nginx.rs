@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use xtask::live::daemon::Daemon;
+use xtask::live::members::Members;
 use xtask::live::ports::free_addresses;
 use xtask::live::programs::Programs;
 use xtask::live::{signal, wait};
 use xtask::workspace::Workspace;
 
 use crate::clients::kubo::{Kubo, output};
-use crate::clients::stage::Stage;
 
 /// Runs `nginx.sh` against the first node of a new cluster in `folder`.
 pub(crate) fn check(
@@ -27,10 +27,10 @@ pub(crate) fn check(
     let location = fence(&manual, "nginx")?;
     ensure!(location.contains(MANUAL_API), "the manual's nginx no longer passes requests to {MANUAL_API}");
     let settings: Vec<&str> = fence(&manual, "toml")?.lines().filter(|line| !line.contains("127.0.0.1")).collect();
-    let stage = Stage::open(programs, folder, &settings.join("\n"))?;
-    let token = stage.members.blockraft(["token", "add", "nginx", "--scope", "admin"])?;
+    let members = Members::open(programs, folder, &settings.join("\n"))?;
+    let token = members.blockraft(["token", "add", "nginx", "--scope", "admin"])?;
 
-    let upstreams = [stage.api(0)?, stage.gateway(0)?];
+    let upstreams = [members.api(0)?, members.gateway(0)?];
     let locations = [location, DEFAULTS, BARE].map(|text| upstreams.each_ref().map(|to| text.replace(MANUAL_API, to)));
     let addresses = free_addresses(locations.as_flattened().len())?;
     let _nginx = start(program, folder, &addresses, locations.as_flattened())?;

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
+use xtask::live::members::Members;
 
 use crate::clients::kit::Kit;
 use crate::clients::rpc::Rpc;
-use crate::clients::stage::Stage;
 
 #[derive(Debug, Args)]
 pub(crate) struct Page {
@@ -30,24 +30,24 @@ pub(crate) struct Page {
 
 impl Page {
     /// Prepares the cluster, and returns the script without its arguments.
-    pub(crate) fn script(&self, stage: &Stage, kit: &Kit, folder: &Path) -> Result<Command> {
-        let run = |line: &str| stage.members.blockraft(line.split(' '));
+    pub(crate) fn script(&self, members: &Members, kit: &Kit, folder: &Path) -> Result<Command> {
+        let run = |line: &str| members.blockraft(line.split(' '));
         run("ref set www bafkqaaa")?;
         let note = folder.join("kept.txt");
         fs::write(&note, "kept")?;
-        stage.members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
+        members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
         let token = run("token add page --owner ann --scope pin --quota 1MiB")?;
         run("ref keep www 3")?;
         run("config set http_sites www.localhost=www")?;
         run("owner set ann --ref ann-site")?;
-        stage.members.blockraft(["backup", "create", &folder.join("page-backups").to_string_lossy()])?;
+        members.blockraft(["backup", "create", &folder.join("page-backups").to_string_lossy()])?;
         let mut command = kit.node("page.js");
         command.env("OWNER_TOKEN", token.trim()).env("PINS", self.pins.to_string());
         if let Some(picture) = &self.picture {
             for (owner, name, life, lines) in [("alice", "photos", "never", 400_000), ("ci", "nightly", "30d", 90_000)]
             {
                 let bytes = (0..lines).flat_map(|line| format!("{name} {line}\n").into_bytes()).collect();
-                let cid = Rpc(stage.api_address(0)?).hash("add?cid-version=1&pin=false", &[(name.into(), bytes)])?;
+                let cid = Rpc(members.api_address(0)?).hash("add?cid-version=1&pin=false", &[(name.into(), bytes)])?;
                 run(&format!("owner set {owner} --quota 1GiB"))?;
                 run(&format!("pin add {cid} --owner {owner} --name {name} --expires {life}"))?;
             }

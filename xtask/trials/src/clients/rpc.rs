@@ -1,12 +1,11 @@
 //! Calls of Kubo's RPC without the start of a client program.
 
-use std::io::Write as _;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
-use xtask::live::reply::Reply;
+use xtask::live::reply::{FORM, Reply, form};
 
 /// The RPC of a node, or of Kubo.
 #[derive(Clone, Copy, Debug)]
@@ -18,26 +17,18 @@ pub(crate) type File = (String, Vec<u8>);
 impl Rpc {
     /// The body of a success, or the message of a refusal. The outer error means that no answer came.
     pub(crate) fn ask(self, command: &str, files: &[File]) -> Result<Result<Vec<u8>, String>> {
-        let mut body = Vec::new();
-        for (path, bytes) in files {
-            let kind = if path.ends_with('/') { "x-directory" } else { "octet-stream" };
-            let name = path.trim_end_matches('/').replace('/', "%2F");
-            write!(body, "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"{name}\"\r\n")?;
-            write!(body, "Content-Type: application/{kind}\r\n\r\n")?;
-            body.extend([bytes.as_slice(), b"\r\n"].concat());
-        }
-        let mut request = format!("POST /api/v0/{command}");
-        if !files.is_empty() {
-            write!(body, "--{BOUNDARY}--\r\n")?;
-            request += &format!(" | Content-Type: multipart/form-data; boundary={BOUNDARY}");
-        }
-        let mut reply = Reply::send(self.0, &request, &body, PATIENCE)?;
+        let parts = files.iter().map(|(path, bytes)| {
+            let kind = if path.ends_with('/') { "application/x-directory" } else { "application/octet-stream" };
+            (path.trim_end_matches('/').replace('/', "%2F"), Some(kind), bytes.as_slice())
+        });
+        let (header, body) = if files.is_empty() { Default::default() } else { (format!(" | {FORM}"), form(parts)) };
+        let mut reply = Reply::send(self.0, &format!("POST /api/v0/{command}{header}"), &body, PATIENCE)?;
         if let Some(message) = reply.headers.remove("x-stream-error") {
             return Ok(Err(message));
         }
         // `files/rm` tells of failures in the body of a success.
         let is_refused = reply.status != 200 || (command.starts_with("files/rm") && !reply.body.is_empty());
-        Ok(if is_refused { Err(String::from_utf8_lossy(&reply.body).trim().to_owned()) } else { Ok(reply.body) })
+        Ok(if is_refused { Err(reply.text().trim().to_owned()) } else { Ok(reply.body) })
     }
 
     /// The body of a command that has to succeed.
@@ -67,5 +58,4 @@ impl Rpc {
     }
 }
 
-const BOUNDARY: &str = "a-line-that-no-file-has";
 const PATIENCE: Duration = Duration::from_secs(600);

@@ -4,15 +4,15 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use xtask::live::members::{Cast, Members};
 
 use crate::clients::kubo::{Kubo, output};
 use crate::clients::sample::{ADD, Sample};
-use crate::clients::stage::{Cast, Stage};
 use crate::proxy::Proxy;
 
 /// Uploads `sample`, and reads the bytes from the third node into `copy`. The moment of the kill varies with `round`.
 pub(crate) fn check(
-    stage: &mut Stage,
+    members: &mut Members,
     mut cast: Cast,
     kubo: &Kubo,
     sample: &Sample,
@@ -22,14 +22,14 @@ pub(crate) fn check(
     let percent = 30 + u64::from(round) * 37 % 60;
     // The leader may have changed. The look for the leader stops the upload, and so comes well before the kill.
     let [look_at, kill_at] = [percent - 25, percent].map(|percent| sample.bytes / 100 * percent);
-    let (api, mut sent, mut looked, mut is_killed) = (stage.api_address(cast.own)?, 0, None, false);
+    let (api, mut sent, mut looked, mut is_killed) = (members.api_address(cast.own)?, 0, None, false);
     let count = |bytes| {
         sent += bytes;
         if look_at <= sent && looked.is_none() {
-            looked = Some(stage.cast_with_follower(cast.own).map(|now| cast = now));
+            looked = Some(members.cast_with_follower(cast.own).map(|now| cast = now));
         }
         if kill_at <= sent && !is_killed {
-            stage.members.kill(cast.leader);
+            members.kill(cast.leader);
             is_killed = true;
         }
     };
@@ -43,7 +43,7 @@ pub(crate) fn check(
     ensure!(is_killed, "the upload ended before the kill");
     ensure!(cid == sample.cid, "the root is {cid}, and Kubo's own is {}", sample.cid);
 
-    let other = stage.api_address(cast.other)?;
+    let other = members.api_address(cast.other)?;
     let mut pins = kubo.client_of(other);
     pins.args(["pin", "ls", "--type=recursive", &cid]);
     output(pins).context("the root has no pin")?;
@@ -53,7 +53,7 @@ pub(crate) fn check(
     let mut diff = Command::new("diff");
     diff.args(["--recursive", "--brief", "--no-dereference"]).arg(&sample.path).arg(copy);
     output(diff).context("another node returns other bytes")?;
-    let fallen = stage.members.fallen();
+    let fallen = members.fallen();
     ensure!(fallen.is_empty(), "{}", fallen.join("\n"));
     Ok(())
 }

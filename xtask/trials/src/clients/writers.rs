@@ -7,11 +7,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use xtask::live::members::{Members, NODES};
 use xtask::live::programs::Programs;
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
-use crate::clients::stage::{NODES, Stage};
 use crate::cluster::dice::Dice;
 use crate::cluster::files::COLLECTION;
 
@@ -28,14 +28,14 @@ struct Told {
 
 /// With `control`, an acknowledged file is removed behind the back of its writer.
 pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control: bool) -> Result<()> {
-    let mut stage = Stage::open(programs, folder, COLLECTION)?;
-    let nodes = (0..NODES).map(|place| stage.api_address(place).map(Rpc)).collect::<Result<Vec<_>>>()?;
+    let mut members = Members::open(programs, folder, COLLECTION)?;
+    let nodes = (0..NODES).map(|place| members.api_address(place).map(Rpc)).collect::<Result<Vec<_>>>()?;
     let is_over = AtomicBool::new(false);
     let (kills, told) = thread::scope(|scope| {
         let is_over = &is_over;
         let writers: Vec<_> =
             (0..NODES).zip(nodes.clone()).map(|(own, node)| scope.spawn(move || write(node, own, is_over))).collect();
-        let kills = kill(&mut stage, &nodes, time);
+        let kills = kill(&mut members, &nodes, time);
         is_over.store(true, Ordering::Relaxed);
         (
             kills,
@@ -46,7 +46,7 @@ pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control:
         )
     });
     let ((kills, collected), told) = (kills?, told?);
-    stage.gather()?;
+    members.recover()?;
     if control && let Some((name, _)) = told[0].files.iter().find(|(_, bytes)| bytes.is_some()) {
         nodes[0].call(&format!("files/rm?arg={FOLDER}/{name}"), &[])?;
     }
@@ -58,14 +58,14 @@ pub(crate) fn check(programs: &Programs, folder: &Path, time: Duration, control:
     let counts: Vec<_> = told.iter().map(|told| format!("{} ({} failed)", told.acknowledged, told.failed)).collect();
     println!("no change of a mutable folder was lost in {kills} kills; acknowledged: {}", counts.join(", "));
     println!("of the unpinned blocks put before each kill, {collected} were collected while the writers went on");
-    let fallen = stage.members.fallen();
+    let fallen = members.fallen();
     ensure!(fallen.is_empty(), "{}", fallen.join("\n"));
     Ok(())
 }
 
 /// Kills the leader and a follower by turns. Returns the number of kills, and of the loose blocks from between the kills
 /// that were collected.
-fn kill(stage: &mut Stage, nodes: &[Rpc], time: Duration) -> Result<(usize, usize)> {
+fn kill(members: &mut Members, nodes: &[Rpc], time: Duration) -> Result<(usize, usize)> {
     let put_loose = |node: Rpc, text: String| {
         let put = node.json("block/put", &[(String::new(), text.into_bytes())])?;
         put["Key"].as_str().map(str::to_owned).context("block/put told no CID")
@@ -81,16 +81,16 @@ fn kill(stage: &mut Stage, nodes: &[Rpc], time: Duration) -> Result<(usize, usiz
     let (begun, mut dice, mut loose) = (Instant::now(), Dice::new(0), Vec::new());
     while begun.elapsed() < time || loose.len() < 2 {
         wait::pause(Duration::from_millis(1_500 + dice.below(1_000)));
-        let cast = stage.cast()?;
+        let cast = members.cast()?;
         let victim = if loose.len() % 2 == 0 { cast.leader } else { cast.own };
         loose.push(put_loose(nodes[cast.leader], format!("before kill {}", loose.len()))?);
-        stage.members.kill(victim);
+        members.kill(victim);
         wait::pause(Duration::from_millis(dice.below(3_000)));
-        stage.members.start_all()?;
+        members.start_all()?;
         // The import of a killed node would spare all younger blocks. The imports of running changes end too.
-        stage.members.blockraft(["imports", "end", "--all"])?;
+        members.blockraft(["imports", "end", "--all"])?;
     }
-    let leader = nodes[stage.cast()?.leader];
+    let leader = nodes[members.cast()?.leader];
     Ok((loose.len(), loose.iter().filter(|cid| is_gone(leader, cid)).count()))
 }
 

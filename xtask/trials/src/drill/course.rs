@@ -168,7 +168,7 @@ impl Course {
                 until("each lost member exits or knows that its cluster was replaced", || {
                     let ready =
                         Reply::send(site.members.http(API, *place)?, "GET /ready", &[], TIMEOUT).unwrap_or_default();
-                    let is_replaced = ready.status == 503 && String::from_utf8_lossy(&ready.body).contains("replaced");
+                    let is_replaced = ready.status == 503 && ready.text().contains("replaced");
                     Ok(is_replaced
                         || lost.iter().any(|place| site.members.node(*place).and_then(Daemon::ended).is_some()))
                 })?;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
-use xtask::live::reply::Reply;
+use xtask::live::reply::{FORM, Reply, file_form};
 
 use crate::drill::site::{Site, TIMEOUT, until};
 
@@ -32,11 +32,9 @@ impl Owners {
     /// Each owner uploads and pins a file.
     pub(super) fn write(&mut self, site: &Site, name: &str, expiry: Option<&str>) -> Result<()> {
         let expiry = expiry.map(|time| format!("&expire-at={time}")).unwrap_or_default();
-        let add =
-            format!("add?cid-version=1&pin-name={name}{expiry} | Content-Type: multipart/form-data; boundary=EDGE");
+        let add = format!("add?cid-version=1&pin-name={name}{expiry} | {FORM}");
         for owner in OWNERS {
-            let head = "--EDGE\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"";
-            let body = format!("{head}\r\n\r\n{}\r\n--EDGE--\r\n", content(owner, name));
+            let body = String::from_utf8(file_form(content(owner, name).as_bytes()))?;
             let added: serde_json::Value = serde_json::from_str(&self.call(site, owner, &add, &body)?)?;
             let cid = added["Hash"].as_str().context("`add` returned no CID")?.to_owned();
             self.pins.insert(Pin { owner: owner.to_owned(), name: name.to_owned(), cid });
@@ -106,7 +104,7 @@ impl Owners {
             reply = Reply::send(site.api, &request, body.as_bytes(), TIMEOUT)?;
             Ok(reply.status != 503)
         });
-        let text = String::from_utf8_lossy(&reply.body).into_owned();
+        let text = reply.text();
         answered.with_context(|| format!("{owner}'s {command}: {text}"))?;
         ensure!(reply.status == 200, "{owner}'s {command} got status {}: {text}", reply.status);
         Ok(text)

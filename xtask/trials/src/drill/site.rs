@@ -14,7 +14,7 @@ use xtask::live::daemon::Daemon;
 use xtask::live::members::{API, Lifetime, Members};
 use xtask::live::ports::free_address;
 use xtask::live::programs::Programs;
-use xtask::live::reply::Reply;
+use xtask::live::reply::{Reply, is_ready};
 use xtask::live::{signal, wait};
 use xtask::process;
 
@@ -59,7 +59,8 @@ impl Site {
     pub(super) fn start(&mut self, days_ago: u8) -> Result<()> {
         fs::write(self.directory.join("days-ago"), format!("{days_ago}\n"))?;
         self.members.start_all()?;
-        until("the members are ready", || Ok((0..3).all(|place| self.members.http(API, place).is_ok_and(is_ready))))
+        let is_up = |place| self.members.api_address(place).is_ok_and(|api| is_ready(api, TIMEOUT));
+        until("the members are ready", || Ok((0..3).all(is_up)))
     }
 
     /// Stops the original members with SIGTERM.
@@ -118,10 +119,6 @@ impl Site {
 pub(super) fn until(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
     let result = wait::until(TIMEOUT, || holds().map(|holds| holds.then_some(())).transpose());
     result.with_context(|| format!("timed out waiting until {what}"))?
-}
-
-fn is_ready(api: SocketAddr) -> bool {
-    Reply::send(api, "GET /ready", &[], TIMEOUT).is_ok_and(|reply| reply.status == 200)
 }
 
 /// The time between the backup and the disaster.

@@ -1,6 +1,6 @@
 //! A user of the command line, who reaches the nodes at other addresses than the configured ones.
 
-use std::fs::{self, File};
+use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -60,19 +60,13 @@ impl User {
     pub(crate) fn begin(&self) -> Result<()> {
         let file = self.folder.join("first");
         fs::write(&file, "first")?;
-        let mut last = String::new();
-        let done = wait::until(START_TIME_MAX, || match self.run("put", ["--quiet".as_ref(), file.as_path()]) {
-            Ok((_, None)) => Some(()),
-            Ok((_, Some(failure))) => {
-                last = failure;
-                None
-            }
-            Err(error) => {
-                last = format!("{error:#}");
-                None
-            }
+        let mut last = None;
+        let done = wait::until(START_TIME_MAX, || {
+            let ran = self.run("put", ["--quiet".as_ref(), file.as_path()]);
+            last = ran.map_or_else(|error| Some(format!("{error:#}")), |(_, failure)| failure);
+            last.is_none().then_some(())
         });
-        done.with_context(|| format!("the first put failed: {last}"))
+        done.with_context(|| format!("the first put failed: {}", last.unwrap_or_default()))
     }
 
     /// Puts all blocks with a single command, and returns their CIDs in order.
@@ -98,15 +92,11 @@ impl User {
 
     /// Runs a command to its end. Returns the output, and an error message if the command failed.
     fn run<'a>(&self, name: &str, arguments: impl IntoIterator<Item = &'a Path>) -> Result<(String, Option<String>)> {
-        let (said, complained) = (self.folder.join("said"), self.folder.join("complained"));
         let mut command = Command::new(&self.blockraft);
         command.arg(name).arg("--client").arg(self.client()).args(arguments);
-        command.stdin(Stdio::null()).stdout(File::create(&said)?).stderr(File::create(&complained)?);
-        let child = command.spawn().with_context(|| format!("can't start {}", self.blockraft.display()))?;
-        let status = process::wait(child, COMMAND_TIME_MAX)?;
-        let complaint = fs::read_to_string(&complained)?;
+        let (status, said, complaint) = process::outcome(command.stdin(Stdio::null()), COMMAND_TIME_MAX)?;
         let first = complaint.lines().next().unwrap_or("it said nothing");
-        Ok((fs::read_to_string(&said)?, (!status.success()).then(|| format!("{status}: {first}"))))
+        Ok((said, (!status.success()).then(|| format!("{status}: {first}"))))
     }
 
     fn client(&self) -> PathBuf {

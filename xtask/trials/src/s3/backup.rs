@@ -1,6 +1,6 @@
 //! Backup and restore through a bucket, with the commands that a user types.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -69,9 +69,7 @@ impl User<'_> {
     }
 
     fn fails(&self, command: &mut Command, advice: &str) -> Result<()> {
-        let log = self.folder.join("failure.log");
-        let status = process::wait(command.stderr(File::create(&log)?).spawn()?, TIME_MAX)?;
-        let said = fs::read_to_string(log)?;
+        let (status, _, said) = process::outcome(command, TIME_MAX)?;
         ensure!(status.code() == Some(1) && said.contains(advice), "expected code 1 and {advice:?}; {status}: {said}");
         Ok(())
     }

@@ -1,16 +1,15 @@
 //! A cluster of one node, with a gateway and the keys of a bucket.
 
-use std::fs;
 use std::net::{SocketAddr, TcpStream};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use xtask::live::daemon::Daemon;
 use xtask::live::ports::free_addresses;
-use xtask::live::reply::Reply;
+use xtask::live::reply::{Reply, is_ready};
 use xtask::process;
 
 use crate::proxy::Proxy;
@@ -47,10 +46,8 @@ impl Lone {
         let (api, gateway) = (self.addresses[1], self.gateway());
         let mut settings = format!("http_api = \"{api}\"\nhttp_gateway = \"{gateway}\"\n");
         settings.extend(local_mib.map(|mib| format!("local_bytes = {}\n", mib << 20)));
-        fs::write(self.data().join("blockraft.toml"), settings).context("can't write settings")?;
-        let log = self.folder.with_extension("log");
-        let mut node = Daemon::start(self.tenant.command("serve --data").arg(self.data()), log)?;
-        node.until(|_| Reply::send(api, "GET /ready", &[], PATIENCE).ok().filter(|reply| reply.status == 200))?;
+        let mut node = self.tenant.serve(&self.data(), &settings, self.folder.with_extension("log"))?;
+        node.until(|_| is_ready(api, PATIENCE).then_some(()))?;
         node.until(|_| TcpStream::connect(gateway).ok())?;
         Ok(node)
     }

@@ -9,6 +9,7 @@ use std::{fs, io, thread};
 
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
+use xtask::live::daemon::Daemon;
 use xtask::live::signal::isolated;
 use xtask::live::wait;
 use xtask::process;
@@ -54,6 +55,12 @@ impl Tenant {
         command.env("BLOCKRAFT_CLIENT", &self.client).args(line.split(' '));
         command.envs(self.bucket.into_iter().flat_map(variables));
         command
+    }
+
+    /// Starts the node in `data` with `settings`, and with the keys of this tenant.
+    pub(crate) fn serve(&self, data: &Path, settings: &str, log: PathBuf) -> Result<Daemon> {
+        fs::write(data.join("blockraft.toml"), settings).context("can't write settings")?;
+        Daemon::start(self.command("serve --data").arg(data), log)
     }
 
     /// Runs a command that waits for the cluster's work without a limit of its own.

@@ -101,8 +101,7 @@ fn restore(stage: &Stage, root: &str) -> Result<()> {
 fn lone(stage: &Stage, name: &str) -> Result<Members> {
     let mut members = Members::form(&stage.programs, &stage.folder().join(name), 1, Lifetime::Ours)?;
     members.settings("")?;
-    members.start_all()?;
-    members.leader(START_TIME_MAX)?;
+    members.elect(START_TIME_MAX)?;
     Ok(members)
 }
 

@@ -23,8 +23,7 @@ pub(crate) fn measure(stage: &Stage, blocks: u64, seconds_max: u64) -> Result<()
     println!("\njoin: three nodes with {blocks} blocks of 1 KiB, filled with {settings}; writes by `{PUT}`");
     let mut members = stage.form()?;
     members.settings(&settings)?;
-    members.start_all()?;
-    members.leader(START_TIME_MAX)?;
+    members.elect(START_TIME_MAX)?;
     let begun = Instant::now();
     put(stage.command(members.folder()), 0..blocks, f64::INFINITY)?;
     let full = blocks as f64 / begun.elapsed().as_secs_f64();

@@ -6,11 +6,11 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
 use xtask::live::event::value_of;
 use xtask::live::members::API;
-use xtask::live::reply::Reply;
+use xtask::live::reply::metric;
 
 use crate::bench::pairs::{Pairs, order};
 use crate::bench::row::Row;
@@ -79,12 +79,8 @@ impl Scrub {
 
 /// The number of copies that a node's scrub has checked.
 fn checked(api: SocketAddr) -> Result<u64> {
-    let page = String::from_utf8(Reply::send(api, "GET /metrics", &[], START_TIME_MAX)?.body)?;
-    let number = page.lines().find_map(|line| line.strip_prefix(METRIC)?.trim().parse().ok());
-    number.with_context(|| format!("{api} has no metric {METRIC}"))
+    Ok(metric(api, "blockraft_scrub_checked_blocks_total")? as u64)
 }
-
-const METRIC: &str = "blockraft_scrub_checked_blocks_total";
 
 /// With this length, a pass reads both the most bytes and the most blocks a second.
 const BLOCK_BYTES: u64 = 16 << 10;

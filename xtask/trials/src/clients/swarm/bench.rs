@@ -4,10 +4,10 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
+use xtask::live::members::Members;
 
 use crate::clients::kubo::VERSION;
 use crate::clients::rpc::Rpc;
-use crate::clients::stage::Stage;
 use crate::clients::swarm::content;
 use crate::clients::swarm::peer::{Peer, Role, address_of};
 use crate::clients::swarm::plan::Plan;
@@ -54,13 +54,13 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
 fn one_round(plan: &Plan<'_>, origin: &Peer, cid: &str, order: [usize; 2]) -> Result<[Pair; 2]> {
     let folder = plan.folder.join("round");
     fs::create_dir(&folder)?;
-    let stage = Stage::open_each(plan.programs, &folder.join("cluster"), 1, |listen| {
+    let members = Members::open_each(plan.programs, &folder.join("cluster"), 1, |listen| {
         format!(
             "swarm_fetch = true\nswarm_share = \"marked\"\nswarm_listen = \"{listen}\"\nswarm_allow = \"{LOOPBACK}\"\n"
         )
     })?;
     let second = Peer::start(&folder.join("second"), Role::Direct)?;
-    let sides = [Rpc(stage.api_address(0)?), second.rpc];
+    let sides = [Rpc(members.api_address(0)?), second.rpc];
     let (mut fetch, mut serve) = (Pair::default(), Pair::default());
     for side in order {
         fetch[side] = timed_pin(sides[side], origin.rpc, cid)?;
@@ -72,7 +72,7 @@ fn one_round(plan: &Plan<'_>, origin: &Peer, cid: &str, order: [usize; 2]) -> Re
         drop(reader);
         fs::remove_dir_all(repository)?;
     }
-    drop((stage, second));
+    drop((members, second));
     fs::remove_dir_all(folder)?;
     Ok([fetch, serve])
 }

@@ -5,16 +5,16 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use xtask::live::members::Members;
 use xtask::live::wait;
 
 use crate::clients::kubo::output;
 use crate::clients::sample::write_random;
-use crate::clients::stage::Stage;
 use crate::clients::swarm::plan::{Control, Plan};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn measure(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let _stage = Stage::open_each(plan.programs, &plan.folder.join("cluster"), 1, |_| String::new())?;
+    let _stage = Members::open_each(plan.programs, &plan.folder.join("cluster"), 1, |_| String::new())?;
     let write = |number: u32| {
         let folder = plan.folder.join(format!("data/{}", number / 1_000));
         fs::create_dir_all(&folder)?;

@@ -3,22 +3,22 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use xtask::live::members::{Members, NODES};
 
 use crate::clients::kubo::output;
-use crate::clients::stage::{NODES, Stage};
 use crate::clients::swarm::plan::{Control, Plan};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, specification: Option<&Path>, steps: &mut Steps<'_>) -> Result<()> {
     let specification = specification.map(Path::canonicalize).transpose().context("can't find --specification")?;
     let mut command = plan.kit()?.node("compliance.js");
-    let stage = Stage::open_each(plan.programs, &plan.folder.join("cluster"), NODES, |listen| {
+    let members = Members::open_each(plan.programs, &plan.folder.join("cluster"), NODES, |listen| {
         format!("swarm_fetch = true\nswarm_listen = \"{listen}\"\nhttp_tokens_on_loopback = true\n")
     })?;
-    let printed = stage.members.blockraft(["token", "add", "compliance", "--scope", "pin"])?;
+    let printed = members.blockraft(["token", "add", "compliance", "--scope", "pin"])?;
     let token = printed.split_whitespace().find(|word| word.starts_with("blockraft_")).context("no token")?;
     let token = if plan.plants(Control::WrongToken) { "wrong" } else { token };
-    command.current_dir(&plan.folder).arg(stage.api(0)?).arg(token).args(specification);
+    command.current_dir(&plan.folder).arg(members.api(0)?).arg(token).args(specification);
     steps.run("compliance of the pinning service", ("Shipyard's suite", 0), || {
         let printed = output(command)?;
         println!("{}", printed.rfind("compliance: ").map_or(printed.as_str(), |score| &printed[score..]));

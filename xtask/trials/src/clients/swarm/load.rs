@@ -18,9 +18,9 @@ use crate::clients::swarm::steps::Steps;
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let mut scene = Scene::open(plan, LOOPBACK, "")?;
     let origin = scene.peer(Role::Direct)?;
-    let leader = scene.stage.cast()?.leader;
+    let leader = scene.members.cast()?.leader;
     steps.run("misbehaving peers and 20 readers", ("js-libp2p", leader), || under_load(plan, &mut scene, &origin));
-    scene.stage.gather()?;
+    scene.members.recover()?;
     steps.run("a good pin beside 100 stuck ones", ("/pins", 0), || beside_stuck_pins(plan, &scene, &origin));
     scene.close()
 }
@@ -73,21 +73,21 @@ fn under_load(plan: &Plan<'_>, scene: &mut Scene, origin: &Peer) -> Result<()> {
     fs::write(&list, leaves.join("\n"))?;
 
     // Memory that the fetch has left to the allocator would hide growth.
-    (0..scene.nodes.len()).for_each(|place| scene.stage.members.kill(place));
-    scene.stage.gather()?;
-    let leader = scene.stage.cast()?.leader;
-    let term = |scene: &Scene| anyhow::Ok(scene.stage.members.status()?.iter().map(|node| node.term).max());
-    let (first_term, ids) = (term(scene)?, Vec::from_iter(scene.stage.members.ids().into_iter().flatten()));
+    (0..scene.nodes.len()).for_each(|place| scene.members.kill(place));
+    scene.members.recover()?;
+    let leader = scene.members.cast()?.leader;
+    let term = |scene: &Scene| anyhow::Ok(scene.members.status()?.iter().map(|node| node.term).max());
+    let (first_term, ids) = (term(scene)?, Vec::from_iter(scene.members.ids().into_iter().flatten()));
     ids.iter().try_for_each(|id| forget_resident_bytes_max(*id))?;
     let before = ids.iter().map(|id| resident_mib_max(*id)).collect::<Result<Vec<_>>>()?;
 
-    command.arg(scene.stage.api(leader)?).arg(&scene.addresses[leader]).arg(&list);
+    command.arg(scene.members.api(leader)?).arg(&scene.addresses[leader]).arg(&list);
     println!("{}", output(command)?);
     for name in [DROPPED_BLOCKS, BAD_MESSAGES] {
         ensure!(0.0 < scene.metric(leader, name)?, "{name} is 0: the node didn't see that load");
     }
     if plan.plants(Control::Election) {
-        scene.stage.cast_with_follower(leader)?;
+        scene.members.cast_with_follower(leader)?;
     }
     let mut grown = 0.0_f64;
     for (id, before) in ids.iter().zip(before) {

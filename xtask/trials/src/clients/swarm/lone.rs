@@ -3,16 +3,16 @@
 use std::path::Path;
 
 use anyhow::Result;
+use xtask::live::members::Members;
 
 use crate::clients::rpc::Rpc;
-use crate::clients::stage::Stage;
 use crate::clients::swarm::peer::address_of;
 use crate::clients::swarm::plan::Plan;
 use crate::clients::swarm::scene::LOOPBACK;
 
 #[derive(Debug)]
 pub(crate) struct Lone {
-    pub(crate) stage: Stage,
+    pub(crate) members: Members,
     pub(crate) rpc: Rpc,
     /// The address for peers, with the peer id.
     pub(crate) address: String,
@@ -20,10 +20,10 @@ pub(crate) struct Lone {
 
 impl Lone {
     pub(crate) fn start(plan: &Plan<'_>, folder: &Path, settings: &str) -> Result<Self> {
-        let stage = Stage::open_each(plan.programs, folder, 1, |listen| {
+        let members = Members::open_each(plan.programs, folder, 1, |listen| {
             format!("swarm_listen = \"{listen}\"\nswarm_allow = \"{LOOPBACK}\"\n{settings}")
         })?;
-        let rpc = Rpc(stage.api_address(0)?);
-        Ok(Self { stage, rpc, address: address_of(rpc)? })
+        let rpc = Rpc(members.api_address(0)?);
+        Ok(Self { members, rpc, address: address_of(rpc)? })
     }
 }

@@ -27,7 +27,7 @@ pub(crate) fn check(plan: &Plan<'_>, pins: usize, steps: &mut Steps<'_>) -> Resu
     let roots = fill(plan, &kubos, pins)?;
     steps.run("a move, killed and repeated", ("blockraft", 0), || through_a_kill(plan, &scene, &kubos, pins));
     if plan.plants(Control::CarelessMove) {
-        scene.stage.members.blockraft(["import", "--from", &format!("http://{}", kubos[0].rpc.0)])?;
+        scene.members.blockraft(["import", "--from", &format!("http://{}", kubos[0].rpc.0)])?;
     }
     steps.run("removing a moved pin frees blocks", ("/pins", 1), || remove(&scene, &roots[0]));
     let [first, ..] = { kubos };
@@ -71,7 +71,7 @@ fn file(number: usize) -> Vec<u8> {
 fn through_a_kill(plan: &Plan<'_>, scene: &Scene, kubos: &[Peer; 3], pins: usize) -> Result<()> {
     let import = || {
         let mut command = Command::new(&plan.programs.blockraft);
-        command.env("BLOCKRAFT_CLIENT", scene.stage.members.folder().join("client"));
+        command.env("BLOCKRAFT_CLIENT", scene.members.folder().join("client"));
         command.args(["import", "--pinset"]).arg(plan.folder.join(PINSET));
         command.args(kubos.iter().map(|kubo| format!("--from=http://{}", kubo.rpc.0)));
         command
@@ -102,7 +102,7 @@ fn through_a_kill(plan: &Plan<'_>, scene: &Scene, kubos: &[Peer; 3], pins: usize
 }
 
 fn remove(scene: &Scene, cid: &str) -> Result<()> {
-    let (node, members) = (scene.nodes[1], &scene.stage.members);
+    let (node, members) = (scene.nodes[1], &scene.members);
     let collect = || anyhow::Ok(serde_json::from_str::<Value>(&members.blockraft(["gc", "--remove", "--json"])?)?);
     // The killed command has left its import open.
     members.blockraft(["imports", "end", "--all"])?;
@@ -126,10 +126,10 @@ fn identity(plan: &Plan<'_>, scene: &mut Scene, kubo: Peer, [old, new]: [&str; 2
     }
     let keys = format!("--keys={}", plan.folder.join(REPOSITORY).display());
     let peer_id = (!plan.plants(Control::CarelessMove)).then_some("--peer-id=1");
-    scene.stage.members.blockraft(["import", &keys].into_iter().chain(peer_id))?;
+    scene.members.blockraft(["import", &keys].into_iter().chain(peer_id))?;
     drop(kubo);
-    scene.stage.members.kill(0);
-    scene.stage.gather()?;
+    scene.members.kill(0);
+    scene.members.recover()?;
     ensure!(scene.nodes[0].json("id", &[])?["ID"] == names[0].1, "the node hasn't Kubo's peer id");
     for ((key, name), node) in names.iter().zip(&scene.nodes) {
         node.call(&format!("name/publish?arg={new}&key={key}"), &[])?;

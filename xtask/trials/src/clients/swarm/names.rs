@@ -24,9 +24,9 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
         Ok(())
     });
     steps.run("a key from Kubo, with its sequence", ("Kubo", 2), || imported_key(plan, &scene, &reader));
-    let cast = scene.stage.cast()?;
+    let cast = scene.members.cast()?;
     steps.run("name follows ref set, leader killed", ("Kubo", cast.own), || {
-        let (node, members) = (scene.nodes[cast.own], &mut scene.stage.members);
+        let (node, members) = (scene.nodes[cast.own], &mut scene.members);
         let [first, second, third] = [page(node, "first")?, page(node, "second")?, page(node, "third")?];
         members.blockraft(["key", "gen", "site"])?;
         members.blockraft(["ref", "set", "www", &first])?;
@@ -104,7 +104,7 @@ fn key_changes(client: &Peer, server: Rpc) -> Result<Vec<Option<String>>> {
 
 /// Kubo publishes with a high sequence number, the nodes resolve that record, and then they take the key over.
 fn imported_key(plan: &Plan<'_>, scene: &Scene, reader: &Peer) -> Result<()> {
-    let (node, members, publisher) = (scene.nodes[2], &scene.stage.members, scene.peer(Role::Seeker)?);
+    let (node, members, publisher) = (scene.nodes[2], &scene.members, scene.peer(Role::Seeker)?);
     let (old, new) = (page(node, "from Kubo")?, page(node, "from the cluster")?);
     let name = publisher.ipfs(&["key", "gen", "moved"])?;
     publisher.ipfs(&["name", "publish", "--key=moved", "--resolve=false", "--sequence=1000000000000000000", &old])?;
@@ -148,8 +148,8 @@ pub(crate) fn until_resolved(reader: &Peer, name: &str, cid: &str) -> Result<()>
 }
 
 fn at_gateway(scene: &Scene, place: usize, name: &str, text: &str) -> Result<()> {
-    let reply = Reply::fetch(scene.stage.gateway_address(place)?, &format!("GET /ipns/{name}"))?;
-    let body = String::from_utf8_lossy(&reply.body);
+    let reply = Reply::fetch(scene.members.gateway_address(place)?, &format!("GET /ipns/{name}"))?;
+    let body = reply.text();
     ensure!(reply.status == 200 && body == text, "the gateway answers /ipns/{name} with {}: {body}", reply.status);
     Ok(())
 }

@@ -140,7 +140,7 @@ fn routed(plan: &Plan<'_>, origin: &Peer, steps: &mut Steps<'_>) -> Result<()> {
         until_pinned(node.rpc, &cid, PATIENCE)
     });
     steps.run("a name, with the node as router", ("Kubo", 0), || {
-        let asked = if is_named { node.stage.gateway_address(0)? } else { router.address };
+        let asked = if is_named { node.members.gateway_address(0)? } else { router.address };
         let reader = Peer::start_with(&plan.folder.join("delegating"), Role::Hidden, |config| {
             config["Routing"] = json!({ "Type": "delegated", "DelegatedRouters": [format!("http://{asked}")] });
         })?;

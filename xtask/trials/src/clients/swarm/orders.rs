@@ -51,7 +51,7 @@ pub(crate) fn until_pinned(node: Rpc, cid: &str, limit: Duration) -> Result<()> 
 pub(crate) fn request(node: Rpc, line: &str, body: &str) -> Result<Value> {
     let request = format!("{line} | Authorization: Bearer any | Content-Type: application/json");
     let reply = Reply::send(node.0, &request, body.as_bytes(), PATIENCE)?;
-    ensure!(reply.status < 300, "{line}: {} {}", reply.status, String::from_utf8_lossy(&reply.body));
+    ensure!(reply.status < 300, "{line}: {} {}", reply.status, reply.text());
     if line.starts_with("DELETE ") && reply.body.is_empty() {
         return Ok(Value::Null);
     }

@@ -7,12 +7,12 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use xtask::live::members::{Members, NODES};
 use xtask::live::reply::Reply;
 use xtask::live::wait;
 
 use crate::clients::kubo::output;
 use crate::clients::rpc::Rpc;
-use crate::clients::stage::{NODES, Stage};
 use crate::clients::swarm::content;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
@@ -37,7 +37,7 @@ fn clear_one_list(plan: &Plan<'_>, scene: &Scene) -> Result<()> {
     // From here on, only the cluster has the files.
     [&ann, &bob].iter().try_for_each(|user| user.peer.ipfs(&["repo", "gc"]).map(drop))?;
     let outlasts_collection = || {
-        scene.stage.members.blockraft(["gc", "--remove"])?;
+        scene.members.blockraft(["gc", "--remove"])?;
         node.call("repo/stat", &[])?;
         anyhow::Ok(String::from_utf8(node.call("refs/local", &[])?)?.contains(&leaf))
     };
@@ -59,10 +59,10 @@ fn clear_one_list(plan: &Plan<'_>, scene: &Scene) -> Result<()> {
 /// An owner renews all pins, has an upload refused, and uploads a small file. Its public pin stays public throughout.
 fn nearly_full(plan: &Plan<'_>) -> Result<()> {
     // Without this setting, a gateway on loopback would serve private content too.
-    let stage = Stage::open(plan.programs, &plan.folder.join("defaults"), "http_public_shared = true\n")?;
-    let token = stage.members.blockraft("token add cat --owner cat --share --quota 10MiB".split(' '))?;
-    let user = User::at(Peer::start(&plan.folder.join("kubo-cat"), Role::Direct)?, &stage.api(0)?, &token)?;
-    let (node, file) = (Rpc(stage.api_address(0)?), plan.folder.join("upload"));
+    let members = Members::open(plan.programs, &plan.folder.join("defaults"), "http_public_shared = true\n")?;
+    let token = members.blockraft("token add cat --owner cat --share --quota 10MiB".split(' '))?;
+    let user = User::at(Peer::start(&plan.folder.join("kubo-cat"), Role::Direct)?, &members.api(0)?, &token)?;
+    let (node, file) = (Rpc(members.api_address(0)?), plan.folder.join("upload"));
     let add = |bytes: usize, option: &str| {
         fs::write(&file, content::random(bytes)?)?;
         let auth = format!("--api-auth=bearer:{}", user.token);
@@ -73,7 +73,7 @@ fn nearly_full(plan: &Plan<'_>) -> Result<()> {
         user.remote(&["add", "--name", name, &cid]).map(|_| cid)
     };
     let roots = [pin("public/site")?, pin("photos")?, pin("mail")?];
-    let gateways = (0..NODES).map(|place| stage.gateway_address(place)).collect::<Result<Vec<_>>>()?;
+    let gateways = (0..NODES).map(|place| members.gateway_address(place)).collect::<Result<Vec<_>>>()?;
     let expect = |cid: &str, expected: u16| {
         gateways.iter().try_for_each(|gateway| {
             let status = Reply::fetch(*gateway, &format!("GET /ipfs/{cid}"))?.status;
@@ -119,7 +119,7 @@ impl User {
     fn start(plan: &Plan<'_>, scene: &Scene, name: &str, place: usize) -> Result<Self> {
         let rights = if plan.plants(Control::NoOwners) { ["--scope", "pin"] } else { ["--owner", name] };
         let line = ["token", "add", name, "--quota", "10MiB"].into_iter().chain(rights);
-        Self::at(scene.peer(Role::Direct)?, &scene.stage.api(place)?, &scene.stage.members.blockraft(line)?)
+        Self::at(scene.peer(Role::Direct)?, &scene.members.api(place)?, &scene.members.blockraft(line)?)
     }
 
     fn at(peer: Peer, service: &str, token: &str) -> Result<Self> {
@@ -133,7 +133,7 @@ impl User {
         let send = |line: &str, body: &str| {
             let request = format!("{line} | Authorization: Bearer {}", self.token);
             let reply = Reply::send(node.0, &request, body.as_bytes(), PATIENCE)?;
-            ensure!(reply.status < 300, "{line}: {} {}", reply.status, String::from_utf8_lossy(&reply.body));
+            ensure!(reply.status < 300, "{line}: {} {}", reply.status, reply.text());
             anyhow::Ok(serde_json::from_slice::<Value>(&reply.body)?)
         };
         for expiry in ["2100-01-01T00:00:00Z", "2200-01-01T00:00:00Z"] {

@@ -21,21 +21,21 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let origin = scene.peer(Role::Direct)?;
     from_origin(plan, &scene, &origin, &mut shelf, steps)?;
 
-    let cast = scene.stage.cast()?;
+    let cast = scene.members.cast()?;
     steps.run("remote pin of a file, leader killed", ("Kubo", cast.leader), || {
         let cid = content::file(&origin, &plan.folder, plan.sizes.file_mib, &[])?;
         through_a_kill(plan, &mut scene, &origin, &cid, [cast.leader, cast.other])?;
         shelf.keep(&origin, &cid)
     });
-    scene.stage.gather()?;
+    scene.members.recover()?;
     if plan.sizes.round == Round::Whole {
-        let cast = scene.stage.cast()?;
+        let cast = scene.members.cast()?;
         steps.run("remote pin of a folder, node killed", ("Kubo", cast.own), || {
             let cid = content::sharded_folder(&origin, &plan.folder, plan.sizes.files)?;
             through_a_kill(plan, &mut scene, &origin, &cid, [cast.own, cast.other])?;
             shelf.keep(&origin, &cid)
         });
-        scene.stage.gather()?;
+        scene.members.recover()?;
     }
     from_other_sources(&scene, &origin, &gateway, &mut shelf, steps);
     drop((origin, gateway));
@@ -96,7 +96,7 @@ fn through_a_kill(
     if plan.plants(Control::LateKill) {
         until_pinned(scene.nodes[witness], cid, plan.patience())?;
     }
-    scene.stage.members.kill(victim);
+    scene.members.kill(victim);
     let told = wait::until(PATIENCE, || status(scene.nodes[witness], cid).ok()).context("no status after the kill")?;
     ensure!(told["status"] == "pinning" || told["status"] == "queued", "the kill came after the fetch: {told}");
     println!("node {} was killed after {stored} of {} blocks", victim + 1, blocks.len() + 1);
@@ -132,7 +132,7 @@ fn from_other_sources(scene: &Scene, origin: &Peer, gateway: &Peer, shelf: &mut 
     });
     steps.run("pin add --fetch, a block of 2 MiB", ("blockraft", 0), || {
         let (cid, address) = (content::block(origin.rpc, 2 << 20)?, origin.address()?);
-        scene.stage.members.blockraft(["pin", "add", "--fetch", "--origin", &address, "--name", "public/big", &cid])?;
+        scene.members.blockraft(["pin", "add", "--fetch", "--origin", &address, "--name", "public/big", &cid])?;
         shelf.keep_small(origin, &cid)
     });
     steps.run("pin/add after swarm connect", ("Kubo", 0), || {

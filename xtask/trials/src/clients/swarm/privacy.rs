@@ -5,10 +5,10 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use xtask::live::members::{Members, NODES};
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
-use crate::clients::stage::{NODES, Stage};
 use crate::clients::swarm::content;
 use crate::clients::swarm::orders::{order, remote_add};
 use crate::clients::swarm::peer::{Peer, Role};
@@ -57,15 +57,15 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 
 /// Each node has its HTTP ports and one for the other nodes, also after an order with an origin.
 fn by_default(plan: &Plan<'_>, kubo: &Peer) -> Result<()> {
-    let stage = Stage::open_each(plan.programs, &plan.folder.join("default"), NODES, |spare| {
+    let members = Members::open_each(plan.programs, &plan.folder.join("default"), NODES, |spare| {
         let listening = format!("swarm_fetch = true\nswarm_listen = \"{spare}\"\n");
         if plan.plants(Control::Listening) { listening } else { String::new() }
     })?;
     let bait = Bait::at(Ipv4Addr::LOCALHOST, kubo)?;
-    order(Rpc(stage.api_address(0)?), &content::unobtainable(kubo.rpc)?, std::slice::from_ref(&bait.address))?;
+    order(Rpc(members.api_address(0)?), &content::unobtainable(kubo.rpc)?, std::slice::from_ref(&bait.address))?;
     ensure!(!bait.is_dialled(QUIET), "the origin got a connection");
-    for (place, id) in stage.members.ids().into_iter().enumerate() {
-        let http = [stage.api_address(place)?, stage.gateway_address(place)?].map(|at| Socket::Tcp(at.port()));
+    for (place, id) in members.ids().into_iter().enumerate() {
+        let http = [members.api_address(place)?, members.gateway_address(place)?].map(|at| Socket::Tcp(at.port()));
         let mut found = sockets::of(id.context("a node doesn't run")?)?;
         ensure!(http.iter().all(|socket| found.contains(socket)), "the HTTP ports aren't among {found:?}");
         found.retain(|socket| !http.contains(socket));

@@ -78,8 +78,8 @@ pub(crate) fn check(plan: &Plan<'_>, scene: &mut Scene, shelf: &Shelf, steps: &m
         steps.run("reading a file by its own CID", ("fresh Kubo", 0), || own_cid(scene));
         steps.run("reading from each node, and by DHT", ("Helia", 0), || helia(plan, scene, shelf));
     }
-    let cast = scene.stage.cast()?;
-    scene.stage.members.kill(cast.leader);
+    let cast = scene.members.cast()?;
+    scene.members.kill(cast.leader);
     steps.run("reading all roots, leader down", ("fresh Kubo", cast.own), || all_roots(scene));
     steps.run("a file by its own CID, leader down", ("fresh Kubo", cast.own), || own_cid(scene));
     Ok(())

@@ -6,19 +6,19 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
-use xtask::live::reply::Reply;
+use anyhow::{Context, Result, ensure};
+use xtask::live::members::{Members, NODES};
+use xtask::live::reply::metric;
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
-use crate::clients::stage::{NODES, Stage};
 use crate::clients::swarm::nuisances::Nuisances;
 use crate::clients::swarm::peer::{Peer, Role, address_of};
 use crate::clients::swarm::plan::{Control, Plan};
 
 #[derive(Debug)]
 pub(crate) struct Scene {
-    pub(crate) stage: Stage,
+    pub(crate) members: Members,
     pub(crate) bootstrap: Peer,
     /// The RPCs of the nodes, by place.
     pub(crate) nodes: Vec<Rpc>,
@@ -37,17 +37,17 @@ impl Scene {
         let peers = nuisances.settings(&bootstrap)?;
         let share = if plan.plants(Control::ShareAll) { "all" } else { "marked" };
         let announces = !plan.plants(Control::Silent);
-        let stage = Stage::open_each(plan.programs, &plan.folder.join("cluster"), NODES, |listen| {
+        let members = Members::open_each(plan.programs, &plan.folder.join("cluster"), NODES, |listen| {
             format!(
                 "swarm_fetch = true\nswarm_share = \"{share}\"\nswarm_announce = {announces}\n\
                  swarm_listen = \"{listen}\"\n{peers}\
                  swarm_allow = \"{allowed}\"\n{further_settings}"
             )
         })?;
-        let nodes = (0..NODES).map(|place| stage.api_address(place).map(Rpc)).collect::<Result<Vec<_>>>()?;
+        let nodes = (0..NODES).map(|place| members.api_address(place).map(Rpc)).collect::<Result<Vec<_>>>()?;
         let addresses: Vec<_> = nodes.iter().copied().map(address_of).collect::<Result<_>>()?;
         addresses.iter().try_for_each(|address| nuisances.idle_at(address))?;
-        Ok(Self { stage, bootstrap, nodes, addresses, nuisances, folder: plan.folder.clone(), peers: Cell::new(0) })
+        Ok(Self { members, bootstrap, nodes, addresses, nuisances, folder: plan.folder.clone(), peers: Cell::new(0) })
     }
 
     /// Starts a Kubo with an empty repository. One with a DHT knows the bootstrap peer, and no other.
@@ -62,14 +62,14 @@ impl Scene {
 
     /// Kills all nodes and the bootstrap peer, and starts the nodes in a DHT without records.
     pub(crate) fn restart_in_an_empty_dht(&mut self) -> Result<()> {
-        (0..NODES).for_each(|place| self.stage.members.kill(place));
+        (0..NODES).for_each(|place| self.members.kill(place));
         let old = self.bootstrap.address()?;
         self.bootstrap = Peer::start(&self.folder.join("second-bootstrap"), Role::Seeker)?;
         for place in 0..NODES {
-            let path = self.stage.members.data(place).join("blockraft.toml");
+            let path = self.members.data(place).join("blockraft.toml");
             fs::write(&path, fs::read_to_string(&path)?.replace(&old, &self.bootstrap.address()?))?;
         }
-        self.stage.gather()
+        self.members.recover()
     }
 
     /// The peer id of the node at `place`.
@@ -89,18 +89,12 @@ impl Scene {
 
     /// The sum of a node's metric over its labels.
     pub(crate) fn metric(&self, place: usize, name: &str) -> Result<f64> {
-        let api = self.nodes[place].0;
-        let reply = Reply::fetch(api, &format!("GET /metrics | Host: {api}"))?;
-        let text = String::from_utf8_lossy(&reply.body);
-        let lines = text.lines().filter(|line| line.split([' ', '{']).next() == Some(name));
-        let values = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
-        let Some(sum) = values.reduce(|sum, value| sum + value) else { bail!("node {} has no {name}", place + 1) };
-        Ok(sum)
+        metric(self.nodes[place].0, name).with_context(|| format!("node {}", place + 1))
     }
 
     /// Fails if a node has ended by itself, or if the bad peers weren't met.
     pub(crate) fn close(mut self) -> Result<()> {
-        let fallen = self.stage.members.fallen();
+        let fallen = self.members.fallen();
         ensure!(fallen.is_empty(), "{}", fallen.join("\n"));
         self.nuisances.close()
     }

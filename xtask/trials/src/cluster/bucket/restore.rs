@@ -1,10 +1,8 @@
 //! The stage with a restored cluster beside the living original.
 
-use std::fs;
 use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use xtask::live::daemon::Daemon;
 use xtask::live::ports::free_address;
 use xtask::live::{wait, words};
 use xtask::process;
@@ -26,9 +24,7 @@ pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
     let mut copy = scene.data.clone();
     copy.tenant.client = folder.join("client");
     give_keys(&folder, scene.proxy.address())?;
-    fs::write(folder.join("blockraft.toml"), scene.settings()).context("can't write settings")?;
-    let log = scene.members.folder().join("logs/restored.log");
-    let node = Daemon::start(copy.tenant.command("serve --data").arg(&folder), log)?;
+    let node = copy.tenant.serve(&folder, &scene.settings(), scene.members.folder().join("logs/restored.log"))?;
     wait::until(LEVEL_TIME_MAX, || copy.tenant.status(0).ok()).context("the restored node doesn't answer")?;
     copy.read_through(0, usize::MAX).context("in the restored cluster")?;
     scene.passed(&format!("restored {} in {took}, and read every byte from the new cluster", mib(copy.bytes())))?;

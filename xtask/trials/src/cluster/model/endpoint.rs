@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
-use std::process::Stdio;
 use std::time::{Duration, Instant};
-use std::{io, thread};
 
 use anyhow::{Context, Error, Result, anyhow, ensure};
 use cid::Cid;
 use serde_json::Value;
-use xtask::live::reply::Reply;
+use xtask::live::reply::{FORM, Reply, file_form};
 use xtask::process;
 
 use crate::cluster::model::graph::{self, Graph};
@@ -37,16 +35,16 @@ impl Endpoint {
         if reply.status < 500 {
             return Ok(reply);
         }
-        Err(failure(format!("status {}: {}", reply.status, String::from_utf8_lossy(&reply.body)), reply.status == 503))
+        Err(failure(format!("status {}: {}", reply.status, reply.text()), reply.status == 503))
     }
 
     /// The body of an answer that must have `status`.
     pub(crate) fn expect(&self, status: u16, request: &str, body: &[u8]) -> Result<Vec<u8>> {
         let reply = self.http(request, body)?;
-        ensure!(reply.status == status, "status {}: {}", reply.status, String::from_utf8_lossy(&reply.body).trim());
+        ensure!(reply.status == status, "status {}: {}", reply.status, reply.text().trim());
         match reply.header("x-stream-error") {
             "" => Ok(reply.body),
-            error => Err(failure(format!("{error} {:.300}", String::from_utf8_lossy(&reply.body)), false)),
+            error => Err(failure(format!("{error} {:.300}", reply.text()), false)),
         }
     }
 
@@ -61,10 +59,7 @@ impl Endpoint {
     }
 
     pub(crate) fn upload(&self, command: &str, file: &[u8]) -> Result<Vec<Value>> {
-        let kind = "Content-Type: multipart/form-data; boundary=EDGE7f3a";
-        let head = b"--EDGE7f3a\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\n";
-        let body = [head, file, b"\r\n--EDGE7f3a--\r\n"].concat();
-        lines(&self.expect(200, &format!("POST /api/v0/{command} | TE: trailers | {kind}"), &body)?)
+        lines(&self.expect(200, &format!("POST /api/v0/{command} | TE: trailers | {FORM}"), &file_form(file))?)
     }
 
     /// Stores a graph without a pin.
@@ -81,11 +76,8 @@ impl Endpoint {
     /// Runs `blockraft` in the client folder, with the words of `line` and further arguments.
     pub(crate) fn run(&self, line: &str, arguments: &[&str]) -> Result<Vec<Value>> {
         let mut command = self.tenant.command(line);
-        let mut child = command.args(arguments).arg("--json").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        let (output, errors) = child.stdout.take().zip(child.stderr.take()).context("no pipes")?;
-        let readers = [thread::spawn(|| io::read_to_string(output)), thread::spawn(|| io::read_to_string(errors))];
-        let status = process::wait(child, PATIENCE).context(line.to_owned())?;
-        let [output, errors] = readers.map(|reader| reader.join().ok().and_then(Result::ok).unwrap_or_default());
+        command.args(arguments).arg("--json");
+        let (status, output, errors) = process::outcome(&mut command, PATIENCE).context(line.to_owned())?;
         if status.success() {
             return lines(output.as_bytes());
         }

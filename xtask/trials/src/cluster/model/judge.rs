@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use cid::Cid;
-use xtask::live::daemon::Daemon;
 use xtask::live::ports::free_address;
 use xtask::live::wait;
 
@@ -97,11 +96,10 @@ pub(crate) fn restore(world: &World, name: &str, source: &[&str]) -> Result<()> 
 /// The second half of [`restored`].
 pub(crate) fn serve(world: &World, name: &str, judge: impl FnOnce(&Endpoint) -> Result<()>) -> Result<()> {
     let (folder, api) = (world.folder.join(name), free_address()?);
-    fs::write(folder.join("blockraft.toml"), format!("http_api = \"{api}\"\n"))?;
     let tenant = Tenant { client: folder.join("client"), ..world.tenant.clone() };
     let at = Endpoint { node: 1, api, tenant };
     let log = world.folder.join(format!("logs/{name}.log"));
-    let mut daemon = Daemon::start(at.tenant.command("serve --data").arg(&folder), log)?;
+    let mut daemon = at.tenant.serve(&folder, &format!("http_api = \"{api}\"\n"), log)?;
     daemon.until(|_| at.ready().ok())?;
     judge(&at).and_then(|()| replicas(&at, 1)).context(name.to_owned())
 }
