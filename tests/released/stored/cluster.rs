@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::BufReader;
-use std::net::UdpSocket;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -14,8 +14,10 @@ use lzma_rust2::XzReader;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::{interval, timeout};
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::free_address;
 
-use crate::stored::process::Process;
+use crate::stored::process;
 
 /// A cluster from the archive.
 pub(crate) struct Cluster {
@@ -23,7 +25,7 @@ pub(crate) struct Cluster {
     name: &'static str,
     /// The test that uses the cluster.
     test: &'static str,
-    running: Vec<Process>,
+    running: Vec<Daemon>,
     runtime: Runtime,
 }
 
@@ -47,17 +49,17 @@ impl Cluster {
 
     /// Starts all nodes.
     pub(crate) fn start(&mut self) {
-        self.running = self.data_dirs().iter().map(|data_dir| Process::start(data_dir, self.test)).collect();
+        self.running = self.data_dirs().iter().map(|data_dir| process::start(data_dir, self.test)).collect();
     }
 
     /// Stops all nodes as an operator does, one after the other.
     pub(crate) fn stop(&mut self) {
-        self.running.drain(..).for_each(Process::stop);
+        self.running.drain(..).for_each(|node| assert!(node.stop().unwrap().success()));
     }
 
     /// Kills all nodes at once.
     pub(crate) fn kill(&mut self) {
-        self.running.iter_mut().for_each(Process::kill);
+        self.running.iter_mut().for_each(|node| node.child.kill().unwrap());
         self.running.clear();
     }
 
@@ -187,13 +189,13 @@ fn name(cid: &Cid) -> String {
 }
 
 /// Gives each address in a file a free port, the same in all files.
-fn readdress(file: &Path, moved: &mut BTreeMap<String, UdpSocket>) {
+fn readdress(file: &Path, moved: &mut BTreeMap<String, SocketAddr>) {
     let text = fs::read_to_string(file).unwrap();
     let lines = text.lines().map(|line| match line.strip_prefix("address = ") {
         None => line.to_owned(),
         Some(address) => {
-            let free = moved.entry(address.to_owned()).or_insert_with(|| UdpSocket::bind("127.0.0.1:0").unwrap());
-            format!("address = \"{}\"", free.local_addr().unwrap())
+            let free = moved.entry(address.to_owned()).or_insert_with(|| free_address().unwrap());
+            format!("address = \"{free}\"")
         }
     });
     let text: Vec<String> = lines.collect();

@@ -3,14 +3,12 @@
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
-use tempfile::NamedTempFile;
-use xtask::live::daemon::Daemon;
 use xtask::live::signal::Signal;
 
-use crate::harness::{LoneNode, PATIENCE, Run, program, wait_until};
+use crate::harness::{LoneNode, Run, program};
 use crate::trio::Trio;
 
 #[test]
@@ -100,14 +98,13 @@ fn a_wait_names_the_trouble_and_outlasts_the_leader() {
     trio.put(&vec![1; 50_000]);
     let leader = trio.done(&["status", "--wait", "60"])[0]["leader"].as_u64().unwrap();
 
-    let waiting = Waiting::begin(trio.folder(), &["bucket", "checkpoint", "--node", &leader.to_string()]);
-    waiting.until("has trouble with the bucket");
+    begin(&mut trio, &["bucket", "checkpoint", "--node", &leader.to_string()], "has trouble with the bucket");
     trio.wait_until("the warning", |trio| trio.run(&["status"]).stderr.contains("has trouble with the bucket"));
     trio.kill(leader);
     fs::remove_file(&bucket).unwrap();
     fs::rename(&away, &bucket).unwrap();
-    let (end, said) = waiting.end();
-    assert_eq!(end.code(), Some(0), "{said}");
+    let (code, said) = trio.end(COMMAND);
+    assert_eq!(code, Some(0), "{said}");
     assert_eq!(status(&trio)["cold_blocks"], json!(1));
 }
 
@@ -119,27 +116,23 @@ fn a_detachment_outlasts_its_command_and_is_cancelled_by_an_attachment() {
     trio.kill(3);
     assert_eq!(trio.done(&["bucket", "detach", "--no-wait"])[0]["outcome"], json!("under way"));
 
-    let interrupted = Waiting::begin(trio.folder(), &["bucket", "detach"]);
-    interrupted.until("node 3");
-    interrupted.process.signal(Signal::Interrupt).unwrap();
-    let (end, said) = interrupted.end();
+    begin(&mut trio, &["bucket", "detach"], "node 3");
+    let (end, said) = (trio.end_by(COMMAND, Signal::Interrupt), trio.traces(COMMAND));
     assert!(end.signal() == Some(2) && said.contains("the detachment goes on"), "{said}");
     assert_eq!(status(&trio)["phase"], json!("detaching"));
 
-    let cancelled = Waiting::begin(trio.folder(), &["bucket", "detach"]);
-    cancelled.until("node 3");
+    begin(&mut trio, &["bucket", "detach"], "node 3");
     trio.done(&["bucket", "attach", &bucket]);
-    let (end, said) = cancelled.end();
-    assert!(end.code() == Some(1) && said.contains("has cancelled it") && !said.contains("goes on"), "{said}");
+    let (code, said) = trio.end(COMMAND);
+    assert!(code == Some(1) && said.contains("has cancelled it") && !said.contains("goes on"), "{said}");
 
     // Without a quorum, a wait ends, and `status` still tells of the bucket.
-    let abandoned = Waiting::begin(trio.folder(), &["bucket", "detach", "--timeout", "5"]);
-    abandoned.until("node 3");
+    begin(&mut trio, &["bucket", "detach", "--timeout", "5"], "node 3");
     // Node 1 catches up before the quorum goes.
     trio.done(&["bucket", "status", "--node", "1"]);
     trio.kill(2);
-    let (end, said) = abandoned.end();
-    assert!(end.code() == Some(4) && said.contains("the detachment goes on"), "{said}");
+    let (code, said) = trio.end(COMMAND);
+    assert!(code == Some(4) && said.contains("the detachment goes on"), "{said}");
     assert!(trio.run(&["status"]).text().contains(": detaching"));
 }
 
@@ -178,31 +171,11 @@ fn an_adoption_needs_a_confirmation() {
     trio.done(&["bucket", "purge"]);
 }
 
-/// A command that runs beside the test, and is killed when the value is dropped.
-struct Waiting {
-    process: Daemon,
-    stderr: NamedTempFile,
-}
-
-impl Waiting {
-    fn begin(folder: &Path, arguments: &[&str]) -> Self {
-        let stderr = NamedTempFile::new().unwrap();
-        let mut command = program(folder);
-        command.args(arguments).stdout(Stdio::null()).stderr(stderr.reopen().unwrap());
-        Self { process: Daemon::spawn(&mut command).unwrap(), stderr }
-    }
-
-    fn said(&self) -> String {
-        fs::read_to_string(self.stderr.path()).unwrap()
-    }
-
-    fn until(&self, text: &str) {
-        wait_until(text, PATIENCE, || self.said().contains(text));
-    }
-
-    fn end(mut self) -> (ExitStatus, String) {
-        (self.process.end(PATIENCE).expect("the command exits"), self.said())
-    }
+/// Starts a command beside the test, as process [`COMMAND`], and waits until it prints `text`.
+fn begin(trio: &mut Trio, arguments: &[&str], text: &str) {
+    let mut command = program(trio.folder());
+    trio.spawn(COMMAND, command.args(arguments).stdout(Stdio::null()), None);
+    trio.wait_until(text, |trio| trio.traces(COMMAND).contains(text));
 }
 
 /// Makes a folder in `parent`, and returns its absolute path.
@@ -228,3 +201,6 @@ fn holds(path: &Path, bytes: &[u8]) -> bool {
         Err(_) => fs::read(path).is_ok_and(|content| content.windows(bytes.len()).any(|window| window == bytes)),
     }
 }
+
+/// A process number that no node has.
+const COMMAND: u64 = 0;

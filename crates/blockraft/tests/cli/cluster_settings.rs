@@ -10,7 +10,7 @@ use crate::http_client::HttpClient;
 use crate::trio::{Trio, free_addresses};
 
 /// The status of an answer of a container's gateway, as soon as that listens.
-fn status(deployment: &Deployment, number: usize, host: &str, path: &str) -> u16 {
+fn status(deployment: &Deployment, number: u64, host: &str, path: &str) -> u16 {
     let gateway = HttpClient::from_traces(&deployment.line_with(number, "serving_http api=\"gateway\"")).unwrap();
     gateway.request(&format!("GET {path} | Host: {host}"), None).status
 }
@@ -29,7 +29,7 @@ fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_
     assert_eq!(answers(&deployment), [200, 404]);
     deployment.done(0, "config set http_sites other.example.org=www");
 
-    deployment.stop(2, "TERM");
+    deployment.stop(2);
     fs::write(deployment.volume(0).with_file_name("denied.txt"), &denied).unwrap();
     deployment.done(0, "config set http_denylist denied.txt");
     deployment.done(0, "config set http_sites www.example.org=www");
@@ -48,7 +48,7 @@ fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_
     let differs = || deployment.exec(0, "status").stderr.contains("differ in collect_after_seconds (node 1 | node 2");
     wait_until("status names the member", PATIENCE, differs);
 
-    (0..3).for_each(|number| drop(deployment.stop(number, "TERM")));
+    (0..3).for_each(|number| deployment.stop(number));
     deployment.start(2);
     assert_eq!(answers(&deployment), [410, 200], "without a quorum");
 }

@@ -8,11 +8,12 @@ use blockraft_server::recover::data_dir_in;
 use serde_json::{Value, json};
 use signal_hook::consts::SIGHUP;
 use signal_hook::flag::register_conditional_default;
+use xtask::live::signal::Signal;
 
 use crate::deployment::Deployment;
 
 /// Starts the containers in an order, and puts a block.
-fn formed(mut deployment: Deployment, order: [usize; 3]) -> (Deployment, String) {
+fn formed(mut deployment: Deployment, order: [u64; 3]) -> (Deployment, String) {
     order.into_iter().for_each(|number| deployment.start(number));
     deployment.until_healthy();
     let put = deployment.put(order[0], "kept", 30);
@@ -24,7 +25,7 @@ fn formed(mut deployment: Deployment, order: [usize; 3]) -> (Deployment, String)
 fn is_one_cluster(deployment: &Deployment, nodes: [u64; 3], cid: &str) {
     deployment.until_healthy();
     let files = [0, 1, 2].map(|number| NodeFile::read(&data_dir_in(&deployment.volume(number)).unwrap()).unwrap());
-    for (number, (file, node)) in files.iter().zip(nodes).enumerate() {
+    for (number, (file, node)) in (0..).zip(files.iter().zip(nodes)) {
         assert_eq!((file.node.0, file.genesis()), (node, files[0].genesis()));
         let got = deployment.exec(number, &format!("get {cid} --node {node} --consistency linearizable"));
         assert_eq!(got.text(), "kept", "{}", got.stderr);
@@ -35,12 +36,12 @@ fn is_one_cluster(deployment: &Deployment, nodes: [u64; 3], cid: &str) {
 }
 
 /// The arguments of the command that a waiting member names.
-fn named_command(deployment: &Deployment, number: usize) -> String {
+fn named_command(deployment: &Deployment, number: u64) -> String {
     let line = deployment.line_with(number, "waiting_for_admission");
     line.rsplit('`').nth(1).unwrap().strip_prefix("blockraft ").unwrap().to_owned()
 }
 
-fn is_formatted(deployment: &Deployment, number: usize) -> bool {
+fn is_formatted(deployment: &Deployment, number: u64) -> bool {
     DataDir::exists(&deployment.volume(number).join("node"))
 }
 
@@ -57,9 +58,10 @@ fn a_formation_and_a_clean_stop_trace_no_unexpected_node_and_no_error() {
     // Under `nohup`, only a handler here gives the children the default.
     register_conditional_default(SIGHUP, Arc::new(true.into())).unwrap();
     let (mut deployment, _) = formed(Deployment::compose(), [0, 1, 2]);
-    for (number, signal) in ["TERM", "HUP", "TERM"].into_iter().enumerate() {
-        let traces = deployment.stop(number, signal);
-        assert_eq!(traces.contains("received_sighup"), signal == "HUP", "{traces}");
+    for (number, signal) in (0..).zip([Signal::Terminate, Signal::Hangup, Signal::Terminate]) {
+        assert!(deployment.end_by(number, signal).success());
+        let traces = deployment.traces(number);
+        assert_eq!(traces.contains("received_sighup"), signal == Signal::Hangup, "{traces}");
         assert!(!traces.contains("unexpected node") && !traces.contains("ERROR"), "{traces}");
     }
 }

@@ -1,6 +1,7 @@
 //! Runs the containers of the files in `deploy` as processes: folders stand for mounts, and loopback ports for hosts.
 
 use std::fs;
+use std::ops::{Deref, DerefMut};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -8,11 +9,9 @@ use std::process::{Command, Stdio};
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use rustls::pki_types::CertificateDer;
 use serde_json::Value;
-use tempfile::TempDir;
-use xtask::live::daemon::Daemon;
 use yaml_rust2::{Yaml, YamlLoader};
 
-use crate::harness::{PATIENCE, Run, program, run_in, wait_until};
+use crate::harness::{Fixture, PATIENCE, Run, program, wait_until};
 use crate::http_client::HttpClient;
 use crate::https;
 use crate::trio::free_addresses;
@@ -32,10 +31,9 @@ struct Container {
 
 /// Containers, numbered from 0. Their processes are killed when the value is dropped.
 pub(crate) struct Deployment {
-    folder: TempDir,
+    fixture: Fixture,
     containers: Vec<Container>,
     addresses: Vec<String>,
-    running: Vec<Option<Daemon>>,
     /// The certificate for HTTPS.
     certificate: Option<CertificateDer<'static>>,
 }
@@ -159,26 +157,25 @@ impl Deployment {
     }
 
     /// Overrides a variable of a container.
-    pub(crate) fn set(&mut self, number: usize, name: &str, value: &str) {
-        self.containers[number].variables.push((name.to_owned(), value.to_owned()));
+    pub(crate) fn set(&mut self, number: u64, name: &str, value: &str) {
+        self.containers[number as usize].variables.push((name.to_owned(), value.to_owned()));
     }
 
     /// A path in the working folder of all containers.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.folder().join(name)
     }
 
     fn of(containers: Vec<Container>) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("secret"), run_in(folder.path(), &["secret"], b"").stdout).unwrap();
-        let (addresses, running) = (free_addresses(containers.len()), containers.iter().map(|_| None).collect());
-        Self { folder, containers, addresses, running, certificate: None }
+        let fixture = Fixture::new(tempfile::tempdir().unwrap());
+        fs::write(fixture.folder().join("secret"), fixture.run(&["secret"]).stdout).unwrap();
+        Self { fixture, addresses: free_addresses(containers.len()), containers, certificate: None }
     }
 
     /// The program with the environment of a container.
-    fn program(&self, number: usize) -> Command {
-        let Container { variables, volume, secret, .. } = &self.containers[number];
-        let mut command = program(self.folder.path());
+    fn program(&self, number: u64) -> Command {
+        let Container { variables, volume, secret, .. } = &self.containers[number as usize];
+        let mut command = program(self.folder());
         // A loopback address would have no TLS.
         let http = if self.certificate.is_some() { "0.0.0.0:0" } else { "127.0.0.1:0" };
         for (name, value) in variables {
@@ -198,18 +195,17 @@ impl Deployment {
         command
     }
 
-    pub(crate) fn volume(&self, number: usize) -> PathBuf {
-        self.folder.path().join(format!("volume-{number}"))
+    pub(crate) fn volume(&self, number: u64) -> PathBuf {
+        self.folder().join(format!("volume-{number}"))
     }
 
     /// Starts a container, and waits until its process listens.
-    pub(crate) fn start(&mut self, number: usize) {
+    pub(crate) fn start(&mut self, number: u64) {
         fs::create_dir_all(self.volume(number).join("lost+found")).unwrap();
-        let log = fs::File::create(self.volume(number).with_extension("log")).unwrap();
         let mut command = self.program(number);
-        command.args(&self.containers[number].arguments).stdout(Stdio::null()).stderr(log);
-        self.running[number] = Some(Daemon::spawn(&mut command).unwrap());
-        self.line_with(number, &format!("address={}", self.addresses[number]));
+        command.args(&self.containers[number as usize].arguments).stdout(Stdio::null());
+        self.spawn(number, &mut command, None);
+        self.line_with(number, &format!("address={}", self.addresses[number as usize]));
     }
 
     /// Starts a further container with the name of `original`, on another address and an empty volume. Returns the address.
@@ -218,47 +214,18 @@ impl Deployment {
         namesake.variables.push(("BLOCKRAFT_LISTEN".to_owned(), address.clone()));
         self.containers.push(namesake);
         self.addresses.push(address.clone());
-        self.running.push(None);
-        self.start(self.containers.len() - 1);
+        self.start(self.containers.len() as u64 - 1);
         address
     }
 
-    pub(crate) fn kill(&mut self, number: usize) {
-        self.running[number] = None;
-    }
-
-    /// Stops a container with a signal such as `TERM`, and returns its traces.
-    pub(crate) fn stop(&mut self, number: usize, signal: &str) -> String {
-        let mut process = self.running[number].take().unwrap();
-        assert!(Command::new("kill").args(["-s", signal, &process.id().to_string()]).status().unwrap().success());
-        assert!(process.child.wait().unwrap().success());
-        self.traces(number)
-    }
-
-    pub(crate) fn wipe(&mut self, number: usize) {
+    pub(crate) fn wipe(&mut self, number: u64) {
         self.kill(number);
         fs::remove_dir_all(self.volume(number)).unwrap();
     }
 
-    fn traces(&self, number: usize) -> String {
-        fs::read_to_string(self.volume(number).with_extension("log")).unwrap_or_default()
-    }
-
-    /// Waits for a line in the traces since the container's last start.
-    pub(crate) fn line_with(&self, number: usize, words: &str) -> String {
-        let found = || {
-            self.traces(number)
-                .split_inclusive('\n')
-                .find(|line| line.contains(words) && line.ends_with('\n'))
-                .map(str::to_owned)
-        };
-        wait_until(words, PATIENCE, || found().is_some());
-        found().unwrap()
-    }
-
     /// Waits until all containers pass their health checks.
     pub(crate) fn until_healthy(&self) {
-        for (number, container) in self.containers.iter().enumerate() {
+        for (number, container) in (0..).zip(&self.containers) {
             self.line_with(number, " serving node=");
             for probe in &container.probes {
                 wait_until(probe, PATIENCE, || self.status_of(number, &format!("GET {probe}"), None) == 200);
@@ -267,41 +234,45 @@ impl Deployment {
     }
 
     /// The status of a request to a container's API.
-    pub(crate) fn status_of(&self, number: usize, line: &str, token: Option<&str>) -> u16 {
+    pub(crate) fn status_of(&self, number: u64, line: &str, token: Option<&str>) -> u16 {
         let http = HttpClient::from_traces(&self.traces(number)).unwrap();
         let Some(trusted) = &self.certificate else {
             return token.into_iter().fold(http, HttpClient::with_token).request(line, None).status;
         };
-        https::request(http.address.port(), trusted, line, token).split(' ').nth(1).unwrap().parse().unwrap()
+        https::request(http.address.port(), trusted, line, token).status
     }
 
     /// Runs the program inside a container.
-    pub(crate) fn exec(&self, number: usize, arguments: &str) -> Run {
+    pub(crate) fn exec(&self, number: u64, arguments: &str) -> Run {
         let ran = self.program(number).args(arguments.split(' ')).output().unwrap();
         Run { code: ran.status.code().unwrap(), stdout: ran.stdout, stderr: String::from_utf8(ran.stderr).unwrap() }
     }
 
     /// Runs the program, which must succeed, and returns the printed JSON objects.
-    pub(crate) fn done(&self, number: usize, arguments: &str) -> Vec<Value> {
+    pub(crate) fn done(&self, number: u64, arguments: &str) -> Vec<Value> {
         let run = self.exec(number, &format!("{arguments} --json"));
         assert_eq!(run.code, 0, "{arguments}: {}{}", run.text(), run.stderr);
         run.objects()
     }
 
     /// Puts `text` as a block, from a container.
-    pub(crate) fn put(&self, number: usize, text: &str, seconds: u32) -> Run {
-        fs::write(self.folder.path().join("block"), text).unwrap();
+    pub(crate) fn put(&self, number: u64, text: &str, seconds: u32) -> Run {
+        fs::write(self.folder().join("block"), text).unwrap();
         self.exec(number, &format!("put --quiet --timeout {seconds} block"))
     }
 }
 
-impl Drop for Deployment {
-    #[expect(clippy::print_stderr, reason = "the output of a failed test")]
-    fn drop(&mut self) {
-        for number in 0..self.containers.len() {
-            self.kill(number);
-            eprintln!("container {number}:\n{}", self.traces(number));
-        }
+impl Deref for Deployment {
+    type Target = Fixture;
+
+    fn deref(&self) -> &Fixture {
+        &self.fixture
+    }
+}
+
+impl DerefMut for Deployment {
+    fn deref_mut(&mut self) -> &mut Fixture {
+        &mut self.fixture
     }
 }
 

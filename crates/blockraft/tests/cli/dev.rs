@@ -1,7 +1,6 @@
 //! `blockraft dev`. The tutorial's test covers its ordinary use.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -25,12 +24,9 @@ impl Dev {
         let mut process =
             Daemon::spawn(program(dir).arg("dev").args(ports.split(' ')).process_group(0).stdout(Stdio::piped()))
                 .unwrap();
-        let mut stdout = BufReader::new(process.child.stdout.take().unwrap());
-        let mut dev = Self { process, printed: String::new() };
-        while !dev.printed.contains("Ctrl-C") {
-            assert_ne!(stdout.read_line(&mut dev.printed).unwrap(), 0, "the cluster did not start");
-        }
-        dev
+        let printed = process.read_until("Ctrl-C").unwrap();
+        process.child.stdout = None;
+        Self { process, printed }
     }
 
     /// Interrupts the whole process group, as a terminal does.

@@ -1,7 +1,8 @@
-//! Starts a lone node in a temporary folder, and runs the program against the node.
+//! The fixture that runs the program in a temporary directory, and a single node on top of it.
 
+use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
+use std::io::Write;
 use std::ops::Deref;
 use std::path::Path;
 use std::process::{Command, ExitStatus, Output, Stdio};
@@ -15,17 +16,20 @@ use xtask::live::wait;
 
 use crate::http_client::{HTTP_API, HttpClient};
 
-/// A lone node that is killed when the value is dropped.
-pub(crate) struct LoneNode {
-    process: Daemon,
-    folder: Workdir,
-    /// Outside of the folder, whose contents some tests check.
-    log: NamedTempFile,
-    pub(crate) announced: Value,
+/// A temporary directory, in which the program runs as a client and as numbered background processes.
+///
+/// Dropping the value kills the processes. If the test has failed, it also prints their logs.
+pub(crate) struct Fixture {
+    /// The logs are outside of the folder, whose contents some tests check.
+    processes: BTreeMap<u64, (Daemon, NamedTempFile)>,
+    folder: TempDir,
 }
 
-/// The temporary directory of a node or cluster, in which the program runs as its client.
-pub(crate) struct Workdir(pub(crate) TempDir);
+/// A single node, as process 1 of a fixture.
+pub(crate) struct LoneNode {
+    fixture: Fixture,
+    pub(crate) announced: Value,
+}
 
 /// The result of one run of the program.
 pub(crate) struct Run {
@@ -59,10 +63,9 @@ impl LoneNode {
 
     /// Starts a node by a command that runs [`PROGRAM`]. `stderr` replaces the log; a pipe is closed after the start.
     pub(crate) fn start_by(command: Command, stderr: Option<Stdio>, arguments: &[&str]) -> Self {
-        let (folder, log) = (tempfile::tempdir().unwrap(), NamedTempFile::new().unwrap());
-        let stderr = stderr.unwrap_or_else(|| log.reopen().unwrap().into());
-        let (process, announced) = serve(in_folder(command, folder.path()).stderr(stderr), arguments);
-        Self { process, folder: Workdir(folder), log, announced }
+        let mut node = Self { fixture: Fixture::new(tempfile::tempdir().unwrap()), announced: Value::Null };
+        node.serve(in_folder(command, node.folder()), stderr, arguments);
+        node
     }
 
     /// Starts the node again after it has ended.
@@ -71,13 +74,19 @@ impl LoneNode {
     }
 
     pub(crate) fn start_again_with(&mut self, arguments: &[&str]) {
-        let log = fs::File::create(&self.log).unwrap();
-        (self.process, self.announced) = serve(program(self.folder()).stderr(log), arguments);
+        self.serve(program(self.folder()), None, arguments);
+    }
+
+    fn serve(&mut self, mut command: Command, stderr: Option<Stdio>, arguments: &[&str]) {
+        command.args(["serve", "--json", "--listen", "127.0.0.1:0"]).args(arguments).stdout(Stdio::piped());
+        let process = self.fixture.spawn(1, &mut command, stderr);
+        self.announced = serde_json::from_str(&process.read_until("\n").unwrap()).unwrap();
+        (process.child.stdout, process.child.stderr) = (None, None);
     }
 
     /// The node's standard error since its last start.
     pub(crate) fn traces(&self) -> String {
-        fs::read_to_string(&self.log).unwrap()
+        self.fixture.traces(1)
     }
 
     pub(crate) fn http(&self) -> HttpClient {
@@ -86,34 +95,79 @@ impl LoneNode {
 
     /// Tells the node to stop, and waits until it has ended.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
-        self.process.signal(Signal::Terminate).unwrap();
-        self.process.child.wait().unwrap()
+        self.fixture.end_by(1, Signal::Terminate)
     }
 
     pub(crate) fn kill(&mut self) {
-        self.process.kill();
+        self.fixture.kill(1);
     }
-}
-
-fn serve(command: &mut Command, arguments: &[&str]) -> (Daemon, Value) {
-    command.args(["serve", "--json", "--listen", "127.0.0.1:0"]).args(arguments);
-    let (mut process, mut line) = (Daemon::spawn(command.stdout(Stdio::piped())).unwrap(), String::new());
-    BufReader::new(process.child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-    process.child.stderr = None;
-    (process, serde_json::from_str(&line).unwrap())
 }
 
 impl Deref for LoneNode {
-    type Target = Workdir;
+    type Target = Fixture;
 
-    fn deref(&self) -> &Workdir {
-        &self.folder
+    fn deref(&self) -> &Fixture {
+        &self.fixture
     }
 }
 
-impl Workdir {
+impl Fixture {
+    pub(crate) const fn new(folder: TempDir) -> Self {
+        Self { processes: BTreeMap::new(), folder }
+    }
+
     pub(crate) fn folder(&self) -> &Path {
-        self.0.path()
+        self.folder.path()
+    }
+
+    /// Starts process `number`. Its standard error goes to a new log, unless `stderr` replaces that.
+    pub(crate) fn spawn(&mut self, number: u64, command: &mut Command, stderr: Option<Stdio>) -> &mut Daemon {
+        let log = NamedTempFile::new().unwrap();
+        command.stderr(stderr.unwrap_or_else(|| log.reopen().unwrap().into()));
+        self.processes.insert(number, (Daemon::spawn(command).unwrap(), log));
+        self.process(number)
+    }
+
+    fn process(&mut self, number: u64) -> &mut Daemon {
+        &mut self.processes.get_mut(&number).unwrap().0
+    }
+
+    /// The standard error of a process since its last start.
+    pub(crate) fn traces(&self, number: u64) -> String {
+        fs::read_to_string(&self.processes[&number].1).unwrap()
+    }
+
+    /// Waits for a complete line with `words` in the traces.
+    pub(crate) fn line_with(&self, number: u64, words: &str) -> String {
+        let is_wanted = |line: &&str| line.contains(words) && line.ends_with('\n');
+        let found = || self.traces(number).split_inclusive('\n').find(is_wanted).map(str::to_owned);
+        wait::until(PATIENCE, found).expect(words)
+    }
+
+    /// Waits until a node serves HTTP, and returns a client of the node.
+    pub(crate) fn http(&self, number: u64) -> HttpClient {
+        HttpClient::from_traces(&self.line_with(number, "serving_http")).unwrap()
+    }
+
+    /// Sends SIGTERM, and expects a successful exit.
+    pub(crate) fn stop(&mut self, number: u64) {
+        assert_eq!(self.end_by(number, Signal::Terminate).code(), Some(0), "process {number}");
+    }
+
+    /// Ends a process with SIGKILL.
+    pub(crate) fn kill(&mut self, number: u64) {
+        self.process(number).kill();
+    }
+
+    /// Sends a signal, and waits for the exit.
+    pub(crate) fn end_by(&mut self, number: u64, signal: Signal) -> ExitStatus {
+        self.process(number).signal(signal).unwrap();
+        self.process(number).end(PATIENCE).expect("the process exits")
+    }
+
+    /// Waits until a process has exited, and returns its exit code and standard error.
+    pub(crate) fn end(&mut self, number: u64) -> (Option<i32>, String) {
+        (self.process(number).end(PATIENCE).expect("the process exits").code(), self.traces(number))
     }
 
     pub(crate) fn run(&self, arguments: &[&str]) -> Run {
@@ -136,6 +190,15 @@ impl Workdir {
         let put = self.run_with(&["put", "--quiet"], bytes);
         assert_eq!(put.code, 0, "{}", put.stderr);
         put.text().trim().to_owned()
+    }
+}
+
+impl Drop for Fixture {
+    #[expect(clippy::print_stderr, reason = "the output of a failed test")]
+    fn drop(&mut self) {
+        for (number, (_, log)) in self.processes.iter().filter(|_| std::thread::panicking()) {
+            eprintln!("process {number}:\n{}", fs::read_to_string(log).unwrap_or_default());
+        }
     }
 }
 

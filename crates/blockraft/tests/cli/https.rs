@@ -1,7 +1,7 @@
 //! The RPC of a node over TLS, with tokens from the command line.
 
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use rcgen::{CertifiedKey, generate_simple_self_signed};
 use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
-use xtask::live::reply::{connect, request_head};
+use xtask::live::reply::{Reply, connect, request_head};
 
 use crate::harness::LoneNode;
 
-/// The whole answer to a request such as `GET /ready`.
-pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, token: Option<&str>) -> String {
+/// The response to a request such as `GET /ready`.
+pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, token: Option<&str>) -> Reply {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).unwrap();
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
@@ -26,10 +26,7 @@ pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, 
     let mut stream = StreamOwned::new(connection, connect(server, Duration::from_secs(30)).unwrap());
     let token = token.map(|token| format!(" | Authorization: Bearer {token}")).unwrap_or_default();
     stream.write_all(request_head(server, &format!("{line} | Host: localhost{token}"), 0).as_bytes()).unwrap();
-    let mut answer = Vec::new();
-    // A reset connection is an end as well.
-    let _ended = stream.read_to_end(&mut answer);
-    String::from_utf8(answer).unwrap()
+    Reply::next(&mut BufReader::new(stream)).unwrap()
 }
 
 #[test]
@@ -50,10 +47,10 @@ fn a_token_opens_its_scope_over_tls_until_it_is_removed() {
 
     let added = node.run(&["token", "add", "ci", "--scope", "read"]);
     let token = Some(added.text().trim());
-    assert!(ask("version", None).starts_with("HTTP/1.1 401"));
+    assert_eq!(ask("version", None).status, 401);
     let version = ask("version", token);
-    assert!(version.starts_with("HTTP/1.1 200") && version.contains("\"0.40.1\""), "{version}");
-    assert!(ask("repo/gc", token).starts_with("HTTP/1.1 403"));
+    assert!(version.status == 200 && version.text().contains("\"0.40.1\""), "{}", version.text());
+    assert_eq!(ask("repo/gc", token).status, 403);
     assert_eq!(node.run(&["token", "rm", "ci"]).code, 0);
-    assert!(ask("version", token).starts_with("HTTP/1.1 401"));
+    assert_eq!(ask("version", token).status, 401);
 }

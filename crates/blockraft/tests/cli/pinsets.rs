@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use serde_json::{Value, json};
+use xtask::live::daemon::Daemon;
 use xtask::live::ports::free_address;
 
 use crate::cars::list_of;
@@ -129,11 +130,10 @@ fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
     let (first, last) = (kubo(first), kubo_silent_once(last, "49"));
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let import = command(&node, &pins, &[silent.local_addr().unwrap(), last.address]);
-    let mut moving = program(node.folder()).args(import.split(' ')).stdout(Stdio::null()).spawn().unwrap();
+    let mut moving = Daemon::spawn(program(node.folder()).args(import.split(' ')).stdout(Stdio::null())).unwrap();
     let complete = || node.done(&["pin", "ls"]).iter().filter(|pin| pin["complete"] == true).count();
     wait_until("the pins of the other Kubo", TIME_MAX, || complete() == 10);
-    moving.kill().unwrap();
-    moving.wait().unwrap();
+    moving.kill();
 
     assert_eq!(counts(&run(&node, &command(&node, &pins, &[first.address])), 0), [40, 10, 0, 0, 0]);
     assert_eq!(node.done(&["pin", "ls", "--long"]).len(), 50);

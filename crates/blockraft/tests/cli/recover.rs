@@ -233,10 +233,7 @@ fn a_recovery_by_mistake_does_not_end_the_running_majority() {
     trio.done(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);
     trio.serve(1);
     for node in [2, 3] {
-        let trace = trio.folder().join(format!("node-{node}.log"));
-        trio.wait_until("hearing of the removal", |_| {
-            fs::read_to_string(&trace).unwrap().contains("refused_by_peer_as_removed")
-        });
+        trio.line_with(node, "refused_by_peer_as_removed");
     }
     for (writer, reader) in [("2", "3"), ("3", "2")] {
         // A client whose first member is slow asks another, and node 1 takes puts as a cluster of its own.

@@ -1,27 +1,23 @@
 //! Starts three nodes as processes, formed by `init`, and nodes that join later.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::ops::Deref;
+use std::ops::{Deref, DerefMut};
 use std::process::{Command, Stdio};
 
 use blockraft_node::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_transport::Peer;
 use blockraft_types::{BootNonce, NodeId};
 use tempfile::TempDir;
-use xtask::live::daemon::Daemon;
 use xtask::live::ports;
-use xtask::live::signal::Signal;
 
-use crate::harness::{PATIENCE, Workdir, program, run_in, wait_until};
-use crate::http_client::{HTTP_API, HttpClient};
+use crate::harness::{Fixture, PATIENCE, program, run_in, wait_until};
+use crate::http_client::HTTP_API;
 
 /// A cluster in a temporary folder; its processes are killed when the value is dropped.
 ///
 /// Nodes with odd ids run their tasks on one thread, and nodes with even ids on two workers.
 pub(crate) struct Trio {
-    running: BTreeMap<u64, Daemon>,
-    folder: Workdir,
+    fixture: Fixture,
 }
 
 impl Trio {
@@ -45,11 +41,10 @@ impl Trio {
 
     /// Starts the nodes in `blockraft-data` of a folder.
     pub(crate) fn start_in(folder: TempDir) -> Self {
-        let mut trio = Self { folder: Workdir(folder), running: BTreeMap::new() };
+        let mut trio = Self { fixture: Fixture::new(folder) };
         (1..=3).for_each(|node| trio.serve(node));
         let ready = trio.run(&["status", "--wait", "60"]);
-        let traces = || [1, 2, 3].map(|node| fs::read_to_string(trio.log(node)).unwrap_or_default()).concat();
-        assert_eq!(ready.code, 0, "{}{}", ready.stderr, traces());
+        assert_eq!(ready.code, 0, "{}", ready.stderr);
         trio
     }
 
@@ -64,12 +59,10 @@ impl Trio {
         // Timeouts so long that a busy machine causes no elections, and no reserved disk space, for small file systems.
         let settings = "election_min_ms = 600\nelection_max_ms = 1200\ndisk_reserve_bytes = 0\n";
         fs::write(self.folder().join(&data).join("blockraft.toml"), [settings, HTTP_API].concat()).unwrap();
-        let log = fs::File::create(self.log(number)).unwrap();
         let mut command = program(self.folder());
         command.args(["serve", "--data", &data]).args(arguments);
         command.env("BLOCKRAFT_THREADS", if node.is_multiple_of(2) { "2" } else { "1" });
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        self.running.insert(number, Daemon::spawn(&mut command).unwrap());
+        self.spawn(number, command.stdin(Stdio::null()).stdout(Stdio::null()), None);
     }
 
     /// Stops a node, copies its data directory, and starts the node again.
@@ -101,33 +94,9 @@ impl Trio {
         (invited["node"].as_u64().unwrap(), "node.token".to_owned())
     }
 
-    /// Tells a node to stop, and waits until it has ended.
-    pub(crate) fn stop(&mut self, node: u64) {
-        self.running[&node].signal(Signal::Terminate).unwrap();
-        let (code, said) = self.end(node);
-        assert_eq!(code, Some(0), "{said}");
-    }
-
-    /// Ends a node with SIGKILL.
-    pub(crate) fn kill(&mut self, node: u64) {
-        self.running.remove(&node).unwrap().kill();
-    }
-
     /// Waits until `holds`.
     pub(crate) fn wait_until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
         wait_until(what, PATIENCE, || holds(self));
-    }
-
-    /// Waits until a node serves HTTP, and returns a client of the node.
-    pub(crate) fn http(&self, node: u64) -> HttpClient {
-        let client = || HttpClient::from_traces(&self.traces(node));
-        wait_until("listening for HTTP", PATIENCE, || client().is_some());
-        client().unwrap()
-    }
-
-    /// The standard error of a node since its last start.
-    pub(crate) fn traces(&self, node: u64) -> String {
-        fs::read_to_string(self.log(node)).unwrap()
     }
 
     /// The high-water mark of `node` in the data directory of `witness`.
@@ -140,24 +109,19 @@ impl Trio {
         let peer = Peer { node: NodeId(node), incarnation, boot: BootNonce(0) };
         HighWaterMarks::decode(&kept).map_or(HighWaterMark::default(), |witness| witness.recall(peer))
     }
-
-    /// Waits until a node has ended, and returns its exit code and standard error.
-    pub(crate) fn end(&mut self, node: u64) -> (Option<i32>, String) {
-        let status = self.running.remove(&node).unwrap().end(PATIENCE);
-        assert!(status.is_some(), "node {node} goes on: {}", self.traces(node));
-        (status.unwrap().code(), self.traces(node))
-    }
-
-    fn log(&self, node: u64) -> std::path::PathBuf {
-        self.folder().join(format!("node-{node}.log"))
-    }
 }
 
 impl Deref for Trio {
-    type Target = Workdir;
+    type Target = Fixture;
 
-    fn deref(&self) -> &Workdir {
-        &self.folder
+    fn deref(&self) -> &Fixture {
+        &self.fixture
+    }
+}
+
+impl DerefMut for Trio {
+    fn deref_mut(&mut self) -> &mut Fixture {
+        &mut self.fixture
     }
 }
 

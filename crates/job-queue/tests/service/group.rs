@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{Ipv4Addr, TcpStream, UdpSocket};
+use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, prlimit};
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use xtask::live::daemon::Daemon;
+use xtask::live::ports::free_address;
+use xtask::live::reply::Reply;
+use xtask::live::signal::Signal;
 
 pub(crate) const CURRENT: &str = "job-queue";
 pub(crate) const OLD: &str = "job_queue_v0";
@@ -30,7 +32,7 @@ impl Group {
     pub(crate) fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join("secret"), format!("{:032x}", rand::random::<u128>())).unwrap();
-        Self { directory, addresses: (1..=5).map(|id| (id, private_address())).collect() }
+        Self { directory, addresses: (1..=5).map(|id| (id, free_address().unwrap().to_string())).collect() }
     }
 
     pub(crate) fn start_three(&self, program: &str) -> [Member; 3] {
@@ -47,19 +49,19 @@ impl Group {
         // A shell script as rustc wrapper drops variables with a hyphen, such as `CARGO_BIN_EXE_job-queue`.
         let program = PathBuf::from(env!("CARGO_BIN_EXE_job_queue_v0")).with_file_name(program);
         // With SIGXFSZ ignored, a write beyond the file size limit returns an error, as on a full disk.
-        let mut process = Command::new("sh")
+        let mut command = Command::new("sh");
+        command
             .args(["-c", r#"trap '' XFSZ; exec "$@""#, "sh"])
             .arg(program)
             .args(["--id", &id.to_string(), "--members", &members.join(","), "--data", data.to_str().unwrap()])
             .args(["--secret-file", "secret", "--http", "127.0.0.1:0", "--max-log-entries", "8"])
             .args(flags)
-            .current_dir(&self.directory)
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+            .current_dir(&self.directory);
+        // The file size limit would also apply to a log file.
+        let mut process = Daemon::spawn(command.stderr(Stdio::piped())).unwrap();
 
         let (sender, log) = mpsc::channel();
-        let stderr = BufReader::new(process.stderr.take().unwrap());
+        let stderr = BufReader::new(process.child.stderr.take().unwrap());
         std::thread::spawn(move || {
             for line in stderr.lines().map_while(Result::ok) {
                 println!("[{id}] {line}");
@@ -72,41 +74,23 @@ impl Group {
     }
 }
 
-/// A UDP address that stays free while its member is down: the loopback IP is derived from this process's id, and the
-/// port is below those that the system assigns.
-fn private_address() -> String {
-    static NEXT_PORT: AtomicU16 = AtomicU16::new(30_000);
-    let [_, high, middle, low] = std::process::id().to_be_bytes();
-    // Skip ports that are bound on all IPs. Probe another IP, because a concurrent fork briefly inherits the socket.
-    let is_free = |port: &u16| UdpSocket::bind((Ipv4Addr::new(127, 128 + high, middle, low), *port)).is_ok();
-    let port = (0..1000).map(|_| NEXT_PORT.fetch_add(1, Ordering::Relaxed)).find(is_free).unwrap();
-    format!("127.{}.{middle}.{low}:{port}", 64 + high)
-}
-
 /// A running process. Dropping it sends SIGKILL.
 pub(crate) struct Member {
     pub(crate) id: u64,
     pub(crate) data: PathBuf,
     pub(crate) address: String,
     http: String,
-    process: Child,
+    process: Daemon,
     log: Receiver<String>,
 }
 
 impl Member {
     /// Sends a request such as `GET /jobs/1`, and returns the status and the body.
     fn send(&self, request: &str, key: Option<&str>, body: &str) -> (u16, Value) {
-        let mut stream = TcpStream::connect(&self.http).unwrap();
-        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let key = key.map(|key| format!("Idempotency-Key: {key}\r\n")).unwrap_or_default();
-        let text = format!("{request} HTTP/1.0\r\n{key}Content-Length: {}\r\n\r\n{body}", body.len());
-        stream.write_all(text.as_bytes()).unwrap();
-
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-        (status, serde_json::from_str(body).unwrap_or_else(|_| body.into()))
+        let key = key.map(|key| format!(" | Idempotency-Key: {key}")).unwrap_or_default();
+        let (server, request) = (self.http.parse().unwrap(), format!("{request}{key}"));
+        let Reply { status, body, .. } = Reply::send(server, &request, body.as_bytes(), TIMEOUT).unwrap();
+        (status, serde_json::from_slice(&body).unwrap_or_else(|_| str::from_utf8(&body).unwrap().into()))
     }
 
     /// Waits for a definite response. As the API requires of clients, it repeats the request after 503 and 504.
@@ -157,21 +141,13 @@ impl Member {
     pub(crate) fn limit_files(&self, bytes: Option<u64>) {
         let Rlimit { current, maximum } = getrlimit(Resource::Fsize);
         let limit = Rlimit { current: bytes.or(current), maximum };
-        prlimit(Some(Pid::from_child(&self.process)), Resource::Fsize, limit).unwrap();
+        prlimit(Some(Pid::from_child(&self.process.child)), Resource::Fsize, limit).unwrap();
     }
 
     /// Sends SIGTERM, and expects a successful exit.
     pub(crate) fn stop(&mut self) {
-        kill_process(Pid::from_child(&self.process), Signal::TERM).unwrap();
-        assert_eq!(wait_until("the exit", || self.log.recv_timeout(TIMEOUT).err()), RecvTimeoutError::Disconnected);
-        assert!(self.process.wait().unwrap().success());
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _already_exited = self.process.kill();
-        let _already_waited = self.process.wait();
+        self.process.signal(Signal::Terminate).unwrap();
+        assert!(self.process.end(TIMEOUT).expect("the member exits").success());
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tests the job queue in the simulation and as real processes.
 #![cfg(test)]
 
-// Only Linux has a whole network of loopback addresses, and can change the limits of a running process.
+// Only Linux can change the limits of a running process.
 #[cfg(target_os = "linux")]
 mod group;
 mod guide;
