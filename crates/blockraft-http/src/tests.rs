@@ -32,6 +32,9 @@ mod quota;
 mod redirects;
 mod routing;
 pub(crate) mod secure;
+#[path = "../../../tests/src/settle.rs"]
+#[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]
+mod settle;
 pub(crate) mod site;
 mod stale_tokens;
 mod subdomains;

@@ -15,6 +15,9 @@ mod plans;
 mod rebuild;
 mod restore_points;
 mod scrub;
+#[path = "../../../tests/src/settle.rs"]
+#[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]
+pub(crate) mod settle;
 mod stored_cluster;
 mod swarms;
 mod work;

@@ -17,6 +17,9 @@ mod records;
 mod resuming;
 mod routers;
 mod settings;
+#[path = "../../../tests/src/settle.rs"]
+#[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]
+mod settle;
 mod sharing;
 mod spreading;
 mod thin_links;

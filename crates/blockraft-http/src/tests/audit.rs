@@ -2,7 +2,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use blockraft_blocks::Codec;
 use blockraft_node::request_record::{Log, RequestRecord};
@@ -11,13 +10,14 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{interval, timeout};
 use tracing::subscriber::NoSubscriber;
 use tracing::{Dispatch, Level};
 
 use crate::Scope;
 use crate::tests::client::{ask, exchange, request};
+use crate::tests::cold_site::metrics_with;
 use crate::tests::secure::{Secure, token};
+use crate::tests::settle::until;
 use crate::tests::site::Site;
 
 #[tokio::test]
@@ -133,8 +133,7 @@ async fn requests_and_pins_are_counted() {
     assert_eq!(ask(site.api, "POST", &format!("/api/v0/pin/add?arg={cid}"), &[]).await.status, 200);
     assert_eq!(ask(site.api, "POST", "/api/v0/unheard", &[]).await.status, 404);
     assert_eq!(site.get("/ipfs/bafkqaaa", &["Via: 1.1 proxy"]).await.status, 401);
-    until(async || site.ask_api("/metrics", &[]).await.text().contains("blockraft_pins{")).await;
-    let metrics = site.ask_api("/metrics", &[]).await;
+    let metrics = metrics_with(&site, "blockraft_pins{").await;
     for sample in [
         r#"http_requests_total{route="rpc",status="2xx"} 1"#,
         r#"http_requests_total{route="rpc",status="4xx"} 1"#,
@@ -144,19 +143,9 @@ async fn requests_and_pins_are_counted() {
         r#"pins{state="complete"} 1"#,
         r#"pins{state="incomplete"} 0"#,
     ] {
-        assert!(metrics.text().contains(&format!("\nblockraft_{sample}\n")), "{sample}");
+        assert!(metrics.contains(&format!("\nblockraft_{sample}\n")), "{sample}");
     }
-    assert!(!metrics.text().contains("unheard"));
-}
-
-async fn until(holds: impl AsyncFn() -> bool) {
-    let mut looks = interval(Duration::from_millis(10));
-    let waiting = async {
-        while !holds().await {
-            looks.tick().await;
-        }
-    };
-    timeout(Duration::from_secs(30), waiting).await.unwrap();
+    assert!(!metrics.contains("unheard"));
 }
 
 /// The traces of the test's thread.

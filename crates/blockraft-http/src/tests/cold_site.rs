@@ -7,12 +7,11 @@ use async_trait::async_trait;
 use blockraft_blocks::{BlockStore, MemoryStore};
 use blockraft_node::{BucketOpener, BucketOperation, BucketStatus, ColdPolicy, Node};
 use blockraft_objects::{FaultyObjects, MemoryObjects, ObjectError, ObjectStore};
-use tokio::task::yield_now;
-use tokio::time::timeout;
 
 use crate::HttpConfig;
 use crate::caller::Reach;
 use crate::tests::client::{Answer, ask};
+use crate::tests::settle::settle;
 use crate::tests::site::{Site, node_with};
 
 pub(crate) struct ColdSite {
@@ -84,12 +83,13 @@ impl ColdSite {
 }
 
 pub(crate) async fn until(mut holds: impl AsyncFnMut() -> bool) {
-    let waited = async {
-        while !holds().await {
-            yield_now().await;
-        }
-    };
-    timeout(Duration::from_secs(60), waited).await.expect("the condition holds in time");
+    settle("the condition holds", Duration::from_secs(60), async || holds().await.then_some(())).await;
+}
+
+/// The first scrape that contains `text`. A scrape leaves out the catalog's metrics while reading them is slow.
+pub(crate) async fn metrics_with(site: &Site, text: &str) -> String {
+    let scrape = async || Some(site.ask_api("/metrics", &[]).await.text().to_owned());
+    settle(text, Duration::from_secs(30), async || scrape().await.filter(|page| page.contains(text))).await
 }
 
 pub(crate) fn policy(local_bytes: Option<u64>) -> ColdPolicy {

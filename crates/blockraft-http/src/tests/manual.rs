@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 
 use serde_json::Value;
 
 use crate::owner_access::allows_command;
 use crate::rpc::guard::scope_of;
-use crate::tests::cold_site::{ColdSite, until};
+use crate::tests::cold_site::{ColdSite, metrics_with};
 use crate::tests::fake_swarm::FakeSwarm;
 use crate::tests::owner_table::sources;
 
@@ -45,7 +46,8 @@ fn the_reference_lists_every_rpc_command_with_its_permissions() {
 
 #[tokio::test]
 async fn the_reference_lists_every_overview_field() {
-    let overview: Value = serde_json::from_str(&get_with_bucket_and_swarm("/overview").await).unwrap();
+    let (cold, _swarm) = with_bucket_and_swarm().await;
+    let overview: Value = serde_json::from_slice(&cold.site.ask_api("/overview", &[]).await.body).unwrap();
     let objects = [("", ""), ("members[].", "/members/0"), ("bucket.", "/bucket"), ("swarm.", "/swarm")];
     let fields = objects.into_iter().flat_map(|(prefix, pointer)| {
         overview.pointer(pointer).unwrap().as_object().unwrap().keys().map(move |key| format!("{prefix}{key}"))
@@ -55,13 +57,8 @@ async fn the_reference_lists_every_overview_field() {
 
 #[tokio::test]
 async fn the_reference_lists_every_metric_with_its_type_and_labels() {
-    let mut metrics = String::new();
-    // A scrape leaves out the catalog's metrics while reading them is slow.
-    until(async || {
-        metrics = get_with_bucket_and_swarm("/metrics").await;
-        metrics.contains("blockraft_catalog_suspect")
-    })
-    .await;
+    let (cold, _swarm) = with_bucket_and_swarm().await;
+    let metrics = metrics_with(&cold.site, "blockraft_catalog_suspect").await;
     let types = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     assert_lists(METRICS, "Metric", 1, &types.map(str::to_owned).collect());
     for family in metrics.split("# TYPE ").skip(1) {
@@ -73,11 +70,11 @@ async fn the_reference_lists_every_metric_with_its_type_and_labels() {
     }
 }
 
-async fn get_with_bucket_and_swarm(path: &str) -> String {
+async fn with_bucket_and_swarm() -> (ColdSite, Arc<FakeSwarm>) {
     let cold = ColdSite::new().await;
     cold.attach().await;
-    let _swarm = FakeSwarm::attach(cold.node());
-    cold.site.ask_api(path, &[]).await.text().to_owned()
+    let swarm = FakeSwarm::attach(cold.node());
+    (cold, swarm)
 }
 
 /// Compares the page with `actual`. As negative controls, a removed row and an invented row must both be noticed.

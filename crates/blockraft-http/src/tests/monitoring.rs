@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::tests::cold_site::ColdSite;
+use crate::tests::cold_site::{ColdSite, metrics_with};
 use crate::tests::fake_swarm::FakeSwarm;
 
 #[tokio::test]
@@ -10,8 +10,7 @@ async fn each_metric_of_the_dashboard_and_the_alerts_exists() {
     let cold = ColdSite::new().await;
     cold.attach().await;
     let _swarm = FakeSwarm::attach(&cold.site.access.node);
-    let metrics = cold.site.ask_api("/metrics", &[]).await;
-    let known = known(metrics.text());
+    let known = known(&metrics_with(&cold.site, "blockraft_catalog_suspect").await);
     assert_eq!(unknown(DASHBOARD, &known), BTreeSet::new());
     assert_eq!(unknown(ALERTS, &known), BTreeSet::new());
 

@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::tests::client::{Answer, exchange};
+use crate::tests::cold_site::until;
 use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::pinning::{read, with_body};
 use crate::tests::secure::upload;
@@ -124,7 +125,7 @@ async fn a_dropped_request_is_refunded_except_for_its_acknowledged_blocks() {
     assert_eq!(alice.used().await, 11);
     let request = Account::refund_on_failure(Some(account), std::future::pending::<Result<(), ()>>());
     assert_eq!(request.now_or_never(), None);
-    timeout(Duration::from_secs(60), async { while alice.used().await != 5 {} }).await.unwrap();
+    until(async || alice.used().await == 5).await;
 }
 
 #[tokio::test]

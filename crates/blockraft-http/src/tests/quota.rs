@@ -10,6 +10,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
 use crate::tests::client::{Ending, exchange};
+use crate::tests::cold_site::until;
 use crate::tests::pinning::with_body;
 use crate::tests::secure::{Secure, token, upload};
 use crate::{Scope, Token, TokenName};
@@ -24,12 +25,7 @@ async fn used(secure: &Secure, name: &str) -> u64 {
 
 /// Waits for the return of what a call charged ahead.
 async fn until_used(secure: &Secure, name: &str, bytes: u64) {
-    let given_back = async {
-        while used(secure, name).await != bytes {
-            tokio::task::yield_now().await;
-        }
-    };
-    timeout(Duration::from_secs(60), given_back).await.expect("all that isn't stored is given back");
+    until(async || used(secure, name).await == bytes).await;
 }
 
 #[tokio::test]
@@ -66,11 +62,7 @@ async fn the_removal_of_a_token_ends_its_stalled_upload_and_the_import() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
     let ci = token(node, "ci", Scope::Write, None, None).await;
-    let until_imports = async |count| {
-        while node.imports().await.unwrap().value.len() != count {
-            tokio::task::yield_now().await;
-        }
-    };
+    let until_imports = async |count| until(async || node.imports().await.unwrap().value.len() == count).await;
     let request = upload("dag/import", &[&format!("Authorization: Bearer {ci}")], &[0; 100]);
     let mut stream = secure.connect(secure.site.api, "http/1.1").await;
     stream.write_all(&request[..request.len() - 120]).await.unwrap();

@@ -11,11 +11,11 @@ use blockraft_log_rocksdb::{OpenError, RocksLog, RocksLogConfig};
 use blockraft_node::{Consistency, Node, Obstacle, WriteError};
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{GroupId, Incarnation};
-use tokio::time::timeout;
 
 use crate::data_dir::DataDir;
 use crate::init::{Formed, InitOptions, run};
 use crate::location::{LONE_ADDRESS, free_port};
+use crate::tests::settle::eventually;
 use crate::{ErrorKind, Server};
 
 fn form(dir: &Path) -> Formed {
@@ -138,7 +138,10 @@ async fn a_node_whose_write_ahead_log_was_cut_makes_that_good_and_its_vote_count
     nodes.sort_by_key(|running| running.node.is_leader());
     let [unlucky, other, leader] = nodes;
     let last = leader.node.status().commit_index();
-    until("the follower has all", || last <= unlucky.node.status().driver.core.durable_index).await;
+    eventually("the follower has all", Duration::from_secs(30), || {
+        (last <= unlucky.node.status().driver.core.durable_index).then_some(())
+    })
+    .await;
     let data_dir = formed.members[usize::try_from(unlucky.node.status().node().0).expect("small") - 1].data_dir.clone();
     let log = data_dir.join("log");
     unlucky.shutdown().await.expect("stopped");
@@ -151,7 +154,10 @@ async fn a_node_whose_write_ahead_log_was_cut_makes_that_good_and_its_vote_count
     assert!(cut.lost_tail.is_some_and(|lost| cut.last.position.index < lost.index), "{cut:?}");
 
     let unlucky = serve(&data_dir).await;
-    until("its log is made good", || unlucky.node.status().driver.core.lost_tail.is_none()).await;
+    eventually("its log is made good", Duration::from_secs(30), || {
+        unlucky.node.status().driver.core.lost_tail.is_none().then_some(())
+    })
+    .await;
     // Without the repaired node's vote, no leader could be elected now.
     leader.shutdown().await.expect("stopped");
     other.node.put(Block::hash(HashCode::Blake3, vec![0xff; 300])).await.expect("two of three are a quorum");
@@ -194,15 +200,4 @@ async fn a_lone_node_whose_write_ahead_log_was_cut_refuses_each_time_and_keeps_t
         assert!(format!("{refused:#}").contains("no quorum"), "{refused:#}");
         assert!(evidence == files(), "somebody wrote to the log");
     }
-}
-
-/// Waits until `holds` returns true, for at most 30 seconds.
-async fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let looking = async {
-        let mut looks = tokio::time::interval(Duration::from_millis(5));
-        while !holds() {
-            looks.tick().await;
-        }
-    };
-    timeout(Duration::from_secs(30), looking).await.unwrap_or_else(|_| panic!("{what}: not in time"));
 }

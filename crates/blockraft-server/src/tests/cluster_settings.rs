@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
@@ -12,12 +11,12 @@ use blockraft_node::{CollectionMode, Consistency};
 use futures::FutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{interval, timeout};
 
 use crate::cluster_settings::{
     ClusterSettingError, DENYLIST, KEYS, VALUE_BYTES_MAX, deny, differences, get, set, unset,
 };
 use crate::settings::shared::{Shared, checked};
+use crate::tests::settle::settle;
 use crate::tests::stored_cluster::{PATIENCE, StoredCluster, stop, until};
 use crate::{Server, ServerBuilder};
 
@@ -47,13 +46,8 @@ async fn status(server: &Server, path: &str) -> u16 {
 }
 
 async fn until_status_says(client: &Client, words: &str) {
-    let mut looks = interval(Duration::from_millis(50));
-    let said = async {
-        while !differences(client, &client.status_all().await).await.unwrap().concat().contains(words) {
-            looks.tick().await;
-        }
-    };
-    timeout(PATIENCE, said).await.expect(words);
+    let said = async || differences(client, &client.status_all().await).await.unwrap().concat();
+    settle(words, PATIENCE, async || said().await.contains(words).then_some(())).await;
 }
 
 #[test]

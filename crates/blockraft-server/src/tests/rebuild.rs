@@ -14,13 +14,14 @@ use blockraft_node::{Consistency, NewMember};
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{GroupId, Incarnation, NodeId};
 use futures::future::join_all;
-use tokio::time::{interval, timeout};
+use tokio::time::timeout;
 
 use super::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};
 use crate::data_dir::{DataDir, NodeFile};
 use crate::rebuild::kept::aside;
 use crate::rebuild::replacement::POSTPONED;
 use crate::recover::{recover, survey};
+use crate::tests::settle::settle;
 use crate::{ErrorKind, Server, cure_for};
 
 async fn filled(nodes: &[u64], settings: &[(&str, u64)]) -> StoredCluster {
@@ -154,13 +155,7 @@ async fn the_founder_and_a_joiner_of_a_grown_cluster_rebuild_and_never_lead_alon
         servers[0].node().add_member(NewMember { node, incarnation, address: address.into() }).await.unwrap();
         servers.push(cluster.serve(node.0, &[]).await.unwrap());
         // A learner is promoted only once the leader has seen it catch up.
-        let mut looks = interval(PATIENCE / 1_000);
-        let promoted = async {
-            while servers[0].node().promote_member(node).await.is_err() {
-                looks.tick().await;
-            }
-        };
-        timeout(PATIENCE, promoted).await.expect("promoted in time");
+        settle("promoted", PATIENCE, async || servers[0].node().promote_member(node).await.ok()).await;
     }
     stop(servers).await;
     cluster.fill(&[1, 2, 3], &blocks(), COMPACTING).await;

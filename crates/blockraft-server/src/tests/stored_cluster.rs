@@ -12,11 +12,12 @@ use blockraft_node::Consistency;
 use blockraft_transport::Network;
 use futures::future::try_join_all;
 use tempfile::TempDir;
-use tokio::time::{Instant, interval};
+use tokio::time::interval;
 
 use crate::data_dir::NodeFile;
 use crate::init::{self, InitOptions};
 use crate::rebuild::kept::aside;
+use crate::tests::settle::eventually;
 use crate::{Server, ServerBuilder, ServerError};
 
 pub(super) struct StoredCluster {
@@ -101,11 +102,7 @@ impl StoredCluster {
 }
 
 pub(super) async fn until(holds: impl Fn() -> bool) {
-    let (begun, mut looks) = (Instant::now(), interval(Duration::from_millis(10)));
-    while !holds() {
-        assert!(begun.elapsed() < Duration::from_secs(60), "not in time");
-        looks.tick().await;
-    }
+    eventually("the condition holds", PATIENCE, || holds().then_some(())).await;
 }
 
 pub(super) async fn stop(servers: impl IntoIterator<Item = Server>) {

@@ -13,8 +13,8 @@ use blockraft_node::swarm::{
     BlockSource, Publishing, Resolved, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmOpener,
     SwarmPeer, SwarmStatus,
 };
-use tokio::time::{interval, timeout};
 
+use crate::tests::settle::settle;
 use crate::{ErrorKind, Server, ServerBuilder};
 
 /// Refuses the address `wrong` at the check, and the address `taken` at the start.
@@ -199,13 +199,8 @@ async fn a_swarm_without_a_gateway_follows_the_denylist() {
     let swarm = server.node().swarm().expect("attached");
     assert_eq!((swarm.shares(first).await, swarm.shares(second).await), (false, true));
     deny(second);
-    let follows = async {
-        let mut looks = interval(Duration::from_millis(20));
-        while swarm.shares(second).await {
-            looks.tick().await;
-        }
-    };
-    timeout(Duration::from_secs(60), follows).await.expect("the new list is obeyed");
+    let follows = async || (!swarm.shares(second).await).then_some(());
+    settle("the new list is obeyed", Duration::from_secs(60), follows).await;
     assert!(swarm.shares(first).await);
     drop(swarm);
     server.shutdown().await.expect("stopped");

@@ -13,9 +13,10 @@ use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts, PinOptions}
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use tempfile::TempDir;
-use tokio::time::{interval, timeout};
+use tokio::time::timeout;
 
 use crate::opener::Libp2p;
+use crate::tests::settle::settle;
 
 pub(super) struct Member {
     pub(super) node: Node,
@@ -131,13 +132,7 @@ pub(super) fn unknown(number: u32) -> Cid {
 }
 
 pub(super) async fn until(mut holds: impl AsyncFnMut() -> bool) {
-    let mut looks = interval(Duration::from_millis(20));
-    in_time(async {
-        while !holds().await {
-            looks.tick().await;
-        }
-    })
-    .await;
+    settle("the condition holds", Duration::from_secs(90), async || holds().await.then_some(())).await;
 }
 
 pub(super) async fn in_time<T>(work: impl Future<Output = T>) -> T {
