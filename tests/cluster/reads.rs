@@ -41,6 +41,16 @@ async fn a_follower_far_from_the_leader_answers_absent_after_one_round_trip() {
     cluster.stop().await;
 }
 
+/// With five voters, the follower's own term doesn't make a quorum, so the leader needs a round of heartbeats.
+#[tokio::test(crate = "virtual_time")]
+async fn a_follower_reads_when_a_round_trip_takes_more_than_a_second() {
+    let cluster = Cluster::start_apart(5, 2 * ONE_WAY, far).await;
+    let follower = cluster.node(cluster.follower().await);
+    let read = follower.get(Multihash::of(HashCode::Blake3, b"nobody put this"), Consistency::Linearizable).await;
+    assert_eq!(read.map(|read| read.value), Ok(None));
+    cluster.stop().await;
+}
+
 #[tokio::test(crate = "virtual_time")]
 async fn only_listed_blocks_with_the_right_checksum_count_as_intact_copies() {
     let cluster = Cluster::start(1).await;

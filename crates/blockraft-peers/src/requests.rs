@@ -176,7 +176,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             (_, Some(leader)) if leader != shared.own.node => leader,
             _ => return Err(ReadIndexFailure::NoLeader),
         };
-        let time = self.read_index_time_max(leader);
+        let time = self.read_index_time_max();
         let answered = tokio::select! {
             biased;
             answered = self.response_within(leader, time, self.ask_for_read_index(leader)) => answered,
@@ -191,9 +191,15 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         }
     }
 
-    /// How long `leader` may take to answer with a read index, before which it asks the others.
-    fn read_index_time_max(&self, leader: NodeId) -> Duration {
-        READ_INDEX_TIMEOUT + 4 * self.round_trip(leader)
+    /// How long a leader may take to answer with a read index. It asks the others first, which may be further away.
+    fn read_index_time_max(&self) -> Duration {
+        READ_INDEX_TIMEOUT + 4 * self.longest_round_trip()
+    }
+
+    /// The longest measured round trip to any peer; zero if the transport measures none.
+    pub(crate) fn longest_round_trip(&self) -> Duration {
+        let paths = self.shared.transport.peers().into_iter().filter_map(|status| status.path);
+        paths.map(|path| path.round_trip).max().unwrap_or_default()
     }
 
     /// The measured round trip to `peer`; zero if the transport measures none.
@@ -264,7 +270,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         self.superseded(asked).await;
         drop(place);
         // Any answer is a sign of life.
-        let time_max = self.read_index_time_max(leader);
+        let time_max = self.read_index_time_max();
         let measured = self.shared.answer_time.patience().max(2 * self.round_trip(leader));
         let mut patience = measured.clamp(SILENCE_MAX, time_max);
         while let Ok(Some(_)) = timeout(patience, self.ask_for_read_index(leader)).await {

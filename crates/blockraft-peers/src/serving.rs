@@ -1,7 +1,7 @@
 //! The answers to requests of other nodes. Beyond a limit, requests are refused, and asking again is safe.
 
 use core::fmt;
-use core::pin::Pin;
+use core::pin::{Pin, pin};
 use std::sync::Arc;
 
 use blockraft_driver::{AppendGate, Following, ReadError, StateMachine};
@@ -13,6 +13,7 @@ use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, NodeId, Position, RemoteTicket, Term};
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout;
 
 use crate::requests::{READ_INDEX_TIMEOUT, Requests, begin_change, send_frame};
 
@@ -84,8 +85,13 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let following = state.map(|AskerState { term, applied }| Following { node: from, term, applied });
         let requests = self.clone();
         Some(Work::Serve(Box::pin(async move {
-            let confirmed = requests.driver().read_index_for(following);
-            let result = match requests.response_within(from, READ_INDEX_TIMEOUT, confirmed).await {
+            let mut confirmation = pin!(requests.driver().read_index_for(following));
+            let mut confirmed = requests.response_within(from, READ_INDEX_TIMEOUT, &mut confirmation).await;
+            if confirmed.is_none() {
+                // The quorum may be far away, and the read may have to wait for an earlier round of heartbeats.
+                confirmed = timeout(3 * requests.longest_round_trip(), confirmation).await.ok();
+            }
+            let result = match confirmed {
                 Some(Ok(index)) => {
                     let term = requests.driver().roles().borrow().term;
                     ReadIndexResult::Index { position: Position { term, index } }
