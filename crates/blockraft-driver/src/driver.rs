@@ -322,8 +322,11 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         for item in items.drain(..) {
             match item {
                 Item::Read(following, answer) => match following.and_then(|of| self.replica.read_index_with(of)) {
-                    // The caller may have dropped the future.
-                    Some(index) => drop(answer.send(Ok(index))),
+                    Some(index) => {
+                        trace!("read_without_round");
+                        // The caller may have dropped the future.
+                        let _ = answer.send(Ok(index));
+                    }
                     None => reads.push(answer),
                 },
                 Item::Shutdown => self.leave(),
@@ -429,6 +432,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
                 self.log.reset(self.shared.group, anchor);
             }
             Effect::ReadEntries { request, first, last, bytes_max } => {
+                trace!("range_read");
                 let (group, client) = (self.shared.group, Arc::clone(&self.client));
                 self.log.read(ReadJob { group, request, first, last, bytes_max, client });
             }

@@ -77,7 +77,10 @@ impl<W> Proposals<W> {
             return settled;
         }
         let last_term = applied.last().map_or(self.applied_term, |(position, _)| position.term);
-        let overwritten = || ProposeError::NotProposed { reason: NotProposed::Overwritten, leader };
+        let overwritten = || {
+            tracing::trace!("proposal_overwritten");
+            ProposeError::NotProposed { reason: NotProposed::Overwritten, leader }
+        };
         let mut lose = |lost: Vec<W>| settled.extend(lost.into_iter().map(|waiter| (waiter, Err(overwritten()))));
         let mut kept = Vec::with_capacity(applied.len().min(self.open.len()));
         for (position, output) in applied {

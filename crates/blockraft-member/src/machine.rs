@@ -30,6 +30,15 @@ pub struct CatalogMachine<P = BlockPayload> {
     inline: Arc<InlinePending>,
     feed: Arc<AppliedFeed<P>>,
     bodies: Arc<DecodedBodies>,
+    observer: Option<Arc<dyn MachineObserver<P>>>,
+}
+
+/// Lets a simulator check each change of a state machine, before any client learns of it.
+#[doc(hidden)]
+pub trait MachineObserver<P>: core::fmt::Debug + Send + Sync {
+    fn applied(&self, machine: &CatalogMachine<P>, entries: &[Entry], outputs: &[Vec<AnyOutcome>]);
+
+    fn installed(&self, machine: &CatalogMachine<P>);
 }
 
 impl<P> CatalogMachine<P> {
@@ -40,7 +49,7 @@ impl<P> CatalogMachine<P> {
         bodies: Arc<DecodedBodies>,
     ) -> Self {
         let flusher = catalog.flusher();
-        Self { catalog, flusher, inline, feed, bodies }
+        Self { catalog, flusher, inline, feed, bodies, observer: None }
     }
 
     /// The cache of decoded bodies.
@@ -66,6 +75,11 @@ impl<P> CatalogMachine<P> {
     /// As [`Catalog::limit_steps`], for simulations: all members need the same limits from the first entry on.
     pub fn limit_steps(&mut self, limits: StepLimits) {
         self.catalog.limit_steps(limits);
+    }
+
+    #[doc(hidden)]
+    pub fn observe(&mut self, observer: Arc<dyn MachineObserver<P>>) {
+        self.observer = Some(observer);
     }
 
     fn anchor(&self) -> Anchor {
@@ -107,12 +121,16 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
             index: entries.first().map_or(LogIndex::ZERO, |entry| entry.head.position.index),
             source: Box::new(source),
         })?;
-        Ok(applied.into_iter().map(|applied| applied.outcomes).collect())
+        let outputs: Vec<_> = applied.into_iter().map(|applied| applied.outcomes).collect();
+        self.observer.iter().for_each(|observer| observer.applied(self, entries, &outputs));
+        Ok(outputs)
     }
 
     fn install(&mut self, anchor: Anchor) -> Result<(), InstallError> {
         let installed = self.catalog.install(anchor.position, anchor.chain);
-        installed.map_err(|source| InstallError { index: anchor.position.index, source: Box::new(source) })
+        installed.map_err(|source| InstallError { index: anchor.position.index, source: Box::new(source) })?;
+        self.observer.iter().for_each(|observer| observer.installed(self));
+        Ok(())
     }
 
     fn flush(&mut self) -> Result<Anchor, FlushError> {

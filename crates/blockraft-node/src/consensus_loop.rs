@@ -9,6 +9,7 @@ use blockraft_driver::{
 use blockraft_log::LogStore;
 use blockraft_member::inline_pending::InlinePending;
 use tokio::time::{Instant, sleep, sleep_until};
+use tracing::trace;
 
 use crate::runtime;
 use crate::simulation::Work;
@@ -58,6 +59,7 @@ impl ConsensusLoop {
 async fn ready_to_apply(inline: Arc<InlinePending>) {
     runtime::delay(Work::Apply).await;
     while !inline.has_room() {
+        trace!("waited_for_inlined_blocks");
         sleep(runtime::POLL_PERIOD).await;
     }
 }

@@ -7,13 +7,14 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockLimits, BlockStore, Multihash};
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, Command, Row};
+use blockraft_catalog::{AnyCommand, CatalogReader, Command, Row};
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{RaftStats, StopReason};
 use blockraft_member::config::Identity;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::high_water::HighWaterMarks;
 use blockraft_member::inline_pending::InlinePending;
+use blockraft_member::write_course::Done;
 use blockraft_member::write_error::WriteError;
 use blockraft_peers::{HeardStarts, RollbackGuard};
 use blockraft_transport::{CertificateEnds, Transport};
@@ -158,6 +159,14 @@ impl Node {
         let (written, number) = self.shared.writer.command(command).await?;
         self.shared.reader.freshness.returned(written.position);
         Ok((written, number))
+    }
+
+    /// Writes any command that has no payload, for the simulator.
+    #[doc(hidden)]
+    pub async fn submit(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
+        let done = self.shared.writer.run_in(turn, command).await?;
+        self.shared.reader.freshness.returned(done.settled.position);
+        Ok(done)
     }
 
     /// Puts a block as the command `turn` of a session.

@@ -116,6 +116,16 @@ pub(crate) async fn ordered<F: Future>(wait: F) -> F::Output {
     .await
 }
 
+/// Returns `time`, unless a simulation [shortens](Process::set_keeper_wait_max) it.
+pub(crate) fn keeper_wait(time: Duration) -> Duration {
+    Process::current().map_or(time, |process| time.min(process.keeper_wait_max()))
+}
+
+/// One, unless a simulation [exaggerates](Process::set_load_factor) the load.
+pub(crate) fn load_factor() -> usize {
+    Process::current().map_or(1, |process| process.load_factor())
+}
+
 pub(crate) fn wall_clock() -> SystemTime {
     Process::current().map_or_else(SystemTime::now, |process| UNIX_EPOCH + process.wall_clock())
 }

@@ -49,6 +49,9 @@ struct State {
     /// During a pause, the tasks that were woken.
     paused: Option<Vec<Waker>>,
     has_crashed: bool,
+    load_factor: usize,
+    label: Option<usize>,
+    keeper_wait_max: Duration,
 }
 
 struct Queue {
@@ -133,7 +136,17 @@ impl Process {
 
     fn with_queue(queue: Arc<Mutex<Queue>>, seed: u64) -> Self {
         let clock = (queue.lock().started, EPOCH);
-        let state = State { queue, random: (seed, 0), clock, delay: None, paused: None, has_crashed: false };
+        let state = State {
+            queue,
+            random: (seed, 0),
+            clock,
+            delay: None,
+            paused: None,
+            has_crashed: false,
+            load_factor: 1,
+            label: None,
+            keeper_wait_max: Duration::MAX,
+        };
         Self(Arc::new(Mutex::new(state)))
     }
 
@@ -185,6 +198,35 @@ impl Process {
     /// Sets the time that passes before each piece of work takes effect.
     pub fn set_delays(&self, delay: impl FnMut(Work) -> Duration + Send + 'static) {
         self.0.lock().delay = Some(Box::new(delay));
+    }
+
+    /// Sets a number by which a log subscriber can tell whose event it sees.
+    pub fn set_label(&self, label: usize) {
+        self.0.lock().label = Some(label);
+    }
+
+    /// See [`set_label`](Self::set_label).
+    #[must_use]
+    pub fn label(&self) -> Option<usize> {
+        self.0.lock().label
+    }
+
+    /// Shortens the keeper's waits of minutes or hours, so that refunds and clock reports happen during a run's faults.
+    pub fn set_keeper_wait_max(&self, time: Duration) {
+        self.0.lock().keeper_wait_max = time;
+    }
+
+    pub(crate) fn keeper_wait_max(&self) -> Duration {
+        self.0.lock().keeper_wait_max
+    }
+
+    /// For pacing, each write counts as `factor` writes, each `factor` times as long. Call this before the node starts.
+    pub fn set_load_factor(&self, factor: usize) {
+        self.0.lock().load_factor = factor.max(1);
+    }
+
+    pub(crate) fn load_factor(&self) -> usize {
+        self.0.lock().load_factor
     }
 
     pub(crate) fn delay(&self, work: Work) -> Duration {

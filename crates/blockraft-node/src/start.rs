@@ -89,7 +89,7 @@ use crate::write::writer::{Writer, batch_commands};
 /// # Panics
 /// Outside of a tokio runtime with time enabled.
 pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
-    start_with(config, parts, ConsensusLoop::Thread).await
+    start_with(config, parts, ConsensusLoop::Thread, SessionLimits::FORMAT, &|_| {}).await
 }
 
 /// As [`start`], but the consensus loop is a task instead of a thread.
@@ -103,16 +103,34 @@ pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError>
 /// # Panics
 /// As [`start`].
 pub async fn start_with_loop_task(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
-    start_with(config, parts, ConsensusLoop::Task).await
+    start_with(config, parts, ConsensusLoop::Task, SessionLimits::FORMAT, &|_| {}).await
 }
 
-async fn start_with(config: NodeConfig, parts: Parts, consensus: ConsensusLoop) -> Result<Node, StartError> {
+/// As [`start`], for the simulator: `inspect` sees the state that the node has read from its disks.
+#[doc(hidden)]
+pub fn start_inspected(
+    config: NodeConfig,
+    parts: Parts,
+    sessions: SessionLimits,
+    inspect: &(dyn Fn(&mut NodeAssembly) + Sync),
+) -> futures::future::BoxFuture<'_, Result<Node, StartError>> {
+    Box::pin(start_with(config, parts, ConsensusLoop::Task, sessions, inspect))
+}
+
+async fn start_with(
+    config: NodeConfig,
+    parts: Parts,
+    consensus: ConsensusLoop,
+    sessions: SessionLimits,
+    inspect: &(dyn Fn(&mut NodeAssembly) + Sync),
+) -> Result<Node, StartError> {
     check_identity(&config)?;
     let Parts { mut log, transport, blocks, table } = parts;
     let transport = Guarded::versions_only(transport, *WIRE_VERSIONS.end());
     let exchange = exchange_config(&config);
     let stall_time = config.driver.tick.saturating_mul(u32::try_from(exchange.stall_ticks).unwrap_or(u32::MAX));
-    let assembly = assemble(&config, exchange, log.as_mut(), blocks.as_ref(), table).await?;
+    let mut assembly = assemble(&config, exchange, log.as_mut(), blocks.as_ref(), table, sessions).await?;
+    inspect(&mut assembly);
     let NodeConfig { identity, group, genesis, seed, driver: driver_config, limits, witness, .. } = config;
     let rollback_guard = Arc::new(guard_against_rollback((identity, group), &assembly, &transport, witness));
     let patience = driver_config.tick * driver_config.replica.core.options().election_ticks_max;
@@ -170,18 +188,10 @@ async fn assemble(
     log: &mut dyn LogStore,
     blocks: &dyn BlockStore,
     table: Arc<dyn Table>,
+    sessions: SessionLimits,
 ) -> Result<NodeAssembly, StartError> {
     let NodeConfig { identity, group, genesis, .. } = config;
-    let ground = Ground {
-        identity: *identity,
-        group: *group,
-        genesis,
-        exchange,
-        log,
-        blocks,
-        table,
-        sessions: SessionLimits::FORMAT,
-    };
+    let ground = Ground { identity: *identity, group: *group, genesis, exchange, log, blocks, table, sessions };
     Assembly::build_for(ground).await
 }
 

@@ -14,7 +14,16 @@ use crate::pins::Pins;
 pub(crate) struct Accounts {
     pub(crate) rights: BTreeMap<Owner, Rights>,
     /// For each charged block, the entry with the last charge, and the payments.
-    pub(crate) charges: BTreeMap<Multihash, (LogIndex, BTreeMap<Owner, u64>)>,
+    pub(crate) charges: BTreeMap<Multihash, (LogIndex, BTreeMap<Owner, Payment>)>,
+    /// All blocks whose upload a quota has ever allowed.
+    pub(crate) accepted: BTreeSet<Multihash>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Payment {
+    pub(crate) bytes: u64,
+    /// `None` stands for a charge that can't be discarded.
+    pub(crate) uploads: BTreeSet<Option<u64>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -29,7 +38,7 @@ impl Accounts {
     }
 
     pub(crate) fn paid(&self, owner: &Owner, name: &Multihash) -> u64 {
-        self.charges.get(name).and_then(|(_, payments)| payments.get(owner).copied()).unwrap_or(0)
+        self.charges.get(name).and_then(|(_, payments)| payments.get(owner)).map_or(0, |payment| payment.bytes)
     }
 
     pub(crate) fn uploaded(&self, owner: &Owner) -> u64 {

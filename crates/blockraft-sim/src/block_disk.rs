@@ -13,8 +13,6 @@ use blockraft_exchange::effect::Space;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::mistake::{Origin, verify};
-
 /// The durable copies of blocks. Clones are handles of the same disk.
 ///
 /// As a [`BlockStore`] the disk answers immediately; the world decides when a write counts.
@@ -54,6 +52,10 @@ impl BlockDisk {
     /// Limits the room, or removes the limit.
     pub(crate) fn set_bytes_max(&self, bytes_max: Option<u64>) {
         self.shelf.lock().bytes_max = bytes_max;
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.shelf.lock().bytes
     }
 
     /// Another disk with the same copies.
@@ -109,7 +111,7 @@ impl BlockDisk {
     pub(crate) fn read(&self, name: &Multihash) -> Lookup {
         let shelf = &mut *self.shelf.lock();
         let Some(copy) = shelf.copies.get_mut(name) else { return Lookup::Absent };
-        if let Ok(block) = verify(Origin::Copy, *name, copy.bytes.clone()) {
+        if let Ok(block) = Block::verify(*name, copy.bytes.clone()) {
             return Lookup::Present(block);
         }
         copy.condition = Condition::KnownRotten;

@@ -11,7 +11,7 @@ use blockraft_core::Config;
 use blockraft_driver::ReplicaOptions;
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_member::consistency::Consistency;
-use blockraft_types::{MembershipChange, NodeId};
+use blockraft_types::{LogIndex, MembershipChange, NodeId};
 use bytes::Bytes;
 
 use crate::chance::Chance;
@@ -31,7 +31,7 @@ pub struct Backlog {
     pub blocks: u64,
     /// The length of a block in bytes, at least 8,192.
     pub block_bytes: u32,
-    /// The power cut of the joining node, in thousandths of the state's bytes; the node starts again afterwards.
+    /// The joining node loses power once it has stored so many thousandths of the state, and then starts again.
     pub cut_permille: u64,
 }
 
@@ -59,9 +59,14 @@ pub struct CaughtUp {
 /// The first breach of a law; [`Law::Progress`] if the catch-up takes more than ten times the time that its bandwidth
 /// needs.
 pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
-    let mut world = World::new(1, fair(), Lines::Dropped);
-    // Each put gets an entry of its own, so that the log outgrows its limit.
-    world.stage.crowd = 0;
+    let mut weather = fair();
+    // Puts share entries, and the log has to outgrow its limit nevertheless.
+    (weather.replica.compaction.entries_max, weather.replica.compaction.entries_kept) = (20, 10);
+    World::simulate(1, weather, Lines::Dropped, |world| measure(world, backlog, progress))
+}
+
+fn measure(mut world: World, backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
+    world.stage.load_factor = 1;
     let names = fill(&mut world, backlog, &progress)?;
     let state_bytes = backlog.blocks * u64::from(backlog.block_bytes);
     let begun = world.stage.now;
@@ -69,18 +74,17 @@ pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Br
 
     let mut held_bytes_max = 0;
     let mut watch = |world: &World| {
-        if let Some(awake) = &world.members[NEW].awake {
-            let status = awake.life.status.borrow();
+        if let Some((_, status)) = world.members[NEW].status() {
             let held = status.staged_bytes + status.gate_fetch_bytes + status.other_fetch_bytes;
             held_bytes_max = held.max(held_bytes_max);
         }
     };
     let limit = begun + 10 * (TIME_MICROS_MIN + state_bytes / BYTES_PER_MICRO);
-    let until_cut = state_bytes / 1_000 * backlog.cut_permille;
+    let until_cut = state_bytes * backlog.cut_permille / 1_000;
     let is_cut = world.run(limit, |world| {
         watch(world);
         progress(backlog.blocks + world.stage.network.bulk_bytes(NEW) / u64::from(backlog.block_bytes));
-        until_cut <= world.stage.network.bulk_bytes(NEW)
+        until_cut <= world.members[NEW].blocks.bytes()
     })?;
     let sent_before_cut = world.stage.network.bulk_bytes(NEW);
     if !is_cut {
@@ -92,8 +96,8 @@ pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Br
     let has_all = world.run(limit, |world| {
         watch(world);
         progress(backlog.blocks + world.stage.network.bulk_bytes(NEW) / u64::from(backlog.block_bytes));
-        let applied = world.members[NEW].awake.as_ref().map(|awake| awake.life.applied.0);
-        applied.is_some_and(|applied| world.stage.oracle.len() as u64 <= applied)
+        let applied = world.members[NEW].applied();
+        applied.is_some_and(|applied| world.stage.oracle.len() as u64 <= applied.0)
     })?;
     if !has_all || world.stage.marks.count(Mark::Installed) == 0 {
         return Err(stuck(&world, "the new node didn't catch up by a snapshot"));
@@ -121,7 +125,6 @@ fn fill(world: &mut World, backlog: Backlog, progress: &impl Fn(u64)) -> Result<
     let mut names = Vec::new();
     while (names.len() as u64) < backlog.blocks {
         let leader = leader(world)?;
-        let before = world.stage.oracle.len();
         let count = PUTS_AT_ONCE.min(backlog.blocks - names.len() as u64);
         for _ in 0..count {
             let begin = names.len() * WINDOW_BYTES;
@@ -130,9 +133,10 @@ fn fill(world: &mut World, backlog: Backlog, progress: &impl Fn(u64)) -> Result<
             let (id, client) = world.clients.probe();
             world.members[leader].ask(&mut world.stage, id, client, Wanted::Put(block, None));
         }
-        let enough = before + count as usize;
         let limit = world.stage.now + PUT_MICROS_MAX;
-        if !world.run(limit, |world| enough <= world.stage.oracle.len())? {
+        if !world.run(limit, |world| {
+            names.len() as u64 <= world.stage.oracle.count(LogIndex(world.stage.oracle.len() as u64)).0
+        })? {
             return Err(stuck(world, "blocks can't be put"));
         }
         progress(names.len() as u64);
@@ -223,16 +227,14 @@ pub(crate) fn fair() -> Weather {
         store_write: Span { min: 100, max: 2_000 },
         store_read: Span { min: 50, max: 500 },
         batch_read: Span { min: 50, max: 500 },
-        turn: Span { min: 0, max: 100 },
+        blocking: Span { min: 0, max: 100 },
         apply: Span { min: 0, max: 1_000 },
-        tell: Span { min: 0, max: 500 },
         session: Span { min: 500, max: 2_000 },
         downtime: Span { min: 100_000, max: 200_000 },
         store_bytes: u64::MAX,
         clients: 0,
         think: Span { min: 1_000, max: 1_000 },
         patience: PUT_MICROS_MAX,
-        entries_max: PUTS_AT_ONCE as usize,
         inline_bytes_max: 4_096,
         block_bytes_max: 2 << 20,
         keys: 1,

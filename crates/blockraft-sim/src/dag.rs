@@ -19,7 +19,7 @@ use crate::pins::Pins;
 #[derive(Clone, Debug)]
 pub(crate) struct Dag {
     imports: BTreeMap<ImportId, LogIndex>,
-    links: BTreeMap<Vertex, Links>,
+    pub(crate) links: BTreeMap<Vertex, Links>,
     pins: BTreeSet<(Vertex, PinMode)>,
     pub(crate) gradual: Pins,
     pub(crate) accounts: Accounts,

@@ -10,8 +10,7 @@ use crate::operator;
 use crate::place::place_of;
 use crate::world::World;
 
-/// Demands that a detachment ends, or that the queue drains and a last purge ends. Then the chores stop, since their
-/// entries never would.
+/// Demands that a detachment ends, or that the queue drains and a last purge ends.
 pub(crate) fn drain(world: &mut World, patience: u64) -> Result<(), Breach> {
     let begun = Stamp::end_of(LogIndex(world.stage.oracle.len() as u64));
     let (deadline, mut asked_at) = (world.stage.now + patience, None);
@@ -43,17 +42,16 @@ pub(crate) fn drain(world: &mut World, patience: u64) -> Result<(), Breach> {
         }
         world.run(now + LOOK_MICROS, |_| false)?;
     }
-    world.stage.bucket.iter_mut().for_each(|bucket| bucket.is_resting = true);
     Ok(())
 }
 
 /// Demands that a settled member has the committed records of the bucket.
 pub(crate) fn judge_records(world: &World, place: usize) -> Result<(), Breach> {
-    let Some((bucket, awake)) = world.stage.bucket.as_ref().zip(world.members[place].awake.as_ref()) else {
+    let Some((bucket, rows)) = world.stage.bucket.as_ref().zip(world.members[place].rows()) else {
         return Ok(());
     };
     let names = world.stage.oracle.present();
-    let (found, expected) = (records(&awake.life.rows, &names), records(&bucket.truth.rows, &names));
+    let (found, expected) = (records(&rows, &names), records(&bucket.truth.rows, &names));
     if found == expected {
         return Ok(());
     }

@@ -2,46 +2,51 @@
 
 use blockraft_catalog::{Command, GradualPin, GraphCommand, OwnerChange, OwnerUpdate, PinId, PinPhase, RequestCommand};
 use blockraft_keeper::Rows;
+use blockraft_types::LogIndex;
 
 use crate::law::{Breach, Law, demand};
 use crate::oracle::{Oracle, Presence};
 use crate::owner_audit::judge_owners;
 use crate::pins::Pin;
 use crate::place::place_of;
+use crate::upkeep::alarm::unresolved;
+use crate::upkeep::clocks::HORIZON;
 use crate::upkeep::library::Library;
-use crate::upkeep::settings::judge_setting;
+use crate::upkeep::setting_audit::judge_setting;
 use crate::wanted::Wanted;
 use crate::world::World;
 
-/// Demands that the keeper finishes all pins without a client's help, and that garbage goes. Then the chores stop.
+/// Demands that the keeper finishes all pins without a client's help, and that garbage is collected.
 pub(crate) fn finish_upkeep(world: &mut World, patience: u64) -> Result<(), Breach> {
     let Some(upkeep) = &world.stage.upkeep else { return Ok(()) };
     let (library, second) = (upkeep.library.clone(), 1_000_000 / u64::from(upkeep.speed));
+    world.run(upkeep.users_end.max(world.stage.now), |_| false)?;
     let deadline = world.stage.now + patience + WAITS_SECONDS * second;
     loop {
         let (oracle, now) = (&world.stage.oracle, world.stage.now);
-        let awake = oracle.membership().members().filter_map(|(node, _)| world.members[place_of(node)].awake.as_ref());
-        let life = awake.map(|awake| &awake.life).find(|life| life.applied.0 == oracle.len() as u64);
+        let places = Vec::from_iter(oracle.membership().members().map(|(node, _)| place_of(node)));
+        let place = places.iter().find(|place| world.members[**place].applied() == Some(LogIndex(oracle.len() as u64)));
+        let rows = place.and_then(|place| world.members[*place].rows());
         let work =
-            life.map_or_else(|| Some("no member is up to date".to_owned()), |life| work(oracle, &life.rows, &library));
-        let Some(what) = work else { break };
+            rows.map_or_else(|| Some("no member is up to date".to_owned()), |rows| work(oracle, &rows, &library));
+        let Some(what) = work else { return Ok(()) };
         if deadline < now {
             return Err(Breach { law: Law::KeeperFinishes, at: now, what });
         }
-        // A real leader lets the imports of absent clients expire.
-        if let Some(place) = life.map(|life| life.place) {
+        if let Some(&place) = place {
+            // Saves the wait until the imports of absent clients expire.
             let imports = oracle.catalog().imports.into_keys().take(IMPORTS_AT_ONCE);
-            for wanted in
-                imports.map(|import| Wanted::Command(Command::EndImport { import })).chain(ample_quotas(oracle))
-            {
+            let imports = imports.map(|import| Wanted::Command(Command::EndImport { import }));
+            // No comparison ends an alarm while a member is lost.
+            let alarm = unresolved(oracle).filter(|_| places.iter().any(|place| !world.members[*place].is_living()));
+            let alarm = alarm.map(|change| Wanted::Graph(GraphCommand::MoveReference(change)));
+            for wanted in imports.chain(ample_quotas(oracle)).chain(alarm) {
                 let (id, client) = world.clients.probe();
                 world.members[place].ask(&mut world.stage, id, client, wanted);
             }
         }
         world.run(now + 3 * second, |_| false)?;
     }
-    world.stage.upkeep.iter_mut().for_each(|upkeep| upkeep.is_resting = true);
-    Ok(())
 }
 
 /// The operator's commands after which every stopped pin has to go on.
@@ -56,17 +61,17 @@ fn ample_quotas(oracle: &Oracle) -> Vec<Wanted> {
 /// Demands that settled members have one digest, and the holds that their pins and links give.
 pub(crate) fn audit_catalogs(world: &World, places: &[usize]) -> Result<(), Breach> {
     let mut first = None;
-    for life in places.iter().filter_map(|place| Some(&world.members[*place].awake.as_ref()?.life)) {
-        let verdict = audit(&life.rows).map_err(|what| (Law::HoldsRecount, what)).and_then(|digest| {
+    for (place, rows) in places.iter().filter_map(|place| Some((*place, world.members[*place].rows()?))) {
+        let verdict = audit(&rows).map_err(|what| (Law::HoldsRecount, what)).and_then(|digest| {
             if let Some(upkeep) = world.stage.upkeep.as_ref().filter(|upkeep| upkeep.clocks.is_some()) {
-                judge_owners(&world.stage.oracle, &life.rows)?;
-                judge_setting(&upkeep.library, &life.rows)?;
+                judge_owners(&world.stage.oracle, &rows)?;
+                judge_setting(&upkeep.library, &rows)?;
             }
-            let (place, expected) = *first.get_or_insert((life.place, digest));
+            let (place, expected) = *first.get_or_insert((place, digest));
             demand(digest == expected, Law::Convergence, || format!("node {} has another digest", place + 1))
         });
         let at = world.stage.now;
-        verdict.map_err(|(law, what)| Breach { law, at, what: format!("node {}: {what}", life.place + 1) })?;
+        verdict.map_err(|(law, what)| Breach { law, at, what: format!("node {}: {what}", place + 1) })?;
     }
     Ok(())
 }
@@ -83,6 +88,9 @@ fn audit(rows: &Rows) -> Result<[u8; 16], String> {
 
 /// Some work that is left. `rows` has applied all entries.
 fn work(oracle: &Oracle, rows: &Rows, library: &Library) -> Option<String> {
+    if let Some(change) = unresolved(oracle) {
+        return Some(format!("{} stays", change.name));
+    }
     if let Some(charge) = oracle.accounts().charges.first_key_value() {
         return Some(format!("the charge {charge:?} stays"));
     }
@@ -106,7 +114,7 @@ fn work(oracle: &Oracle, rows: &Rows, library: &Library) -> Option<String> {
 fn is_finished(oracle: &Oracle, id: PinId, pin: &Pin, record: &GradualPin) -> bool {
     match pin.phase {
         _ if record.is_of_folders() => oracle.pins().of_folders == Some(id),
-        _ if pin.terms.expires.is_some() => false,
+        _ if pin.terms.expires.is_some_and(|expiry| expiry < HORIZON) => false,
         PinPhase::Releasing => false,
         PinPhase::Filling => {
             let lacks_all = pin.wanted().all(|vertex| oracle.presence(&vertex.multihash) == Presence::Absent);

@@ -63,11 +63,13 @@ pub enum Fault {
     Copy,
     /// A forced recovery lets a node go on alone although the other members live.
     ForcedRecovery,
+    /// A real node shuts down gracefully, and starts again.
+    Shutdown,
 }
 
 impl Fault {
     /// All kinds.
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 30] = [
         Self::Loss,
         Self::Duplication,
         Self::Straggling,
@@ -97,6 +99,7 @@ impl Fault {
         Self::LateBirth,
         Self::Copy,
         Self::ForcedRecovery,
+        Self::Shutdown,
     ];
 
     /// The name on the command line.
@@ -132,6 +135,7 @@ impl Fault {
             Self::LateBirth => "late-birth",
             Self::Copy => "copy",
             Self::ForcedRecovery => "forced-recovery",
+            Self::Shutdown => "shutdown",
         }
     }
 

@@ -3,13 +3,12 @@
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
-use blockraft_blocks::{Block, Multihash};
-use blockraft_driver::RangeRead;
-use blockraft_exchange::message::{BulkHeader, Message as ExchangeMessage};
-use blockraft_exchange::ticket::{CheckTicket, ServeTicket};
-use blockraft_types::{LogIndex, Message, RemoteTicket};
-use blockraft_wire::node::{AskerState, NodeMessage, ReadIndex};
+use blockraft_node::{StartError, StopReason};
+use blockraft_transport::Bulk;
+use blockraft_types::Message;
+use blockraft_wire::raft;
 use bytes::Bytes;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::call::{Flight, Wake};
 use crate::chance::Chance;
@@ -27,76 +26,16 @@ pub(crate) struct Happening {
 
 #[derive(Debug)]
 pub(crate) enum What {
-    /// The node's clock ticks.
+    /// The node is inspected, and its high-water marks are saved.
     Tick,
-    /// The node's loop takes its waiting input and acts once.
-    Turn,
-    /// A sync of the log ends.
-    LogSynced,
-    /// Entries for a follower are read from the log.
-    LogRead {
-        request: RangeRead,
-        first: LogIndex,
-        last: LogIndex,
-        bytes_max: u64,
-    },
-    /// The apply thread continues.
-    Apply,
-    /// Applied entries reach the data plane.
-    Tell,
-    /// An operation of the block store ends.
-    StoreDone {
-        operation: u64,
-    },
-    /// The block store looks up a block.
-    Stat {
-        name: Multihash,
-    },
-    List {
-        after: Option<Multihash>,
-        limit: usize,
-    },
-    CheckRows {
-        ticket: CheckTicket,
-        names: Vec<Multihash>,
-    },
-    Serve {
-        to: usize,
-        serve: ServeTicket,
-        ticket: RemoteTicket,
-        name: Multihash,
-    },
-    /// The bulk lane has finished a push.
-    PushEnded {
-        to: usize,
-        ticket: RemoteTicket,
-        sent: bool,
-    },
     /// A frame arrives from a peer.
-    Deliver {
-        from: usize,
-        session: u64,
-        frame: Frame,
-    },
-    /// A client's request continues.
-    Request {
-        id: u64,
-        poke: Poke,
-    },
-    /// A round of writes may be due.
-    Round,
-    /// Held commit notices may be overdue.
-    Notices,
+    Deliver { from: usize, session: u64, frame: Frame },
     /// The node starts.
     Start,
     /// Two nodes learn the state of their connection.
-    Session {
-        other: usize,
-    },
+    Session { other: usize },
     /// A client chooses its next operation.
-    Client {
-        client: usize,
-    },
+    Client { client: usize },
     /// The nemesis strikes.
     Stroke,
     /// The wait of a node's task ends.
@@ -105,24 +44,17 @@ pub(crate) enum What {
     Land(Box<Flight>),
     /// The operator looks after the bucket.
     Visit,
-}
-
-/// The reason why a request continues.
-#[derive(Debug)]
-pub(crate) enum Poke {
-    Retry,
-    Copy,
-    Deadline,
+    /// A node's pause may be over.
+    Resume,
+    /// A node has stopped, or has refused to start.
+    Exit(Box<Result<StopReason, StartError>>),
 }
 
 /// A message between nodes.
 #[derive(Clone, Debug)]
 pub(crate) enum Frame {
-    Raft { message: Message, bodies: Vec<Bytes> },
-    Exchange(ExchangeMessage),
-    Node(NodeMessage),
-    ReadIndex(ReadIndex, AskerState),
-    Bulk { header: BulkHeader, body: Bytes },
+    Encoded(Bytes),
+    Transfer(Bulk),
 }
 
 /// Scheduled events in the order of time; events of the same moment come in a drawn order.
@@ -150,6 +82,11 @@ impl Queue {
         self.count += 1;
         let (draw, count) = (self.chance.draw(), self.count);
         self.heap.push(Due { at, draw, count, happening });
+    }
+
+    /// The time of the next event.
+    pub(crate) fn next(&self) -> Option<Time> {
+        self.heap.peek().map(|due| due.at)
     }
 
     pub(crate) fn pop(&mut self) -> Option<(Time, Happening)> {
@@ -186,41 +123,14 @@ impl Eq for Due {}
 
 impl Frame {
     /// A number for the trace.
-    pub(crate) fn kind(&self) -> u64 {
-        match self {
-            Self::Raft { message, .. } => match message {
-                Message::RequestVote(_) => 1,
-                Message::RequestVoteReply(_) => 2,
-                Message::AppendEntries(_) => 3,
-                Message::AppendEntriesReply(_) => 4,
-                Message::Heartbeat(_) => 5,
-                Message::HeartbeatReply(_) => 6,
-                Message::TimeoutNow(_) => 7,
-                Message::InstallSnapshot(_) => 8,
-                Message::InstallSnapshotReply(_) => 9,
-            },
-            Self::Exchange(ExchangeMessage::PushBegun(_)) => 11,
-            Self::Exchange(ExchangeMessage::Receipt(_)) => 12,
-            Self::Exchange(ExchangeMessage::Fetch(_)) => 13,
-            Self::Exchange(ExchangeMessage::Missing(_)) => 14,
-            Self::Exchange(ExchangeMessage::SnapshotWanted(_)) => 15,
-            Self::Exchange(ExchangeMessage::ExportOpened(_)) => 16,
-            Self::Exchange(ExchangeMessage::ChunkWanted(_)) => 17,
-            Self::Exchange(ExchangeMessage::ExportGone(_)) => 18,
-            Self::Exchange(ExchangeMessage::ExportClosed(_)) => 19,
-            Self::Exchange(ExchangeMessage::ExportNeeded(_)) => 20,
-            Self::Node(NodeMessage::Forward(_)) => 21,
-            Self::Node(NodeMessage::ForwardReply(_)) => 22,
-            Self::Node(NodeMessage::ReadIndex(_)) | Self::ReadIndex(..) => 23,
-            Self::Node(NodeMessage::ReadIndexReply(_)) => 24,
-            Self::Node(NodeMessage::ChangeMembers(_)) => 25,
-            Self::Node(NodeMessage::ChangeMembersReply(_)) => 26,
-            Self::Node(NodeMessage::Recall(_)) => 27,
-            Self::Node(NodeMessage::RecallReply(_)) => 28,
-            Self::Bulk { header: BulkHeader::Push { .. }, .. } => 31,
-            Self::Bulk { header: BulkHeader::Fetched { .. }, .. } => 32,
-            Self::Bulk { header: BulkHeader::Chunk { .. }, .. } => 33,
-        }
+    fn kind(&self) -> u64 {
+        let (Self::Encoded(bytes) | Self::Transfer(Bulk { header: bytes, .. })) = self;
+        xxh3_64(bytes) >> 1
+    }
+
+    pub(crate) fn raft_messages(&self) -> Vec<Message> {
+        let Self::Encoded(bytes) = self else { return Vec::new() };
+        raft::decode(bytes.clone()).unwrap_or_default().into_iter().map(|raft| raft.message).collect()
     }
 }
 
@@ -229,35 +139,16 @@ impl What {
     pub(crate) fn kind(&self) -> u64 {
         match self {
             Self::Tick => 1,
-            Self::Turn => 2,
-            Self::LogSynced => 3,
-            Self::LogRead { .. } => 4,
-            Self::Apply => 5,
-            Self::Tell => 6,
-            Self::StoreDone { .. } => 7,
-            Self::Stat { .. } => 8,
-            Self::List { .. } => 9,
-            Self::CheckRows { .. } => 10,
-            Self::Serve { .. } => 11,
-            Self::PushEnded { .. } => 12,
             Self::Deliver { frame, .. } => 100 + frame.kind(),
-            Self::Request { poke: Poke::Retry, .. } => 14,
-            Self::Request { poke: Poke::Copy, .. } => 15,
-            Self::Request { poke: Poke::Deadline, .. } => 16,
             Self::Start => 17,
             Self::Session { .. } => 18,
             Self::Client { .. } => 19,
             Self::Stroke => 20,
-            Self::Round => 21,
-            Self::Notices => 22,
             Self::Wake(_) => 23,
             Self::Land(_) => 24,
             Self::Visit => 25,
+            Self::Resume => 26,
+            Self::Exit(_) => 27,
         }
     }
-}
-
-/// The body of a block, shared.
-pub(crate) fn body_of(block: &Block) -> Bytes {
-    block.bytes().clone()
 }

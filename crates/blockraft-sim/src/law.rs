@@ -68,11 +68,14 @@ pub enum Law {
     /// The published checkpoints and the newest manifest have all their chunks and blocks.
     CheckpointsAreComplete,
     /// The group deletes no object that a node wrote after its forced recovery, or that an heir of its folder needs.
+    /// A cluster that starts from old disks deletes nothing, and refuses writes.
     HistoriesKeepApart,
     /// A purge leaves neither a deleted block nor an object without a record.
     PurgeErases,
     /// A cold read calls a pack damaged only if it is.
     SoundPacksAreRead,
+    /// After a graceful shutdown of all members, the bucket has every acknowledged write.
+    ShutdownSavesWrites,
     /// The root of the mutable folders has a complete pin.
     FoldersArePinned,
     /// The mutable folders have each acknowledged change once, and later requests see it.
@@ -93,6 +96,8 @@ pub enum Law {
     IndexEqualsScan,
     /// A setting reads as the whole value of one committed change.
     SettingsAreWhole,
+    /// A request waits until the settings that its node has applied are in force.
+    SettingsAreInForce,
 }
 
 /// A law was broken.

@@ -19,6 +19,8 @@ pub(crate) enum Leaning {
     Members,
     /// Blocks ride in a log that is compacted long before the stores have written them, and all nodes lose their power.
     Inlines,
+    /// Busy clients read and delete the same few blocks, also through nodes that are cut off.
+    Reads,
 }
 
 impl Leaning {
@@ -28,6 +30,7 @@ impl Leaning {
             80..200 => Self::Elections,
             200..300 => Self::Members,
             300..330 => Self::Inlines,
+            330..390 => Self::Reads,
             _ => Self::Nowhere,
         }
     }
@@ -38,6 +41,7 @@ impl Leaning {
             Self::Nowhere | Self::Leases => drawn,
             Self::Elections => drawn.with(Fault::Duplication).with(Fault::Hunt),
             Self::Members => drawn.with(Fault::Members),
+            Self::Reads => Faults::NONE.with(Fault::Partition).with(Fault::Pause).with(Fault::Straggling),
             Self::Inlines => drawn.with(Fault::PowerCutAll),
         }
     }
@@ -48,6 +52,7 @@ impl Leaning {
             Self::Nowhere | Self::Leases => None,
             Self::Elections => Some(Fault::Hunt),
             Self::Members => Some(Fault::Members),
+            Self::Reads => Some(Fault::Partition),
             Self::Inlines => Some(Fault::PowerCutAll),
         }
     }

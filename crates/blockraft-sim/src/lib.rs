@@ -8,10 +8,8 @@
 //! The crate offers three ways to find bugs in production code:
 //!
 //! - [`run`](run::run) generates a simulation run (a *world* in the code) from a seed, with one to seven members and up
-//!   to three extra nodes. Each node runs the production replica, payload gate, data plane, catalog, startup replay,
-//!   pending inlined blocks, read logic and high-water marks. The simulator supplies a virtual clock, clients,
-//!   checkers, a network that drops, delays, duplicates and reorders messages, and disks that lose unsynced writes or
-//!   roll back.
+//!   to three extra nodes. Each is a real `Node`. The simulator supplies a virtual clock, clients, checkers, a network
+//!   that drops, delays, duplicates and reorders messages, and disks that lose unsynced writes or roll back.
 //! - [`catch_up`](catch_up::catch_up) adds a node to a group with a state of any size, using production settings, and
 //!   counts the bytes sent to it.
 //! - [`explore::explore`] visits every state that the core can reach within small limits, once.
@@ -20,18 +18,16 @@
 //!
 //! # Dependencies
 //!
-//! Layer 5, built on `blockraft-member`. The crate needs no runtime and pulls in neither RocksDB nor QUIC; production
+//! Layer 5, built on `blockraft-node`. The crate pulls in neither RocksDB nor QUIC, and production
 //! never depends on it.
 //!
 //! ```text
 //!   run ─► world ─► nemesis    injects faults: partitions, power cuts, pauses, disks
 //!            │        └─► admin  changes the members, and knows how many disks may be lost
 //!            │ ├──► clients    send sequential requests; some write in a session, import, or pin step by step
-//!            │ ├──► operator   attaches, purges and detaches a bucket, in one run in five
+//!            │ ├──► operator   attaches, purges and detaches a bucket, in about one run in four
 //!            │ └──► member     a node with its disks, across restarts
-//!            │        ├─► desk  the requests at a node: what its writer and reader do
-//!            │        └─► life  replica, gate, catalog, with virtual threads around them
-//!            │             └─► tasks  background tasks for the bucket and the keeper, and the keeper's users
+//!            │        └─► real  runs a `Node` on a checked log, block store and transport
 //!            └────► stage      time, network, and the checkers:
 //!                     shadow   the log of each member, in memory and durable
 //!                     testimony  what each node must remember of the others
@@ -43,6 +39,16 @@
 //!                     bucket   its objects, and a catalog of all committed entries to compare them with
 //!                     history  the valid results of a read; listing checks paginated results
 //! ```
+//!
+//! # What is simulated
+//!
+//! The tasks of `blockraft-node` and `blockraft-peers` run between the simulator's events, on a paused tokio clock.
+//! Threads become tasks, so no run finds a race between threads. Any stop of a node that no fault explains is a
+//! violation. The log, block store, catalog table, transport and bucket are in memory. The transport ignores addresses,
+//! and log writes are checked when they become durable.
+//!
+//! `blockraft-server` and the front ends don't run. The simulator imitates the server's steps that save high-water
+//! marks, shut a node down and force a recovery.
 //!
 //! # Phases of a simulation run
 //!
@@ -94,12 +100,12 @@
 //! vertices. Clients also use the production pin request logic, so one request's steps may go through several nodes.
 //! All members support request commands.
 //!
-//! The keeper: its clock runs faster than the node's. The simulator has its own loops for pin steps, garbage collection
-//! and cluster version upgrades. DAGs are small and well-formed, so garbage collection pauses only for an unreadable
-//! block. An MFS commit contains one change. A request cancels a replacement only after the version upgrade.
+//! The keeper: DAGs are small and well-formed, so garbage collection pauses only for an unreadable block. MFS has three
+//! files. A catalog alarm comes from a falsified report, in runs without a bucket; no catalog really differs.
+//! The session table has room for at least the two sessions of each node.
 //!
-//! Owners: quotas are never added or removed, no pins are shared, and no sites are served. Quota charges are swept
-//! after seconds, and the index backfill takes one step. The server task that applies settings doesn't run.
+//! Owners: quotas are never added or removed, no pins are shared, and no sites are served. The index backfill takes one
+//! step. The server task that applies settings doesn't run. The keeper's waits are shortened to 10 seconds at most.
 //!
 //! Rollbacks: a node with rolled-back or empty disks at first connects only to peers that remember a later state of it.
 //! Without such a peer, a real node would rejoin and no invariant could be guaranteed, so that case isn't simulated.
@@ -113,9 +119,8 @@
 //! Forced recovery: unlike in production, the recovered node stays connected to the other members, but clients don't
 //! use it. It is removed permanently when it adopts the others' history or when the fault phase ends.
 //!
-//! Buckets: corrupt and lost packs are restored when the fault phase ends. A checkpoint delays only the log compactions
-//! needed for eviction. Cold reads don't share GET requests, and puts don't wait for local disk space. Objects from
-//! before a forced recovery are never adopted.
+//! Buckets: corrupt and lost packs are restored when the fault phase ends. Objects from before a forced recovery
+//! are never adopted, and the bucket never moves. A cluster that takes over the prefix runs no nodes.
 //!
 //! Exploration: no predefined state space replaces all members of a group of three, because an exhaustive search would
 //! take too long; changes are reverted in groups of one, and of three that become two. A state takes 16 bytes of
@@ -151,16 +156,14 @@ mod bucket;
 mod call;
 mod clients;
 mod dag;
-mod desk;
 mod drain;
+mod drills;
 mod ending;
 mod happening;
 mod history;
 mod importer;
-mod introductions;
 mod leaning;
 mod ledger;
-mod life;
 mod listing;
 mod member;
 mod nemesis;
@@ -174,13 +177,14 @@ mod pinner;
 mod pins;
 mod place;
 mod promises;
+mod real;
 mod references;
+mod replica_checks;
 mod requester;
 mod session;
 mod shadow;
 mod shared_graph;
 mod stage;
-mod tasks;
 mod tenancy;
 mod testimony;
 mod upkeep;

@@ -21,12 +21,14 @@ pub struct Limits {
     pub keeper: bool,
     /// Whether every world has a keeper, and also owners, expiry, a kept reference and a setting of the cluster.
     pub owners: bool,
+    /// Whether runs have a bucket or a keeper only if another field asks for them.
+    pub plain: bool,
 }
 
 impl fmt::Display for Limits {
     /// As command line arguments, with a space before every argument.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { nodes, clients, trouble, without, bucket, keeper, owners } = self;
+        let Self { nodes, clients, trouble, without, bucket, keeper, owners, plain } = self;
         if let Some(nodes) = nodes {
             write!(f, " --nodes {nodes}")?;
         }
@@ -44,6 +46,9 @@ impl fmt::Display for Limits {
         }
         if *owners {
             write!(f, " --owners")?;
+        }
+        if *plain {
+            write!(f, " --plain")?;
         }
         without.iter().try_for_each(|fault| write!(f, " --without {fault}"))
     }

@@ -255,6 +255,10 @@ marks! {
     TakenOverFromIncrement = "a takeover restored a catalog with increments",
     /// A node stored a checkpoint after its forced recovery.
     ForkWrote = "a node stored a checkpoint after its forced recovery",
+    /// All members shut down with a last restore point.
+    SavedAtShutdown = "all members shut down with a last restore point",
+    /// All members started from old disks.
+    StartedFromOldDisks = "all members started from old disks",
     /// The cluster version rose after pins were set.
     RaisedAmidPins = "the cluster version rose after pins were set",
     /// The keeper completed a pin.
@@ -265,8 +269,8 @@ marks! {
     KeeperReleased = "the keeper ended a release",
     /// The keeper finished a replacement.
     KeeperReplaced = "the keeper finished a replacement",
-    /// The keeper finished a replacement with the older command.
-    KeeperReplacedEarly = "the keeper finished a replacement with the older command",
+    /// The older command finished a replacement.
+    KeeperReplacedEarly = "the older command finished a replacement",
     /// The keeper measured a pin.
     KeeperMeasured = "the keeper measured a pin",
     /// The keeper converted a pin.
@@ -279,6 +283,8 @@ marks! {
     SparedForPin = "a collection spared the blocks of an incomplete pin",
     /// A collection paused for a pin.
     CollectionPaused = "a collection paused for a pin",
+    /// The leader raised the catalog alarm.
+    CatalogAlarm = "the leader raised the catalog alarm",
     /// One command moved the root of the folders.
     FoldersCommitted = "one command moved the root of the folders",
     /// The root of the folders moved after the steps of its pin.
@@ -314,17 +320,28 @@ impl Mark {
         (Self::OwnerRefused..=Self::SettingOvertaken).contains(&self)
     }
 
-    /// The situation behind the outcome of a keeper's command.
-    pub(crate) const fn of_chore(command: &GraphCommand, outcome: GraphOutcome) -> Option<Self> {
+    /// The situation behind a committed command. Commands that users send too count for the keeper once users have stopped.
+    pub(crate) fn of_upkeep(command: &GraphCommand, outcome: GraphOutcome, is_calm: bool) -> Option<Self> {
         Some(match (command, outcome) {
-            (_, GraphOutcome::PinReleased) => Self::KeeperReleased,
-            (GraphCommand::ReleasePin { .. }, GraphOutcome::PinReleasing) => Self::LeftoverDropped,
+            (_, GraphOutcome::PinReleased) if is_calm => Self::KeeperReleased,
+            (GraphCommand::AdvancePin { .. }, GraphOutcome::PinComplete) if is_calm => Self::KeeperFilled,
+            (GraphCommand::AdvancePin { .. }, GraphOutcome::OverQuota) => Self::PinOverQuota,
+            (GraphCommand::ReleasePin { .. }, GraphOutcome::PinReleasing) if is_calm => Self::LeftoverDropped,
             (GraphCommand::Request(request), _) => match (request, outcome) {
-                (RequestCommand::AbandonPin { .. }, GraphOutcome::PinReleasing) => Self::KeeperAbandoned,
-                (RequestCommand::FinishReplacement { .. }, GraphOutcome::PinReleasing) => Self::KeeperReplaced,
-                (RequestCommand::ReplacePin { .. }, GraphOutcome::PinReleasing) => Self::KeeperReplacedEarly,
-                (RequestCommand::SetPinSize { .. }, GraphOutcome::PinComplete) => Self::KeeperMeasured,
+                (RequestCommand::CommitFolders(_), GraphOutcome::ReferenceDiffers) => Self::FoldersRaced,
+                (RequestCommand::CommitFolders(_), GraphOutcome::PinIncomplete) => Self::FoldersUnpinned,
+                (RequestCommand::CommitFolders(_), GraphOutcome::ReferenceMoved) => Self::FoldersCommitted,
+                (RequestCommand::ChangeReference(change), GraphOutcome::ReferenceMoved)
+                    if change.name.as_str() == blockraft_catalog::FOLDERS_REFERENCE =>
+                {
+                    Self::FoldersPinnedFirst
+                }
                 (RequestCommand::ConvertPin(_), GraphOutcome::PinComplete) => Self::KeeperConverted,
+                (RequestCommand::ReplacePin { .. }, GraphOutcome::PinReleasing) => Self::KeeperReplacedEarly,
+                (RequestCommand::FinishReplacement { .. }, GraphOutcome::PinReleasing) => Self::KeeperReplaced,
+                _ if !is_calm => return None,
+                (RequestCommand::AbandonPin { .. }, GraphOutcome::PinReleasing) => Self::KeeperAbandoned,
+                (RequestCommand::SetPinSize { .. }, GraphOutcome::PinComplete) => Self::KeeperMeasured,
                 _ => return None,
             },
             _ => return None,

@@ -2,24 +2,11 @@
 //!
 //! Only builds with `--cfg seeded_bugs` have mistakes.
 
-use blockraft_blocks::block::VerifyError;
-use blockraft_blocks::{Block, Multihash};
-use bytes::Bytes;
-
 /// The mistake planted in all nodes, if any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted {
     #[cfg(seeded_bugs)]
     bug: Option<&'static str>,
-}
-
-/// The origin of bytes that have to hash to their name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
-    /// This node's own store, perhaps with rot.
-    Copy,
-    /// A peer.
-    Peer,
 }
 
 impl Planted {
@@ -42,14 +29,9 @@ impl Planted {
     }
 }
 
-/// The block `name`, if the bytes hash to it. Some known mistakes depend on the origin.
-pub(crate) fn verify(_origin: Origin, name: Multihash, bytes: Bytes) -> Result<Block, VerifyError> {
-    Block::verify(name, bytes)
-}
-
 /// The node crates with listed mistakes: a function that chooses a mistake, and all names.
 #[cfg(seeded_bugs)]
-pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 9] = [
+pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 11] = [
     (blockraft_blocks::planted::choose, blockraft_blocks::planted::ALL),
     (blockraft_catalog::planted::choose, blockraft_catalog::planted::ALL),
     (blockraft_cold::planted::choose, blockraft_cold::planted::ALL),
@@ -58,5 +40,7 @@ pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 9] = [
     (blockraft_exchange::planted::choose, blockraft_exchange::planted::ALL),
     (blockraft_keeper::planted::choose, blockraft_keeper::planted::ALL),
     (blockraft_member::planted::choose, blockraft_member::planted::ALL),
+    (blockraft_node::planted::choose, blockraft_node::planted::ALL),
+    (blockraft_peers::planted::choose, blockraft_peers::planted::ALL),
     (crate::planted::choose, crate::planted::ALL),
 ];

@@ -9,13 +9,13 @@ use crate::admin::Admin;
 use crate::chance::Chance;
 use crate::fault::Fault;
 use crate::happening::What;
-use crate::life::Death;
 use crate::marks::Mark;
 use crate::member::Member;
 use crate::place::{genesis, node_at};
+use crate::real::running::FailingDisk;
 use crate::shadow::is_quorum;
 use crate::stage::Stage;
-use crate::testimony::{Memory, Relapse};
+use crate::testimony::Relapse;
 use crate::weather::Span;
 
 /// Draws strokes among the faults of a world.
@@ -44,6 +44,12 @@ impl Nemesis {
         let mut nemesis = Self { chance, kinds, is_over: false, rotting: places, admin: Admin::new(), prey: 0 };
         nemesis.schedule(stage);
         nemesis
+    }
+
+    /// Adds a kind of fault before the run begins.
+    pub(crate) fn add(&mut self, stage: &mut Stage, kind: Fault) {
+        stage.weather.faults = stage.weather.faults.with(kind);
+        self.kinds.push(kind);
     }
 
     /// The nodes with possibly rotted copies.
@@ -106,11 +112,11 @@ impl Nemesis {
                     stage.meet(Mark::PausedLong);
                 }
                 stage.strike(kind);
-                members[node].paused_until = now + micros;
+                members[node].pause(stage, now + micros);
             }
             Fault::LogStall | Fault::StoreStall => self.stall(stage, kind),
-            Fault::LogFailure => members[node].failing = Some(Death::Log),
-            Fault::StoreFailure => members[node].failing = Some(Death::Store),
+            Fault::LogFailure => members[node].failing = Some(FailingDisk::Log),
+            Fault::StoreFailure => members[node].failing = Some(FailingDisk::Store),
             Fault::StoreFull => {
                 let room = stage.weather.store_bytes;
                 let bytes_max = self.chance.permille(400).then_some(room);
@@ -122,7 +128,7 @@ impl Nemesis {
                 let leader = (0..members.len()).find(|place| stage.leading[*place].is_some());
                 if let Some(leader) = leader.filter(|leader| *leader != node) {
                     stage.strike(kind);
-                    members[leader].transfer(stage, to);
+                    members[leader].transfer(to);
                 }
             }
             Fault::Members => {
@@ -156,6 +162,7 @@ impl Nemesis {
                 _ => members[node].back_up(stage),
             },
             Fault::ForcedRecovery => self.force_recovery(stage, members, node),
+            Fault::Shutdown => members[node].running.iter().for_each(|running| running.terminate.notify_one()),
             Fault::Loss
             | Fault::Garbling
             | Fault::Duplication
@@ -198,18 +205,18 @@ impl Nemesis {
         if !may_strike || !self.admin.is_quorum(stage, members, is_left) {
             return;
         }
-        let past = if self.chance.permille(300) { Memory::Kept } else { Memory::Seen };
+        let restarts_all = self.chance.permille(300);
         let remembers = |place: usize| {
             let forgets = stage.shadows.configuration(place).is_removed(node_at(node));
             let is_there = place != node && members[place].is_living() && !forgets;
-            is_there && own.lacks(stage.testimony.past(past, place, node))
+            is_there && own.lacks(stage.testimony.past(place, node))
         };
         if !(0..members.len()).any(remembers) {
             return;
         }
         let kind = if disks == Relapse::RolledBack { Fault::RollBack } else { Fault::Return };
         stage.strike(kind);
-        if past == Memory::Kept {
+        if restarts_all {
             stage.meet(Mark::RememberedOverRestart);
             members.iter_mut().for_each(|member| member.cut_power(stage));
         }
@@ -223,7 +230,7 @@ impl Nemesis {
         let remembers = |other: usize| {
             let forgets = stage.shadows.configuration(other).is_removed(node_at(node));
             let is_near = !stage.network.is_cut(node, other) && !stage.network.is_cut(other, node);
-            is_near && !forgets && own.lacks(stage.testimony.past(Memory::Seen, other, node))
+            is_near && !forgets && own.lacks(stage.testimony.past(other, node))
         };
         let observers: Vec<usize> =
             (0..members.len()).filter(|other| *other != node && members[*other].is_up() && remembers(*other)).collect();
@@ -257,7 +264,7 @@ impl Nemesis {
         self.is_over = true;
         stage.weather.calm();
         for member in members {
-            member.paused_until = stage.now;
+            member.pause(stage, stage.now);
             member.failing = None;
             member.blocks.set_bytes_max(None);
         }

@@ -15,6 +15,8 @@ pub(crate) struct Network {
     believed: Vec<Option<u64>>,
     /// When the bulk lane of a link becomes free, in microseconds.
     bulk_busy_until: Vec<u64>,
+    /// When the last ordered message in each direction arrives.
+    last_arrival: Vec<u64>,
     /// Bytes sent to each node over the bulk lane.
     bulk_bytes: Vec<u64>,
     chance: Chance,
@@ -42,6 +44,7 @@ impl Network {
             sessions: vec![None; nodes * nodes],
             believed: vec![None; nodes * nodes],
             bulk_busy_until: vec![0; nodes * nodes],
+            last_arrival: vec![0; nodes * nodes],
             bulk_bytes: vec![0; nodes],
             chance,
             newest: 0,
@@ -111,6 +114,13 @@ impl Network {
         Way::Through(self.delay(weather))
     }
 
+    /// Extends the delay of a message so that it overtakes no other.
+    pub(crate) fn in_order(&mut self, now: u64, from: usize, to: usize, micros: u64) -> u64 {
+        let way = self.way(from, to);
+        self.last_arrival[way] = (now + micros).max(self.last_arrival[way] + 1);
+        self.last_arrival[way] - now
+    }
+
     /// Draws the delay of a second copy of a consensus message, if any.
     pub(crate) fn repeats(&mut self, weather: &Weather) -> Option<u64> {
         self.chance.permille(weather.duplication_permille).then(|| self.delay(weather))
@@ -155,3 +165,6 @@ impl Network {
         micros
     }
 }
+
+/// How long a lost push occupies its sender.
+pub(crate) const BULK_TIMEOUT_MICROS: u64 = 100_000;

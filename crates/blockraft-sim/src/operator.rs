@@ -1,6 +1,6 @@
 //! The operator of a world's bucket, and the faults that strike the bucket at a moment.
 
-use blockraft_catalog::cold::Phase;
+use blockraft_catalog::cold::{Phase, Tier};
 use blockraft_packs::layout::MANIFESTS;
 
 use crate::bucket::climate::BucketFaults;
@@ -22,14 +22,15 @@ pub(crate) fn visit(stage: &mut Stage, members: &[Member]) {
         objects.damage(chance);
     }
     let (often, operations): (u64, &[Operation]) = match truth.tier.as_ref().map(|tier| tier.phase) {
-        None | Some(Phase::Detached) => (1_000, &[Operation::Attach, Operation::AttachAtOnce, Operation::AttachAtOnce]),
+        None | Some(Phase::Detached) => (1_000, &[Operation::Attach]),
         Some(Phase::Probing) => (700, &[Operation::AttachAtOnce]),
         Some(Phase::Attached) if chance.permille(climate.detaches) => (1_000, &[Operation::Detach]),
         Some(Phase::Attached) => (300, &[Operation::Purge, Operation::Checkpoint]),
         Some(Phase::Detaching) => (150, &[Operation::Attach]),
     };
     let operation = chance.pick(operations).filter(|_| chance.permille(often));
-    let pause = climate.visits.draw(chance);
+    // An attachment takes several commits in a row, which most attempts don't get amid faults.
+    let pause = climate.visits.draw(chance) / if truth.tier.as_ref().is_some_and(Tier::is_in_use) { 1 } else { 5 };
     if chance.permille(if heir.is_some() { RETURNS_PERMILLE } else { TAKEOVERS_PERMILLE }) {
         stage.change_holder();
     }
@@ -37,14 +38,14 @@ pub(crate) fn visit(stage: &mut Stage, members: &[Member]) {
     stage.after(pause, 0, None, What::Visit);
 }
 
-/// Sends a request to a node of the group that runs.
+/// Sends a request to a node of the group that runs, mostly to the leader.
 pub(crate) fn ask(stage: &mut Stage, members: &[Member], operation: Operation) {
     let Some(bucket) = &mut stage.bucket else { return };
-    let lives = members.iter().filter(|member| member.is_living()).filter_map(|member| member.awake.as_ref());
-    let nodes: Vec<_> = lives.filter_map(|awake| Some((awake.life.place, awake.life.tasks.as_ref()?))).collect();
-    if let Some((place, tasks)) = bucket.chance.pick(&nodes) {
-        stage.trace.say(stage.now, format_args!("the operator asks node {}: {operation:?}", place + 1));
-        tasks.operate(operation);
+    let hosts: Vec<_> = members.iter().filter(|member| member.is_living()).filter_map(Member::host).collect();
+    let leader = hosts.iter().find(|host| host.node.is_leader()).filter(|_| bucket.chance.permille(700));
+    if let Some(host) = leader.or(hosts.get(bucket.chance.below(hosts.len() as u64) as usize)) {
+        stage.trace.say(stage.now, format_args!("the operator asks node {}: {operation:?}", host.boot.place + 1));
+        host.process.spawn(operation.perform(host.clone()));
     }
 }
 
@@ -71,7 +72,7 @@ pub(crate) fn discard_recovery(stage: &mut Stage) {
 }
 
 /// The visits at which an heir takes over the folder.
-const TAKEOVERS_PERMILLE: u64 = 50;
+const TAKEOVERS_PERMILLE: u64 = 100;
 
 /// The visits at which the heir gives the folder back.
 const RETURNS_PERMILLE: u64 = 400;

@@ -4,8 +4,9 @@ mod folders;
 mod lifetimes;
 mod owners;
 mod requests;
+mod responses;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 
 use blockraft_blocks::Multihash;
@@ -44,13 +45,15 @@ pub(crate) struct Oracle {
     /// The outcomes of graph commands, by the entry and the number in the entry.
     graph_outcomes: BTreeMap<(LogIndex, u32), GraphOutcome>,
     /// The situations of gradual pins that are not counted yet.
-    marks: Vec<Mark>,
+    pub(crate) marks: Vec<Mark>,
+    /// The entries of each MFS root that is not checked yet.
+    pub(crate) folders_entries: Vec<Vec<Vertex>>,
     /// The first collection by age: from then on, rows are renewed for imports.
     collects_since: Option<LogIndex>,
     /// The blocks that were put by the client of an import.
     relied_on: BTreeSet<(ImportId, Multihash)>,
-    /// All attempts to write, by marker.
-    attempts: BTreeMap<Multihash, Attempt>,
+    /// How many more times the log may hold each command that must not be repeated.
+    allowed: HashMap<AnyCommand, u32>,
     /// The last entry first applied by a member in each term: it was committed in that term or before.
     by_term: BTreeMap<Term, (Position, ChainDigest)>,
     /// Moments, with the highest index acknowledged by then.
@@ -80,19 +83,10 @@ pub(crate) struct Picture {
 }
 
 /// Whether a block is present.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Presence {
     Present,
     Absent,
-}
-
-/// The fate of an attempt to write; the log shows it by a unique marker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Attempt {
-    Open,
-    /// A node answered that the attempt never happens.
-    Void,
-    At(LogIndex),
 }
 
 /// Whether an applied entry is new.
@@ -125,9 +119,10 @@ impl Oracle {
             references: References::new(),
             graph_outcomes: BTreeMap::new(),
             marks: Vec::new(),
+            folders_entries: Vec::new(),
             collects_since: None,
             relied_on: BTreeSet::new(),
-            attempts: BTreeMap::new(),
+            allowed: HashMap::new(),
             by_term: BTreeMap::new(),
             acknowledged: Vec::new(),
         }
@@ -202,6 +197,7 @@ impl Oracle {
 
     fn settle(&mut self, position: Position, number: u32, request: &AnyRequest) -> Result<Settled, (Law, String)> {
         let AnyRequest { turn, command } = request;
+        self.count_write(request)?;
         if let AnyCommand::Graph(GraphCommand::Request(command)) = command {
             self.settle_request(position, number, turn.as_ref(), command)?;
             return Ok(Settled { outcome: Outcome::Nothing, position });
@@ -210,7 +206,7 @@ impl Oracle {
             return Ok(settled);
         }
         let outcome = match command {
-            AnyCommand::Basic(command) => self.obey(position, number, command)?,
+            AnyCommand::Basic(command) => self.obey(position, number, command),
             AnyCommand::Graph(command) => {
                 self.obey_graph(position, number, command)?;
                 Outcome::Nothing
@@ -266,7 +262,7 @@ impl Oracle {
     fn collect(&mut self, position: Position, names: &Names, before: LogIndex) -> Result<GraphOutcome, (Law, String)> {
         let since = *self.collects_since.get_or_insert(position.index);
         let oldest = self.oldest_import().map_or(position.index, |(import, _)| import.opened);
-        if oldest < since {
+        if oldest < since || self.has_alarm() {
             return Ok(GraphOutcome::CollectionHeld);
         }
         let (mut blocks, mut bytes) = (0, 0);
@@ -342,48 +338,34 @@ impl Oracle {
         before.difference(&held).for_each(|name| self.renew(name, position));
     }
 
-    fn obey(&mut self, position: Position, number: u32, command: &Command) -> Result<Outcome, (Law, String)> {
+    fn obey(&mut self, position: Position, number: u32, command: &Command) -> Outcome {
         let index = position.index;
         match command {
-            Command::Noop => Ok(Outcome::Nothing),
+            Command::Noop => Outcome::Nothing,
             Command::OpenSession => {
                 self.ledger.open(SessionId { opened: index, number });
-                Ok(Outcome::SessionOpened)
+                Outcome::SessionOpened
             }
             Command::Put { multihash, .. } if self.presence(multihash) == Presence::Present => {
+                self.marks.extend(self.collects_since.and(self.oldest_import()).map(|_| Mark::Renewed));
                 self.renew(multihash, position);
-                Ok(Outcome::AlreadyPresent)
+                Outcome::AlreadyPresent
             }
             Command::Put { multihash, length, .. } => {
                 self.catalog.insert(*multihash, Row { length: *length, created: position });
                 self.rows.entry(*multihash).or_default().push((index, Presence::Present));
-                Ok(Outcome::Created)
+                Outcome::Created
             }
-            Command::Delete { multihash } => {
-                if let Some(attempt) = self.attempts.get_mut(multihash) {
-                    match attempt {
-                        Attempt::Open => *attempt = Attempt::At(index),
-                        Attempt::Void => {
-                            let what = format!("entry {index} holds an attempt that was called not proposed");
-                            return Err((Law::NotProposedNeverHappens, what));
-                        }
-                        Attempt::At(first) => {
-                            return Err((Law::AtMostOnce, format!("entry {index} repeats the attempt of {first}")));
-                        }
-                    }
-                    return Ok(Outcome::Absent);
-                }
-                Ok(self.remove(multihash, index, Outcome::Deleted))
-            }
-            Command::Collect { .. } if !self.dag.imports().is_empty() => Ok(Outcome::HeldByImport),
-            Command::Collect { multihash } => Ok(self.remove(multihash, index, Outcome::Collected)),
-            Command::OpenImport => Ok(self.dag.open(ImportId { opened: index, number })),
-            Command::KeepImport { import } => Ok(self.dag.keep(*import, index)),
-            Command::EndImport { import } => Ok(self.dag.end(*import)),
-            Command::ExpireImport { import, last_kept } => Ok(self.dag.expire(*import, *last_kept)),
-            Command::Link { parent, links } => Ok(self.dag.link(&self.catalog, *parent, links)),
-            Command::Pin { root, mode } => Ok(self.dag.pin(&self.catalog, *root, *mode)),
-            Command::Unpin { root, mode } => Ok(self.unpin(position, *root, *mode)),
+            Command::Delete { multihash } => self.remove(multihash, index, Outcome::Deleted),
+            Command::Collect { .. } if !self.dag.imports().is_empty() => Outcome::HeldByImport,
+            Command::Collect { multihash } => self.remove(multihash, index, Outcome::Collected),
+            Command::OpenImport => self.dag.open(ImportId { opened: index, number }),
+            Command::KeepImport { import } => self.dag.keep(*import, index),
+            Command::EndImport { import } => self.dag.end(*import),
+            Command::ExpireImport { import, last_kept } => self.dag.expire(*import, *last_kept),
+            Command::Link { parent, links } => self.dag.link(&self.catalog, *parent, links),
+            Command::Pin { root, mode } => self.dag.pin(&self.catalog, *root, *mode),
+            Command::Unpin { root, mode } => self.unpin(position, *root, *mode),
         }
     }
 
@@ -532,46 +514,6 @@ impl Oracle {
     /// How many entries any member has applied.
     pub(crate) fn len(&self) -> usize {
         self.committed.len()
-    }
-
-    /// Begins an attempt to write.
-    pub(crate) fn attempt(&mut self, marker: Multihash) {
-        self.attempts.insert(marker, Attempt::Open);
-    }
-
-    /// Notes the answer that the attempt never happens.
-    pub(crate) fn void(&mut self, marker: &Multihash) -> Verdict {
-        match self.attempts.get_mut(marker) {
-            Some(attempt @ Attempt::Open) => {
-                *attempt = Attempt::Void;
-                Ok(())
-            }
-            Some(Attempt::At(index)) => Err((
-                Law::NotProposedNeverHappens,
-                format!("an attempt was called not proposed, and stands in entry {index}"),
-            )),
-            Some(Attempt::Void) | None => Ok(()),
-        }
-    }
-
-    /// Whether the attempt stands in the applied part of the log.
-    pub(crate) fn has_happened(&self, marker: &Multihash) -> bool {
-        matches!(self.attempts.get(marker), Some(Attempt::At(_)))
-    }
-
-    /// Judges the answer that the attempt stands at `position`, with `outcomes`.
-    pub(crate) fn judge_written(&self, marker: &Multihash, position: Position, outcomes: &[Settled]) -> Verdict {
-        let known = (position.index.0 as usize).checked_sub(1).and_then(|place| self.committed.get(place));
-        let Some(known) = known.filter(|known| known.position == position) else {
-            return Err((Law::WritesAreTrue, format!("a write was answered with {position}, which isn't committed")));
-        };
-        demand(known.outcomes == outcomes, Law::WritesAreTrue, || {
-            format!("a write at {position} was answered with {outcomes:?}, not {:?}", known.outcomes)
-        })?;
-        let marker = AnyCommand::Basic(Command::Delete { multihash: *marker });
-        let is_marker = |request: &AnyRequest| request.command == marker;
-        let stands = known.requests.iter().any(is_marker);
-        demand(stands, Law::WritesAreTrue, || format!("a write was answered with {position}, where another stands"))
     }
 
     /// Notes an answer as of `index`.

@@ -1,6 +1,7 @@
 //! Nodes by place: ids, data directories, and the first members of a group.
 
-use blockraft_types::{ClusterId, GroupId, Incarnation, Membership, NodeId};
+use blockraft_transport::Peer;
+use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId};
 
 /// The id of the node at a place.
 pub(crate) const fn node_at(place: usize) -> NodeId {
@@ -15,6 +16,11 @@ pub(crate) const fn place_of(node: NodeId) -> usize {
 /// The data directory of the node at a place.
 pub(crate) fn incarnation(place: usize) -> Incarnation {
     Incarnation::from_bytes([place as u8 + 1; 16])
+}
+
+/// A start of the node at a place, as a transport names it.
+pub(crate) fn peer(place: usize, boot: u64) -> Peer {
+    Peer { node: node_at(place), incarnation: incarnation(place), boot: BootNonce(boot) }
 }
 
 /// The members that a group of `nodes` is born with.

@@ -9,6 +9,7 @@ use crate::bucket::climate::Climate;
 use crate::chance::Chance;
 use crate::clients::Load;
 use crate::drain::{drain, judge_records};
+use crate::drills;
 use crate::ending::{audit_catalogs, finish_upkeep};
 use crate::fault::Fault;
 use crate::law::{Breach, Law};
@@ -57,20 +58,35 @@ pub struct Report {
 pub fn run(seed: u64, limits: &Limits, planted: Planted, lines: Lines) -> Report {
     planted.choose();
     let mut weather = Weather::draw(seed, limits);
-    let nodes = weather.nodes;
     let climate = Climate::draw(seed, limits, &mut weather);
-    let mut world = World::new(seed, weather, lines);
-    if let Some(climate) = climate {
-        world.stage.add_bucket(climate, Chance::new(seed, 17));
-    }
+    World::simulate(seed, weather, lines, |mut world| {
+        add_features(&mut world, seed, limits, climate);
+        report(world, seed)
+    })
+}
+
+fn add_features(world: &mut World, seed: u64, limits: &Limits, climate: Option<Climate>) {
     let chance = &mut Chance::new(seed, 27);
-    if chance.permille(WORLDS_PERMILLE) && !world.clients.has_pinner() || limits.keeper || limits.owners {
+    if chance.permille(WORLDS_PERMILLE) && !limits.plain && !world.clients.has_pinner()
+        || limits.keeper
+        || limits.owners
+    {
         // That client releases any pin without a request.
         world.clients.dismiss_pinner();
+        world.stage.allow_node_sessions();
         let upkeep = Upkeep::draw(chance, &world.stage.weather);
         world.stage.upkeep =
             Some(if limits.owners { upkeep.with_owners(chance, &world.stage.weather) } else { upkeep });
     }
+    if let Some(climate) = climate {
+        world.stage.add_bucket(climate, Chance::new(seed, 17));
+    }
+    if Chance::new(seed, 28).permille(500) && !limits.without.has(Fault::Shutdown) {
+        world.nemesis.add(&mut world.stage, Fault::Shutdown);
+    }
+}
+
+fn report(mut world: World, seed: u64) -> Report {
     // A panic in a node is a breach like any other. Afterwards the world is only inspected, never run.
     let result = catch_unwind(AssertUnwindSafe(|| phases(&mut world, seed)));
     let breach = match result {
@@ -80,7 +96,7 @@ pub fn run(seed: u64, limits: &Limits, planted: Planted, lines: Lines) -> Report
     let stage = world.stage;
     Report {
         seed,
-        nodes,
+        nodes: stage.weather.nodes,
         hash: stage.trace.hash(),
         events: stage.trace.events(),
         micros: stage.now.0,
@@ -104,7 +120,8 @@ fn phases(world: &mut World, seed: u64) -> Result<(), Breach> {
     world.run(Time(trouble), |_| false)?;
     quorum_alone(world, &mut chance)?;
     all_together(world)?;
-    everything_is_read(world)
+    everything_is_read(world)?;
+    drills::run(world, patience(world))
 }
 
 /// Restarts only a majority, and demands progress.
@@ -155,10 +172,7 @@ fn put_probe(world: &mut World, who: &str) -> Result<(), Breach> {
     let reached = |world: &mut World| {
         let ups = taking_part(world);
         let everywhere = |world: &World, index: usize| {
-            ups.iter().all(|place| {
-                let awake = world.members[*place].awake.as_ref();
-                awake.is_some_and(|awake| index as u64 <= awake.life.applied.0)
-            })
+            ups.iter().all(|place| world.members[*place].applied().is_some_and(|applied| index as u64 <= applied.0))
         };
         world.clients.heard().is_some_and(End::is_answer)
             && before + PROGRESS_ENTRIES <= world.stage.oracle.len()
@@ -199,11 +213,8 @@ fn taking_part(world: &World) -> Vec<usize> {
 fn describe(world: &mut World) {
     let World { stage, members, .. } = world;
     let now = stage.now;
-    for member in members {
-        if let Some(awake) = &member.awake {
-            stage.trace.say(now, format_args!("{:?}", awake.life.replica.status()));
-            stage.trace.say(now, format_args!("{:?}", *awake.life.status.borrow()));
-        }
+    for status in members.iter().filter_map(|member| member.status()) {
+        stage.trace.say(now, format_args!("{status:?}"));
     }
 }
 
@@ -258,19 +269,16 @@ fn is_settled(world: &World) -> bool {
         let member = &world.members[place];
         !member.is_living()
             || !world.stage.shadows.is_recovering(place)
-                && member.awake.as_ref().is_some_and(|awake| {
-                    awake.life.applied.0 == last && awake.life.replica.status().core.last.index.0 == last
-                })
+                && member.applied().is_some_and(|applied| applied.0 == last)
+                && member.status().is_some_and(|(driver, _)| driver.last().index.0 == last)
     })
 }
 
 fn unsettled(world: &mut World) -> Breach {
     describe(world);
     let applied = world.members.iter().map(|member| {
-        let awake = member.awake.as_ref();
-        awake.map_or("down".to_owned(), |awake| {
-            format!("{} of {}", awake.life.applied, awake.life.replica.status().core.last)
-        })
+        let state = member.applied().zip(member.status());
+        state.map_or("down".to_owned(), |(applied, (driver, _))| format!("{applied} of {}", driver.last()))
     });
     let applied: Vec<String> = applied.collect();
     let what = format!("nodes applied {applied:?} of {} committed entries", world.stage.oracle.len());

@@ -12,7 +12,7 @@ use crate::trace::Lines;
 use crate::wanted::Wanted;
 use crate::world::World;
 
-fn draw(seed: u64) -> (World, Chance) {
+fn simulate(seed: u64, script: impl FnOnce(World, Chance)) {
     let (mut weather, mut chance) = (fair(), Chance::new(seed, 20));
     weather.exchange.put_ticks_max = 300;
     weather.exchange.push_ticks_max = 100;
@@ -22,7 +22,7 @@ fn draw(seed: u64) -> (World, Chance) {
     if chance.permille(500) {
         (weather.replica.compaction.entries_max, weather.replica.compaction.entries_kept) = (8, 4);
     }
-    (World::new(seed, weather, Lines::Dropped), chance)
+    World::simulate(seed, weather, Lines::Dropped, |world| script(world, chance));
 }
 
 fn block(number: u64) -> Block {
@@ -42,7 +42,7 @@ fn put(world: &mut World, numbers: core::ops::Range<u64>) {
 
 fn catches_up(world: &mut World, place: usize, milliseconds: u64) -> bool {
     let last = world.stage.oracle.len() as u64;
-    let is_level = |world: &mut World| world.members[place].awake.as_ref().is_some_and(|up| last <= up.life.applied.0);
+    let is_level = |world: &mut World| world.members[place].applied().is_some_and(|applied| last <= applied.0);
     world.run(world.stage.now + 1_000 * milliseconds, is_level).expect("no law is broken")
 }
 
@@ -61,60 +61,63 @@ fn overfill(world: &mut World) -> usize {
 /// A small follower catches up after deletes also through power cuts.
 pub fn small_follower() {
     for seed in 0..SEEDS {
-        let (mut world, mut chance) = draw(seed);
-        let small = overfill(&mut world);
-        if chance.permille(500) {
-            world.members[small].cut_power(&mut world.stage);
-        }
-        assert!(!catches_up(&mut world, small, chance.between(0, 10_000)), "seed {seed}");
-        (3..18).for_each(|number| write(&mut world, Wanted::Delete(*block(number).multihash(), None)));
-        put(&mut world, 20..23);
-        let sheds = world.run(world.stage.now + 60_000_000, |world| 0 < world.stage.marks.count(Mark::Shed));
-        assert_eq!(sheds, Ok(true), "seed {seed}");
-        put(&mut world, 3..5);
-        if chance.permille(700) {
-            world.members[chance.below(3) as usize].cut_power(&mut world.stage);
-        }
-        assert!(catches_up(&mut world, small, 90_000), "seed {seed}");
-        assert!(holds(&world, small, 0..5) && holds(&world, small, 18..23), "seed {seed}");
+        simulate(seed, |mut world, mut chance| {
+            let small = overfill(&mut world);
+            if chance.permille(500) {
+                world.members[small].cut_power(&mut world.stage);
+            }
+            assert!(!catches_up(&mut world, small, chance.between(0, 10_000)), "seed {seed}");
+            (3..18).for_each(|number| write(&mut world, Wanted::Delete(*block(number).multihash(), None)));
+            put(&mut world, 20..23);
+            let sheds = world.run(world.stage.now + 60_000_000, |world| 0 < world.stage.marks.count(Mark::Shed));
+            assert_eq!(sheds, Ok(true), "seed {seed}");
+            put(&mut world, 3..5);
+            if chance.permille(700) {
+                world.members[chance.below(3) as usize].cut_power(&mut world.stage);
+            }
+            assert!(catches_up(&mut world, small, 90_000), "seed {seed}");
+            assert!(holds(&world, small, 0..5) && holds(&world, small, 18..23), "seed {seed}");
+        });
     }
 }
 
 /// A follower that is too small keeps its blocks and asks for little.
 pub fn too_small_follower() {
-    let (mut world, _) = draw(0);
-    let small = overfill(&mut world);
-    assert!(!catches_up(&mut world, small, 60_000));
-    assert_eq!(world.stage.marks.count(Mark::Shed), 0);
-    let blocks_per_second = world.stage.network.bulk_bytes(small) / BLOCK_BYTES / 60;
-    assert!(blocks_per_second <= 6, "{blocks_per_second}");
-    world.members[small].blocks.set_bytes_max(None);
-    assert!(catches_up(&mut world, small, 5_000) && holds(&world, small, 0..20));
+    simulate(0, |mut world, _| {
+        let small = overfill(&mut world);
+        assert!(!catches_up(&mut world, small, 60_000));
+        assert_eq!(world.stage.marks.count(Mark::Shed), 0);
+        let blocks_per_second = world.stage.network.bulk_bytes(small) / BLOCK_BYTES / 60;
+        assert!(blocks_per_second <= 6, "{blocks_per_second}");
+        world.members[small].blocks.set_bytes_max(None);
+        assert!(catches_up(&mut world, small, 5_000) && holds(&world, small, 0..20));
+    });
 }
 
 /// A join under writes passes rotten blocks and waits for a member that is away.
 pub fn join_with_rotten_blocks() {
     for seed in 0..SEEDS {
-        let (mut world, mut chance) = draw(seed);
-        put(&mut world, 0..20);
-        assert!((0..3).all(|place| catches_up(&mut world, place, 1_000)));
-        let away = (leader(&mut world).expect("a leader") + 1) % 3;
-        let (rotten, is_lost) = (chance.between(1, 4), seed % 2 == 0);
-        for place in (0..3).filter(|place| is_lost || *place != away) {
-            (0..rotten).for_each(|number| world.members[place].blocks.rot(block(number).multihash()));
-        }
-        world.members[away].is_held = true;
-        world.members[away].cut_power(&mut world.stage);
-        join(&mut world).expect("no law is broken");
-        put(&mut world, 20..25);
-        assert!(!catches_up(&mut world, NEW, 10_000), "seed {seed}");
-        assert!(holds(&world, NEW, rotten..25), "seed {seed}");
+        simulate(seed, |mut world, mut chance| {
+            put(&mut world, 0..20);
+            assert!((0..3).all(|place| catches_up(&mut world, place, 1_000)));
+            let away = (leader(&mut world).expect("a leader") + 1) % 3;
+            let (rotten, is_lost) = (chance.between(1, 4), seed % 2 == 0);
+            for place in (0..3).filter(|place| is_lost || *place != away) {
+                (0..rotten).for_each(|number| world.members[place].blocks.rot(block(number).multihash()));
+            }
+            world.members[away].is_held = true;
+            world.members[away].cut_power(&mut world.stage);
+            join(&mut world).expect("no law is broken");
+            put(&mut world, 20..25);
+            assert!(!catches_up(&mut world, NEW, 10_000), "seed {seed}");
+            assert!(holds(&world, NEW, rotten..25), "seed {seed}");
 
-        world.members[away].is_held = false;
-        world.members[away].start_after(&mut world.stage, 1_000);
-        put(&mut world, 25..30);
-        assert!(catches_up(&mut world, NEW, 20_000), "seed {seed}");
-        assert_eq!(holds(&world, NEW, 0..rotten), !is_lost, "seed {seed}");
+            world.members[away].is_held = false;
+            world.members[away].start_after(&mut world.stage, 1_000);
+            put(&mut world, 25..30);
+            assert!(catches_up(&mut world, NEW, 20_000), "seed {seed}");
+            assert_eq!(holds(&world, NEW, 0..rotten), !is_lost, "seed {seed}");
+        });
     }
 }
 

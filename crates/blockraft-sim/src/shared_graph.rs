@@ -5,6 +5,7 @@ use blockraft_catalog::{
     Command, GraphCommand, Label, Links, Names, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection,
     Vertex,
 };
+use blockraft_graph::dag_pb::{PbLink, PbNode};
 use blockraft_types::LogIndex;
 
 use crate::chance::Chance;
@@ -21,8 +22,8 @@ pub(crate) struct SharedGraph {
 impl SharedGraph {
     /// The graph in use after so many entries. Graphs change, so that blocks are missing again.
     pub(crate) fn after(entries: usize) -> Self {
-        let block = |part| Block::hash(HashCode::Sha2_256, format!("{part} of graph {}", entries / ENTRIES_PER_GRAPH));
-        Self { root: block("root"), leaf: block("leaf") }
+        let leaf = Block::hash(HashCode::Sha2_256, format!("leaf of graph {}", entries / ENTRIES_PER_GRAPH));
+        Self { root: file_above(&[Vertex { multihash: *leaf.multihash(), codec: Codec::RAW }]), leaf }
     }
 
     pub(crate) fn vertex(&self) -> Vertex {
@@ -31,12 +32,6 @@ impl SharedGraph {
 
     pub(crate) fn link(&self) -> Command {
         Command::Link { parent: self.vertex(), links: self.links() }
-    }
-
-    /// The links of a root that was in use by the entry `index`.
-    pub(crate) fn links_of(root: Vertex, index: LogIndex) -> Links {
-        let mut graphs = (0..=index.0 as usize).step_by(ENTRIES_PER_GRAPH).map(Self::after);
-        graphs.find(|graph| graph.vertex() == root).map(|graph| graph.links()).unwrap_or_default()
     }
 
     fn links(&self) -> Links {
@@ -79,6 +74,13 @@ impl SharedGraph {
         };
         cid.as_ref().and_then(PinRoot::of).unwrap_or(PinRoot::any(vertex))
     }
+}
+
+/// A UnixFS file whose parts count as empty.
+pub(crate) fn file_above(parts: &[Vertex]) -> Block {
+    let links = parts.iter().map(|part| PbLink { name: None, cid: PinRoot::any(*part).cid(), size: None }).collect();
+    let (kind, part_sizes) = (vec![0x08, 2], [0x20, 0].repeat(parts.len()));
+    Block::hash(HashCode::Sha2_256, PbNode { links, data: Some([kind, part_sizes].concat().into()) }.encode())
 }
 
 fn draw_mode(chance: &mut Chance) -> PinMode {

@@ -2,11 +2,14 @@
 
 mod bucket;
 mod fork;
+mod reports;
+
+use core::time::Duration;
 
 use blockraft_catalog::{Outcome, RowPage, StepLimits};
-use blockraft_exchange::message::Message as Exchange;
 use blockraft_log::Anchor;
 use blockraft_member::write_course::Done;
+use blockraft_transport::Bulk;
 use blockraft_types::{EntryHead, LogIndex, Membership, Message, NodeId, Position, Term};
 
 use crate::bucket::climate::Climate;
@@ -35,8 +38,10 @@ pub(crate) struct Stage {
     pub(crate) weather: Weather,
     /// The limits for a step of a gradual pin, on all nodes.
     pub(crate) steps: StepLimits,
-    /// For pacing, a write counts as so many. With zero, no write or notice waits, and no block is diverted.
-    pub(crate) crowd: usize,
+    /// For pacing, a write counts as so many.
+    pub(crate) load_factor: usize,
+    /// Draws the disk delays of the nodes.
+    pub(crate) delays: Chance,
     pub(crate) queue: Queue,
     pub(crate) network: Network,
     pub(crate) shadows: Shadows,
@@ -67,8 +72,6 @@ pub(crate) struct Bucket {
     pub(crate) heir: Option<Heir>,
     /// The end of the last outage.
     pub(crate) down_until: Time,
-    /// Whether the nodes' chores have stopped for the end of the world.
-    pub(crate) is_resting: bool,
 }
 
 /// The separate judges of a node after a forced recovery.
@@ -154,7 +157,8 @@ impl Stage {
         Self {
             now: Time::default(),
             steps,
-            crowd: chance.pick(&[0, 0, 0, 1, 4, 48]).unwrap_or(0),
+            load_factor: chance.pick(&[1, 1, 1, 1, 4, 48]).unwrap_or(1),
+            delays: Chance::new(seed, 29),
             queue: Queue::new(Chance::new(seed, 2)),
             network: Network::new(places, Chance::new(seed, 3)),
             shadows: Shadows::new(places, genesis(weather.nodes)),
@@ -171,6 +175,16 @@ impl Stage {
             upkeep: None,
             weather,
         }
+    }
+
+    /// How many times as fast as the stage's clock the clocks of the nodes run.
+    pub(crate) fn speed(&self) -> u32 {
+        self.upkeep.as_ref().map_or(1, |upkeep| upkeep.speed)
+    }
+
+    /// Converts microseconds of the stage's clock to a duration for the nodes.
+    pub(crate) fn duration(&self, micros: u64) -> Duration {
+        Duration::from_micros(micros) * self.speed()
     }
 
     pub(crate) fn after(&mut self, micros: u64, node: usize, boot: Option<u64>, what: What) {
@@ -228,7 +242,8 @@ impl Stage {
     pub(crate) fn send(&mut self, from: usize, to: NodeId, frame: Frame) -> bool {
         let Some(to) = self.place(to).filter(|to| *to != from) else { return false };
         let Some(session) = self.network.session(from, to) else { return false };
-        if let Frame::Raft { message, .. } = &frame {
+        let messages = frame.raft_messages();
+        for message in &messages {
             if self.testimony.is_on_trial(from) {
                 let what = format!("node {} says {message:?} to node {}", from + 1, to + 1);
                 self.breach(Law::BehindItsPastIsSilent, what);
@@ -242,19 +257,14 @@ impl Stage {
                 self.meet(Mark::NeededSnapshot);
             }
         }
-        if let Frame::Exchange(message) = &frame
-            && !matches!(
-                message,
-                Exchange::PushBegun(_) | Exchange::Receipt(_) | Exchange::Fetch(_) | Exchange::Missing(_)
-            )
-        {
-            let now = self.now;
-            self.trace.say(now, format_args!("node {} says to node {}: {message:?}", from + 1, to + 1));
-        }
         // Only consensus messages may be duplicated: all others have an ordered stream.
-        let is_raft = matches!(frame, Frame::Raft { .. });
+        let is_raft = !messages.is_empty();
         match self.network.control(&self.weather, from, to) {
-            Way::Through(micros) => {
+            Way::Through(mut micros) => {
+                // Reordering is a fault too: if every burst is shuffled, a distant follower never catches up.
+                if self.weather.trouble < self.now.0 {
+                    micros = self.network.in_order(self.now.0, from, to, micros);
+                }
                 if let Some(late) = self.network.repeats(&self.weather).filter(|_| is_raft) {
                     self.strike(Fault::Duplication);
                     self.after(late, to, None, What::Deliver { from, session, frame: frame.clone() });
@@ -299,16 +309,17 @@ impl Stage {
     }
 
     /// The payload as delivered by the bulk lane, perhaps with a flipped bit.
-    fn garble(&mut self, frame: Frame) -> Frame {
-        match frame {
-            Frame::Bulk { header, body } if !body.is_empty() && self.network.garbles(&self.weather) => {
-                self.strike(Fault::Garbling);
-                let mut bytes = body.to_vec();
-                bytes[0] ^= 1;
-                Frame::Bulk { header, body: bytes.into() }
-            }
-            frame => frame,
+    fn garble(&mut self, mut frame: Frame) -> Frame {
+        if let Frame::Transfer(Bulk { body, .. }) = &mut frame
+            && !body.is_empty()
+            && self.network.garbles(&self.weather)
+        {
+            self.strike(Fault::Garbling);
+            let mut bytes = body.to_vec();
+            bytes[0] ^= 1;
+            *body = bytes.into();
         }
+        frame
     }
 
     /// How often each fault struck, in the order of [`Fault::ALL`].
@@ -318,6 +329,13 @@ impl Stage {
             *count = self.network.stragglers();
         }
         struck
+    }
+
+    /// Makes room for the two sessions of each node, before the run begins. A node reopens an expired session at once,
+    /// so with less room the nodes can evict each other's sessions for ever.
+    pub(crate) fn allow_node_sessions(&mut self) {
+        self.weather.sessions.sessions_max = self.weather.sessions.sessions_max.max(2 * self.weather.places());
+        self.oracle = Oracle::new(genesis(self.weather.nodes), self.weather.sessions, self.steps);
     }
 
     /// Schedules an update of every connection of a node.
@@ -394,10 +412,24 @@ impl Stage {
         }
     }
 
-    /// Demands that the committed root of the folders has all acknowledged changes.
-    pub(crate) fn judge_folders(&mut self) {
-        let Some(Upkeep { library, .. }) = &self.upkeep else { return };
-        self.judge(library.judge_changes(self.oracle.folders_root(), &library.acknowledged()));
+    pub(crate) fn has_users(&self) -> bool {
+        self.upkeep.as_ref().is_some_and(|upkeep| self.now < upkeep.users_end)
+    }
+
+    /// Whether a read of a user's block with links fails. GC then has to pause.
+    pub(crate) fn fails_link_read(&mut self, names: &[blockraft_blocks::Multihash]) -> bool {
+        let has_links = matches!((&self.upkeep, names), (Some(upkeep), [name]) if upkeep.library.has_links(name));
+        has_links && self.has_users() && self.delays.permille(200)
+    }
+
+    /// Checks what the newest committed entry does to MFS and to the blocks of incomplete pins.
+    pub(crate) fn judge_upkeep(&mut self) {
+        let (now, is_calm) = (self.duration(self.now.0), !self.has_users());
+        let (Some(Upkeep { library, checker, .. }), oracle) = (&mut self.upkeep, &mut self.oracle) else { return };
+        let marks = Vec::from_iter(oracle.last_commands().filter_map(|(it, done)| Mark::of_upkeep(it, done, is_calm)));
+        oracle.marks.extend(marks);
+        let verdict = checker.judge_roots(oracle).and_then(|()| checker.judge_gc(oracle, library, now));
+        self.judge(verdict);
     }
 
     /// Demands that a leader holds all committed entries of earlier terms.

@@ -13,10 +13,8 @@ use crate::time::Time;
 /// The memory of all nodes.
 #[derive(Debug)]
 pub(crate) struct Testimony {
-    /// High-water marks, by observer and by remembered node.
+    /// The saved high-water marks, by observer and by remembered node.
     seen: Vec<Vec<HighWaterMark>>,
-    /// The high-water marks that survive a restart.
-    kept: Vec<Vec<HighWaterMark>>,
     trial: Option<Trial>,
 }
 
@@ -46,50 +44,24 @@ pub(crate) enum Relapse {
     Emptied,
 }
 
-/// The part of a node's memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Memory {
-    /// The whole memory.
-    Seen,
-    /// The part that survives a restart.
-    Kept,
-}
-
 impl Testimony {
     pub(crate) fn new(places: usize) -> Self {
-        let nothing = vec![vec![HighWaterMark::default(); places]; places];
-        Self { seen: nothing.clone(), kept: nothing, trial: None }
+        Self { seen: vec![vec![HighWaterMark::default(); places]; places], trial: None }
     }
 
-    /// Notes that `observer` has seen the mark `past` of `other`.
+    /// Notes that `observer` has saved the mark `past` of `other`.
     pub(crate) fn heard(&mut self, observer: usize, other: usize, past: HighWaterMark) {
         self.seen[observer][other].raise(past);
     }
 
-    /// Notes that `observer` has persisted its memory.
-    pub(crate) fn kept(&mut self, observer: usize) {
-        let Self { seen, kept, .. } = self;
-        kept[observer].clone_from(&seen[observer]);
-    }
-
-    /// Drops the unpersisted memory of `observer`, after the end of its process.
-    pub(crate) fn cut(&mut self, observer: usize) {
-        let Self { seen, kept, .. } = self;
-        seen[observer].clone_from(&kept[observer]);
-    }
-
     /// Drops the whole memory of `observer`, after a change of its disks.
     pub(crate) fn forget(&mut self, observer: usize) {
-        self.kept[observer].fill(HighWaterMark::default());
-        self.cut(observer);
+        self.seen[observer].fill(HighWaterMark::default());
     }
 
     /// The high-water mark of `other` in the memory of `observer`.
-    pub(crate) fn past(&self, memory: Memory, observer: usize, other: usize) -> HighWaterMark {
-        match memory {
-            Memory::Seen => self.seen[observer][other],
-            Memory::Kept => self.kept[observer][other],
-        }
+    pub(crate) fn past(&self, observer: usize, other: usize) -> HighWaterMark {
+        self.seen[observer][other]
     }
 
     /// Whether `observer` may meet the node on trial: it can prove the rollback, or the node has detected it already.

@@ -187,22 +187,22 @@ fn replicas_that_part_are_found_out() {
 
 #[test]
 fn an_attempt_happens_at_most_once_and_never_after_it_was_called_off() {
-    let marker = Multihash::of(HashCode::Sha2_256, b"attempt 1");
-    let attempt = || vec![put(), Command::Delete { multihash: marker }];
+    let wanted = Wanted::Delete(name(), None);
     let mut past = HighWaterMark::new();
-    past.oracle.attempt(marker);
-    let position = past.commit(attempt(), &[Outcome::Created, Outcome::Absent]).expect("it is the first time");
-    let judged =
-        |outcome| past.oracle.judge_written(&marker, position, &settled(position, &[outcome, Outcome::Absent]));
-    assert!(judged(Outcome::Created).is_ok());
-    assert!(judged(Outcome::AlreadyPresent).is_err());
-    assert_eq!(past.oracle.void(&marker).map_err(|(law, _)| law), Err(Law::NotProposedNeverHappens));
-    assert_eq!(past.commit(attempt(), &[Outcome::AlreadyPresent, Outcome::Absent]), Err(Law::AtMostOnce));
+    past.oracle.requested(&wanted);
+    let position = past.commit(vec![delete()], &[Outcome::Absent]).expect("it is the first time");
+    let judged = |outcome| past.oracle.judge_response(&wanted, LogIndex::ZERO, Settled { outcome, position });
+    assert!(judged(Outcome::Absent).is_ok());
+    assert!(judged(Outcome::Deleted).is_err());
+    let invented = Settled { outcome: Outcome::Absent, position: at(2) };
+    assert_eq!(past.oracle.judge_response(&wanted, LogIndex::ZERO, invented).unwrap_err().0, Law::WritesAreTrue);
+    assert_eq!(past.oracle.refused(&wanted).map_err(|(law, _)| law), Err(Law::NotProposedNeverHappens));
+    assert_eq!(past.commit(vec![delete()], &[Outcome::Absent]), Err(Law::AtMostOnce));
 
     let mut past = HighWaterMark::new();
-    past.oracle.attempt(marker);
-    past.oracle.void(&marker).expect("it didn't happen yet");
-    assert_eq!(past.commit(attempt(), &[Outcome::Created, Outcome::Absent]), Err(Law::NotProposedNeverHappens));
+    past.oracle.requested(&wanted);
+    past.oracle.refused(&wanted).expect("it didn't happen yet");
+    assert_eq!(past.commit(vec![delete()], &[Outcome::Absent]), Err(Law::AtMostOnce));
 }
 
 /// The session opened by the entry at `opened`, with its first turn.

@@ -1,11 +1,14 @@
-//! Production's keeper of pins in a world, and the requests that give it work.
+//! The workload for pins, owners, MFS, cluster settings, GC and the catalog alarm, on real nodes.
 
+pub(crate) mod alarm;
+pub(crate) mod checker;
+pub(crate) mod client;
 pub(crate) mod clocks;
-pub(crate) mod collector;
 pub(crate) mod folders;
-pub(crate) mod host;
 pub(crate) mod library;
 pub(crate) mod plan;
+pub(crate) mod setting_audit;
 pub(crate) mod settings;
 pub(crate) mod tenant;
 pub(crate) mod user;
+pub(crate) mod workload;

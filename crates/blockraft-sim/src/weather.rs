@@ -80,12 +80,10 @@ pub struct Weather {
     pub store_read: Span,
     /// How long a batch waits for room for its next block, the read included.
     pub batch_read: Span,
-    /// The delay before the next turn of a node's loop.
-    pub turn: Span,
+    /// How long hashing, catalog scans and other blocking work take.
+    pub blocking: Span,
     /// The delay before entries are applied.
     pub apply: Span,
-    /// The delay before the data plane hears of applied entries.
-    pub tell: Span,
     /// The delay before two nodes notice a new or closed connection.
     pub session: Span,
     /// How long a node is down.
@@ -98,9 +96,6 @@ pub struct Weather {
     pub think: Span,
     /// How long a client waits for an answer.
     pub patience: u64,
-    /// How many entries with commands of a node's clients are under way at once; further commands are gathered
-    /// meanwhile.
-    pub entries_max: usize,
     /// The longest block that may ride in the log.
     pub inline_bytes_max: u32,
     /// The longest block that clients put.
@@ -140,7 +135,7 @@ impl Weather {
         let mut faults = Faults::NONE;
         // Operators' mistakes come from a sequence of their own, so that other draws don't shift.
         let operators = &mut Chance::new(seed, 12);
-        for fault in Fault::ALL {
+        for fault in Fault::ALL.into_iter().filter(|fault| *fault != Fault::Shutdown) {
             let drawn =
                 if matches!(fault, Fault::Copy | Fault::ForcedRecovery) { &mut *operators } else { &mut *chance };
             if drawn.permille(density) {
@@ -171,11 +166,9 @@ impl Weather {
         let sync_max = chance.between(300, 12_000);
         let write_max = chance.between(300, 12_000);
         let apply_max = slow(chance, (20_000, 400_000), 2_000);
-        let tell_max = slow(chance, (5_000, 150_000), 1_000);
         let many = &mut Chance::new(seed, 10);
         let surveys = many.between(0, 150);
         let batch_read_max = many.pick(&[1_000, 50_000, 400_000]).unwrap_or(1_000);
-        let entries_max = many.between(1, 4) as usize;
         // In some worlds strokes come so fast that leaders fail before they commit.
         let haste = chance.pick(&[120_000, 300_000, 900_000]).unwrap_or(900_000);
         let mut weather = Self {
@@ -210,16 +203,14 @@ impl Weather {
             store_write: Span { min: 100, max: write_max },
             store_read: Span { min: 50, max: 1_000 },
             batch_read: Span { min: 50, max: batch_read_max },
-            turn: Span { min: 0, max: chance.between(0, 1_500) },
+            blocking: Span { min: 0, max: chance.between(0, 1_500) },
             apply: Span { min: 0, max: apply_max },
-            tell: Span { min: 0, max: tell_max },
             session: Span { min: 500, max: chance.between(2_000, 400_000) },
             downtime: Span { min: 5_000, max: chance.between(50_000, 1_500_000) },
             store_bytes: chance.between(400, 3_000),
             clients: limits.clients.unwrap_or(usize::MAX).min(chance.between(1, 5) as usize),
             think: Span { min: 0, max: chance.between(10_000, 200_000) },
             patience: chance.between(800_000, 3_000_000),
-            entries_max,
             inline_bytes_max: 24,
             block_bytes_max: 160,
             keys: chance.between(2, 12),
@@ -232,7 +223,7 @@ impl Weather {
             },
             sessions: session_limits(chance),
         };
-        weather.lean(leaning, leaning_chance);
+        weather.lean(leaning, limits, leaning_chance);
         weather.settle(&mut Chance::new(seed, 11));
         weather
     }
@@ -281,6 +272,10 @@ impl Weather {
         self.set_options(|options| {
             options.election_ticks_max = options.election_ticks_max.max(least);
             options.commit_stall_ticks = options.commit_stall_ticks.max(2 * options.election_ticks_max + 1);
+            // A full queue must commit within a request's timeout, or an overloaded leader responds to nobody in time.
+            let append_bytes = options.append_bytes_max.min(options.append_entries_max * ENTRY_BYTES);
+            let window_bytes = options.inflight_bytes_max.min(options.inflight_messages_max as u64 * append_bytes);
+            options.uncommitted_entries_max = options.uncommitted_entries_max.min(6 * window_bytes / ENTRY_BYTES);
         });
     }
 
@@ -295,13 +290,12 @@ impl Weather {
         self.log_sync.max = self.log_sync.max.min(CALM_DISK_MICROS).max(self.log_sync.min);
         self.store_write.max = self.store_write.max.min(CALM_DISK_MICROS).max(self.store_write.min);
         self.apply.max = self.apply.max.min(CALM_DISK_MICROS);
-        self.tell.max = self.tell.max.min(CALM_DISK_MICROS);
         self.session.max = self.session.max.min(CALM_SESSION_MICROS).max(self.session.min);
         self.latency.max = self.latency.max.min(CALM_LATENCY_MICROS).max(self.latency.min);
     }
 
     /// Makes the situations of `leaning` likely.
-    fn lean(&mut self, leaning: Leaning, chance: &mut Chance) {
+    fn lean(&mut self, leaning: Leaning, limits: &Limits, chance: &mut Chance) {
         match leaning {
             Leaning::Nowhere => {}
             Leaning::Leases => {
@@ -323,6 +317,13 @@ impl Weather {
                 self.set_options(|options| options.election_ticks_max = options.election_ticks_min + 2);
             }
             Leaning::Members => self.strokes.max = chance.between(30_000, 120_000),
+            Leaning::Reads => {
+                (self.keys, self.clients, self.think.max) = (2, limits.clients.unwrap_or(5).min(5), 40_000);
+                self.mix = Mix { fresh_puts: 100, puts: 150, deletes: 200, surveys: 100, ..self.mix };
+                self.strokes = Span { min: 200_000, max: 900_000 };
+                let compaction = &mut self.replica.compaction;
+                (compaction.entries_max, compaction.entries_kept) = (4, 3);
+            }
             Leaning::Inlines => {
                 self.mix.inline = 1_000;
                 self.exchange.inline_bytes_max = 400;
@@ -376,6 +377,9 @@ const SLOW_SYNC_MICROS: u64 = 250_000;
 
 /// The factor for bounds on transfers in worlds with long delays.
 const LONG_LINE: usize = 20;
+
+/// About the size of an entry with one put.
+const ENTRY_BYTES: u64 = 40;
 
 /// The longest duration of a disk operation without faults.
 const CALM_DISK_MICROS: u64 = 4_000;

@@ -12,6 +12,8 @@ use crate::member::{Connection, Member};
 use crate::nemesis::Nemesis;
 use crate::operator;
 use crate::place::genesis;
+use crate::real::alarms::AlarmChecker;
+use crate::real::executor::Executor;
 use crate::stage::{End, Stage};
 use crate::time::Time;
 use crate::trace::Lines;
@@ -20,18 +22,28 @@ use crate::weather::Weather;
 /// The nodes, the clients and the nemesis of a run.
 #[derive(Debug)]
 pub(crate) struct World {
-    pub(crate) stage: Stage,
+    /// Boxed, because the executor moves it at every poll.
+    pub(crate) stage: Box<Stage>,
     pub(crate) members: Vec<Member>,
     pub(crate) clients: Clients,
     pub(crate) nemesis: Nemesis,
     /// The late founder, until its first start.
     awaited: Option<usize>,
+    executor: Executor,
 }
 
 impl World {
-    pub(crate) fn new(seed: u64, weather: Weather, lines: Lines) -> Self {
+    /// Lets `script` drive a new world, in virtual time.
+    pub(crate) fn simulate<T>(seed: u64, weather: Weather, lines: Lines, script: impl FnOnce(Self) -> T) -> T {
+        let world = Self::new(seed, weather, lines);
+        let runtime = world.executor.handle();
+        let (_entered, _alarms) = (runtime.enter(), tracing::subscriber::set_default(AlarmChecker));
+        script(world)
+    }
+
+    fn new(seed: u64, weather: Weather, lines: Lines) -> Self {
         let nodes = weather.nodes;
-        let mut stage = Stage::new(seed, weather, lines);
+        let mut stage = Box::new(Stage::new(seed, weather, lines));
         let faults = stage.weather.faults;
         for fault in [Fault::Drift, Fault::SlowApply].into_iter().filter(|fault| faults.has(*fault)) {
             stage.strike(fault);
@@ -49,7 +61,8 @@ impl World {
         clients.draw_pinner(&mut stage, Chance::new(seed, 14));
         clients.draw_requesters(&mut stage, Chance::new(seed, 15));
         let nemesis = Nemesis::new(&mut stage, Chance::new(seed, 5));
-        Self { stage, members, clients, nemesis, awaited: late.map(|(founder, _)| founder) }
+        let executor = Executor::new(seed, &mut stage);
+        Self { stage, members, clients, nemesis, executor, awaited: late.map(|(founder, _)| founder) }
     }
 
     /// Runs events until `end`, or until `enough` returns `true`; returns whether `enough` did.
@@ -61,15 +74,16 @@ impl World {
             if enough(self) {
                 return Ok(true);
             }
-            // Running nodes tick and stopped nodes are restarted, so the queue doesn't run empty.
-            let Some((at, happening)) = self.stage.queue.pop() else { return Ok(false) };
-            if end < at {
-                self.stage.now = end;
-                self.stage.queue.push(at, happening);
-                return Ok(false);
+            if self.stage.queue.next().is_none_or(|next| self.stage.now < next) {
+                if end <= self.stage.now {
+                    return Ok(false);
+                }
+                self.executor.advance(&mut self.stage, end);
+                self.clients.hear(&mut self.stage);
+                self.stage.forked().into_iter().for_each(|place| self.end_rejoined(place));
+            } else if let Some((_, happening)) = self.stage.queue.pop() {
+                self.happen(happening);
             }
-            self.stage.now = at;
-            self.happen(happening);
             if let Some(breach) = self.stage.broken() {
                 return Err(breach.clone());
             }
@@ -103,13 +117,18 @@ impl World {
                 }
                 if let Some(member) = self.members.get_mut(node) {
                     self.stage.before_judges_of(node, |stage| member.happen(stage, happening));
-                    if self.stage.is_taken_back(node) {
-                        member.wipe(&mut self.stage);
-                    }
+                    self.end_rejoined(node);
                 }
             }
         }
         self.clients.hear(&mut self.stage);
+    }
+
+    /// Removes a node that has given up the history of its forced recovery.
+    fn end_rejoined(&mut self, place: usize) {
+        if self.stage.is_taken_back(place) {
+            self.members[place].wipe(&mut self.stage);
+        }
     }
 
     /// Opens or closes the connection of two nodes, and tells the nodes that run.
@@ -136,10 +155,10 @@ impl World {
                 continue;
             }
             if before.is_some() {
-                self.members[node].connection(&mut self.stage, peer, Connection::Lost);
+                self.members[node].connection(peer, Connection::Lost);
             }
-            if after.is_some() {
-                self.members[node].connection(&mut self.stage, peer, Connection::Gained);
+            if let Some(boot) = after.and(self.members[other].boot()) {
+                self.members[node].connection(peer, Connection::Gained { boot });
             }
         }
     }

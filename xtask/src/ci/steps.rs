@@ -124,6 +124,8 @@ pub(crate) const STEPS: &[Step] = &[
                 "-member/",
                 "-keeper/",
                 "-cold/",
+                "-node/",
+                "-peers/",
                 "-sim/",
             ],
         },

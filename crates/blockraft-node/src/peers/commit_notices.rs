@@ -10,6 +10,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
+use tracing::trace;
 
 use crate::runtime;
 
@@ -56,6 +57,7 @@ impl<O: Outbox> Outbox for CommitNotices<O> {
         let mut notices = self.notices.lock();
         match notices.pass(Moment(self.started.elapsed()), to, group, &message) {
             Passage::Held => {
+                trace!("held_commit_notice");
                 let _or_told_already = self.held.try_send(());
                 return Dispatch::Queued;
             }

@@ -17,7 +17,7 @@ use blockraft_transport::{Bulk, Peer, Transport};
 use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
 use blockraft_wire::frame;
 use bytes::Bytes;
-use tracing::warn;
+use tracing::{trace, warn};
 
 use crate::driver::NodeDriver;
 use crate::peers::proposer::Proposer;
@@ -146,6 +146,9 @@ impl Inbox {
                     Err(error) => refuse(packed, &error),
                 }
             }
+        }
+        if matches!(delivery, Delivery::Fetched) && !arrived.is_empty() {
+            trace!("fetched_group");
         }
         let inputs = Inputs::each(arrived, move |(ticket, payload)| {
             let header = delivery.header(ticket, *payload.multihash());

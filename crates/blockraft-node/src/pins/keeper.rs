@@ -70,7 +70,7 @@ impl KeeperHost {
 #[async_trait]
 impl Host for KeeperHost {
     async fn sleep(&self, time: Duration) {
-        sleep(time).await;
+        sleep(runtime::keeper_wait(time)).await;
     }
 
     async fn commit(&self, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
@@ -106,6 +106,10 @@ impl ClockHost for KeeperHost {
 
     fn wall_clock(&self) -> u64 {
         milliseconds(runtime::wall_clock())
+    }
+
+    fn doubt_time(&self) -> Duration {
+        runtime::keeper_wait(DOUBT_TIME)
     }
 
     async fn expire(&self, id: PinId, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
@@ -178,6 +182,9 @@ impl Reader {
         runtime::spawn_blocking(move || links_of(vertex, block.bytes())).await.map_err(|_| WriteError::Stopping)?
     }
 }
+
+/// How long the node withholds a clock that has jumped ahead.
+const DOUBT_TIME: Duration = Duration::from_secs(3_600);
 
 /// How long a turn works on a pin, about.
 const STRETCH: Duration = Duration::from_secs(1);

@@ -28,7 +28,7 @@ use blockraft_wire::snapshot::{SnapshotRow, encode_rows};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
-use tracing::{debug, error, warn};
+use tracing::{debug, error, trace, warn};
 
 use crate::driver::NodeDriver;
 use crate::plane::block_writes::{write_one, write_together};
@@ -124,7 +124,10 @@ impl Plane {
             Effect::InlineStored { index, name } => self.inline.stored(index, &name),
             Effect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
             Effect::PutFailed { op, reason } => self.waiting.puts.settle(&op, Err(reason)),
-            Effect::Repaired { name } => self.waiting.repairs.settle(&name, Repair::Done),
+            Effect::Repaired { name } => {
+                trace!("repair_done");
+                self.waiting.repairs.settle(&name, Repair::Done);
+            }
             Effect::RepairFailed { name } => self.waiting.repairs.settle(&name, Repair::Failed),
             Effect::OpenExport { export } => {
                 self.exports.begin(export, self.driver.clone());

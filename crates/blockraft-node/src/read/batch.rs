@@ -12,6 +12,7 @@ use blockraft_member::consistency::Consistency;
 use futures::future::{BoxFuture, join_all};
 use futures::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
+use tracing::trace;
 
 use crate::answer::Answer;
 use crate::read::read_error::ReadError;
@@ -97,6 +98,7 @@ impl ReadBatch {
             }
             // Look at the row again before calling it damage: a delete may have been applied in between.
             if self.reader.look(multihash)?.value.is_none() {
+                trace!("batch_lacked_block");
                 self.any_gone.store(true, Ordering::Relaxed);
                 return Ok(None);
             }
@@ -160,6 +162,9 @@ impl ReadBatch {
             course.lack();
         }
         let step = course.finish(reader.sight());
+        if step != Step::Stand {
+            trace!("batch_looked_up_again");
+        }
         follow(&reader, &names, (&mut course, step)).await?;
         let seen = AsOf { position: course.position(), value: course.rows().to_vec() };
         let deadline = reader.deadline();

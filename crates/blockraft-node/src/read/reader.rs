@@ -26,6 +26,7 @@ use blockraft_types::{LogIndex, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tracing::trace;
 
 use crate::answer::{Answer, Count, ListPage};
 use crate::cold::bucket::Bucket;
@@ -414,7 +415,11 @@ impl Reader {
                         } else if deadline <= Instant::now() {
                             return Err(ReadError::NoCopy { multihash });
                         }
-                        course.copied(copy, self.sight()).map_err(storage)?
+                        let step = course.copied(copy, self.sight()).map_err(storage)?;
+                        if matches!(step, Step::ComeUp { .. }) {
+                            trace!("read_became_stale");
+                        }
+                        step
                     }
                     Step::Repair { length } => {
                         pace_repairs(&mut was_repaired, deadline).await;

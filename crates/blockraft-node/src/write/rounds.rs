@@ -7,6 +7,7 @@ use blockraft_member::pacing::rounds::{OpenWrites, Schedule};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
+use tracing::trace;
 
 use crate::runtime;
 use crate::write::distance::Distance;
@@ -19,6 +20,7 @@ pub(crate) struct Pacer {
     schedule: watch::Sender<Schedule>,
     /// Where moments are counted from.
     started: Instant,
+    load_factor: usize,
 }
 
 /// A round under way, until dropped.
@@ -30,7 +32,12 @@ pub(crate) struct Round {
 
 impl Pacer {
     pub(crate) fn new(distance: Distance) -> Self {
-        Self { distance, schedule: watch::Sender::default(), started: Instant::now() }
+        Self {
+            distance,
+            schedule: watch::Sender::default(),
+            started: Instant::now(),
+            load_factor: runtime::load_factor(),
+        }
     }
 
     /// Moves items from `queue` to `gathered` until a round is due. `None` once the queue is closed and empty.
@@ -42,9 +49,13 @@ impl Pacer {
     ) -> Option<()> {
         let mut ends = self.schedule.subscribe();
         loop {
-            let until = self.decide(|schedule, now| schedule.wait(now, gathered.iter().map(&writes_of)));
+            let writes = gathered.iter().map(|item| writes_of(item) * self.load_factor);
+            let until = self.decide(|schedule, now| schedule.wait(now, writes));
             if !gathered.is_empty() && (until.is_none() || ITEMS_MAX <= gathered.len() || !self.distance.is_short()) {
                 break;
+            }
+            if !gathered.is_empty() {
+                trace!("waited_for_round");
             }
             let until = until.map_or(self.started, |until| self.started + until.0);
             let room = ITEMS_MAX - gathered.len();
@@ -71,6 +82,7 @@ impl Pacer {
 
     /// Begins a round with so many writes.
     pub(crate) fn begin(&mut self, writes: usize) -> Round {
+        let writes = writes * self.load_factor;
         Round { schedule: self.schedule.clone(), writes: self.decide(|schedule, now| schedule.begin(now, writes)) }
     }
 

@@ -258,8 +258,10 @@ impl Writer {
         let take_groups = |peer: PeerStatus| GROUPS_SINCE <= self.transport.wire_version(peer.node);
         let connected = || self.transport.peers().into_iter().filter(|peer| peer.connected.is_some());
         let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
+        let factor = runtime::load_factor();
+        let (puts, bytes) = (puts * factor, bytes * factor * factor);
         let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes, || connected().all(take_groups));
-        bytes_max.min(self.limits.inline_bytes_max)
+        (bytes_max / factor as u32).min(self.limits.inline_bytes_max)
     }
 
     /// Follows the steps of the course until the answer.

@@ -134,7 +134,9 @@ impl Audit<'_> {
             return Err("rows".to_owned());
         }
         let state = self.states.range(..=backup.position.index).next_back();
-        if state.is_none_or(|(_, state)| *state == content(pages)) { Ok(()) } else { Err("its state".to_owned()) }
+        let found = content(pages);
+        let differing = state.filter(|(_, state)| **state != found);
+        differing.map_or(Ok(()), |(index, state)| Err(format!("its state at {index}: it has {found:?}, not {state:?}")))
     }
 
     fn pages(&self, Layer { id, chunks, .. }: &Layer) -> Result<Vec<DumpPage>, String> {

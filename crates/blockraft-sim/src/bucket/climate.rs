@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_cold::ColdPolicy;
 
 use crate::chance::Chance;
-use crate::fault::Fault;
+use crate::fault::{Fault, Faults};
 use crate::limits::Limits;
 use crate::weather::{Span, Weather};
 
@@ -43,19 +43,26 @@ pub(crate) struct BucketFaults {
     pub(crate) wrong_puts: u64,
     /// Reads that return other bytes, once for each object.
     pub(crate) wrong_reads: u64,
-    /// For how many microseconds a deposed leader goes on with its chores.
-    pub(crate) lingering: u64,
 }
 
 impl Climate {
     /// `None` for a world without a bucket. A world with a bucket gets more time, and more often a forced recovery.
     pub(crate) fn draw(seed: u64, limits: &Limits, weather: &mut Weather) -> Option<Self> {
         let chance = &mut Chance::new(seed, 26);
-        if !chance.permille(WORLDS_PERMILLE) && !limits.bucket {
+        let has_bucket = chance.permille(WORLDS_PERMILLE) && !limits.plain || limits.bucket;
+        // A cluster that rarely has a leader gets little done in the bucket. So additional runs have a bucket and few
+        // other faults, as have many runs that search for an injected bug.
+        let is_mild = chance.permille(if limits.plain { 400 } else { 50 }) && (limits.plain || !has_bucket);
+        if !has_bucket && (limits.plain || !is_mild) {
             return None;
         }
         weather.trouble = limits.trouble.unwrap_or(2 * weather.trouble);
-        if chance.permille(150) {
+        if is_mild {
+            weather.calm();
+            weather.faults = Faults::NONE.with(Fault::Transfer).with(Fault::Reconnect).minus(limits.without);
+            weather.strokes = Span { min: 50_000, max: 400_000 };
+        }
+        if chance.permille(if is_mild { 500 } else { 150 }) {
             weather.faults = weather.faults.with(Fault::ForcedRecovery).minus(limits.without);
         }
         // Chores mustn't ask for entries faster than a slow group commits them.
@@ -78,9 +85,8 @@ impl Climate {
             lost_answers: strength(60),
             late_writes: strength(150),
             delays: strength(100),
-            wrong_puts: strength(100),
+            wrong_puts: strength(200),
             wrong_reads: strength(150),
-            lingering: strength(3_000_000),
         };
         Some(Self {
             policy,
@@ -91,6 +97,17 @@ impl Climate {
             skew: chance.pick(&[0, 0, 2, 100]).unwrap_or(0),
             faults,
         })
+    }
+
+    /// The settings for nodes whose clocks run `speed` times as fast as the run's.
+    pub(crate) fn policy_at(&self, speed: u32) -> ColdPolicy {
+        let mut policy = self.policy;
+        let ColdPolicy { pack_delay, checkpoint_interval, point_interval, removal_delay, beat, .. } = &mut policy;
+        for time in [pack_delay, checkpoint_interval, point_interval, removal_delay, beat] {
+            *time *= speed;
+        }
+        policy.restore_period.iter_mut().chain(&mut policy.scrub_interval).for_each(|time| *time *= speed);
+        policy
     }
 }
 

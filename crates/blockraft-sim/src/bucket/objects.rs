@@ -51,6 +51,10 @@ impl Objects {
         self.stored.get(key)
     }
 
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&String, &Bytes)> {
+        self.stored.iter().map(|(key, object)| (key, &object.bytes))
+    }
+
     /// The objects below a folder, with their keys in that folder.
     pub(crate) fn below<'a>(&'a self, folder: &str) -> impl Iterator<Item = (&'a str, &'a Object)> + use<'a> {
         let prefix = format!("{folder}/");

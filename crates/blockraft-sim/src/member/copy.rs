@@ -3,22 +3,22 @@
 use std::sync::Arc;
 
 use blockraft_member::assembly::{Assembly, Ground};
-use blockraft_member::high_water::HighWaterMark;
+use blockraft_member::high_water::{HighWaterMark, HighWaterMarks};
+use blockraft_member::rollback_check::RollbackCheck;
 use blockraft_member::start_error::StartError;
 use blockraft_types::NodeId;
 use futures::FutureExt;
 
-use crate::introductions::rollback_check;
 use crate::law::Law;
 use crate::marks::Mark;
 use crate::member::{BackUp, Member, identity};
-use crate::place::GROUP;
+use crate::place::{GROUP, peer, place_of};
 use crate::stage::Stage;
 
 impl Member {
-    /// The high-water mark of `node` in this node's memory, if this node runs.
+    /// The high-water mark of `node`, as last saved.
     pub(crate) fn remembers(&self, node: NodeId) -> Option<HighWaterMark> {
-        self.awake.as_ref().map(|awake| awake.life.remembers(node))
+        Some(HighWaterMarks::decode(&self.kept).ok()?.recall(peer(place_of(node), 0)))
     }
 
     /// Starts a process from the copy of the node's disks.
@@ -54,8 +54,10 @@ impl Member {
         if own.index < assembly.log.anchor.position.index {
             return;
         }
+        let members = assembly.log.memberships.last().map_or(&assembly.membership.1, |(_, newest)| newest);
         for (by, past) in remembered {
-            let (mut check, _) = rollback_check(identity.node, &assembly.log, &assembly.membership.1);
+            let others = members.members().map(|(other, _)| other).filter(|other| *other != identity.node).collect();
+            let mut check = RollbackCheck::new(identity.node, HighWaterMark::of_log(&assembly.log), others);
             match check.answer(*by, *past) {
                 Err(behind) => {
                     let now = stage.now;

@@ -17,8 +17,7 @@ impl Member {
         let Some(trial) = stage.testimony.trial().filter(|trial| trial.place == self.place) else {
             return stage.breach(Law::Starts, format!("nothing happened to its disks, and yet: {behind}"));
         };
-        let was_starting = self.awake.as_ref().is_some_and(|awake| awake.life.is_starting());
-        stage.meet(if was_starting { Mark::BehindAtStart } else { Mark::BehindLater });
+        stage.meet(if self.host().is_none() { Mark::BehindAtStart } else { Mark::BehindLater });
         if trial.disks == Relapse::Emptied {
             stage.meet(Mark::ReturnedEmpty);
         }

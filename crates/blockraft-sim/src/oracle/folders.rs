@@ -20,6 +20,8 @@ impl Oracle {
             let Some(pin) = pin.filter(|pin| self.pins().phase(*pin) == Some(PinPhase::Complete)) else {
                 return GraphOutcome::PinIncomplete;
             };
+            let links = self.dag.links.get(&self.pins().all()[&pin].request.root.vertex());
+            self.folders_entries.extend(links.map(|links| links.as_slice().to_vec()));
             if let Some(old) = self.dag.gradual.of_folders.replace(pin) {
                 self.dag.gradual.release(old);
             }

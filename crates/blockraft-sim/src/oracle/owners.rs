@@ -1,9 +1,11 @@
 //! The rights and charges of owners in the committed history.
 
+use std::collections::BTreeSet;
+
 use blockraft_catalog::{GraphOutcome, Names, Owner, OwnerChange, PinId, PinRoot, RequestCommand};
 use blockraft_types::{LogIndex, Position};
 
-use crate::accounts::Accounts;
+use crate::accounts::{Accounts, Payment};
 use crate::law::{Law, Verdict, demand};
 use crate::marks::Mark;
 use crate::oracle::Oracle;
@@ -57,8 +59,16 @@ impl Oracle {
                 rights.references.retain(|name| !update.revoke.contains(name));
                 rights.references.extend(update.grant.iter().cloned());
             }
+            OwnerChange::Discard { upload, names } => self.dag.accounts.charges.retain(|name, (_, payments)| {
+                if let Some(payment) = payments.get_mut(owner).filter(|_| names.as_slice().contains(name)) {
+                    payment.uploads.remove(&Some(*upload));
+                }
+                payments.retain(|_, payment| !payment.uploads.is_empty());
+                !payments.is_empty()
+            }),
             _ if !self.accounts().rights.contains_key(owner) => return GraphOutcome::OwnerAbsent,
-            OwnerChange::Charge(uploads) => {
+            OwnerChange::Charge(uploads) | OwnerChange::Upload { blocks: uploads, .. } => {
+                let upload = if let OwnerChange::Upload { upload, .. } = change { Some(*upload) } else { None };
                 let due = Vec::from_iter(uploads.as_slice().iter().filter(|(name, _)| !self.dag.holds(name)));
                 let bill: u64 =
                     due.iter().map(|(name, length)| u64::from(*length) - self.accounts().paid(owner, name)).sum();
@@ -66,10 +76,12 @@ impl Oracle {
                     self.marks.push(Mark::UploadOverQuota);
                     return GraphOutcome::OverQuota;
                 }
+                self.dag.accounts.accepted.extend(uploads.as_slice().iter().map(|(name, _)| name));
                 for (name, length) in due {
                     self.renew(name, position);
                     let mut payments = self.dag.accounts.charges.remove(name).map(|it| it.1).unwrap_or_default();
-                    payments.insert(owner.clone(), u64::from(*length));
+                    let new = Payment { bytes: u64::from(*length), uploads: BTreeSet::new() };
+                    payments.entry(owner.clone()).or_insert(new).uploads.insert(upload);
                     self.dag.accounts.charges.insert(*name, (position.index, payments));
                 }
             }

@@ -1,7 +1,9 @@
 //! Request commands in the committed history, and their repetitions.
 
+use blockraft_catalog::audit::AUDIT_ALARM;
 use blockraft_catalog::{
-    ClusterVersion, GraphOutcome, Outcome, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Settled, Vertex,
+    AnyCommand, ClusterVersion, GraphCommand, GraphOutcome, Outcome, PinId, PinMode, PinPhase, PinRoot, RequestCommand,
+    Settled, Vertex,
 };
 use blockraft_types::{Position, Turn};
 
@@ -16,6 +18,20 @@ impl Oracle {
     pub(crate) fn acknowledge_pin(&mut self, pin: PinId) -> Verdict {
         self.promises.acknowledge(pin);
         self.promises.judge(self.pins())
+    }
+
+    /// The DAG commands of the last entry, with their outcomes.
+    pub(crate) fn last_commands(&self) -> impl Iterator<Item = (&GraphCommand, GraphOutcome)> {
+        self.committed.last().into_iter().flat_map(|last| {
+            (0..).zip(&last.requests).filter_map(|(number, request)| {
+                let AnyCommand::Graph(command) = &request.command else { return None };
+                Some((command, *self.graph_outcomes.get(&(last.position.index, number))?))
+            })
+        })
+    }
+
+    pub(super) fn has_alarm(&self) -> bool {
+        self.references.named().keys().any(|name| name.as_str() == AUDIT_ALARM)
     }
 
     pub(super) fn settle_request(

@@ -24,7 +24,7 @@ impl Stage {
     pub(crate) fn add_bucket(&mut self, climate: Climate, chance: Chance) {
         let truth = Truth::new(&genesis(self.weather.nodes), self.weather.sessions, self.steps);
         let (objects, down_until) = (Objects::default(), Time::default());
-        self.bucket = Some(Bucket { climate, chance, objects, truth, heir: None, down_until, is_resting: false });
+        self.bucket = Some(Bucket { climate, chance, objects, truth, heir: None, down_until });
         self.after(climate.attach_at, 0, None, What::Visit);
     }
 
@@ -42,7 +42,7 @@ impl Stage {
             let late = delay + bucket.chance.between(0, LATE_MICROS_MAX);
             self.after(late, node, Some(boot), What::Land(Box::new(Flight { request, author, answer: None })));
         }
-        self.after(delay, node, Some(boot), What::Wake(Wake::Reply(answer, Err(unavailable()))));
+        self.after(delay, node, Some(boot), What::Wake(Wake(answer, Err(unavailable()))));
     }
 
     /// Carries a request out, and sends the answer.
@@ -53,7 +53,7 @@ impl Stage {
         let (reply, verdict) = match &request.verb {
             Verb::Get(range) => {
                 let read = bucket.objects.read(&request.key, range.clone());
-                (read.map(|bytes| (bucket.garble(&request.key, bytes), Vec::new())), Ok(()))
+                (read.map(|bytes| (bucket.garble(&request.key, range.start, bytes), Vec::new())), Ok(()))
             }
             Verb::List => (Ok((Bytes::new(), bucket.objects.list(&request.key))), Ok(())),
             Verb::Put(bytes) => (Ok(Default::default()), bucket.put(&request.key, bytes, author, marks)),
@@ -62,7 +62,7 @@ impl Stage {
         let is_lost = bucket.chance.permille(bucket.climate.faults.lost_answers);
         let (delay, reply) = (bucket.travel(), if is_lost { Err(unavailable()) } else { reply });
         match answer {
-            Some(answer) => self.after(delay, node, boot, What::Wake(Wake::Reply(answer, reply))),
+            Some(answer) => self.after(delay, node, boot, What::Wake(Wake(answer, reply))),
             None => self.meet(Mark::WriteLandedLate),
         }
         self.judge(verdict);
@@ -107,8 +107,10 @@ impl Bucket {
         self.climate.latency.draw(&mut self.chance) + self.hitch()
     }
 
-    fn garble(&mut self, key: &str, bytes: Bytes) -> Bytes {
-        if self.chance.permille(self.climate.faults.wrong_reads) && self.objects.misread(key) {
+    fn garble(&mut self, key: &str, offset: u64, bytes: Bytes) -> Bytes {
+        // Reads from inside a pack are rare, because the nodes cache blocks.
+        let often = self.climate.faults.wrong_reads * if offset == 0 { 1 } else { 6 };
+        if self.chance.permille(often) && self.objects.misread(key) {
             return flipped(&bytes, self.chance.below(bytes.len() as u64) as usize, WRONG_READ_BIT);
         }
         bytes

@@ -8,7 +8,7 @@ use crate::place::place_of;
 use crate::shadow::is_quorum;
 use crate::time::Time;
 
-/// Times are milliseconds since 1970, and pass as fast as the keeper's.
+/// Times are milliseconds since 1970, and pass as fast as the nodes' clocks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WallClocks {
     pub(crate) seed: u64,
@@ -41,6 +41,9 @@ impl WallClocks {
         (Time(chance.below(self.healed.0 / 3)), chance.pick(&[0, 0, 0, 0, 20_000, DAY, -DAY]).unwrap_or(0))
     }
 }
+
+/// Later expiries, which only a deployment sets, are beyond the end of a run.
+pub(crate) const HORIZON: u64 = FIRST_DAY + DAY.unsigned_abs() / 2;
 
 const FIRST_DAY: u64 = 1_800_000_000_000;
 const DAY: i64 = 86_400_000;

@@ -1,80 +1,152 @@
-//! A request to the mutable folders at a node. Production's course chooses the steps.
+//! MFS requests. The root has two files that clients overwrite, and a token: a file that they keep renaming.
 
-use blockraft_catalog::{FoldersCommit, Label, NewPin, Notes, PinMode, PinRoot, Target, Vertex};
-use blockraft_keeper::Replica;
-use blockraft_member::consistency::Consistency;
-use blockraft_member::folders_course::{CommitAnswer, FoldersCourse, Step, Way};
+use core::time::Duration;
 
-use crate::call::Call;
-use crate::marks::Mark;
-use crate::upkeep::host::KeeperHost;
-use crate::wanted::Wanted;
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
+use blockraft_catalog::{FOLDERS_PIN, Label, PinRoot, ReferenceChange, Target, Vertex};
+use blockraft_files::mutable::{Change, Draft, FolderError, Source, Stat, WriteOptions};
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_graph::dag_pb::PbNode;
+use blockraft_node::simulation::Process;
+use blockraft_node::{Consistency, Folders, FoldersError, PinOptions};
+use futures::future::{Either, join, join3, select};
+use tokio::time::{Instant, sleep, timeout};
 
-/// Writes a file, and perhaps copies a graph, in place of the oldest entries. `None` unless that is acknowledged.
-pub(crate) async fn write(host: &KeeperHost, copied: Option<Vertex>) -> Option<()> {
-    let file = host.library.make(Vec::new(), Vec::new());
-    let mut way = if host.knows_upkeep() && host.permille(850) { Way::OneCommand } else { Way::PinFirst };
-    for _ in 0..ATTEMPTS_MAX {
-        let expected = root(host);
-        let old = host.library.folders(expected.as_ref());
-        let (kept, changes) = old.map(|old| (old.links, old.changes)).unwrap_or_default();
-        let links: Vec<Vertex> = [file].into_iter().chain(copied).chain(kept).take(1 + host.below(3)).collect();
-        let new = host.library.make(links.clone(), [changes, vec![file]].concat());
-        let (first, second) = futures::future::join(host.put(file), host.put(new)).await;
-        first.and(second)?;
-        let commit = FoldersCommit::new(expected, Target(PinRoot::any(new).cid()), vec![(new, links)]);
-        match attempt(host, commit, way).await? {
-            CommitAnswer::Done { .. } => {
-                host.meet(if way == Way::OneCommand { Mark::FoldersCommitted } else { Mark::FoldersPinnedFirst });
-                host.node.line.tell(Call::Changed(file));
-                return Some(());
-            }
-            CommitAnswer::Raced => host.meet(Mark::FoldersRaced),
-            CommitAnswer::Unpinned => {
-                host.meet(Mark::FoldersUnpinned);
-                way = Way::PinFirst;
-            }
-            CommitAnswer::Foreign => return None,
-        }
-    }
-    None
-}
+use crate::fault::Fault;
+use crate::law::{Law, demand};
+use crate::upkeep::client::Client;
+use crate::upkeep::library::Library;
+use crate::upkeep::user::SHARED_MAX;
 
-/// A change without effect, which must have seen all changes that were acknowledged before.
-pub(crate) async fn look(host: &KeeperHost) -> Option<()> {
-    let seen = root(host)?;
-    // The change joins a commit whose root was read earlier.
-    host.ask(Wanted::Count(Consistency::Linearizable)).await.ok()?;
-    let (acknowledged, commit) =
-        (host.library.acknowledged(), FoldersCommit::new(Some(seen.clone()), seen.clone(), Vec::new()));
-    if let CommitAnswer::Done { .. } = attempt(host, commit, Way::PinFirst).await? {
-        host.node.line.tell(Call::Judge(host.library.judge_changes(Some(&seen), &acknowledged)));
-    }
-    Some(())
-}
-
-async fn attempt(host: &KeeperHost, commit: FoldersCommit, way: Way) -> Option<CommitAnswer> {
-    let (mut course, mut step) = FoldersCourse::begin(commit, way);
-    loop {
-        step = match step {
-            Step::Confirm => {
-                host.ask(Wanted::Count(Consistency::Linearizable)).await.ok()?;
-                course.confirmed(root(host).as_ref())
-            }
-            Step::Pin(Target(cid)) => {
-                let pin = NewPin::new(PinRoot::of(&cid)?, PinMode::Recursive, Label::folders_pin(), Notes::default());
-                host.complete(host.add(pin).await?).await?;
-                course.pinned()
-            }
-            Step::Commit(command) => course.committed(host.request(command).await?),
-            Step::Answer(answer) => return Some(answer),
+/// Makes one request after the other.
+pub(crate) async fn serve(client: Client) {
+    while client.pause(PAUSE_MILLIS_MAX).await {
+        let mut roots = client.pins().into_iter().map(|(_, pin)| pin.root);
+        let shared = roots.find(|root| client.permille(500) && client.library.graph(*root).len() < SHARED_MAX);
+        if client.permille(600) {
+            write(&client, shared).await
+        } else {
+            look(&client).await
         };
     }
 }
 
-/// The root in the local catalog, which may be old.
-fn root(host: &KeeperHost) -> Option<Target> {
-    Some(host.rows().reference(&Label::folders_reference()).ok()?.value?.target)
+/// Overwrites a file with new bytes, or with a new DAG above `shared`.
+async fn write(client: &Client, shared: Option<Vertex>) -> Option<()> {
+    let (mut file, to) = (client.library.leaf(), ["/x", "/y"][client.below(2)].parse().ok()?);
+    if let Some(shared) = shared {
+        client.put(file).await?;
+        file = client.library.file(vec![file, shared]);
+    }
+    client.put(file).await?;
+    let from = Source::Content(Stat::read(client, &PinRoot::any(file).cid()).await.ok()?);
+    let (name, change) = (token(client).await?, Change::Copy { from, to, parents: false, force: true });
+    // A repeated write has no effect, but a rename in the same commit reveals the repetition.
+    let folders = folders(client);
+    join(folders.change(client, &change), rename(client, &folders, name)).await.0.ok()?;
+    client.judge(client.boot.stage(|stage| Some(stage.upkeep.as_ref()?.checker.judge_written(file)))??);
+    Some(())
 }
 
-const ATTEMPTS_MAX: usize = 3;
+/// Renames the token, which can succeed only once for each name.
+async fn rename(client: &Client, folders: &Folders, from: String) -> Option<()> {
+    let to = format!("{:x}", client.below(1 << 31));
+    let dead = if moves(client, folders, &from, &to).await? { from } else { to };
+    let is_first = client.library.dead_names.lock().insert(dead.clone());
+    client.judge(demand(is_first, Law::FoldersKeepChanges, || format!("/{dead} is renamed although it is gone")));
+    client.library.renamed.notify_waiters();
+    Some(())
+}
+
+/// Makes changes without effect. After a rename at another node, a further one joins a commit that may have an old root.
+async fn look(client: &Client) -> Option<()> {
+    let began = Instant::now();
+    let (name, folders) = (&token(client).await?, &client.node.folders().sharing_commits(true));
+    if !client.node.is_leader() && client.boot.stage(|stage| stage.weather.faults.has(Fault::Pause))? {
+        let delay = began.elapsed() * client.below(100) as u32 / 100;
+        Process::new(0).spawn(pause_until_rename(client.library.clone(), Process::current()?, delay));
+    }
+    let early = Box::pin(async {
+        for _ in 0..LOOKS {
+            moves(client, folders, name, name).await.filter(|is_found| *is_found)?;
+        }
+        Some(())
+    });
+    if let Either::Right(((), early)) = select(early, Box::pin(client.library.renamed.notified())).await {
+        join3(early, moves(client, folders, name, name), token(client)).await;
+    }
+    Some(())
+}
+
+/// Pauses a node in the middle of a read, so that it resumes with an outdated read index or root.
+async fn pause_until_rename(library: Library, process: Process, delay: Duration) {
+    sleep(delay).await;
+    process.pause();
+    let _late = timeout(NODE_PAUSE_MAX, library.renamed.notified()).await;
+    process.resume();
+}
+
+/// Whether `from` was found and moved; `None` if that is unknown.
+async fn moves(client: &Client, folders: &Folders, from: &str, to: &str) -> Option<bool> {
+    let is_dead = client.library.dead_names.lock().contains(from);
+    let change = Change::Move { from: format!("/{from}").parse().ok()?, to: format!("/{to}").parse().ok()? };
+    if let Err(error) = folders.change(client, &change).await {
+        return matches!(error, FoldersError::Change(FolderError::Absent)).then_some(false);
+    }
+    client.judge(demand(!is_dead, Law::FoldersKeepChanges, || format!("a change finds /{from}, which is gone")));
+    Some(true)
+}
+
+async fn token(client: &Client) -> Option<String> {
+    let dead = client.library.dead_names.lock().clone();
+    let block = client.node.get(*root(client).await?.multihash()?, Consistency::Local).await.ok()?.value?;
+    let name = String::from_utf8(PbNode::decode(block.bytes()).ok()?.links.remove(0).name?.into()).ok()?;
+    client.judge(demand(!dead.contains(&name), Law::FoldersKeepChanges, || format!("the MFS root has /{name}")));
+    Some(name)
+}
+
+/// The MFS root. The first one is set by a compare-and-swap, so that there is only one token.
+async fn root(client: &Client) -> Option<Cid> {
+    if let Some(root) = client.node.folders_root().await.ok()? {
+        return Some(root);
+    }
+    let (mut draft, mut options) = (Draft::new(client, None), WriteOptions::default());
+    options.create = true;
+    draft.write_in_place(&"/0".parse().ok()?, options, bytes::Bytes::new()).await.ok()?;
+    client.node.finish_upgrade().await.ok()?;
+    let root = draft.store().await.ok()?.root;
+    client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await.ok()?;
+    let first =
+        ReferenceChange { name: Label::folders_reference(), expected: None, target: Some(Target(root.clone())) };
+    client.node.change_reference(first).await.ok().map(|_| root)
+}
+
+fn folders(client: &Client) -> Folders {
+    client.node.folders().sharing_commits(client.permille(700))
+}
+
+#[async_trait]
+impl BlockAccess for Client {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        let written = self.node.put_many_once(blocks).await.into_iter();
+        written.map(|written| written.map(|_| PutOutcome::Created).map_err(failed)).collect()
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        let found = self.node.get_many(names.to_vec(), Consistency::default()).await.map_err(failed)?;
+        found.value.into_iter().map(|found| found.map_err(failed)).collect()
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        Ok(self.node.has_many(names, Consistency::default()).await.map_err(failed)?.value)
+    }
+}
+
+fn failed(source: impl core::error::Error + Send + Sync + 'static) -> AccessError {
+    AccessError::new("calling the node", source)
+}
+
+const NODE_PAUSE_MAX: Duration = Duration::from_secs(2);
+const LOOKS: usize = 8;
+const PAUSE_MILLIS_MAX: usize = 1_000;

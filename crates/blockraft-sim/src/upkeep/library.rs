@@ -1,42 +1,44 @@
-//! What the users' blocks mean, in place of a codec, and which changes of the folders were acknowledged.
+//! The users' blocks, and the responses that users have received.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Codec, HashCode, Multihash};
-use blockraft_catalog::{Target, Vertex};
+use blockraft_catalog::Vertex;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
-use crate::law::{Law, Verdict, demand};
+use crate::shared_graph::file_above;
 
-/// Shared by all nodes of a world.
+/// Shared by all nodes of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Library {
     contents: Arc<Mutex<BTreeMap<Multihash, Content>>>,
-    acknowledged: Arc<Mutex<Vec<Change>>>,
+    /// The MFS names that can't exist: a rename from them was acknowledged, or a rename to them was refused.
+    pub(crate) dead_names: Arc<Mutex<BTreeSet<String>>>,
+    pub(crate) renamed: Arc<Notify>,
     /// The values that the writers of the setting meant, by generation.
     pub(crate) settings: Arc<Mutex<BTreeMap<u64, String>>>,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct Content {
-    pub(crate) block: Block,
-    pub(crate) links: Vec<Vertex>,
-    /// For a root of the folders: the changes that led to it.
-    pub(crate) changes: Vec<Change>,
-}
-
-/// A change of the folders, named by its new file.
-pub(crate) type Change = Vertex;
+/// A block and its links.
+type Content = (Block, Vec<Vertex>);
 
 impl Library {
-    /// Makes a new block. One in three is too long to ride in the log.
-    pub(crate) fn make(&self, links: Vec<Vertex>, changes: Vec<Change>) -> Vertex {
-        let mut contents = self.contents.lock();
-        let width = if contents.len().is_multiple_of(3) { 24 } else { 8 };
-        let block = Block::hash(HashCode::Sha2_256, format!("content {:width$}", contents.len()));
-        let (multihash, codec) = (*block.multihash(), if links.is_empty() { Codec::RAW } else { Codec::DAG_PB });
-        contents.insert(multihash, Content { block, links, changes });
+    /// Makes a new raw block. One in three is too long to be inlined in the log.
+    pub(crate) fn leaf(&self) -> Vertex {
+        let count = self.contents.lock().len();
+        let width = if count.is_multiple_of(3) { 24 } else { 8 };
+        self.add(Codec::RAW, Block::hash(HashCode::Sha2_256, format!("content {count:width$}")), Vec::new())
+    }
+
+    pub(crate) fn file(&self, links: Vec<Vertex>) -> Vertex {
+        self.add(Codec::DAG_PB, file_above(&links), links)
+    }
+
+    fn add(&self, codec: Codec, block: Block, links: Vec<Vertex>) -> Vertex {
+        let multihash = *block.multihash();
+        self.contents.lock().insert(multihash, (block, links));
         Vertex { multihash, codec }
     }
 
@@ -44,39 +46,17 @@ impl Library {
         self.contents.lock().contains_key(name)
     }
 
-    pub(crate) fn content(&self, vertex: Vertex) -> Option<Content> {
-        self.contents.lock().get(&vertex.multihash).cloned()
+    pub(crate) fn has_links(&self, name: &Multihash) -> bool {
+        self.contents.lock().get(name).is_some_and(|(_, links)| !links.is_empty())
     }
 
-    pub(crate) fn links(&self, vertex: Vertex) -> Vec<Vertex> {
-        self.content(vertex).map(|content| content.links).unwrap_or_default()
+    pub(crate) fn block(&self, vertex: Vertex) -> Option<Block> {
+        Some(self.contents.lock().get(&vertex.multihash)?.0.clone())
     }
 
     /// A vertex and all below it.
     pub(crate) fn graph(&self, root: Vertex) -> BTreeSet<Vertex> {
-        self.links(root).into_iter().flat_map(|link| self.graph(link)).chain([root]).collect()
-    }
-
-    pub(crate) fn folders(&self, root: Option<&Target>) -> Option<Content> {
-        self.content(Vertex::of(&root?.0)?)
-    }
-
-    pub(crate) fn acknowledge(&self, change: Change) {
-        self.acknowledged.lock().push(change);
-    }
-
-    pub(crate) fn acknowledged(&self) -> Vec<Change> {
-        self.acknowledged.lock().clone()
-    }
-
-    /// Demands that a root has each of the `acknowledged` changes once.
-    pub(crate) fn judge_changes(&self, root: Option<&Target>, acknowledged: &[Change]) -> Verdict {
-        let changes = self.folders(root).map(|content| content.changes).unwrap_or_default();
-        acknowledged.iter().try_for_each(|change| {
-            let times = changes.iter().filter(|other| *other == change).count();
-            demand(times == 1, Law::FoldersKeepChanges, || {
-                format!("the write of {change:?} was acknowledged, and {root:?} has it {times} times")
-            })
-        })
+        let links = self.contents.lock().get(&root.multihash).map(|(_, links)| links.clone());
+        links.into_iter().flatten().flat_map(|link| self.graph(link)).chain([root]).collect()
     }
 }

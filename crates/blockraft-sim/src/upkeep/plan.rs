@@ -2,21 +2,26 @@
 
 use crate::chance::Chance;
 use crate::time::Time;
+use crate::upkeep::checker::Checker;
 use crate::upkeep::clocks::WallClocks;
 use crate::upkeep::library::Library;
 use crate::weather::Weather;
 
 #[derive(Debug)]
 pub(crate) struct Upkeep {
-    /// The keeper waits for seconds, so its clock runs so many times as fast as the node's.
+    /// The keeper waits for seconds, so the nodes' clocks run so many times as fast as the run's.
     pub(crate) speed: u32,
     /// From when on leaders raise the cluster version.
     pub(crate) raise_at: Time,
-    /// For how many microseconds a deposed leader goes on with its chores.
-    pub(crate) lingering: u64,
+    /// Until then, nodes announce an old wire version.
+    pub(crate) is_upgraded: bool,
+    /// Users outlast the faults, which leave many runs little time with a leader.
+    pub(crate) users_end: Time,
+    pub(crate) seed: u64,
+    pub(crate) checker: Checker,
     pub(crate) library: Library,
-    /// Whether the chores have stopped for the end of the world.
-    pub(crate) is_resting: bool,
+    /// Whether catalog comparisons get corrupt reports.
+    pub(crate) has_alarms: bool,
     /// In a world with owners.
     pub(crate) clocks: Option<WallClocks>,
     /// Whether the version rises amid hundreds of pins.
@@ -29,9 +34,12 @@ impl Upkeep {
         Self {
             speed: (1_000_000 / second).max(1) as u32,
             raise_at: Time(chance.below(weather.trouble / 2)),
-            lingering: chance.pick(&[0, 0, 300_000, 2_000_000]).unwrap_or(0),
+            is_upgraded: false,
+            users_end: Time(weather.trouble + chance.below(40) * second),
+            seed: chance.below(1 << 48),
+            checker: Checker::default(),
             library: Library::default(),
-            is_resting: false,
+            has_alarms: chance.permille(250),
             clocks: None,
             is_crowded: false,
         }

@@ -1,70 +1,71 @@
-//! Production's readers and writers of one setting of the cluster, at all nodes at once, and their judge.
+//! Production's readers and writers of one setting of the cluster, at all nodes at once.
+
+use core::cell::Cell;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{GraphOutcome, Label, ReferenceChange, RequestCommand, Target};
-use blockraft_keeper::{KeeperError, Replica, Rows};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::settings_records::{Head, SETTINGS, Stored};
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_member::settings_records::{Head, SETTINGS};
 use blockraft_member::settings_store::{Change, Failure, Store, read, unset, write};
+use blockraft_node::settings_gate::SettingsWatch;
+use blockraft_node::{Consistency, ReferenceError};
 use blockraft_types::LogIndex;
+use futures::future::join;
 
-use crate::call::Call;
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Law, demand};
 use crate::marks::Mark;
-use crate::upkeep::host::KeeperHost;
-use crate::upkeep::library::Library;
-use crate::wanted::Wanted;
+use crate::upkeep::client::Client;
+use crate::upkeep::setting_audit::{KEY, judge_text};
 
-/// Sets, extends, removes and reads the value. Never ends.
-pub(crate) async fn serve(host: KeeperHost) {
-    loop {
-        host.pause(PAUSE_MILLIS_MAX).await;
-        if host.knows_upkeep() && matches!(act(&host).await, Err(Failure::Overtaken(_))) {
-            host.meet(Mark::SettingOvertaken);
+/// Puts settings in force slowly, and checks that requests wait for that.
+pub(crate) async fn obey(client: Client) {
+    let (watch, obeyed) = (SettingsWatch::new(client.node.clone()), Cell::new(LogIndex::ZERO));
+    let server = async {
+        while let Ok(found) = watch.look()
+            && client.pause(PAUSE_MILLIS_MAX / 4).await
+        {
+            obeyed.set(found.applied);
+            watch.obeyed(found.applied);
+        }
+    };
+    let requests = async {
+        while client.pause(PAUSE_MILLIS_MAX).await
+            && let Ok(found) = watch.look()
+        {
+            let has_waited = client.node.until_settings_hold().await.is_err() || found.changed <= obeyed.get();
+            client.judge(demand(has_waited, Law::SettingsAreInForce, || format!("a request ignores {found:?}")));
+        }
+    };
+    join(server, requests).await;
+}
+
+/// Sets, extends, removes and reads the value.
+pub(crate) async fn serve(client: Client) {
+    while client.pause(PAUSE_MILLIS_MAX).await {
+        if client.is_upgraded() && matches!(act(&client).await, Err(Failure::Overtaken(_))) {
+            client.meet(Mark::SettingOvertaken);
         }
     }
 }
 
-async fn act(host: &KeeperHost) -> Result<(), Failure<KeeperError>> {
-    let mut store = References { host: host.clone(), is_local: host.permille(400), value: String::new() };
+async fn act(client: &Client) -> Result<(), Failure<anyhow::Error>> {
+    let mut store = References { client: client.clone(), is_local: client.permille(400), value: String::new() };
     let found = read(&store, KEY).await?;
     let old = found.texts.as_ref().map(|texts| texts.concat());
     let runs = found.claim.value.as_deref().unwrap_or_default();
-    host.node.line.tell(Call::Judge(judge_text(&host.library, runs, old.as_ref())));
-    let line = format!("{:09}\n", host.below(1_000_000_000));
-    store.value = match host.below(8) {
+    client.judge(judge_text(&client.library, runs, old.as_ref()));
+    let line = format!("{:09}\n", client.below(1_000_000_000));
+    store.value = match client.below(8) {
         _ if store.is_local => return Ok(()),
         0 => return unset(&store, KEY).await.map(drop),
         1..=3 => old.unwrap_or_default() + line.as_str(),
         // Two parts. With equal lengths, a mixture of values passes production's check.
         _ => line.repeat(14),
     };
-    write(&store, KEY, found, &store.value).await.map(|()| host.meet(Mark::SettingWritten))
-}
-
-/// Demands that a catalog has the whole value of the writer that its head names.
-pub(crate) fn judge_setting(library: &Library, rows: &Rows) -> Verdict {
-    let head = below(rows, SETTINGS).pop().and_then(|(_, head)| Target(head).record::<Head>().ok());
-    let runs = head.and_then(|head| head.value).unwrap_or_default();
-    let text = |run: &Stored| run.join(below(rows, &run.prefix(KEY)).into_iter().map(|(_, part)| Target(part)));
-    judge_text(library, &runs, runs.iter().map(text).collect::<Option<String>>().as_ref())
-}
-
-fn judge_text(library: &Library, runs: &[Stored], text: Option<&String>) -> Verdict {
-    let Some(last) = runs.last() else { return Ok(()) };
-    let written = library.settings.lock().get(&last.generation).cloned();
-    demand(text.is_some() && text == written.as_ref(), Law::SettingsAreWhole, || {
-        format!("{runs:?} reads {text:?}, not {written:?}")
-    })
-}
-
-fn below(rows: &Rows, prefix: &str) -> Vec<(String, Cid)> {
-    let page = rows.references(prefix, None, usize::MAX).map(|page| page.value.references).unwrap_or_default();
-    page.into_iter().map(|(name, reference)| (name.to_string(), reference.target.0)).collect()
+    write(&store, KEY, found, &store.value).await.map(|()| client.meet(Mark::SettingWritten))
 }
 
 struct References {
-    host: KeeperHost,
+    client: Client,
     /// Whether reads are slow and take the node's catalog as it is.
     is_local: bool,
     /// The value to write.
@@ -72,45 +73,40 @@ struct References {
 }
 
 impl References {
-    async fn rows(&self) -> Result<&Rows, KeeperError> {
-        if self.is_local || self.host.permille(150) {
-            self.host.pause(PAUSE_MILLIS_MAX).await;
+    async fn consistency(&self) -> Consistency {
+        if self.is_local || self.client.permille(150) {
+            self.client.pause(PAUSE_MILLIS_MAX).await;
         }
-        if !self.is_local {
-            self.host.ask(Wanted::Count(Consistency::Linearizable)).await?;
-        }
-        Ok(self.host.rows())
+        if self.is_local { Consistency::Local } else { Consistency::Linearizable }
     }
 }
 
 impl Store for References {
-    type Error = KeeperError;
+    type Error = anyhow::Error;
 
-    async fn get(&self, name: String) -> Result<Option<(Cid, LogIndex)>, KeeperError> {
-        let found = self.rows().await?.reference(&Label::new(name).unwrap_or_default()).map_err(KeeperError::new)?;
+    async fn get(&self, name: String) -> Result<Option<(Cid, LogIndex)>, anyhow::Error> {
+        let found = self.client.node.reference(Label::new(name)?, self.consistency().await).await?;
         Ok(found.value.map(|reference| (reference.target.0, reference.set.index)))
     }
 
-    async fn list(&self, prefix: String) -> Result<Vec<(String, Cid)>, KeeperError> {
-        Ok(below(self.rows().await?, &prefix))
+    async fn list(&self, prefix: String) -> Result<Vec<(String, Cid)>, anyhow::Error> {
+        let page = self.client.node.references(prefix, None, usize::MAX, self.consistency().await).await?.value;
+        Ok(page.references.into_iter().map(|(name, reference)| (name.into(), reference.target.0)).collect())
     }
 
-    async fn change(&self, Change { name, expected, target }: Change) -> Result<bool, KeeperError> {
+    async fn change(&self, Change { name, expected, target }: Change) -> Result<bool, anyhow::Error> {
         let (expected, target) = (expected.map(Target), target.map(Target));
         if name.starts_with(SETTINGS)
             && let Some(Ok(Head { claimed, value: Some(runs) })) = target.as_ref().map(Target::record::<Head>)
             && runs.last().is_some_and(|run| run.generation == claimed)
         {
-            self.host.library.settings.lock().insert(claimed, self.value.clone());
+            self.client.library.settings.lock().insert(claimed, self.value.clone());
         }
-        let change = ReferenceChange { name: Label::new(name).unwrap_or_default(), expected, target };
-        match self.host.request(RequestCommand::ChangeReference(change)).await {
-            Some(GraphOutcome::ReferenceMoved) => Ok(true),
-            Some(GraphOutcome::ReferenceDiffers) => Ok(false),
-            _ => Err(KeeperError::new("the outcome is unknown")),
+        match self.client.node.change_reference(ReferenceChange { name: Label::new(name)?, expected, target }).await {
+            Err(ReferenceError::Differs { .. }) => Ok(false),
+            changed => Ok(changed.map(|_| true)?),
         }
     }
 }
 
-const KEY: &str = "rules";
 const PAUSE_MILLIS_MAX: usize = 2_500;

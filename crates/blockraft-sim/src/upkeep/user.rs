@@ -1,90 +1,136 @@
-//! The users of a node. They order, replace and remove pins, change the folders, and leave much of it half done.
+//! The users of a node. They request, replace and remove pins, run GC, and leave much of it half done.
+
+use std::collections::BTreeMap;
 
 use blockraft_catalog::{
-    GraphCommand, Label, NewPin, Notes, ORDER_NOTE, PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot,
-    PinSelection, RequestCommand, Vertex,
+    GraphCommand, Label, NewPin, Notes, ORDER_NOTE, PinId, PinMode, PinModes, PinNames, PinRoot, PinSelection,
+    RequestCommand, Vertex,
 };
+use blockraft_node::{CollectError, Order, PinOptions, UnpinOptions};
 
-use crate::call::Call;
-use crate::upkeep::folders;
-use crate::upkeep::host::KeeperHost;
-use crate::wanted::Wanted;
+use crate::marks::Mark;
+use crate::upkeep::client::Client;
 
-/// Makes one request after the other. Never ends.
-pub(crate) async fn serve(host: KeeperHost) {
-    loop {
-        host.pause(PAUSE_MILLIS_MAX).await;
-        act(&host).await;
+/// Makes one request after the other.
+pub(crate) async fn serve(client: Client) {
+    while client.pause(PAUSE_MILLIS_MAX).await {
+        act(&client).await;
+    }
+    // These puts change no pin, so the keeper has to notice them by itself.
+    for (_, pin) in client.pins().into_iter().filter(|_| client.permille(500)) {
+        supply(&client, pin.root).await;
     }
 }
 
-async fn act(host: &KeeperHost) -> Option<()> {
-    let mut pins = host.pins();
-    pins.retain(|(_, pin)| pin.phase != PinPhase::Releasing);
-    let pick = || pins.get(host.below(pins.len()));
-    let shared = pick().map(|(_, pin)| pin.root).filter(|root| host.library.graph(*root).len() < SHARED_MAX);
-    match (host.below(16), pick()) {
-        (0..=4, _) => folders::write(host, shared.filter(|_| host.permille(400))).await,
-        (5 | 6, _) => folders::look(host).await,
+async fn act(client: &Client) -> Option<()> {
+    let pins = client.pins();
+    let pick = || pins.get(client.below(pins.len()));
+    let shared = pick().map(|(_, pin)| pin.root).filter(|root| client.library.graph(*root).len() < SHARED_MAX);
+    match (client.below(14), pick()) {
+        (0 | 1, _) => collect(client).await,
+        (2, Some((old, _))) => {
+            let order = pin_request(upload(client, shared).await?)?;
+            finish(client, client.pin_set().place_instead(*old, order).await.ok()?).await
+        }
+        (3, Some((_, pin))) => {
+            // The request ends after one step, so the keeper has to measure the pin.
+            let twin = NewPin::new(pin.spelled_root(), pin.mode, Label::new("twin").ok()?, Notes::default());
+            let step = GraphCommand::AdvancePin { pin: client.add(twin).await? };
+            client.node.submit(None, step.into()).await.ok().map(drop)
+        }
         (7 | 8, Some((_, pin))) => {
-            for vertex in host.library.graph(pin.root) {
-                if host.row(vertex).is_none() {
-                    host.put(vertex).await?;
-                }
-            }
-            finish(host, order(host, pin.root, pin.notes.replaced_pin()).await?).await
+            supply(client, pin.root).await?;
+            finish(client, order(client, pin.root, pin.notes.replaced_pin()).await?).await
         }
         (drawn, Some((_, pin))) if drawn == 9 || PINS_MAX <= pins.len() => {
+            if client.permille(400) {
+                return client
+                    .pin_set()
+                    .remove(&pin.spelled_root().cid(), &UnpinOptions::default())
+                    .await
+                    .ok()
+                    .map(drop);
+            }
             let selection = PinSelection::new(pin.spelled_root(), PinModes::Both, PinNames::All);
-            host.request(RequestCommand::RemovePins(selection)).await.map(drop)
+            client.request(RequestCommand::RemovePins(selection)).await.map(drop)
         }
         (10..=13, Some((old, pin))) => {
-            let new = order(host, upload(host, shared).await?, Some(*old)).await?;
-            if host.permille(400) {
-                finish(host, order(host, pin.root, None).await?).await;
+            let new = order(client, upload(client, shared).await?, Some(*old)).await?;
+            if client.permille(400) {
+                finish(client, order(client, pin.root, None).await?).await;
             }
-            if host.knows_upkeep() && host.permille(300) {
+            if client.is_upgraded() && client.permille(300) {
                 // The catalog has to refuse a command that comes too early.
-                host.request(RequestCommand::FinishReplacement { old: *old, new }).await?;
+                client.request(RequestCommand::FinishReplacement { old: *old, new }).await?;
             }
-            finish(host, new).await
+            finish(client, new).await
         }
         _ => {
-            let (root, mode, notes) = (upload(host, shared).await?, PinMode::Recursive, Notes::default());
-            if host.permille(400) {
+            let (root, mode, notes) = (upload(client, shared).await?, PinMode::Recursive, Notes::default());
+            if client.permille(400) {
                 // Such a pin has private holds, which the keeper converts.
                 let open = GraphCommand::OpenPin { root, mode, name: name(), notes };
-                return host.ask(Wanted::Graph(open)).await.ok().map(drop);
+                return client.node.submit(None, open.into()).await.ok().map(drop);
             }
-            finish(host, host.add(NewPin::new(PinRoot::any(root), mode, name(), notes)).await?).await
+            if client.permille(400) {
+                let options = PinOptions::default().named(name());
+                return client.pin_set().add(&PinRoot::any(root).cid(), &options).await.ok().map(drop);
+            }
+            finish(client, client.add(NewPin::new(PinRoot::any(root), mode, name(), notes)).await?).await
         }
+    }
+}
+
+/// Puts the missing blocks of a graph.
+async fn supply(client: &Client, root: Vertex) -> Option<()> {
+    for vertex in client.library.graph(root).into_iter().filter(|vertex| !client.has(*vertex)) {
+        client.put(vertex).await?;
+    }
+    Some(())
+}
+
+async fn collect(client: &Client) -> Option<()> {
+    let mut after = None;
+    loop {
+        let page = client.node.collect(after, COLLECTED_MAX as usize).await;
+        if let Err(CollectError::Pinning) = page {
+            client.meet(Mark::CollectionPaused);
+        }
+        after = Some(page.ok()?.next.filter(|_| client.permille(700))?);
     }
 }
 
 /// Puts a new graph, sometimes without its leaf.
-pub(super) async fn upload(host: &KeeperHost, shared: Option<Vertex>) -> Option<Vertex> {
-    let leaf = host.library.make(Vec::new(), Vec::new());
-    let root = host.library.make([leaf].into_iter().chain(shared).collect(), Vec::new());
-    if host.permille(800) {
-        host.put(leaf).await?;
+pub(super) async fn upload(client: &Client, shared: Option<Vertex>) -> Option<Vertex> {
+    let leaf = client.library.leaf();
+    let root = client.library.file([leaf].into_iter().chain(shared).collect());
+    if client.permille(800) {
+        client.put(leaf).await?;
     }
-    host.put(root).await.map(|()| root)
+    client.put(root).await.map(|()| root)
 }
 
 /// Opens or joins a pin that waits for its blocks.
-pub(super) async fn order(host: &KeeperHost, root: Vertex, replaced: Option<PinId>) -> Option<PinId> {
+pub(super) async fn order(client: &Client, root: Vertex, replaced: Option<PinId>) -> Option<PinId> {
+    if replaced.is_none() && client.permille(500) {
+        return client.pin_set().place(pin_request(root)?).await.ok();
+    }
     let note = replaced.map_or_else(|| "0 cid".to_owned(), |old| format!("0 cid {old}"));
     let notes = Notes::new([(Label::new(ORDER_NOTE).ok()?, Label::new(note).ok()?)].into()).ok()?;
     let mut pin = NewPin::new(PinRoot::any(root), PinMode::Recursive, name(), notes);
     pin.waits = true;
-    host.add(pin).await
+    client.add(pin).await
+}
+
+fn pin_request(root: Vertex) -> Option<Order> {
+    Order::new(PinRoot::any(root).cid(), name(), BTreeMap::new(), 0).ok()
 }
 
 /// Completes and acknowledges a pin, or leaves the pin to the keeper.
-pub(super) async fn finish(host: &KeeperHost, pin: PinId) -> Option<()> {
-    if host.permille(600) {
-        host.complete(pin).await?;
-        host.node.line.tell(Call::Pinned(pin));
+pub(super) async fn finish(client: &Client, pin: PinId) -> Option<()> {
+    if client.permille(600) {
+        client.pin_set().fill(pin).await.ok()?;
+        client.judge(client.boot.stage(|stage| stage.oracle.acknowledge_pin(pin))?);
     }
     Some(())
 }
@@ -93,11 +139,14 @@ pub(super) fn name() -> Label {
     Label::new("order").unwrap_or_default()
 }
 
-/// The longest pause between two requests, for each member and by the keeper's clock.
-const PAUSE_MILLIS_MAX: usize = 3_000;
+/// The longest pause between two requests, for each member and by the node's clock.
+const PAUSE_MILLIS_MAX: usize = 2_000;
 
 /// Users remove pins when they see so many.
 const PINS_MAX: usize = 5;
 
 /// Only graphs with fewer vertices become a part of others.
 pub(super) const SHARED_MAX: usize = 4;
+
+/// The blocks of one GC command: few, since runs have small limits for entries.
+pub(super) const COLLECTED_MAX: u32 = 6;

@@ -48,8 +48,8 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
 #[test]
 fn each_restore_point_has_the_state_at_its_position() {
     let limits = Limits { bucket: true, keeper: true, ..Limits::default() };
-    assert_eq!(Campaign { limits, ..campaign(35, 43, Times::Once) }.run(|_| {}).failures, []);
-    let sum = Campaign { limits, ..campaign(43, 51, Times::Once) }.run(|_| {});
+    assert_eq!(Campaign { limits, ..campaign(35, 51, Times::Once) }.run(|_| {}).failures, []);
+    let sum = Campaign { limits: Limits { plain: true, ..limits }, ..campaign(20, 21, Times::Once) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in OF_POINTS {
         assert!(0 < sum.marks.count(mark), "{mark:?}");
@@ -77,8 +77,8 @@ fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() 
 #[test]
 fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
     let limits = Limits { owners: true, ..Limits::default() };
-    // A busy world, and one with a backlog for the index.
-    let sums = [13, 111].map(|seed| Campaign { limits, ..campaign(seed, seed + 1, Times::Twice) }.run(|_| {}));
+    // A busy run, one with a backlog for the index, and one with a refund.
+    let sums = [13, 11, 1].map(|seed| Campaign { limits, ..campaign(seed, seed + 1, Times::Twice) }.run(|_| {}));
     for sum in &sums {
         assert_eq!(sum.failures, []);
     }
@@ -91,6 +91,9 @@ fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
 fn a_seed_takes_the_same_way_each_time() {
     let sum = campaign(200, 220, Times::Twice).run(|_| {});
     assert_eq!(sum.failures, []);
+    for fault in [Fault::PowerCut, Fault::Shutdown] {
+        assert!(0 < sum.struck[fault as usize], "{fault}");
+    }
     let told = run(207, &Limits::default(), Planted::default(), Lines::Kept);
     let untold = run(207, &Limits::default(), Planted::default(), Lines::Dropped);
     assert_eq!(told.hash, untold.hash, "telling what happens changes nothing");
@@ -105,9 +108,9 @@ fn a_seed_takes_the_same_way_each_time() {
 fn a_seed_takes_the_same_way_on_every_build() {
     let hash = |seed| run(seed, &Limits::default(), Planted::default(), Lines::Dropped).hash;
     let (small, large) = (hash(1), hash(12));
-    assert_eq!(format!("{small:016x} {large:016x}"), "113545b085d7cc4a 1f66acdb6e7eca2a");
+    assert_eq!(format!("{small:016x} {large:016x}"), "2fb85fd00405a58d 87cf55f050b1fbb7");
     let kept = run(3, &Limits { keeper: true, ..Limits::default() }, Planted::default(), Lines::Dropped);
-    assert_eq!(format!("{:016x}", kept.hash), "9b235b49f9f9d777", "with `--keeper --seed 3`");
+    assert_eq!(format!("{:016x}", kept.hash), "824b8bee6c964a7d", "with `--keeper --seed 3`");
 }
 
 #[test]
@@ -121,13 +124,20 @@ fn faults_that_are_left_out_dont_strike() {
     assert!(report.struck.iter().all(|count| *count == 0), "{:?}", report.struck);
 }
 
-/// A control: a core's proof of another core's mistake breaks a law, even before any damage.
+/// Negative controls: these checkers report a bug even before any damage.
 #[cfg(seeded_bugs)]
 #[test]
-fn a_proof_of_a_contradiction_is_a_breach() {
-    let planted = Planted::bug("CommitBeyondProof");
-    let breach = |seed| run(seed, &Limits::default(), planted, Lines::Dropped).breach;
-    assert!((0..20).filter_map(breach).any(|breach| breach.law == blockraft_sim::law::Law::NoAlarm));
+fn a_proof_of_a_contradiction_or_an_early_receipt_is_a_breach() {
+    use blockraft_sim::law::Law;
+
+    let limits = Limits { plain: true, ..Limits::default() };
+    for (bug, law, text) in [
+        ("CommitBeyondProof", Law::NoAlarm, ""),
+        ("ReceiptBeforeDurability", Law::PromisesAreDurable, "gives a receipt"),
+    ] {
+        let breach = |seed| run(seed, &limits, Planted::bug(bug), Lines::Dropped).breach;
+        assert!((0..20).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
+    }
 }
 
 #[test]

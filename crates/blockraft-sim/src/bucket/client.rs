@@ -1,0 +1,126 @@
+//! Connects a real node to the simulated bucket, and reads its evicted blocks.
+
+use core::ops::Range;
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_catalog::cold::Phase;
+use blockraft_cold::{ColdError, ColdPolicy};
+use blockraft_node::{BucketOpener, Consistency, ReadError};
+use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryFutureExt};
+use tokio::sync::oneshot;
+
+use crate::call::{ObjectRequest, Reply, Verb};
+use crate::chance::Chance;
+use crate::law::Law;
+use crate::marks::Mark;
+use crate::real::host::{Boot, Host};
+use crate::stage::Stage;
+
+/// Sets up a node that has just started, if the run has a bucket.
+pub(crate) fn start(host: &Host) {
+    let drawn = host.boot.stage(|stage| {
+        let has_clocks = stage.upkeep.as_ref().is_some_and(|upkeep| upkeep.clocks.is_some());
+        let bucket = stage.bucket.as_mut()?;
+        Some((Chance::new(bucket.chance.draw(), 0), if has_clocks { 0 } else { bucket.climate.skew }))
+    });
+    let Some((mut chance, skew)) = drawn.flatten() else { return };
+    host.process.set_wall_clock(host.process.wall_clock() + Duration::from_secs(chance.between(0, skew)));
+    set_policy(host, phase(host));
+    host.node.set_bucket_opener(Arc::new(Opener(Arc::new(Connection(host.boot.clone())))));
+    host.process.spawn(follow_phase(host.clone()));
+    host.process.spawn(read_packed_blocks(host.clone(), chance));
+}
+
+/// Gives the node the run's settings. For a detachment, the operator removes the limit on local bytes.
+pub(crate) fn set_policy(host: &Host, phase: Option<Phase>) {
+    let policy = host.boot.stage(|stage| Some(stage.bucket.as_ref()?.climate.policy_at(stage.speed())));
+    let mut policy: ColdPolicy = policy.flatten().unwrap_or_default();
+    policy.local_bytes = policy.local_bytes.filter(|_| phase != Some(Phase::Detaching));
+    host.node.set_cold_policy(policy);
+}
+
+/// Opens the same store for every address.
+#[derive(Debug)]
+pub(crate) struct Opener(pub(crate) Arc<dyn ObjectStore>);
+
+#[async_trait]
+impl BucketOpener for Opener {
+    async fn open(&self, _: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        Ok(Arc::clone(&self.0))
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Connection(Boot);
+
+impl Connection {
+    async fn request(self, key: String, verb: Verb) -> Reply {
+        let ((sender, response), Self(boot)) = (oneshot::channel(), self);
+        boot.stage(|stage| stage.request((boot.place, boot.number), ObjectRequest { key, verb }, sender));
+        response.await.map_err(|error| ObjectError::new(ErrorKind::Unavailable, error.to_string()))?
+    }
+}
+
+#[async_trait]
+impl ObjectStore for Connection {
+    async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
+        self.clone().request(key.to_owned(), Verb::Put(bytes)).await.map(drop)
+    }
+
+    async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        Ok(self.clone().request(key.to_owned(), Verb::Get(range)).await?.0)
+    }
+
+    fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let listed = self.clone().request(prefix.to_owned(), Verb::List);
+        listed.map_ok(|(_, objects)| stream::iter(objects).map(Ok)).try_flatten_stream().boxed()
+    }
+
+    async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+        self.clone().request(key.to_owned(), Verb::Delete).await.map(drop)
+    }
+}
+
+async fn follow_phase(host: Host) {
+    loop {
+        host.pause(PHASE_MICROS).await;
+        set_policy(&host, phase(&host));
+    }
+}
+
+fn phase(host: &Host) -> Option<Phase> {
+    Some(host.rows.tier().ok()?.value?.phase)
+}
+
+/// Runs until the faults end. Unlike the other clients, this one looks at why a read has failed.
+async fn read_packed_blocks(host: Host, mut chance: Chance) {
+    let present = |stage: &mut Stage| (stage.now.0 < stage.weather.trouble).then(|| stage.oracle.present());
+    while let Some(names) = host.boot.stage(present).flatten() {
+        if let Some(name) = chance.pick(&names).filter(|name| matches!(host.rows.located(name), Ok(Some(_)))) {
+            let read = host.node.get(name, Consistency::Local).await;
+            let cold_reads = host.node.bucket_status().traffic.cold_reads;
+            host.boot.stage(|stage| match read {
+                Err(ReadError::Bucket { what, .. }) => check_failure(stage, host.boot.place, &what),
+                Ok(_) if 0 < cold_reads => stage.meet(Mark::ColdRead),
+                Ok(_) | Err(_) => {}
+            });
+        }
+        host.pause(chance.between(1_000, READ_PAUSE_MICROS_MAX)).await;
+    }
+}
+
+fn check_failure(stage: &mut Stage, place: usize, failure: &str) {
+    let Some(key) = failure.strip_suffix(&ColdError::Damaged { key: String::new() }.to_string()) else { return };
+    if stage.forked() != Some(place) && !stage.bucket.as_ref().is_some_and(|it| it.objects.was_damaged(key)) {
+        stage.breach(Law::SoundPacksAreRead, format!("node {} calls {key} damaged", place + 1));
+    }
+}
+
+const PHASE_MICROS: u64 = 200_000;
+
+const READ_PAUSE_MICROS_MAX: u64 = 100_000;

@@ -1,0 +1,183 @@
+//! The last phase of some runs with a bucket: the whole cluster shuts down, or starts again from old disks.
+
+use core::cell::Cell;
+use core::time::Duration;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, HashCode};
+use blockraft_catalog::cold::{Phase, Stamp};
+use blockraft_node::simulation::{self, Process};
+use blockraft_node::{
+    BucketOperation, ColdPolicy, CollectionMode, CollectionPolicy, NodeConfig, Parts, WriteError, start,
+};
+use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_transport::Network;
+use blockraft_types::LogIndex;
+use futures::FutureExt;
+use tokio::time::sleep;
+
+use crate::bucket::client::Opener;
+use crate::bucket::objects::is_probe;
+use crate::chance::Chance;
+use crate::law::{Breach, Law, Verdict, demand};
+use crate::marks::Mark;
+use crate::place::{node_at, place_of};
+use crate::real::host::Host;
+use crate::stage::Stage;
+use crate::weather::Span;
+use crate::world::World;
+
+/// Draws a drill for a healed cluster whose members all run. Both drills rely on the node's fixed timeouts, so its clock
+/// must run at normal speed.
+pub(crate) fn run(world: &mut World, timeout: u64) -> Result<(), Breach> {
+    let members = world.stage.oracle.membership().members();
+    let hosts: Option<Vec<Host>> = members.map(|(node, _)| world.members[place_of(node)].host()).collect();
+    let hosts = hosts.filter(|_| world.stage.speed() == 1);
+    let Some((hosts, bucket)) = hosts.zip(world.stage.bucket.as_mut()) else { return Ok(()) };
+    if !bucket.truth.tier.as_ref().is_some_and(|tier| tier.phase == Phase::Attached && tier.history.is_some()) {
+        return Ok(());
+    }
+    let (mut chance, policy) = (Chance::new(bucket.chance.draw(), 0), bucket.climate.policy);
+    match chance.below(4) {
+        0 => {
+            bucket.climate.latency = Span { min: 1_000, max: chance.between(10_000, 150_000) };
+            shut_down(world, &hosts, &mut chance)
+        }
+        1 => start_from_old_disks(world, &hosts, policy, timeout),
+        _ => Ok(()),
+    }
+}
+
+/// Stops all members at about the same time, amid puts and garbage collection. Each loses its power as soon as it has
+/// saved to the bucket, which must then have every acknowledged put.
+fn shut_down(world: &mut World, hosts: &[Host], chance: &mut Chance) -> Result<(), Breach> {
+    let (acknowledged, mut stopping) = (Rc::<Cell<LogIndex>>::default(), Vec::new());
+    let policy = CollectionPolicy { mode: CollectionMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1 };
+    for host in hosts {
+        let (node, delay) = (host.node.clone(), Duration::from_millis(chance.between(500, 3_000)));
+        node.set_collection_policy(policy);
+        host.process.spawn(keep_putting(host.clone(), Rc::clone(&acknowledged)));
+        let saving = host.process.spawn(async move {
+            sleep(delay).await;
+            node.save_to_bucket(SAVE_TIMEOUT).await
+        });
+        stopping.push((host.boot.place, saving));
+    }
+    let mut warnings = 0;
+    while !stopping.is_empty() {
+        world.run(world.stage.now + POLL_MICROS, |_| false)?;
+        stopping.retain_mut(|(place, saving)| {
+            let Some(is_saved) = saving.now_or_never() else { return true };
+            let has_quorum =
+                world.stage.oracle.membership().voters.keys().all(|it| !world.members[place_of(*it)].is_held);
+            warnings += usize::from(has_quorum && matches!(is_saved, Ok(false)));
+            world.members[*place].is_held = true;
+            world.members[*place].cut_power(&mut world.stage);
+            false
+        });
+    }
+    // On slow links, the time may not suffice even with all voters. The node then tells the operator.
+    if 0 < warnings {
+        return Ok(());
+    }
+    world.stage.meet(Mark::SavedAtShutdown);
+    let (saved, last) = (saved(&world.stage), acknowledged.get());
+    let what = || format!("a put was acknowledged at {last}, and the last restore point is at {saved}");
+    conclude(world, demand(last <= saved, Law::ShutdownSavesWrites, what))
+}
+
+/// Copies the disks of all members, and lets the cluster save a newer state. Then a second cluster starts from those
+/// disks, with a copy of the bucket. No peer can detect this rollback; only the bucket shows it.
+fn start_from_old_disks(world: &mut World, hosts: &[Host], policy: ColdPolicy, timeout: u64) -> Result<(), Breach> {
+    let network = Network::new();
+    let disks: Vec<_> = hosts.iter().map(|host| world.members[host.boot.place].copy_disks(&network)).collect();
+    for (config, parts) in &disks {
+        let peers = hosts.iter().map(|host| node_at(host.boot.place)).filter(|peer| *peer != config.identity.node);
+        peers.for_each(|peer| parts.transport.set_peer(peer, Some(network.address())));
+    }
+    let (acknowledged, deadline) = (Rc::<Cell<LogIndex>>::default(), world.stage.now + timeout);
+    let putting = hosts[0].process.spawn(keep_putting(hosts[0].clone(), Rc::clone(&acknowledged)));
+    let is_put = world.run(deadline, |_| LogIndex::ZERO < acknowledged.get())?;
+    putting.abort();
+    let is_saved = is_put && world.run(deadline, |world| acknowledged.get() <= saved(&world.stage))?;
+    conclude(world, demand(is_saved, Law::Progress, || "no restore point follows a put".to_owned()))?;
+
+    let (store, mut keys) = (MemoryObjects::new(), Vec::new());
+    for (key, bytes) in world.stage.bucket.iter().flat_map(|bucket| bucket.objects.all()) {
+        store.put(key, bytes.clone()).now_or_never();
+        keys.push(key.clone());
+    }
+    let mut verdict = hosts[0].process.spawn(async move {
+        let process = Process::new(0);
+        let nodes = disks.into_iter().map(|disks| process.spawn(run_old_node(disks, policy, store.clone())));
+        let mut verdict = Ok(());
+        for node in nodes.collect::<Vec<_>>() {
+            verdict = verdict.and(node.await.unwrap_or(Ok(())));
+        }
+        process.crash();
+        for key in keys.iter().filter(|key| !is_probe(key)) {
+            let what = || format!("a cluster on old disks deletes {key}");
+            demand(store.get(key, 0..1).await.is_ok(), Law::HistoriesKeepApart, what)?;
+        }
+        verdict
+    });
+    world.stage.meet(Mark::StartedFromOldDisks);
+    loop {
+        world.run(world.stage.now + POLL_MICROS, |_| false)?;
+        if let Some(verdict) = (&mut verdict).now_or_never() {
+            return conclude(world, verdict.unwrap_or(Ok(())));
+        }
+    }
+}
+
+/// Tries puts, which the node must refuse, and a purge, which sweeps the bucket without delay.
+async fn run_old_node((mut config, parts): (NodeConfig, Parts), policy: ColdPolicy, store: MemoryObjects) -> Verdict {
+    config.driver.tick = Duration::from_millis(10);
+    let id = config.identity.node;
+    let node = start(config, parts).await.map_err(|error| (Law::Starts, format!("old disks of {id}: {error}")))?;
+    node.set_cold_policy(policy);
+    node.set_bucket_opener(Arc::new(Opener(Arc::new(store))));
+    let mut is_refused = true;
+    for number in 0..OLD_PUTS {
+        is_refused &= node.put(Block::hash(HashCode::Sha2_256, format!("old {id} {number}"))).await.is_err();
+    }
+    drop(node.bucket(BucketOperation::Purge).await);
+    // The others need this node for their quorum.
+    simulation::spawn(async move { node.stopped().await });
+    sleep(policy.beat * OLD_BEATS).await;
+    demand(is_refused, Law::HistoriesKeepApart, || format!("node {id} acknowledges a put on old disks"))
+}
+
+async fn keep_putting(host: Host, acknowledged: Rc<Cell<LogIndex>>) {
+    for number in 0_u64.. {
+        match host.node.put(Block::hash(HashCode::Sha2_256, format!("{} {number}", host.boot.place))).await {
+            Ok(written) => acknowledged.set(acknowledged.get().max(written.position.index)),
+            Err(WriteError::Stopping) => return,
+            Err(_) => {}
+        }
+        host.pause(PUT_PAUSE_MICROS).await;
+    }
+}
+
+/// The entry up to which the bucket has the state.
+fn saved(stage: &Stage) -> LogIndex {
+    stage.bucket.as_ref().and_then(|it| it.truth.tier.as_ref()).map_or(Stamp::ZERO, |tier| tier.saved()).index()
+}
+
+fn conclude(world: &World, verdict: Verdict) -> Result<(), Breach> {
+    verdict.map_err(|(law, what)| Breach { law, at: world.stage.now, what })
+}
+
+/// As in the server.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(15);
+
+const POLL_MICROS: u64 = 20_000;
+
+const PUT_PAUSE_MICROS: u64 = 300_000;
+
+/// Enough entries that the old log passes the ids of the newer packs.
+const OLD_PUTS: usize = 30;
+
+/// Enough for a checkpoint and a sweep.
+const OLD_BEATS: u32 = 60;

@@ -1,0 +1,73 @@
+//! Derives coverage marks from the nodes' log events, messages and entries.
+
+use blockraft_catalog::{AnyCommand, Command, Outcome, Settled, batch};
+use blockraft_exchange::message::BulkHeader;
+use blockraft_types::Entry;
+use blockraft_wire::node::{self, ForwardReply, ForwardResult, NodeMessage, NotProposed, ReadIndexReply};
+use blockraft_wire::{Kind, frame};
+
+use crate::happening::Frame;
+use crate::marks::Mark;
+use crate::stage::Stage;
+
+/// For situations that show only in a node's trace events.
+pub(super) fn of_event(name: &str) -> Option<Mark> {
+    Some(match name {
+        "batch_lacked_block" => Mark::BatchLacked,
+        "batch_looked_up_again" => Mark::BatchLookedAgain,
+        "fetched_group" => Mark::Fetched,
+        "held_commit_notice" => Mark::NoticeHeld,
+        "proposal_overwritten" => Mark::Overwritten,
+        "range_read" => Mark::RangeRead,
+        "read_became_stale" => Mark::Doubted,
+        "read_without_round" => Mark::ReadWithoutRound,
+        "repair_done" => Mark::Repaired,
+        "waited_for_inlined_blocks" => Mark::InlineWaited,
+        "waited_for_round" => Mark::WaitedForRound,
+        _ => return None,
+    })
+}
+
+/// For a frame that arrives during the node's start number `boot`.
+pub(crate) fn of_frame(frame: &Frame, boot: u64) -> Option<Mark> {
+    match frame {
+        Frame::Transfer(bulk) => {
+            let (header, _) = frame::decode(Kind::Exchange, bulk.header.clone()).ok()?;
+            matches!(header, BulkHeader::Fetched { .. }).then_some(Mark::Fetched)
+        }
+        Frame::Encoded(bytes) => match node::decode(bytes.clone()).ok()? {
+            NodeMessage::ForwardReply(ForwardReply { ticket, .. })
+            | NodeMessage::ReadIndexReply(ReadIndexReply { ticket, .. })
+                if ticket.boot.0 != boot =>
+            {
+                Some(Mark::StaleTicket)
+            }
+            NodeMessage::ForwardReply(reply) => match reply.result {
+                ForwardResult::Committed { .. } => Some(Mark::Forwarded),
+                ForwardResult::NotProposed { reason: NotProposed::OtherTerm { .. }, .. } => Some(Mark::OtherTerm),
+                _ => None,
+            },
+            _ => None,
+        },
+    }
+}
+
+/// Counts the marks of the newest committed entry.
+pub(crate) fn count_entry(stage: &mut Stage, entry: &Entry, outcomes: &[Settled]) {
+    if 1 < outcomes.len() {
+        stage.meet(Mark::SharedEntry);
+    }
+    for (request, settled) in batch::decode_any(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
+        if settled.position != entry.head.position {
+            stage.meet(Mark::AnsweredFromTable);
+        } else if let AnyCommand::Basic(Command::Put { multihash, length, inline }) = request.command {
+            let (is_new, is_short) = (settled.outcome == Outcome::Created, length <= stage.weather.inline_bytes_max);
+            let marks = [
+                (Mark::Inlined, inline.is_some()),
+                (Mark::Diverted, is_new && is_short && inline.is_none() && 1 < stage.load_factor),
+                (Mark::Reput, is_new && stage.oracle.is_back(&multihash)),
+            ];
+            marks.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| stage.meet(mark));
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! A real node's transport on the simulated network.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+use blockraft_exchange::message::Message;
+use blockraft_node::WIRE_VERSIONS;
+use blockraft_transport::bulk_inbox::BulkInbox;
+use blockraft_transport::inbox::{FrameSender, Inbox};
+use blockraft_transport::{Bulk, BulkError, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_types::NodeId;
+use blockraft_wire::{Kind, frame};
+use bytes::Bytes;
+use futures::FutureExt;
+use parking_lot::Mutex;
+use tokio::time::sleep;
+
+use crate::block_disk::BlockDisk;
+use crate::happening::Frame;
+use crate::network::BULK_TIMEOUT_MICROS;
+use crate::place::place_of;
+use crate::real::host::Boot;
+use crate::replica_checks::judge_receipt;
+
+/// The run decides which nodes are connected, so addresses are ignored.
+#[derive(Debug)]
+pub(crate) struct Endpoint {
+    boot: Boot,
+    blocks: BlockDisk,
+    round_trip: Duration,
+    frames: Inbox,
+    transfers: BulkInbox,
+    connections: Mutex<BTreeMap<NodeId, FrameSender>>,
+}
+
+impl Endpoint {
+    pub(super) fn new(boot: Boot, blocks: BlockDisk, round_trip: Duration) -> Self {
+        let (frames, transfers) = (Inbox::new(INBOX_BYTES), BulkInbox::new(INBOX_BYTES));
+        Self { boot, blocks, round_trip, frames, transfers, connections: Mutex::default() }
+    }
+
+    pub(crate) fn connect(&self, peer: Peer) {
+        self.connections.lock().insert(peer.node, self.frames.open(peer));
+    }
+
+    pub(crate) fn disconnect(&self, node: NodeId) {
+        self.connections.lock().remove(&node);
+    }
+
+    /// Queues an arriving frame or transfer; `None` if it is dropped.
+    pub(super) fn deliver(&self, from: NodeId, frame: Frame) -> Option<()> {
+        let connections = self.connections.lock();
+        let connection = connections.get(&from)?;
+        if let Frame::Transfer(bulk) = frame {
+            let slot = self.transfers.budget(connection.peer()).admit(bulk.bytes()).now_or_never();
+            return slot.map(|slot| slot.deliver(bulk));
+        }
+        let Frame::Encoded(bytes) = frame else { return None };
+        connection.offer(bytes).ok()
+    }
+}
+
+#[async_trait]
+impl Transport for Endpoint {
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        for message in exchange_messages(&frame) {
+            self.boot.stage(|stage| judge_receipt(stage, self.boot.place, &self.blocks, &message));
+        }
+        let is_sent = self.connections.lock().contains_key(&to)
+            && self.boot.stage(|stage| stage.send(self.boot.place, to, Frame::Encoded(frame))) == Some(true);
+        if is_sent { Ok(()) } else { Err(SendError::NotConnected { peer: to }) }
+    }
+
+    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
+        if !self.connections.lock().contains_key(&to) {
+            return Err(BulkError::NotConnected { peer: to });
+        }
+        let bytes = transfer.body.len() as u64;
+        let sent = self.boot.stage(|stage| {
+            let took = stage.bulk(self.boot.place, place_of(to), Frame::Transfer(transfer), bytes);
+            (took, stage.duration(took.unwrap_or(BULK_TIMEOUT_MICROS)))
+        });
+        let (took, wait) = sent.ok_or(BulkError::Closed)?;
+        sleep(wait).await;
+        took.map(drop).ok_or(BulkError::Lost { peer: to })
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        self.frames.receive().await
+    }
+
+    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
+        self.transfers.receive().await
+    }
+
+    fn set_peer(&self, _: NodeId, _: Option<PeerAddress>) {}
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        let status = |peer: Peer| PeerStatus {
+            node: peer.node,
+            address: None,
+            connected: Some(peer),
+            frames_sent: 0,
+            frames_dropped: 0,
+            bulk_bytes_in_flight: 0,
+            bulks_sent: 0,
+            bulks_refused: 0,
+            path: Some(PathStatus { round_trip: self.round_trip, mtu_bytes: 1_200 }),
+        };
+        self.connections.lock().values().map(FrameSender::peer).map(status).collect()
+    }
+
+    /// In runs with a keeper, peers appear to run an older release at first, so the cluster version rises under load.
+    fn wire_version(&self, _: NodeId) -> u16 {
+        let is_old = self.boot.stage(|stage| stage.upkeep.as_ref().is_some_and(|upkeep| !upkeep.is_upgraded));
+        if is_old == Some(true) { VERSION_BEFORE_UPKEEP } else { *WIRE_VERSIONS.end() }
+    }
+
+    fn exchanges_versions(&self) -> bool {
+        true
+    }
+
+    async fn close(&self) {
+        self.frames.close();
+        self.transfers.close();
+        self.connections.lock().clear();
+    }
+}
+
+/// A frame of the data plane has one message, or a marker byte and several.
+fn exchange_messages(bytes: &Bytes) -> Vec<Message> {
+    let one = frame::decode(Kind::Exchange, bytes.clone()).map(|(message, _)| vec![message]);
+    let group = |_| frame::decode::<(u8, _)>(Kind::Exchange, bytes.clone()).map(|((_, messages), _)| messages);
+    one.or_else(group).unwrap_or_default()
+}
+
+const INBOX_BYTES: u32 = 64 << 20;
+
+const VERSION_BEFORE_UPKEEP: u16 = 8;

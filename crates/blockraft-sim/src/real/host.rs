@@ -1,0 +1,51 @@
+//! The handles through which tasks reach a real node and the stage.
+
+use core::time::Duration;
+
+use blockraft_keeper::Rows;
+use blockraft_node::Node;
+use blockraft_node::simulation::Process;
+use tokio::time::sleep;
+
+use crate::real::executor::with_stage;
+use crate::stage::Stage;
+use crate::weather::{Span, Weather};
+
+/// A real node that has started.
+#[derive(Clone, Debug)]
+pub(crate) struct Host {
+    pub(crate) boot: Boot,
+    pub(crate) node: Node,
+    pub(crate) process: Process,
+    pub(crate) rows: Rows,
+}
+
+/// One start of a node.
+#[derive(Clone, Debug)]
+pub(crate) struct Boot {
+    pub(crate) place: usize,
+    pub(crate) number: u64,
+}
+
+impl Host {
+    /// Waits for microseconds of the stage's clock.
+    pub(crate) async fn pause(&self, micros: u64) {
+        sleep(self.boot.stage(|stage| stage.duration(micros)).unwrap_or_default()).await;
+    }
+}
+
+impl Boot {
+    /// Gives a task the stage, with this node's checkers; `None` during a crash. `act` must not call the node.
+    pub(crate) fn stage<T>(&self, act: impl FnOnce(&mut Stage) -> T) -> Option<T> {
+        with_stage(|stage| stage.before_judges_of(self.place, act))
+    }
+
+    /// Draws a delay on the node's clock.
+    pub(crate) fn delay(&self, span: impl FnOnce(&Weather) -> Span) -> Duration {
+        let draw = |stage: &mut Stage| {
+            let micros = span(&stage.weather).draw(&mut stage.delays);
+            stage.duration(micros)
+        };
+        with_stage(draw).unwrap_or_default()
+    }
+}

@@ -1,0 +1,99 @@
+//! A real node's log, whose writes are checked against the shadow logs.
+
+use std::sync::Arc;
+
+use blockraft_log::{
+    Anchor, Batch, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, MemoryLog, PersistError,
+    Reached, ResetError, WriteTotals,
+};
+use blockraft_types::{EntryKind, GroupId, LogIndex, PersistReceipt};
+
+use crate::fault::Fault;
+use crate::marks::Mark;
+use crate::place::GROUP;
+use crate::real::observer::Observer;
+use crate::stage::Stage;
+
+/// The node waits before each write, so a crash loses the batches that haven't reached this log.
+#[derive(Debug)]
+pub(super) struct CheckedLog {
+    pub(super) log: MemoryLog,
+    pub(super) observer: Arc<Observer>,
+}
+
+impl CheckedLog {
+    fn check(&self, stage: &mut Stage, batch: &Batch) {
+        let Observer { boot, blocks, .. } = &*self.observer;
+        for entry in &batch.entries {
+            if let EntryKind::Membership(membership) = &entry.head.kind {
+                stage.shadows.announced(entry.head.position.index, membership);
+            }
+        }
+        if let Some(change) = stage.handed(boot.place, batch, blocks) {
+            stage.durable(boot.place, &change);
+        }
+    }
+}
+
+impl LogStore for CheckedLog {
+    fn groups(&self) -> Vec<GroupId> {
+        self.log.groups()
+    }
+
+    fn create_group(&mut self, group: GroupId, anchor: Anchor) -> Result<(), CreateGroupError> {
+        self.log.create_group(group, anchor)
+    }
+
+    fn load(&self, group: GroupId) -> Result<Option<LogState>, LoadError> {
+        self.log.load(group)
+    }
+
+    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+        let boot = &self.observer.boot;
+        boot.stage(|stage| batches.iter().for_each(|batch| self.check(stage, batch))).ok_or(PersistError::Poisoned)?;
+        let receipts = self.log.persist(batches)?;
+        let is_recovering = boot.stage(|stage| stage.shadows.is_recovering(boot.place)) == Some(true);
+        if is_recovering && matches!(self.log.load(GROUP), Ok(Some(LogState { lost_tail: None, .. }))) {
+            self.observer.recovered();
+        }
+        Ok(receipts)
+    }
+
+    fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
+        let (boot, anchor) = (&self.observer.boot, self.log.compact(group, through)?);
+        boot.stage(|stage| {
+            stage.meet(Mark::Compacted);
+            stage.shadows.compacted(boot.place, anchor.position.index);
+        });
+        Ok(anchor)
+    }
+
+    fn reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), ResetError> {
+        let boot = &self.observer.boot;
+        // `Stage::found` handles a reset during the start.
+        if self.observer.replica.get().is_some() {
+            // Planned failures rarely hit the moment between installing a snapshot and resetting the log.
+            let fails = |stage: &mut Stage| {
+                let is_possible = stage.weather.faults.has(Fault::LogFailure) && stage.now.0 < stage.weather.trouble;
+                is_possible && stage.delays.permille(150)
+            };
+            if boot.stage(fails) == Some(true) {
+                self.observer.state.lock().failure = Some(Reached::Nothing);
+                return Err(ResetError::Failed { group, source: std::io::Error::other("injected failure").into() });
+            }
+            boot.stage(|stage| {
+                stage.reset(boot.place, anchor);
+                stage.durably_reset(boot.place, anchor);
+            });
+        }
+        self.log.reset(group, anchor)
+    }
+
+    fn reader(&self) -> Arc<dyn LogReader> {
+        self.log.reader()
+    }
+
+    fn totals(&self) -> WriteTotals {
+        self.log.totals()
+    }
+}

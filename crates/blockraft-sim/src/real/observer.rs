@@ -1,0 +1,133 @@
+//! Reports a real node's start, roles and applied entries to the checkers.
+
+use core::ops::Range;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use blockraft_blocks::VouchedBlock;
+use blockraft_catalog::{AnyOutcome, Imports, Sessions};
+use blockraft_driver::status::RoleStatus;
+use blockraft_log::Reached;
+use blockraft_member::assembly::Assembly;
+use blockraft_member::machine::{CatalogMachine, MachineObserver};
+use blockraft_node::Node;
+use blockraft_types::{Entry, LogIndex, Role, Term};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::block_disk::BlockDisk;
+use crate::marks::Mark;
+use crate::real::host::Boot;
+use crate::replica_checks::ReplicaChecks;
+use crate::stage::Stage;
+
+/// The state that the simulated parts of one process share.
+#[derive(Debug)]
+pub(crate) struct Observer {
+    pub(crate) boot: Boot,
+    pub(crate) blocks: BlockDisk,
+    /// Set once the node has read its disks.
+    pub(crate) replica: OnceLock<ReplicaChecks>,
+    pub(crate) state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct State {
+    pub(crate) sessions: Sessions,
+    pub(crate) imports: Imports,
+    /// The clients of the open requests.
+    pub(super) requests: BTreeMap<u64, usize>,
+    /// Set once a disk was told to fail: what a failing write to the log leaves on the disk.
+    pub(crate) failure: Option<Reached>,
+    /// The writes and deletes under way in the block store.
+    pub(super) store_writes: usize,
+    pub(super) store_fails: bool,
+    pub(super) was_full: bool,
+    /// See [`ReplicaChecks::lacked`].
+    pub(super) lacked: Range<u64>,
+    detachment: Option<u64>,
+    roles: Option<watch::Receiver<RoleStatus>>,
+}
+
+impl Observer {
+    /// Checks what the node has found on its disks, and attaches to its state machine.
+    pub(super) fn attach(self: &Arc<Self>, assembly: &mut Assembly<VouchedBlock>) {
+        let (place, rows, inline) = (self.boot.place, assembly.rows.clone(), Arc::clone(&assembly.inline));
+        let replica = self.replica.get_or_init(|| ReplicaChecks { place, rows, blocks: self.blocks.clone(), inline });
+        assembly.machine.observe(Arc::clone(self) as _);
+        self.boot.stage(|stage| {
+            assembly.machine.limit_steps(stage.steps);
+            stage.found(place, &assembly.log);
+            if assembly.rows.state().position.index < assembly.log.last.position.index {
+                stage.meet(Mark::Reapplied);
+            }
+            self.note(&assembly.machine, replica.detachment(stage));
+        });
+    }
+
+    /// Checks each role and configuration of the node, until it stops.
+    pub(super) async fn follow(self: Arc<Self>, node: Node) {
+        let (mut roles, mut memberships, place) = (node.roles(), node.memberships(), self.boot.place);
+        self.state.lock().roles = Some(roles.clone());
+        let is_recovering =
+            |stage: &mut Stage| stage.shadows.is_recovering(place) && !stage.testimony.is_on_trial(place);
+        if self.boot.stage(is_recovering) == Some(true) && node.status().driver.core.lost_tail.is_none() {
+            self.recovered();
+        }
+        let mut was = RoleStatus { role: Role::Follower, term: Term(0), leader: None };
+        loop {
+            let (role, in_force) = (*roles.borrow_and_update(), memberships.borrow_and_update().clone());
+            self.boot.stage(|stage| {
+                stage.shadows.announced(in_force.index, &in_force.membership);
+                stage.change_role(place, (was, role), in_force.membership.is_joint());
+                stage.judge_leader(place);
+            });
+            was = role;
+            tokio::select! {
+                biased;
+                Ok(()) = roles.changed() => {}
+                Ok(()) = memberships.changed() => {}
+                else => return,
+            }
+        }
+    }
+
+    /// Checks a node or log that no longer reports a lost tail.
+    pub(super) fn recovered(&self) {
+        self.boot.stage(|stage| {
+            stage.meet(Mark::Recovered);
+            let verdict = stage.shadows.recovered(self.boot.place, &stage.oracle.links(LogIndex(u64::MAX)));
+            stage.judge(verdict);
+        });
+    }
+
+    /// Returns the previous `detachment`.
+    fn note(&self, machine: &CatalogMachine<VouchedBlock>, detachment: Option<u64>) -> Option<u64> {
+        let mut state = self.state.lock();
+        (state.sessions, state.imports) = (machine.sessions().clone(), machine.imports().clone());
+        core::mem::replace(&mut state.detachment, detachment)
+    }
+}
+
+impl MachineObserver<VouchedBlock> for Observer {
+    fn applied(&self, machine: &CatalogMachine<VouchedBlock>, entries: &[Entry], outputs: &[Vec<AnyOutcome>]) {
+        let Some(replica) = self.replica.get() else { return };
+        let term = self.state.lock().roles.as_ref().map(|roles| roles.borrow().term);
+        self.boot.stage(|stage| {
+            let term = term.unwrap_or_else(|| stage.shadows.on_disk(replica.place).0.term);
+            replica.applied(stage, term, entries, outputs);
+            let detachment = replica.detachment(stage);
+            if self.note(machine, detachment) != detachment && detachment.is_some() {
+                replica.judge_copies(stage, "after a detachment");
+            }
+        });
+    }
+
+    fn installed(&self, machine: &CatalogMachine<VouchedBlock>) {
+        let Some(replica) = self.replica.get() else { return };
+        self.boot.stage(|stage| {
+            replica.installed(stage);
+            self.note(machine, replica.detachment(stage));
+        });
+    }
+}

@@ -1,0 +1,140 @@
+//! Performs the clients' requests through a real node's API, and checks the responses.
+
+use blockraft_blocks::{Block, Multihash};
+use blockraft_catalog::{AnyCommand, Command, Outcome, RowPage, Settled};
+use blockraft_member::write_course::Done;
+use blockraft_node::{Answer, Consistency, Count, ReadError, WriteError, Written};
+use blockraft_types::{LogIndex, Position};
+use tokio::time::sleep;
+
+use crate::history::{Survey, SurveyAnswer};
+use crate::law::{Law, demand};
+use crate::oracle::Presence;
+use crate::real::host::Host;
+use crate::stage::{End, Stage};
+use crate::wanted::Wanted;
+
+pub(super) struct Request {
+    pub(super) host: Host,
+    pub(super) wanted: Wanted,
+    /// The highest index of any response before the request.
+    pub(super) floor: LogIndex,
+    /// The result of a listing.
+    pub(super) page: Option<RowPage>,
+}
+
+impl Request {
+    /// `None` if a read fails.
+    pub(super) async fn perform(&mut self) -> Option<End> {
+        let node = &self.host.node;
+        let done =
+            |Written { outcome, position }| Done { settled: Settled { outcome, position }, graph: None, number: 0 };
+        let written = match self.wanted.clone() {
+            Wanted::Put(block, None) => node.put(block).await.map(done),
+            Wanted::Put(block, Some(turn)) => node.put_many_in(turn, vec![block]).await.pop()?.map(done),
+            Wanted::Delete(name, None) => node.delete(name).await.map(done),
+            Wanted::Delete(name, Some(turn)) => node.delete_in(turn, name).await.map(done),
+            Wanted::OpenSession => node.submit(None, Command::OpenSession.into()).await,
+            Wanted::Command(command) => node.submit(None, command.into()).await,
+            Wanted::Graph(command) => node.submit(None, command.into()).await,
+            Wanted::Request(command, turn) => node.submit(turn, AnyCommand::from(command)).await,
+            Wanted::Read(name, consistency) => {
+                let Answer { value, position } = self.served(node.get(name, consistency).await)?;
+                return self.read([(name, value)], consistency, position);
+            }
+            // A slow caller reads block by block, while others delete them.
+            Wanted::Batch(names, consistency) if self.host.boot.stage(|stage| stage.delays.permille(700))? => {
+                let (batch, mut blocks) = (self.served(node.batch(names.clone(), consistency).await)?, Vec::new());
+                for place in 0..names.len() {
+                    sleep(self.host.boot.delay(|weather| weather.batch_read)).await;
+                    blocks.push(batch.read(place).await.ok()?);
+                }
+                let Answer { value, position } = self.served(batch.finish().await)?;
+                let final_state = |((name, block), is_present): ((_, Option<_>), bool)| {
+                    Some((name, if is_present { Some(block?) } else { None }))
+                };
+                return self.read(
+                    names.into_iter().zip(blocks).zip(value).filter_map(final_state),
+                    consistency,
+                    position,
+                );
+            }
+            Wanted::Batch(names, consistency) => {
+                let Answer { value, position } = self.served(node.get_many(names.clone(), consistency).await)?;
+                let read = names.into_iter().zip(value).filter_map(|(name, block)| Some((name, block.ok()?)));
+                return self.read(read, consistency, position);
+            }
+            Wanted::List { after, limit, consistency } => {
+                let Answer { value, position } = self.served(node.list(after, limit, consistency).await)?;
+                let page = self.page.insert(RowPage { rows: value.entries, next: value.next }).clone();
+                return self.surveyed(Survey::Page { after, page }, consistency, position);
+            }
+            Wanted::Count(consistency) => {
+                let Answer { value: Count { blocks, bytes }, position } = self.served(node.count(consistency).await)?;
+                return self.surveyed(Survey::Count { blocks, bytes }, consistency, position);
+            }
+        };
+        self.host.boot.stage(|stage| self.written(stage, written))
+    }
+
+    /// No fault makes a catalog unreadable.
+    fn served<T>(&self, result: Result<T, ReadError>) -> Option<T> {
+        if let Err(error @ ReadError::Storage { .. }) = &result {
+            self.host.boot.stage(|stage| stage.breach(Law::NoPanic, format!("{:?} fails: {error:?}", self.wanted)));
+        }
+        result.ok()
+    }
+
+    fn written(&self, stage: &mut Stage, written: Result<Done, WriteError>) -> End {
+        let Self { wanted, floor, .. } = self;
+        if let Ok(Done { settled: settled @ Settled { outcome, position }, .. }) = written {
+            // A put of a present block needs no entry.
+            if let (Wanted::Put(block, None), Outcome::AlreadyPresent) = (wanted, outcome)
+                && *floor <= position.index
+                && stage.oracle.presence_at(block.multihash(), position.index) == Presence::Present
+            {
+                if stage.oracle.judge_response(wanted, *floor, settled).is_err() {
+                    let verdict = stage.oracle.refused(wanted);
+                    stage.judge(verdict);
+                }
+                return End::Answered(Some(position));
+            }
+            stage.judge(stage.oracle.judge_response(wanted, *floor, settled));
+        }
+        let end = stage.end_of_write(written);
+        if end == End::NothingHappened {
+            let verdict = stage.oracle.refused(wanted);
+            stage.judge(verdict);
+        }
+        end
+    }
+
+    fn read(
+        &self,
+        blocks: impl IntoIterator<Item = (Multihash, Option<Block>)>,
+        consistency: Consistency,
+        position: Position,
+    ) -> Option<End> {
+        let boot = &self.host.boot;
+        boot.stage(|stage| {
+            for (name, block) in blocks {
+                let presence = if block.is_some() { Presence::Present } else { Presence::Absent };
+                let is_right = block.is_none_or(|block| Multihash::of(name.hash_code(), block.bytes()) == name);
+                stage.judge(demand(is_right, Law::RightBytes, || format!("a read of {name} returned other bytes")));
+                stage.judge_read(boot.place, (name, consistency), (position, presence), self.floor);
+            }
+            answered(consistency, position)
+        })
+    }
+
+    fn surveyed(&self, survey: Survey, consistency: Consistency, position: Position) -> Option<End> {
+        let answer = SurveyAnswer { consistency, position, floor: self.floor, survey };
+        self.host.boot.stage(|stage| stage.judge(answer.judge(&stage.oracle)))?;
+        Some(answered(consistency, position))
+    }
+}
+
+/// A local read may have any age, so it sets no lower limit for later responses.
+fn answered(consistency: Consistency, position: Position) -> End {
+    End::Answered((consistency != Consistency::Local).then_some(position))
+}

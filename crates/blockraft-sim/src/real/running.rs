@@ -1,0 +1,180 @@
+//! The process of a real node, from its start to its exit or crash.
+
+use core::time::Duration;
+use std::sync::{Arc, OnceLock};
+
+use blockraft_catalog::MemoryTable;
+use blockraft_exchange::message::BulkHeader;
+use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, Reached};
+use blockraft_node::simulation::{Process, Work};
+use blockraft_node::start::start_inspected;
+use blockraft_node::{Node, NodeConfig, Parts, StopReason};
+use blockraft_types::NodeId;
+use blockraft_wire::{Kind, frame};
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use crate::block_disk::BlockDisk;
+use crate::happening::{Frame, What};
+use crate::marks::Mark;
+use crate::real::blocks::CheckedStore;
+use crate::real::coverage;
+use crate::real::endpoint::Endpoint;
+use crate::real::host::{Boot, Host};
+use crate::real::log::CheckedLog;
+use crate::real::observer::Observer;
+use crate::real::requests::Request;
+use crate::real::workloads;
+use crate::stage::{End, Heard, Stage};
+use crate::wanted::Wanted;
+
+#[derive(Debug)]
+pub(crate) struct Running {
+    pub(crate) process: Process,
+    pub(crate) observer: Arc<Observer>,
+    pub(crate) endpoint: Arc<Endpoint>,
+    /// Set when the node has started.
+    pub(crate) host: Arc<OnceLock<Host>>,
+    /// Asks for a graceful shutdown.
+    pub(crate) terminate: Arc<Notify>,
+    log_faults: LogFaults,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FailingDisk {
+    Log,
+    Store,
+}
+
+impl Running {
+    pub(crate) fn start(
+        stage: &Stage,
+        boot: Boot,
+        config: NodeConfig,
+        (log, blocks, table): (MemoryLog, BlockDisk, MemoryTable),
+    ) -> Self {
+        let (replica, state, host, terminate, log_faults) = Default::default();
+        let endpoint = Endpoint::new(boot.clone(), blocks.clone(), stage.duration(2 * stage.weather.latency.min));
+        let running = Self {
+            process: Process::new(config.seed),
+            observer: Arc::new(Observer { boot: boot.clone(), blocks, replica, state }),
+            endpoint: Arc::new(endpoint),
+            host,
+            terminate,
+            log_faults,
+        };
+        running.process.set_label(boot.place);
+        if stage.upkeep.as_ref().is_some_and(|upkeep| upkeep.clocks.is_some()) {
+            running.process.set_keeper_wait_max(Duration::from_secs(10));
+        }
+        running.process.set_load_factor(stage.load_factor);
+        running.process.set_delays(move |work| {
+            boot.delay(|weather| match work {
+                Work::Log => weather.log_sync_at(boot.place),
+                Work::Apply => weather.apply,
+                Work::Blocking => weather.blocking,
+            })
+        });
+        let log = CheckedLog { log, observer: Arc::clone(&running.observer) };
+        let parts = Parts {
+            log: Box::new(FaultyLog::new(log, running.log_faults.clone())),
+            transport: Arc::clone(&running.endpoint) as _,
+            blocks: Arc::new(CheckedStore(Arc::clone(&running.observer))),
+            table: Arc::new(table),
+        };
+        running.supervise(stage, config, parts);
+        running
+    }
+
+    /// Starts the node, and reports its exit.
+    fn supervise(&self, stage: &Stage, config: NodeConfig, parts: Parts) {
+        let (observer, started, terminate) =
+            (Arc::clone(&self.observer), Arc::clone(&self.host), Arc::clone(&self.terminate));
+        let (process, sessions, limit) = (self.process.clone(), stage.weather.sessions, config.limits.request_timeout);
+        self.process.spawn(async move {
+            let boot = &observer.boot;
+            let serve = async {
+                let node = start_inspected(config, parts, sessions, &|assembly| observer.attach(assembly)).await?;
+                let rows = observer.replica.get().expect("a start inspects its assembly").rows.clone();
+                process.spawn(Arc::clone(&observer).follow(node.clone()));
+                workloads::start(started.get_or_init(|| Host {
+                    boot: boot.clone(),
+                    node: node.clone(),
+                    process,
+                    rows,
+                }));
+                Ok(tokio::select! {
+                    biased;
+                    reason = node.stopped() => reason,
+                    () = terminate.notified() => shut_down(&node, limit).await,
+                })
+            };
+            let exit = Box::new(serve.await);
+            boot.stage(|stage| stage.after(0, boot.place, Some(boot.number), What::Exit(exit)));
+        });
+    }
+
+    /// Begins a client's request; `false` if the node hasn't started yet.
+    pub(crate) fn ask(&self, stage: &mut Stage, id: u64, client: usize, wanted: Wanted) -> bool {
+        let Some(host) = self.host.get().cloned() else { return false };
+        let observer = Arc::clone(&self.observer);
+        observer.state.lock().requests.insert(id, client);
+        stage.oracle.requested(&wanted);
+        let mut request = Request { host, wanted, floor: stage.oracle.floor(), page: None };
+        self.process.spawn(async move {
+            let end = request.perform().await.unwrap_or(End::NothingHappened);
+            observer.state.lock().requests.remove(&id);
+            observer.boot.stage(|stage| {
+                stage.ended(id, &request.wanted, end);
+                stage.heard.push(Heard { client, end, page: request.page });
+            });
+        });
+        true
+    }
+
+    pub(crate) fn deliver(&self, stage: &mut Stage, from: NodeId, frame: Frame) {
+        coverage::of_frame(&frame, self.observer.boot.number).into_iter().for_each(|mark| stage.meet(mark));
+        let mut state = self.observer.state.lock();
+        if let (Frame::Transfer(bulk), true, Some(replica)) = (&frame, state.was_full, self.observer.replica.get())
+            && let Ok((BulkHeader::Chunk { .. }, _)) = frame::decode(Kind::Exchange, bulk.header.clone())
+        {
+            state.lacked = replica.lacked(stage);
+        }
+        self.endpoint.deliver(from, frame);
+    }
+
+    /// Lets the next write to a disk fail, or none.
+    pub(crate) fn set_failing(&self, failing: Option<FailingDisk>, reached: Reached) {
+        let nth = if failing == Some(FailingDisk::Log) { self.log_faults.writes() + 1 } else { 0 };
+        self.log_faults.fail(FailingWrite { nth, reached });
+        let mut state = self.observer.state.lock();
+        state.store_fails = failing == Some(FailingDisk::Store);
+        state.failure = failing.map(|_| reached).or(state.failure);
+    }
+
+    /// Drops all tasks, with the writes that they wait for.
+    pub(crate) fn crash(self, stage: &mut Stage) {
+        if let Some(Host { node, .. }) = self.host.get() {
+            let driver = node.status().driver;
+            let marks = [
+                (Mark::LeaderLostTail, node.is_leader() && driver.commit_index() < driver.last().index),
+                (Mark::CutBeforeSync, 0 < driver.persists_inflight),
+                (Mark::CutWhileStoring, 0 < self.observer.state.lock().store_writes),
+            ];
+            marks.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| stage.meet(mark));
+        }
+        self.process.crash();
+        if let Some(replica) = self.observer.replica.get() {
+            replica.audit_pins(stage, Some(Mark::CutAmidPin));
+        }
+        let clients = core::mem::take(&mut self.observer.state.lock().requests).into_values();
+        stage.heard.extend(clients.map(|client| Heard { client, end: End::Unknown, page: None }));
+    }
+}
+
+/// The steps of `blockraft-server` at SIGTERM. A shutdown that hangs is reported as cancelled.
+async fn shut_down(node: &Node, limit: Duration) -> StopReason {
+    node.save_to_bucket(limit).await;
+    node.finish(limit).await;
+    timeout(10 * limit, node.shutdown()).await.unwrap_or(StopReason::Cancelled)
+}

@@ -1,0 +1,73 @@
+//! Checks each committed entry for lost MFS writes, and for GC of blocks that an incomplete pin needs.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_catalog::{GraphCommand, PinId, PinPhase, Vertex};
+use blockraft_types::LogIndex;
+
+use crate::law::{Law, Verdict, demand};
+use crate::marks::Mark;
+use crate::oracle::{Oracle, Presence};
+use crate::upkeep::library::Library;
+
+#[derive(Debug, Default)]
+pub(crate) struct Checker {
+    /// The entries of the MFS root.
+    files: Vec<Vertex>,
+    /// All entries that the MFS root ever had. Each write has its own content.
+    written: BTreeSet<Vertex>,
+    opened: BTreeMap<PinId, Duration>,
+}
+
+impl Checker {
+    pub(crate) fn judge_written(&self, file: Vertex) -> Verdict {
+        demand(self.written.contains(&file), Law::FoldersKeepChanges, || {
+            format!("the write of {file:?} was acknowledged, and no MFS root has had it")
+        })
+    }
+
+    /// A repeated write, or a commit on an old root, brings overwritten content back or loses a file.
+    pub(crate) fn judge_roots(&mut self, oracle: &mut Oracle) -> Verdict {
+        for files in core::mem::take(&mut oracle.folders_entries) {
+            let is_newer = files.iter().all(|file| self.files.contains(file) || self.written.insert(*file));
+            demand(is_newer && self.files.len() <= files.len(), Law::FoldersKeepChanges, || {
+                format!("the MFS root goes back from {:?} to {files:?}", self.files)
+            })?;
+            self.files = files;
+        }
+        Ok(())
+    }
+
+    /// A node has applied all entries below `before` when it selects garbage, so it knows their pins and blocks.
+    pub(crate) fn judge_gc(&mut self, oracle: &mut Oracle, library: &Library, now: Duration) -> Verdict {
+        let mut is_spared = false;
+        for (id, pin) in oracle.pins().all().iter().filter(|(_, pin)| pin.phase == PinPhase::Filling) {
+            let (opened, root) = (*self.opened.entry(*id).or_insert(now), pin.request.root.vertex());
+            for (command, _) in oracle.last_commands() {
+                let GraphCommand::CollectOlder { names, before } = command else { continue };
+                let last = LogIndex(oracle.len() as u64);
+                if opened + GUARDED < now
+                    || !(id.opened.next()..=last).contains(before)
+                    || !library.has(&root.multihash)
+                {
+                    continue;
+                }
+                let stable = BTreeMap::from_iter(oracle.unchanged(before.previous(), last.previous()));
+                let needed = Vec::from_iter(library.graph(root).iter().map(|vertex| vertex.multihash));
+                if needed.iter().all(|name| stable.get(name) == Some(&Presence::Present)) {
+                    let lost = needed.iter().find(|name| names.as_slice().contains(name));
+                    demand(lost.is_none(), Law::CollectionSparesPins, || {
+                        format!("GC takes {lost:?}, which {id:?} has yet to hold")
+                    })?;
+                    is_spared = true;
+                }
+            }
+        }
+        oracle.marks.extend(is_spared.then_some(Mark::SparedForPin));
+        Ok(())
+    }
+}
+
+/// Shorter than the standstill after which GC may give a pin up.
+const GUARDED: Duration = Duration::from_secs(100);

@@ -1,0 +1,115 @@
+//! A client of one real node. It runs in the node's process, and reports to the checkers.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::{
+    Author, ClusterVersion, GradualPin, GraphOutcome, ListedPin, NewPin, PinId, PinPhase, RequestCommand, Vertex,
+};
+use blockraft_keeper::Rows;
+use blockraft_node::{Account, Node, PinSet};
+use blockraft_types::Turns;
+use parking_lot::Mutex;
+use tokio::time::sleep;
+
+use crate::chance::Chance;
+use crate::law::{Law, Verdict, demand};
+use crate::marks::Mark;
+use crate::real::host::Boot;
+use crate::upkeep::library::Library;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    pub(crate) boot: Boot,
+    pub(crate) node: Node,
+    pub(crate) rows: Rows,
+    pub(crate) library: Library,
+    pub(crate) chance: Arc<Mutex<Chance>>,
+    /// The author of requests, who pays for puts.
+    pub(crate) author: Option<Author>,
+}
+
+impl Client {
+    /// Waits for a random time, up to `millis_max` for each member. Returns whether users are still active.
+    pub(crate) async fn pause(&self, millis_max: usize) -> bool {
+        let members = self.node.memberships().borrow().membership.members().count().max(1);
+        sleep(Duration::from_millis(100 + self.below(members * millis_max) as u64)).await;
+        self.boot.stage(|stage| stage.has_users()) == Some(true)
+    }
+
+    pub(crate) fn below(&self, end: usize) -> usize {
+        self.chance.lock().below(end as u64) as usize
+    }
+
+    pub(crate) fn permille(&self, parts: usize) -> bool {
+        self.below(1_000) < parts
+    }
+
+    pub(crate) fn meet(&self, mark: Mark) {
+        self.boot.stage(|stage| stage.meet(mark));
+    }
+
+    pub(crate) fn judge(&self, verdict: Verdict) {
+        self.boot.stage(|stage| stage.judge(verdict));
+    }
+
+    pub(crate) fn is_upgraded(&self) -> bool {
+        self.node.cluster_version() == ClusterVersion::NEWEST
+    }
+
+    pub(crate) fn has(&self, vertex: Vertex) -> bool {
+        self.rows.visible(&vertex.multihash).is_ok_and(|row| row.value.is_some())
+    }
+
+    /// The users' pins in the local catalog, without MFS pins and removed pins.
+    pub(crate) fn pins(&self) -> Vec<(PinId, GradualPin)> {
+        let listed = self.rows.pins(None, LIST_LIMIT_MAX).map(|page| page.value.items).unwrap_or_default();
+        let pins = listed.into_iter().filter_map(|listed| match listed {
+            ListedPin::Gradual { id, pin } if pin.phase != PinPhase::Releasing => Some((id, *pin)),
+            ListedPin::Gradual { .. } | ListedPin::Immediate { .. } => None,
+        });
+        pins.filter(|(_, pin)| self.library.has(&pin.root.multihash) && !pin.is_of_folders()).collect()
+    }
+
+    pub(crate) fn pin_set(&self) -> PinSet {
+        let Some(author) = self.author.clone() else { return self.node.pin_set() };
+        author.owner.into_iter().fold(self.node.pin_set().expiring(author.expires), PinSet::of_owner)
+    }
+
+    /// Puts a block. An owner's request sometimes fails afterwards, so that the node refunds it.
+    pub(crate) async fn put(&self, vertex: Vertex) -> Option<()> {
+        let block = self.library.block(vertex)?;
+        let Some(owner) = self.pin_set().owner().cloned() else { return self.node.put(block).await.ok().map(drop) };
+        let account = Account::of_owner(&self.node, owner);
+        let request = async {
+            account.put_many(vec![block]).await.map_err(drop)?.remove(0).map_err(drop)?;
+            let is_charged = self.boot.stage(|stage| stage.oracle.accounts().accepted.contains(&vertex.multihash));
+            self.judge(demand(is_charged.ok_or(())?, Law::UsageIsTrue, || format!("{vertex:?} was stored for free")));
+            if self.permille(100) { Err(()) } else { Ok(()) }
+        };
+        Account::refund_on_failure(Some(Arc::clone(&account)), request).await.ok()
+    }
+
+    /// Submits a command without the API's own checks, sometimes in a session. The catalog has to enforce its rules.
+    pub(crate) async fn request(&self, command: RequestCommand) -> Option<GraphOutcome> {
+        let (command, mut turn) = (self.author.iter().cloned().fold(command, RequestCommand::by), None);
+        self.node.finish_upgrade().await.ok()?;
+        if self.permille(250) {
+            let mut turns = Turns::new(self.node.open_session().await.ok()?);
+            let sequence = turns.begin(1).expect("no other turn is open");
+            turn = Some(turns.turn(sequence));
+        }
+        self.node.submit(turn, command.into()).await.ok()?.graph
+    }
+
+    /// Opens or joins a pin, like a request that gets no further.
+    pub(crate) async fn add(&self, pin: NewPin) -> Option<PinId> {
+        match self.request(RequestCommand::AddPin(pin)).await? {
+            GraphOutcome::PinOpened { pin } | GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
+                Some(pin)
+            }
+            _ => None,
+        }
+    }
+}
