@@ -80,6 +80,7 @@ fn measure(mut world: World, backlog: Backlog, progress: impl Fn(u64)) -> Result
         }
     };
     let limit = begun + 10 * (TIME_MICROS_MIN + state_bytes / BYTES_PER_MICRO);
+    // Peers send small blocks in groups, so a cut right after a send would lose the whole window of 32 fetches.
     let until_cut = state_bytes * backlog.cut_permille / 1_000;
     let is_cut = world.run(limit, |world| {
         watch(world);

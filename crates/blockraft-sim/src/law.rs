@@ -55,7 +55,7 @@ pub enum Law {
     /// A member can start again from its own disks.
     Starts,
     /// A node with rolled-back disks sends no consensus messages, however often it is started; nor does an old copy of
-    /// a node.
+    /// a node. Its peers keep the high-water marks that prove the rollback.
     BehindItsPastIsSilent,
     /// No member sees proof of damage or wrong behaviour, in itself or in others.
     NoAlarm,

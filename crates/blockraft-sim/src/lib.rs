@@ -93,8 +93,16 @@
 //!
 //! Simulation runs: log batches are written atomically and never suffer bit rot. The block store is a model with the
 //! same contract as the real stores. Membership changes are submitted directly to the leader, not through operator
-//! commands. Resource limits are checked every 20 ticks of a node. When a link fails in one direction, both ends close
+//! commands. Resource limits are checked every 25 ticks of a node. When a link fails in one direction, both ends close
 //! the connection, so only the core's tests cover lasting one-way partitions.
+//!
+//! Timing: timers round up to a millisecond. No fault delays the news of applied entries on its way to the data plane.
+//! A deposed leader runs its background tasks while a partition or a pause hides the new term from it, but no fault
+//! prolongs them once it has stepped down.
+//!
+//! Checks: equal writes without a session look alike in the log, so each lost write with an unknown outcome can hide
+//! one later duplicate. GC is checked only against pins that were opened before its age limit, because the moment at
+//! which a node selects garbage isn't observed.
 //!
 //! Gradual pins: in runs without a keeper (`blockraft-keeper`), a client requests the steps, each of one to three
 //! vertices. Clients also use the production pin request logic, so one request's steps may go through several nodes.

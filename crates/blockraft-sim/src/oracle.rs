@@ -52,8 +52,8 @@ pub(crate) struct Oracle {
     collects_since: Option<LogIndex>,
     /// The blocks that were put by the client of an import.
     relied_on: BTreeSet<(ImportId, Multihash)>,
-    /// How many more times the log may hold each command that must not be repeated.
-    allowed: HashMap<AnyCommand, u32>,
+    /// The commands that must not be repeated.
+    unmatched: HashMap<AnyCommand, Unmatched>,
     /// The last entry first applied by a member in each term: it was committed in that term or before.
     by_term: BTreeMap<Term, (Position, ChainDigest)>,
     /// Moments, with the highest index acknowledged by then.
@@ -68,6 +68,14 @@ struct Committed {
     requests: Vec<AnyRequest>,
     /// The number of blocks after the entry, and their bytes.
     count: (u64, u64),
+}
+
+/// The requests and log entries of one command that no response has matched yet, in ascending order.
+#[derive(Clone, Debug, Default)]
+struct Unmatched {
+    /// The last committed index before each request.
+    requests: Vec<LogIndex>,
+    entries: Vec<LogIndex>,
 }
 
 /// The content of a catalog.
@@ -122,7 +130,7 @@ impl Oracle {
             folders_entries: Vec::new(),
             collects_since: None,
             relied_on: BTreeSet::new(),
-            allowed: HashMap::new(),
+            unmatched: HashMap::new(),
             by_term: BTreeMap::new(),
             acknowledged: Vec::new(),
         }
@@ -197,7 +205,7 @@ impl Oracle {
 
     fn settle(&mut self, position: Position, number: u32, request: &AnyRequest) -> Result<Settled, (Law, String)> {
         let AnyRequest { turn, command } = request;
-        self.count_write(request)?;
+        self.count_write(request, position.index)?;
         if let AnyCommand::Graph(GraphCommand::Request(command)) = command {
             self.settle_request(position, number, turn.as_ref(), command)?;
             return Ok(Settled { outcome: Outcome::Nothing, position });

@@ -196,13 +196,25 @@ fn an_attempt_happens_at_most_once_and_never_after_it_was_called_off() {
     assert!(judged(Outcome::Deleted).is_err());
     let invented = Settled { outcome: Outcome::Absent, position: at(2) };
     assert_eq!(past.oracle.judge_response(&wanted, LogIndex::ZERO, invented).unwrap_err().0, Law::WritesAreTrue);
-    assert_eq!(past.oracle.refused(&wanted).map_err(|(law, _)| law), Err(Law::NotProposedNeverHappens));
+    assert_eq!(
+        past.oracle.responded(&wanted, LogIndex::ZERO, None).map_err(|(law, _)| law),
+        Err(Law::NotProposedNeverHappens)
+    );
     assert_eq!(past.commit(vec![delete()], &[Outcome::Absent]), Err(Law::AtMostOnce));
 
     let mut past = HighWaterMark::new();
     past.oracle.requested(&wanted);
-    past.oracle.refused(&wanted).expect("it didn't happen yet");
+    past.oracle.responded(&wanted, LogIndex::ZERO, None).expect("it didn't happen yet");
     assert_eq!(past.commit(vec![delete()], &[Outcome::Absent]), Err(Law::AtMostOnce));
+}
+
+#[test]
+fn a_later_request_does_not_excuse_a_refused_write_in_the_log() {
+    let (wanted, mut past) = (Wanted::Delete(name(), None), HighWaterMark::new());
+    let began = past.oracle.requested(&wanted);
+    past.commit(vec![delete()], &[Outcome::Absent]).expect("it was requested");
+    past.oracle.requested(&wanted);
+    assert_eq!(past.oracle.responded(&wanted, began, None).unwrap_err().0, Law::NotProposedNeverHappens);
 }
 
 /// The session opened by the entry at `opened`, with its first turn.

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use crate::fault::Fault;
 use crate::happening::What;
-use crate::law::Law;
+use crate::law::{Law, demand};
 use crate::marks::Mark;
 use crate::member::{KEEP_TICKS, Member, Sleep, broken, identity};
 use crate::place::{node_at, peer};
@@ -94,7 +94,13 @@ impl Member {
         let marks = node.witness();
         self.kept = marks.encode();
         for other in 0..stage.weather.places() {
-            stage.testimony.heard(self.place, other, marks.recall(peer(other, 0)));
+            let (id, mark) = (node_at(other), marks.recall(peer(other, 0)));
+            let learnt = running.endpoint.learnt.lock().get(&id).copied().unwrap_or_default();
+            let is_right = !mark.lacks(learnt) || node.memberships().borrow().membership.is_removed(id);
+            stage.judge(demand(is_right, Law::BehindItsPastIsSilent, || {
+                format!("node {} remembers {mark:?} of node {}, but has learnt {learnt:?}", self.place + 1, other + 1)
+            }));
+            stage.testimony.heard(self.place, other, mark);
         }
         let status = node.status();
         judge_bounds(stage, self.place, &status.driver, &status.exchange);

@@ -4,30 +4,40 @@ use blockraft_catalog::{AnyCommand, AnyRequest, Command, Settled};
 use blockraft_types::LogIndex;
 
 use crate::law::{Law, Verdict, demand};
-use crate::oracle::Oracle;
+use crate::oracle::{Oracle, Unmatched};
 use crate::wanted::Wanted;
 
 impl Oracle {
-    /// Allows the log to hold the write once more.
-    pub(crate) fn requested(&mut self, wanted: &Wanted) {
-        let Some(write) = write_of(wanted).filter(|_| wanted.is_once()) else { return };
-        *self.allowed.entry(write).or_default() += 1;
+    /// Allows the log to hold the write once more, after the returned index.
+    pub(crate) fn requested(&mut self, wanted: &Wanted) -> LogIndex {
+        let began = LogIndex(self.len() as u64);
+        if let Some(write) = write_of(wanted).filter(|_| wanted.is_once()) {
+            self.unmatched.entry(write).or_default().requests.push(began);
+        }
+        began
     }
 
-    /// Notes the response that a write never happens.
-    pub(crate) fn refused(&mut self, wanted: &Wanted) -> Verdict {
-        self.spend(write_of(wanted), Law::NotProposedNeverHappens)
+    /// After its response, a request accounts only for a command at `index`, or for none if it was refused.
+    pub(crate) fn responded(&mut self, wanted: &Wanted, began: LogIndex, index: Option<LogIndex>) -> Verdict {
+        let law = if index.is_some() { Law::AtMostOnce } else { Law::NotProposedNeverHappens };
+        self.judge_unmatched(write_of(wanted), law, |Unmatched { requests, entries }| {
+            requests.extract_if(.., |it| *it == began).next();
+            entries.extract_if(.., |it| began < *it && Some(*it) == index).next();
+        })
     }
 
-    pub(super) fn count_write(&mut self, request: &AnyRequest) -> Verdict {
-        self.spend(write_in(request), Law::AtMostOnce)
+    pub(super) fn count_write(&mut self, request: &AnyRequest, index: LogIndex) -> Verdict {
+        self.judge_unmatched(write_in(request), Law::AtMostOnce, |unmatched| unmatched.entries.push(index))
     }
 
-    fn spend(&mut self, write: Option<AnyCommand>, law: Law) -> Verdict {
-        let Some(allowed) = write.as_ref().and_then(|write| self.allowed.get_mut(write)) else { return Ok(()) };
-        let excess = || (law, format!("the log has {write:?} more often than nodes accepted it"));
-        *allowed = allowed.checked_sub(1).ok_or_else(excess)?;
-        Ok(())
+    /// After `change`, each entry needs its own earlier request.
+    fn judge_unmatched(&mut self, write: Option<AnyCommand>, law: Law, change: impl FnOnce(&mut Unmatched)) -> Verdict {
+        let Some(unmatched) = write.as_ref().and_then(|write| self.unmatched.get_mut(write)) else { return Ok(()) };
+        change(unmatched);
+        let mut requests = unmatched.requests.iter();
+        demand(unmatched.entries.iter().all(|index| requests.next().is_some_and(|began| began < index)), law, || {
+            format!("the log has {write:?} more often than nodes accepted it: {unmatched:?}")
+        })
     }
 
     /// Demands that a write is in the log as its response says, after `floor`. Clients check their own sessions.

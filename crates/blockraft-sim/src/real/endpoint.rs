@@ -2,9 +2,11 @@
 
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::sync::{OnceLock, Weak};
 
 use async_trait::async_trait;
 use blockraft_exchange::message::Message;
+use blockraft_member::high_water::HighWaterMark;
 use blockraft_node::WIRE_VERSIONS;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::inbox::{FrameSender, Inbox};
@@ -19,8 +21,8 @@ use tokio::time::sleep;
 use crate::block_disk::BlockDisk;
 use crate::happening::Frame;
 use crate::network::BULK_TIMEOUT_MICROS;
-use crate::place::place_of;
-use crate::real::host::Boot;
+use crate::place::{node_at, place_of};
+use crate::real::host::{Boot, Host};
 use crate::replica_checks::judge_receipt;
 
 /// The run decides which nodes are connected, so addresses are ignored.
@@ -32,12 +34,37 @@ pub(crate) struct Endpoint {
     frames: Inbox,
     transfers: BulkInbox,
     connections: Mutex<BTreeMap<NodeId, FrameSender>>,
+    host: Weak<OnceLock<Host>>,
+    /// The high-water marks that the node must have, from its disk and from the messages that it has read.
+    pub(crate) learnt: Mutex<BTreeMap<NodeId, HighWaterMark>>,
 }
 
 impl Endpoint {
-    pub(super) fn new(boot: Boot, blocks: BlockDisk, round_trip: Duration) -> Self {
+    pub(super) fn new(boot: Boot, blocks: BlockDisk, round_trip: Duration, host: Weak<OnceLock<Host>>) -> Self {
         let (frames, transfers) = (Inbox::new(INBOX_BYTES), BulkInbox::new(INBOX_BYTES));
-        Self { boot, blocks, round_trip, frames, transfers, connections: Mutex::default() }
+        Self {
+            boot,
+            blocks,
+            round_trip,
+            frames,
+            transfers,
+            connections: Mutex::default(),
+            host,
+            learnt: Mutex::default(),
+        }
+    }
+
+    fn learn(&self, incoming: &Incoming) -> Option<()> {
+        let Incoming::Message { from, frame } = incoming else { return None };
+        let memberships = self.host.upgrade()?.get()?.node.memberships();
+        let (members, mut learnt) = (&memberships.borrow().membership, self.learnt.lock());
+        learnt.retain(|node, _| !members.is_removed(*node));
+        members.incarnation(from.node).filter(|it| *it == from.incarnation)?;
+        for message in Frame::Encoded(frame.clone()).raft_messages() {
+            let shown = HighWaterMark::shown(from.node, &message, node_at(self.boot.place));
+            learnt.entry(from.node).or_default().raise(shown);
+        }
+        Some(())
     }
 
     pub(crate) fn connect(&self, peer: Peer) {
@@ -67,6 +94,7 @@ impl Transport for Endpoint {
         for message in exchange_messages(&frame) {
             self.boot.stage(|stage| judge_receipt(stage, self.boot.place, &self.blocks, &message));
         }
+        self.boot.stage(|stage| stage.judge_leader(self.boot.place));
         let is_sent = self.connections.lock().contains_key(&to)
             && self.boot.stage(|stage| stage.send(self.boot.place, to, Frame::Encoded(frame))) == Some(true);
         if is_sent { Ok(()) } else { Err(SendError::NotConnected { peer: to }) }
@@ -87,7 +115,7 @@ impl Transport for Endpoint {
     }
 
     async fn receive(&self) -> Option<Incoming> {
-        self.frames.receive().await
+        self.frames.receive().await.inspect(|incoming| _ = self.learn(incoming))
     }
 
     async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {

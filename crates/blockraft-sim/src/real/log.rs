@@ -32,6 +32,7 @@ impl CheckedLog {
         if let Some(change) = stage.handed(boot.place, batch, blocks) {
             stage.durable(boot.place, &change);
         }
+        stage.judge_leader(boot.place);
     }
 }
 

@@ -116,6 +116,7 @@ impl MachineObserver<VouchedBlock> for Observer {
         self.boot.stage(|stage| {
             let term = term.unwrap_or_else(|| stage.shadows.on_disk(replica.place).0.term);
             replica.applied(stage, term, entries, outputs);
+            stage.judge_leader(replica.place);
             let detachment = replica.detachment(stage);
             if self.note(machine, detachment) != detachment && detachment.is_some() {
                 replica.judge_copies(stage, "after a detachment");

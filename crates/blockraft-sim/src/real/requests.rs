@@ -17,6 +17,8 @@ use crate::wanted::Wanted;
 pub(super) struct Request {
     pub(super) host: Host,
     pub(super) wanted: Wanted,
+    /// The last committed index before the request.
+    pub(super) began: LogIndex,
     /// The highest index of any response before the request.
     pub(super) floor: LogIndex,
     /// The result of a listing.
@@ -47,7 +49,7 @@ impl Request {
                 let (batch, mut blocks) = (self.served(node.batch(names.clone(), consistency).await)?, Vec::new());
                 for place in 0..names.len() {
                     sleep(self.host.boot.delay(|weather| weather.batch_read)).await;
-                    blocks.push(batch.read(place).await.ok()?);
+                    blocks.push(self.served(batch.read(place).await)?);
                 }
                 let Answer { value, position } = self.served(batch.finish().await)?;
                 let final_state = |((name, block), is_present): ((_, Option<_>), bool)| {
@@ -61,8 +63,8 @@ impl Request {
             }
             Wanted::Batch(names, consistency) => {
                 let Answer { value, position } = self.served(node.get_many(names.clone(), consistency).await)?;
-                let read = names.into_iter().zip(value).filter_map(|(name, block)| Some((name, block.ok()?)));
-                return self.read(read, consistency, position);
+                let read = names.into_iter().zip(value).filter_map(|(name, block)| Some((name, self.served(block)?)));
+                return self.read(Vec::from_iter(read), consistency, position);
             }
             Wanted::List { after, limit, consistency } => {
                 let Answer { value, position } = self.served(node.list(after, limit, consistency).await)?;
@@ -86,24 +88,22 @@ impl Request {
     }
 
     fn written(&self, stage: &mut Stage, written: Result<Done, WriteError>) -> End {
-        let Self { wanted, floor, .. } = self;
+        let Self { wanted, began, floor, .. } = self;
         if let Ok(Done { settled: settled @ Settled { outcome, position }, .. }) = written {
+            let verdict = stage.oracle.responded(wanted, *began, Some(position.index));
+            stage.judge(verdict);
             // A put of a present block needs no entry.
             if let (Wanted::Put(block, None), Outcome::AlreadyPresent) = (wanted, outcome)
                 && *floor <= position.index
                 && stage.oracle.presence_at(block.multihash(), position.index) == Presence::Present
             {
-                if stage.oracle.judge_response(wanted, *floor, settled).is_err() {
-                    let verdict = stage.oracle.refused(wanted);
-                    stage.judge(verdict);
-                }
                 return End::Answered(Some(position));
             }
             stage.judge(stage.oracle.judge_response(wanted, *floor, settled));
         }
         let end = stage.end_of_write(written);
         if end == End::NothingHappened {
-            let verdict = stage.oracle.refused(wanted);
+            let verdict = stage.oracle.responded(wanted, *began, None);
             stage.judge(verdict);
         }
         end

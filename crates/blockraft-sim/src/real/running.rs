@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use crate::block_disk::BlockDisk;
 use crate::happening::{Frame, What};
 use crate::marks::Mark;
+use crate::place::{node_at, peer};
 use crate::real::blocks::CheckedStore;
 use crate::real::coverage;
 use crate::real::endpoint::Endpoint;
@@ -54,7 +55,10 @@ impl Running {
         (log, blocks, table): (MemoryLog, BlockDisk, MemoryTable),
     ) -> Self {
         let (replica, state, host, terminate, log_faults) = Default::default();
-        let endpoint = Endpoint::new(boot.clone(), blocks.clone(), stage.duration(2 * stage.weather.latency.min));
+        let round_trip = stage.duration(2 * stage.weather.latency.min);
+        let endpoint = Endpoint::new(boot.clone(), blocks.clone(), round_trip, Arc::downgrade(&host));
+        let saved = |place| (node_at(place), config.witness.recall(peer(place, 0)));
+        endpoint.learnt.lock().extend((0..stage.weather.places()).map(saved));
         let running = Self {
             process: Process::new(config.seed),
             observer: Arc::new(Observer { boot: boot.clone(), blocks, replica, state }),
@@ -119,8 +123,8 @@ impl Running {
         let Some(host) = self.host.get().cloned() else { return false };
         let observer = Arc::clone(&self.observer);
         observer.state.lock().requests.insert(id, client);
-        stage.oracle.requested(&wanted);
-        let mut request = Request { host, wanted, floor: stage.oracle.floor(), page: None };
+        let began = stage.oracle.requested(&wanted);
+        let mut request = Request { host, wanted, began, floor: stage.oracle.floor(), page: None };
         self.process.spawn(async move {
             let end = request.perform().await.unwrap_or(End::NothingHappened);
             observer.state.lock().requests.remove(&id);

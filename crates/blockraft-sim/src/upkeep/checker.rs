@@ -17,7 +17,8 @@ pub(crate) struct Checker {
     files: Vec<Vertex>,
     /// All entries that the MFS root ever had. Each write has its own content.
     written: BTreeSet<Vertex>,
-    opened: BTreeMap<PinId, Duration>,
+    /// When each incomplete pin first held each number of vertices.
+    progress: BTreeMap<PinId, BTreeMap<usize, (LogIndex, Duration)>>,
 }
 
 impl Checker {
@@ -43,14 +44,13 @@ impl Checker {
     pub(crate) fn judge_gc(&mut self, oracle: &mut Oracle, library: &Library, now: Duration) -> Verdict {
         let mut is_spared = false;
         for (id, pin) in oracle.pins().all().iter().filter(|(_, pin)| pin.phase == PinPhase::Filling) {
-            let (opened, root) = (*self.opened.entry(*id).or_insert(now), pin.request.root.vertex());
+            let (last, root) = (LogIndex(oracle.len() as u64), pin.request.root.vertex());
+            let progress = self.progress.entry(*id).or_default();
+            progress.entry(pin.held.len()).or_insert((last, now));
             for (command, _) in oracle.last_commands() {
                 let GraphCommand::CollectOlder { names, before } = command else { continue };
-                let last = LogIndex(oracle.len() as u64);
-                if opened + GUARDED < now
-                    || !(id.opened.next()..=last).contains(before)
-                    || !library.has(&root.multihash)
-                {
+                let is_guarded = progress.values().any(|(index, time)| index < before && now < *time + GUARDED);
+                if !is_guarded || last < *before || !library.has(&root.multihash) {
                     continue;
                 }
                 let stable = BTreeMap::from_iter(oracle.unchanged(before.previous(), last.previous()));
@@ -69,5 +69,5 @@ impl Checker {
     }
 }
 
-/// Shorter than the standstill after which GC may give a pin up.
-const GUARDED: Duration = Duration::from_secs(100);
+/// The standstill after which GC may give a pin up, less a second for rounding.
+const GUARDED: Duration = Duration::from_secs(119);
