@@ -59,13 +59,20 @@ pub struct CaughtUp {
 /// The first breach of a law; [`Law::Progress`] if the catch-up takes more than ten times the time that its bandwidth
 /// needs.
 pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
+    simulate(backlog, |world| world.members[NEW].blocks.bytes(), progress)
+}
+
+/// `bytes` gives the count that triggers the power cut.
+fn simulate(backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
     let mut weather = fair();
     // Puts share entries, and the log has to outgrow its limit nevertheless.
     (weather.replica.compaction.entries_max, weather.replica.compaction.entries_kept) = (20, 10);
-    World::simulate(1, weather, Lines::Dropped, |world| measure(world, backlog, progress))
+    World::simulate(1, weather, Lines::Dropped, |world| measure(world, backlog, bytes, progress))
 }
 
-fn measure(mut world: World, backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
+type ByteCount = fn(&World) -> u64;
+
+fn measure(mut world: World, backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
     world.stage.load_factor = 1;
     let names = fill(&mut world, backlog, &progress)?;
     let state_bytes = backlog.blocks * u64::from(backlog.block_bytes);
@@ -80,12 +87,11 @@ fn measure(mut world: World, backlog: Backlog, progress: impl Fn(u64)) -> Result
         }
     };
     let limit = begun + 10 * (TIME_MICROS_MIN + state_bytes / BYTES_PER_MICRO);
-    // Peers send small blocks in groups, so a cut right after a send would lose the whole window of 32 fetches.
     let until_cut = state_bytes * backlog.cut_permille / 1_000;
     let is_cut = world.run(limit, |world| {
         watch(world);
         progress(backlog.blocks + world.stage.network.bulk_bytes(NEW) / u64::from(backlog.block_bytes));
-        until_cut <= world.members[NEW].blocks.bytes()
+        until_cut <= bytes(world)
     })?;
     let sent_before_cut = world.stage.network.bulk_bytes(NEW);
     if !is_cut {
@@ -262,3 +268,17 @@ const BYTES_PER_MICRO: u64 = 100;
 
 /// How many blocks are read at the end.
 const READS: usize = 50;
+
+#[cfg(test)]
+mod tests {
+    use super::{Backlog, NEW, simulate};
+
+    /// This is the worst moment, because peers send small blocks in groups.
+    #[test]
+    fn a_power_cut_right_after_a_send_costs_one_window_of_fetches_and_the_rows() {
+        let backlog = Backlog { blocks: 1_200, block_bytes: 16_384, cut_permille: 900 };
+        let caught = simulate(backlog, |world| world.stage.network.bulk_bytes(NEW), |_| {}).unwrap();
+        let (window, rows) = (32 * u64::from(backlog.block_bytes), 56 * backlog.blocks);
+        assert!(caught.sent_bytes <= caught.state_bytes + window + 2 * rows, "{caught:?}");
+    }
+}

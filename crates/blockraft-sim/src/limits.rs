@@ -15,7 +15,7 @@ pub struct Limits {
     pub trouble: Option<u64>,
     /// Excluded kinds of faults.
     pub without: Faults,
-    /// Whether every world has a bucket, and not only one in five.
+    /// Whether every run has a bucket, and not only about one in four.
     pub bucket: bool,
     /// Whether every world has a keeper of pins, and not only one in seven.
     pub keeper: bool,

@@ -22,7 +22,7 @@ use blockraft_sim::trace::Lines;
 use clap::Parser;
 use indicatif::{ProgressBar, ProgressStyle};
 
-/// Runs whole nodes in one thread with virtual time and faults, one world per seed, and checks their behaviour
+/// Runs real nodes in one thread with virtual time and faults, one cluster per seed, and checks their behaviour
 #[derive(Debug, Parser)]
 #[command(name = "blockraft-sim")]
 struct Cli {
@@ -58,7 +58,7 @@ struct Cli {
     #[arg(long)]
     json: bool,
 
-    /// Fail unless every mark was reached
+    /// Fail unless the runs reached every situation that the simulator counts (a mark)
     #[arg(long)]
     all_marks: bool,
 
@@ -82,11 +82,11 @@ struct Cli {
     #[arg(long, value_name = "FAULT")]
     without: Vec<String>,
 
-    /// Give every world a bucket, instead of one world in five
+    /// Give every run a bucket, instead of about one run in four
     #[arg(long)]
     bucket: bool,
 
-    /// Give every world a keeper of pins and mutable folders, instead of one world in seven
+    /// Give every run background pin tasks and MFS, instead of one run in seven
     #[arg(long)]
     keeper: bool,
 
@@ -107,12 +107,12 @@ struct Cli {
     #[arg(long, conflicts_with_all = ["seed", "catch_up"])]
     explore: bool,
 
-    /// Plant a known mistake in all nodes, by name; with --seeded-bugs, search only for this one
+    /// Inject a bug into all nodes, by name; with --seeded-bugs, search only for this one
     #[cfg(seeded_bugs)]
     #[arg(long)]
     bug: Option<String>,
 
-    /// Show how long every known mistake takes to break a law, with at most --seconds (60 unless given) per mistake
+    /// Show how long each injected bug takes to detect, with at most --seconds (60 unless given) per bug
     #[cfg(seeded_bugs)]
     #[arg(long)]
     seeded_bugs: bool,

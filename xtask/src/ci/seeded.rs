@@ -36,7 +36,6 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let target = seeded::build_with(&mut build, workspace)?;
     process::run(&mut build, LIMIT)?;
     let mut worlds = Command::new(target.join("debug/blockraft-sim"));
-    // Each mistake gets a minute; most need a tenth of a second.
     worlds.args(["--seeded-bugs", "--seconds", "60"]).env(RECORD, records.path()).env("CARGO_PKG_NAME", "worlds");
     process::run(&mut worlds, Duration::from_secs(15 * 60))?;
 
