@@ -88,10 +88,15 @@ fn heavy(tree: &str) -> Vec<&str> {
         .collect()
 }
 
-const BUDGETS: [Budget; 4] = [
+const BUDGETS: [Budget; 5] = [
     Budget { name: "blockraft-raft", packages_max: 60, banned: &["cc", "cid"] },
     Budget { name: "blockraft-log-redb", packages_max: usize::MAX, banned: &["cc", "cid"] },
     Budget { name: "blockraft-raft-blocks", packages_max: usize::MAX, banned: &["librocksdb-sys"] },
+    Budget {
+        name: "blockraft-sim",
+        packages_max: usize::MAX,
+        banned: &["rocksdb", "librocksdb-sys", "quinn", "quinn-proto", "rustls", "mio"],
+    },
     Budget { name: "blockraft-testkit", packages_max: usize::MAX, banned: &["librocksdb-sys", "cid"] },
 ];
 
@@ -110,7 +115,6 @@ const BARE: &[&str] = &[
     "blockraft-member",
     "blockraft-cold",
     "blockraft-keeper",
-    "blockraft-sim",
 ];
 
 #[cfg(test)]
