@@ -9,11 +9,12 @@ use blockraft_blocks::suite::Violation;
 use blockraft_blocks::suite::crash::{self, Survived};
 use blockraft_blocks::{BlockStore, FaultyStore};
 use blockraft_blocks_rocksdb::RocksStore;
+use blockraft_test_inputs::rounds;
 
 #[test]
 fn nothing_acknowledged_is_lost_by_kills() {
     let name = "nothing_acknowledged_is_lost_by_kills";
-    let rounds = std::env::var("BLOCKRAFT_CRASH_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(30);
+    let rounds = rounds(8, 30);
     let Some(survived) = campaign(name, rounds, |store| store) else { return };
     let survived = survived.unwrap();
     println!("{survived:?}");

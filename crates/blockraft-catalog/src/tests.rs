@@ -32,7 +32,6 @@ mod roots;
 mod sessions;
 mod sharing;
 mod sharing_random;
-mod size;
 mod snapshot;
 #[cfg(seeded_bugs)]
 mod teeth;

@@ -20,7 +20,6 @@ mod pitfalls;
 mod recovery;
 mod scripts;
 mod simulation;
-mod size;
 mod slow_links;
 mod slow_syncs;
 mod snapshots;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{Lookup, Multihash};
+use blockraft_test_inputs::rounds;
 
 use super::{Chance, block, open};
 use crate::disk::Syncs;
@@ -161,7 +162,7 @@ fn history(seed: u64, first: End, syncs: Syncs) -> Result<u64, String> {
 
 #[test]
 fn a_power_cut_at_any_step_loses_nothing_acknowledged() {
-    for seed in 0..seeds() / 100 {
+    for seed in 0..rounds(1, 1) {
         let steps = history(seed, End::Kill, Syncs::Honest).unwrap();
         assert!(steps > 100, "a history of {steps} steps is too short to mean anything");
         for step in 0..steps {
@@ -173,7 +174,7 @@ fn a_power_cut_at_any_step_loses_nothing_acknowledged() {
 
 #[test]
 fn a_power_cut_in_any_of_many_histories_loses_nothing_acknowledged() {
-    for seed in 100..100 + seeds() {
+    for seed in (100..).take(rounds(30, 100)) {
         let step = Chance::new(seed).below(250);
         let outcome = history(seed, End::PowerCut(step), Syncs::Honest);
         assert!(outcome.is_ok(), "seed {seed}, cut at step {step}: {}", outcome.unwrap_err());
@@ -184,11 +185,6 @@ fn a_power_cut_in_any_of_many_histories_loses_nothing_acknowledged() {
 fn with_syncs_swallowed_nearly_every_power_cut_is_flagged() {
     let flagged = (0..50).filter(|seed| history(*seed, End::PowerCut(150), Syncs::Swallowed).is_err()).count();
     assert!(flagged >= 45, "only {flagged} of 50 cuts were flagged");
-}
-
-/// How many histories to try, and 100 times the number of histories that are cut at every step. A campaign sets more.
-fn seeds() -> u64 {
-    std::env::var("BLOCKRAFT_POWER_CUT_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(100)
 }
 
 const KEYS: u64 = 24;

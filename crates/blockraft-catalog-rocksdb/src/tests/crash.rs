@@ -1,7 +1,7 @@
 //! Random kills of a process that applies entries and installs snapshots.
 //!
 //! After each kill the catalog must equal a replay of the log up to some entry, and no flush and no installation may be
-//! lost. The child is this test binary, started again. `BLOCKRAFT_CRASH_ROUNDS` raises the number of kills.
+//! lost. The child is this test binary, started again.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -13,6 +13,7 @@ use blockraft_catalog::{
     BatchLimits, Catalog, CatalogState, Command, ExportRow, Imports, Links, MemoryTable, PinMode, Request, Sessions,
     SnapshotImporter, Vertex, batch,
 };
+use blockraft_test_inputs::rounds;
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, Sequence, SessionId,
     Term, Turn,
@@ -32,7 +33,6 @@ const ENTRIES: u64 = 100_000;
 const SESSION_EVERY: u64 = 50;
 const FOLDER: &str = "BLOCKRAFT_CATALOG_CRASH_FOLDER";
 const CONDUCT: &str = "BLOCKRAFT_CATALOG_CRASH_CONDUCT";
-const ROUNDS: &str = "BLOCKRAFT_CRASH_ROUNDS";
 
 /// The behaviour of the child's table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,7 +146,7 @@ fn turn(number: u64, choice: u64) -> Turn {
 
 #[test]
 fn a_killed_catalog_is_a_replay_of_the_log_up_to_the_position_that_it_names() {
-    let rounds = std::env::var(ROUNDS).ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(20);
+    let rounds = rounds(6, 20);
     let place = formatted();
     let (mut log, mut replay) = (Log::new(), Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap());
     let (mut between_flushes, mut installations, mut installed_last) = (0, 0, 0);

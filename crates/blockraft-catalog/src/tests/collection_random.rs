@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use blockraft_test_inputs::rounds;
 use blockraft_types::{Entry, ImportId, LogIndex};
 use proptest::prelude::*;
 
@@ -121,7 +122,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 3_000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(rounds(300, 3_000)))]
 
     #[test]
     fn no_import_loses_a_block_that_was_found_for_it(steps in prop::collection::vec(any::<(u8, u8)>(), 0..60)) {

@@ -12,9 +12,9 @@ use crate::commands::graph_command::GraphCommand;
 use crate::outcomes::graph_outcome::GraphOutcome;
 use crate::pins::gradual::StepLimits;
 use crate::pins::pin::PinMode;
-use crate::tests::size::sized;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, Table, View, WriteBatch, WriteError};
+use blockraft_test_inputs::sized;
 
 /// Counts the rows that are read and written.
 #[derive(Debug, Default)]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Codec;
+use blockraft_test_inputs::rounds;
 use proptest::prelude::*;
 
 use super::gradual::{carry_out, link, open_pin};
@@ -18,7 +19,6 @@ use crate::pins::gradual::StepLimits;
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
-use crate::tests::size::sized;
 use blockraft_table::memory::MemoryTable;
 
 const BLOCKS: u64 = 8;
@@ -160,7 +160,7 @@ fn check_end(catalog: &mut Catalog<MemoryTable>, log: &mut Log, model: &Model) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(sized(128, 512)))]
+    #![proptest_config(ProptestConfig::with_cases(rounds(128, 512)))]
 
     #[test]
     fn gradual_pins_hold_what_the_model_reaches(

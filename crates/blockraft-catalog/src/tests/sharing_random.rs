@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Codec;
 use blockraft_table::memory::MemoryTable;
+use blockraft_test_inputs::rounds;
 use proptest::prelude::*;
 
 use super::gradual::{carry_out, link, open_pin, pin_id, settle};
@@ -15,7 +16,6 @@ use crate::pins::gradual_pin::Holding;
 use crate::sharing::ancestry::Ancestry;
 use crate::sharing::measure::{Difference, Progress};
 use crate::sharing::view::SharesView;
-use crate::tests::size::sized;
 use crate::{
     AnyRequest, Catalog, Command, GradualPin, GraphCommand, GraphOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
     PublicBlocks, StepLimits, Vertex,
@@ -154,7 +154,7 @@ fn check_at_rest(catalog: &mut Catalog<MemoryTable>, log: &mut Log) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(sized(16, 256)))]
+    #![proptest_config(ProptestConfig::with_cases(rounds(16, 256)))]
 
     #[test]
     fn pins_hold_and_count_exactly_their_graphs(

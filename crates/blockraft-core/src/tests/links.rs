@@ -5,11 +5,11 @@
 use std::collections::BTreeSet;
 use std::vec::Vec;
 
+use blockraft_test_inputs::rounds;
 use blockraft_types::NodeId;
 
 use super::chance::Chance;
 use super::cluster::{Cluster, voters};
-use super::size::sized;
 use crate::Config;
 
 /// Ticks after which a mutually connected quorum must have committed: ten of the longest election timeouts.
@@ -73,7 +73,7 @@ fn all_64_ways_to_cut_the_links_of_three_members_leave_a_connected_quorum_workin
 fn drawn_ways_to_cut_the_links_of_five_members_leave_a_connected_quorum_working() {
     let links = links(5);
     let mut chance = Chance::new(5);
-    for seed in 0..sized(60, 400) {
+    for seed in 0..rounds(60, 400) {
         let cut = chance.pick(&[50, 200, 400]);
         let up = links.iter().copied().filter(|_| !chance.permille(cut)).collect();
         check(5, &up, seed);

@@ -11,7 +11,6 @@ use blockraft_types::{LogIndex, Membership, MembershipChange, Message, NodeId};
 use super::chance::Chance;
 use super::cluster::{Cluster, Envelope, incarnation, voters};
 use super::configurations::is_quorum;
-use super::size::sized;
 use crate::{Config, Input, Options, Snapshot};
 
 /// The faults of a run, in thousandths per tick, node or message.
@@ -489,29 +488,20 @@ fn the_same_seed_tells_the_same_story() {
     }
 }
 
-/// The seeds of a run; a campaign sets `BLOCKRAFT_SEEDS`.
-#[cfg(not(seeded_bugs))]
-fn seeds() -> std::ops::Range<u64> {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("BLOCKRAFT_SEED_FIRST").unwrap_or(1);
-    first..first + number("BLOCKRAFT_SEEDS").unwrap_or(if cfg!(seeded_bugs) { 300 } else { sized(40, 300) })
-}
-
 #[cfg(not(seeded_bugs))]
 #[test]
 fn a_cluster_under_random_faults_keeps_every_invariant_and_recovers() {
     let (mut committed, mut installed, mut unneeded) = (0, 0, 0);
-    for seed in seeds() {
-        std::println!(
-            "replay: BLOCKRAFT_SEED_FIRST={seed} BLOCKRAFT_SEEDS=1 cargo test -p blockraft-core random_faults"
-        );
+    let seeds = blockraft_test_inputs::rounds(40, 300);
+    for seed in 1..=seeds {
+        std::println!("seed {seed}");
         let outcome = run(seed, 1200);
         committed += outcome.committed.0;
         installed += outcome.snapshots_installed;
         unneeded += outcome.snapshots_unneeded;
     }
     std::println!("{committed} entries were committed, {installed} snapshots installed, {unneeded} too late");
-    assert!(seeds().count() as u64 <= committed, "the faults left room for work");
-    let few = seeds().count() < 100;
+    assert!(seeds <= committed, "the faults left room for work");
+    let few = seeds < 100;
     assert!(few || (0 < installed && 0 < unneeded), "snapshots are installed, and come too late");
 }

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use blockraft_test_inputs::sized;
 use blockraft_types::{LogIndex, Message, NodeId};
 
 use super::cluster::{Cluster, Envelope, voters};
-use super::size::sized;
 use crate::Config;
 
 /// A group with a sync time for each batch. Messages take one tick.

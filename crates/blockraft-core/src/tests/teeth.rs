@@ -1,7 +1,7 @@
 //! Every mistake of `tests/mistakes/core.toml` must violate an invariant.
 //!
 //! Without the mistake, the same seeds must pass. Part of `cargo xtask ci --only seeded`. `BLOCKRAFT_MISTAKE` chooses a
-//! mistake by name, `BLOCKRAFT_SEEDS` sets how many seeds a mistake may survive.
+//! mistake by name.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::println;
@@ -48,14 +48,10 @@ fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
     text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).or(Some("a panic without words".into()))
 }
 
-fn number(name: &str, default: u64) -> u64 {
-    std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
-}
-
 #[test]
 fn every_seeded_mistake_is_noticed_and_its_absence_is_silent() {
     std::panic::set_hook(std::boxed::Box::new(|_| {}));
-    let seeds = number("BLOCKRAFT_SEEDS", 3000);
+    let seeds = 3000;
     let chosen = std::env::var("BLOCKRAFT_MISTAKE").ok();
     let mut survivors = Vec::new();
     let mut furthest = 0;

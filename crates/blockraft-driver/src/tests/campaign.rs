@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_core::ProposalTicket;
+use blockraft_test_inputs::rounds;
 use blockraft_types::Entry;
 use bytes::Bytes;
 use rand_xoshiro::SplitMix64;
@@ -165,9 +166,9 @@ impl Campaign {
 
 #[test]
 fn whatever_is_late_lost_or_repeated_members_apply_the_same_and_leases_end() {
-    let rounds = std::env::var("BLOCKRAFT_DRIVER_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(60);
+    let seeds = rounds(20, 60);
     let (mut applied, mut held, mut compactions, mut installed, mut unneeded) = (0, 0, 0, 0, 0);
-    for seed in 1..=rounds {
+    for seed in 1..=seeds {
         let mut campaign = Campaign::new(seed);
         let failed = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             (0..6_000).for_each(|_| campaign.turn());
@@ -181,7 +182,7 @@ fn whatever_is_late_lost_or_repeated_members_apply_the_same_and_leases_end() {
         installed += nodes().map(|node| node.replica.gate().installed).sum::<u64>();
         unneeded += nodes().map(|node| node.replica.gate().unneeded).sum::<u64>();
     }
-    assert!(rounds as usize * 20 < applied, "the schedules commit something: {applied}");
+    assert!(seeds as usize * 20 < applied, "the schedules commit something: {applied}");
     assert!(0 < held, "the schedules give up held appends");
     assert!(0 < compactions, "the schedules compact");
     assert!(0 < installed && 0 < unneeded, "snapshots are installed, and come too late: {installed}, {unneeded}");

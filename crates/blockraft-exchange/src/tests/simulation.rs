@@ -1,13 +1,10 @@
 //! Runs the simulated world with many seeds, and proves that known mistakes are found.
 
+use blockraft_test_inputs::rounds;
+
 use super::world::{Coverage, World};
 #[cfg(seeded_bugs)]
 use crate::planted;
-
-/// `EXCHANGE_SEEDS` raises the number of seeds for a campaign.
-fn seeds(usual: u64) -> u64 {
-    std::env::var("EXCHANGE_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
-}
 
 fn run(seed: u64) -> Result<Coverage, String> {
     let nodes = [3, 3, 5, 1][seed as usize % 4];
@@ -19,7 +16,7 @@ fn run(seed: u64) -> Result<Coverage, String> {
 #[test]
 fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
     let mut all = Coverage::default();
-    for seed in 0..seeds(24) {
+    for seed in 0..rounds(24, 24) {
         let coverage = run(seed).unwrap_or_else(|broken| panic!("{broken}"));
         all.committed += coverage.committed;
         all.power_cuts += coverage.power_cuts;
@@ -53,7 +50,7 @@ fn the_world_notices_every_known_mistake() {
     // This world has no bucket.
     for &mistake in planted::ALL.iter().filter(|mistake| **mistake != "EvictedWhileLogged") {
         planted::choose(Some(mistake));
-        let caught = (0..seeds(24)).find_map(|seed| run(seed).err());
+        let caught = (0..24).find_map(|seed| run(seed).err());
         planted::choose(None);
         println!("{mistake}: {caught:?}");
         assert!(caught.is_some(), "{mistake} went unnoticed");

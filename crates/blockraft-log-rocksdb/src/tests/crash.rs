@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use blockraft_log::{Batch, LogState, LogStore};
+use blockraft_test_inputs::rounds;
 use blockraft_types::{
     BodyDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, NodeId, PersistNumber, PersistTicket, Position, Term,
 };
@@ -128,7 +129,7 @@ fn live_and_die(folder: &Path, honesty: Honesty, seed: u64, acknowledged: &mut A
 }
 
 /// Runs rounds until acknowledged data is missing, and describes the loss.
-fn rounds(count: u64, honesty: Honesty) -> Option<String> {
+fn kill_repeatedly(count: u64, honesty: Honesty) -> Option<String> {
     let (folder, log) = scribe::born();
     drop(log);
     let mut acknowledged = Acknowledged::default();
@@ -148,13 +149,12 @@ fn rounds(count: u64, honesty: Honesty) -> Option<String> {
 
 #[test]
 fn whatever_a_killed_process_acknowledged_is_found_again() {
-    let count = std::env::var(ROUNDS).ok().and_then(|count| count.parse().ok()).unwrap_or(ROUNDS_DEFAULT);
-    assert_eq!(rounds(count, Honesty::Honest), None);
+    assert_eq!(kill_repeatedly(rounds(10, 40), Honesty::Honest), None);
 }
 
 #[test]
 fn a_process_that_acknowledges_early_is_found_out() {
-    let missing = rounds(ROUNDS_UNTIL_FOUND_OUT, Honesty::Early);
+    let missing = kill_repeatedly(ROUNDS_UNTIL_FOUND_OUT, Honesty::Early);
     assert!(
         missing.as_ref().is_some_and(|missing| missing.contains("acknowledged") || missing.contains("voted")),
         "{missing:?}"
@@ -247,8 +247,5 @@ const SEED: &str = "BLOCKRAFT_CRASH_SEED";
 const EARLY: &str = "BLOCKRAFT_CRASH_EARLY";
 /// A program to run after each kill. The program cuts the power of the file system with the folder in its argument.
 const POWER_CUT: &str = "BLOCKRAFT_CRASH_POWER_CUT";
-/// The number of kills: raise it for a campaign.
-const ROUNDS: &str = "BLOCKRAFT_CRASH_ROUNDS";
-const ROUNDS_DEFAULT: u64 = 40;
 /// About one kill in twenty strikes between an early acknowledgement and its write; the first such kill ends the test.
 const ROUNDS_UNTIL_FOUND_OUT: u64 = 1_000;

@@ -1,14 +1,15 @@
 //! Seeded single damages over all files of one member of three, while no client reads.
 //!
-//! `DAMAGES=200 cargo test -p blockraft-server --lib single_damages -- --nocapture` runs more cases, and prints a table.
-//! `FIRST_SEED` skips cases. A seed fixes the part and the kind of damage; the files differ from run to run.
+//! `FULL_SIZE_TESTS=20 cargo test -p blockraft-server --lib single_damages -- --nocapture` runs 180 cases, and prints a
+//! table. A seed fixes the part and the kind of damage; the files differ from run to run.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_blocks_segment::{Options, SegmentStore};
+use blockraft_test_inputs::rounds;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::time::timeout;
@@ -18,10 +19,9 @@ use crate::{ErrorKind, Server, ServerError, cure_for};
 
 #[tokio::test]
 async fn single_damages_heal_or_name_their_cure() {
-    let number = |name: &str, default: usize| env::var(name).map_or(default, |text| text.parse().expect("a number"));
     let sound = sound_cluster().await;
     let mut table = BTreeMap::new();
-    for seed in (number("FIRST_SEED", 0)..).take(number("DAMAGES", 9)) {
+    for seed in 0..rounds(9, 9) {
         *table.entry(case(&sound, seed).await).or_insert(0) += 1;
     }
     for ((part, outcome), count) in &table {

@@ -14,13 +14,14 @@ mod ours;
 mod pair;
 mod schedule;
 
+use blockraft_test_inputs::rounds;
+
 use crate::core_alone::pair::Pair;
 use crate::core_alone::schedule::Schedule;
-use crate::size::sized;
 
 #[test]
 fn both_elect_the_same_leaders_and_commit_the_same_entries() {
-    let (seeds, mut leaders, mut committed) = (sized(180, 900), 0, 0);
+    let (seeds, mut leaders, mut committed) = (rounds(180, 900), 0, 0);
     for seed in 0..seeds {
         let size = [1, 3, 5][(seed % 3) as usize];
         let mut pair = Pair::new(size, seed);

@@ -1,8 +1,7 @@
 //! Explorations of small spaces.
 
 use blockraft_sim::explore::{Bounds, Census, Disk, STATES_MAX, Size, Space, explore};
-
-use crate::size::sized;
+use blockraft_test_inputs::sized;
 
 fn closes(bounds: Bounds) -> Census {
     let census = explore(bounds, STATES_MAX, |config| config).unwrap_or_else(|example| panic!("{example}"));

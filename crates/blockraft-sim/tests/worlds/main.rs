@@ -4,7 +4,6 @@
 mod core_alone;
 #[cfg(test)]
 mod explore;
-mod size;
 
 use blockraft_sim::campaign::{Campaign, Times};
 use blockraft_sim::catch_up::{Backlog, catch_up};

@@ -3,6 +3,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_raft::{App, Database, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
+use blockraft_test_inputs::rounds;
 use blockraft_transport::{Binding, Transport, TransportOpener};
 use rand::Rng;
 use rand::rngs::StdRng;
@@ -111,10 +112,10 @@ fn flagged(flaw: Flaw, law: Law, words: &str) -> [Failure; 2] {
     failures
 }
 
-/// CI's step `seeds` raises the number. Each half of the seeds has a thread.
+/// Each half of the seeds has a thread.
 #[test]
 fn a_sound_application_breaks_no_law_and_meets_every_situation() {
-    let seeds = std::env::var("BLOCKRAFT_TEST_SEEDS").map_or(40, |seeds| seeds.parse().unwrap());
+    let seeds: u64 = rounds(40, 1_000);
     let unmet = |check: fn(core::ops::Range<u64>) -> String| {
         let halves = [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(move || check(half)));
         let [first, second] = halves.map(|half| half.join().unwrap());
