@@ -50,7 +50,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     println!("Built and ran the README's example in {} s.", started.elapsed().as_secs());
 
     let started = Instant::now();
-    let source = git(["show", "HEAD:crates/blockraft-raft/examples/key_value.rs"])?;
+    let source = git(["show", "HEAD:crates/blockraft-server/examples/key_value.rs"])?;
     let store = Example { source, dependencies: KEY_VALUE_DEPENDENCIES.replace("URL", &url) };
     let folder = write_package(workspace, scratch.path(), "blockraft-key-value", &store)?;
     process::run(builds.cargo("build").current_dir(folder).args(["--offline", "--config"]).arg(&config), LIMIT)?;

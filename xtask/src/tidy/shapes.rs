@@ -61,7 +61,7 @@ fn logic_in_declarations(file: &TextFile) -> Option<Finding> {
 
 const LINES_MAX: usize = 600;
 
-const SHORT_EXAMPLE: &str = "crates/blockraft-raft/examples/key_value.rs";
+const SHORT_EXAMPLE: &str = "crates/blockraft-server/examples/key_value.rs";
 const SHORT_EXAMPLE_LINES_MAX: usize = 60;
 
 /// Files that may be longer, each with its reason.
