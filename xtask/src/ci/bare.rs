@@ -8,7 +8,7 @@ use crate::process;
 use crate::workspace::Workspace;
 
 /// Fails if a crate of the list below depends on storage, network or a runtime, or another library on libp2p, or if a
-/// crate exceeds its budget.
+/// crate exceeds its budget, or if the tests of a Raft crate need C++.
 pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let members = workspace.members()?;
     for name in BARE.iter().filter(|name| members.iter().any(|member| member.name == **name)) {
@@ -31,7 +31,24 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     if let [user, ..] = further_users_of_libp2p(&tree)[..] {
         bail!("{user} pulls in libp2p\n  Fix: use the seam `Swarm` of blockraft-node.");
     }
-    BUDGETS.iter().try_for_each(|budget| budget.check(workspace))
+    BUDGETS.iter().try_for_each(|budget| budget.check(workspace))?;
+    TESTED_WITHOUT_CPP.iter().try_for_each(|name| check_tests_need_no_cpp(workspace, name))
+}
+
+/// `cargo test -p` also compiles the examples and doctests, which share the dev-dependencies.
+fn check_tests_need_no_cpp(workspace: &Workspace, name: &str) -> Result<()> {
+    let mut cargo = workspace.cargo();
+    cargo.args(["tree", "--locked", "--package", name, "--edges", "normal,build,dev", "--prefix", "none"]);
+    let tree = process::capture(&mut cargo)?;
+    let mut packages = tree.lines().filter_map(|line| line.split_whitespace().next());
+    if let Some(package) = packages.find(|package| NEED_CPP.contains(package)) {
+        bail!(
+            "the tests of {name} pull in {package}\n  Fix: move the test or example that needs it to \
+             blockraft-server. `cargo tree -p {name} -i {package}` shows the path."
+        );
+    }
+    println!("{name}: tested without {}", NEED_CPP.join(", "));
+    Ok(())
 }
 
 /// What the user of a crate has to compile at most, with build scripts and macros.
@@ -100,6 +117,12 @@ const BUDGETS: [Budget; 5] = [
     Budget { name: "blockraft-testkit", packages_max: usize::MAX, banned: &["librocksdb-sys", "cid"] },
 ];
 
+const TESTED_WITHOUT_CPP: [&str; 6] =
+    ["blockraft-types", "blockraft-core", "blockraft-log", "blockraft-transport", "blockraft-driver", "blockraft-raft"];
+
+/// Packages that need a C++ compiler or libclang.
+const NEED_CPP: [&str; 3] = ["librocksdb-sys", "bindgen", "clang-sys"];
+
 const BARE: &[&str] = &[
     "blockraft-types",
     "blockraft-core",
@@ -119,7 +142,16 @@ const BARE: &[&str] = &[
 
 #[cfg(test)]
 mod tests {
-    use super::{BUDGETS, further_users_of_libp2p, heavy};
+    use super::{BUDGETS, check_tests_need_no_cpp, further_users_of_libp2p, heavy};
+    use crate::workspace::Workspace;
+
+    #[test]
+    fn rocksdb_is_found_even_if_only_a_dev_dependency_needs_it() {
+        let workspace = Workspace::find().unwrap();
+        check_tests_need_no_cpp(&workspace, "blockraft-raft").unwrap();
+        let error = check_tests_need_no_cpp(&workspace, "blockraft-released").unwrap_err().to_string();
+        assert!(error.starts_with("the tests of blockraft-released pull in librocksdb-sys"), "{error}");
+    }
 
     #[test]
     fn one_package_too_many_or_a_banned_one_exceeds_a_budget() {
