@@ -25,7 +25,6 @@ pub mod janitor;
 pub mod kubo;
 pub mod live;
 pub mod process;
-pub mod runtimes;
 pub mod setup;
 pub mod tool;
 pub mod workspace;

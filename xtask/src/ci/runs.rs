@@ -5,12 +5,12 @@ use std::process::Command;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 
 use crate::live::programs;
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
-use crate::{process, runtimes, trials};
+use crate::{process, trials};
 
 /// Builds what is missing, and returns the folder with the programs. Later calls don't wait for cargo's lock, which a
 /// step in the background may hold.
@@ -74,9 +74,6 @@ fn run_over_custom_transport(trial: &mut Command) -> Result<()> {
 }
 
 pub(crate) fn clients(workspace: &Workspace) -> Result<()> {
-    if let Some(lacking) = runtimes::lacking() {
-        bail!(Skipped(lacking));
-    }
     trial(workspace, "clients")
 }
 
@@ -97,7 +94,7 @@ fn command(workspace: &Workspace, arguments: &str) -> Result<Command> {
     Ok(trial)
 }
 
-/// A trial that lacks a third-party program says so, and goes on.
+/// A trial that lacks a third-party program, or can't reach its registry, says so and continues.
 fn run_whole(trial: &mut Command) -> Result<()> {
     let mut skipped = Vec::new();
     process::run_watched(trial, LIMIT, |line| skipped.extend(line.strip_prefix("skipped: ").map(str::to_owned)))?;

@@ -7,6 +7,8 @@
 //! Kubo's own command line lists its options, works through nginx, and uploads while the leader is killed. A table
 //! of command lines and gateway requests has to get the same answers from the nodes as from Kubo. In a swarm on loopback,
 //! Kubo's daemons are the nodes' peers.
+//!
+//! If a client's interpreter is missing or its registry can't be reached, a `skipped:` line says so, and the rest runs.
 
 pub(crate) mod kit;
 
@@ -22,8 +24,10 @@ mod manual;
 mod nginx;
 mod options;
 mod page;
+mod registry;
 mod row;
 pub(crate) mod rpc;
+mod runtimes;
 mod sample;
 mod script;
 mod sequences;
@@ -40,12 +44,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::{ArgGroup, Args};
 use xtask::live::members::{Cast, Members};
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
-use xtask::runtimes::lacking;
 use xtask::workspace::Workspace;
 
 use crate::clients::client::{Client, Task};
@@ -113,9 +116,8 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        let has_scripts = self.checks_all() || self.page.is_chosen;
-        if has_scripts && let Some(lacking) = lacking() {
-            bail!("{lacking}");
+        if self.page.is_chosen {
+            runtimes::check_node()?;
         }
         let is_for_swarm = self.control.is_some_and(|control| control != Control::WrongCid);
         ensure!(self.swarm.swarm || !is_for_swarm, "this fault needs --swarm");
@@ -131,7 +133,7 @@ impl Clients {
         if !self.page.is_chosen {
             ends.push(self.run_kubo(workspace, &programs, scratch.path(), &mut rows));
         }
-        if has_scripts {
+        if self.checks_all() || self.page.is_chosen {
             ends.push(self.run_scripts(workspace, &programs, scratch.path(), &mut rows));
         }
         print!("\n{}", table(&rows));
@@ -152,17 +154,28 @@ impl Clients {
         folder: &Path,
         rows: &mut Vec<Row>,
     ) -> Result<()> {
-        let kit = Kit::prepare(workspace, &folder.join("scripts"))?;
+        let kit = Kit::copy(workspace, "tests/clients/rpc", &folder.join("scripts"))?;
         if self.control.is_some() {
             kit.expect_a_wrong_cid()?;
+        }
+        let (clients, skipped) = if self.page.is_chosen {
+            kit.install_javascript()?;
+            (vec![Client::JavaScript], Vec::new())
+        } else {
+            Client::available(|client| client.install(&kit))?
+        };
+        for line in skipped {
+            println!("{line}");
         }
         let mut members = Members::open(programs, &folder.join("cluster"), "")?;
         let played = if self.page.is_chosen {
             let chromium = tools::chromium().context(NO_CHROMIUM)?;
             use_page(&mut members, &kit, &self.page, &chromium, folder).map(|row| rows.push(row))
-        } else {
-            play(&mut members, &kit, folder, rows)
+        } else if clients.contains(&Client::JavaScript) {
+            play(&mut members, &kit, &clients, folder, rows)
                 .and_then(|()| watch(&mut members, &kit, &self.page, workspace, folder, rows))
+        } else {
+            play(&mut members, &kit, &clients, folder, rows)
         };
         let mut failures = members.fallen();
         failures.extend(played.err().map(|error| format!("{error:#}")));
@@ -236,14 +249,14 @@ impl Clients {
 }
 
 /// Runs all scripts one after another, since each removes all blocks without a pin.
-fn play(members: &mut Members, kit: &Kit, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
-    for (place, client) in Client::ALL.into_iter().enumerate() {
+fn play(members: &mut Members, kit: &Kit, clients: &[Client], folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
+    for (place, client) in clients.iter().enumerate() {
         let mut command = client.command(kit, Task::UseAll);
         command.arg(members.api(place)?);
         let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
         rows.push(Row { scenario: "all calls", client: client.name(), place, ended });
     }
-    for client in Client::ALL {
+    for client in clients {
         let cast = members.cast()?;
         let mut command = client.command(kit, Task::UseAll);
         command.arg(members.api(cast.own)?);
@@ -257,9 +270,16 @@ fn play(members: &mut Members, kit: &Kit, folder: &Path, rows: &mut Vec<Row>) ->
         command.arg(members.api(cast.own)?).arg(&list);
         let ended = run_and_kill(members, cast, command, ROUNDS_BEFORE, SCRIPT_TIME_MAX)?;
         rows.push(Row { scenario: "storing, leader killed", client: client.name(), place: cast.own, ended });
-        let command = client::read_back(kit, &members.gateway(cast.other)?, &list);
-        let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
-        rows.push(Row { scenario: "reading back all that was stored", client: "gateway", place: cast.other, ended });
+        if clients.contains(&Client::JavaScript) {
+            let command = client::read_back(kit, &members.gateway(cast.other)?, &list);
+            let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
+            rows.push(Row {
+                scenario: "reading back all that was stored",
+                client: "gateway",
+                place: cast.other,
+                ended,
+            });
+        }
         members.recover()?;
     }
     Ok(())

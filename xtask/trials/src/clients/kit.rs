@@ -1,37 +1,31 @@
 //! The installed clients and their scripts.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 use xtask::cache;
 use xtask::process;
-use xtask::runtimes::lacking;
 use xtask::workspace::Workspace;
 
-/// A copy of the scripts beside the installed packages.
+use crate::clients::registry::{INSTALL_TIME_MAX, NPM, PYPI};
+use crate::clients::runtimes;
+
+/// A copy of the scripts, with links to the installed packages.
 #[derive(Debug)]
 pub(crate) struct Kit {
     scripts: PathBuf,
-    python: PathBuf,
 }
 
 impl Kit {
-    /// Copies the scripts into the new folder `scripts`. The pinned packages are installed once per machine.
-    pub(crate) fn prepare(workspace: &Workspace, scripts: &Path) -> Result<Self> {
-        Self::prepare_from(workspace, SOURCE, scripts)
-    }
-
-    /// As [`prepare`](Self::prepare), for the scripts and packages in the workspace's folder `source`.
-    pub(crate) fn prepare_from(workspace: &Workspace, source: &str, scripts: &Path) -> Result<Self> {
-        if let Some(lacking) = lacking() {
-            bail!("{lacking}");
-        }
+    /// Copies the scripts in the workspace's directory `source` into the new directory `scripts`.
+    pub(crate) fn copy(workspace: &Workspace, source: &str, scripts: &Path) -> Result<Self> {
         let source = workspace.root().join(source);
-        let packages = install(&source)?;
         fs::create_dir(scripts).with_context(|| format!("can't create {}", scripts.display()))?;
         for entry in fs::read_dir(&source).with_context(|| format!("can't read {}", source.display()))? {
             let path = entry?.path();
@@ -39,9 +33,49 @@ impl Kit {
                 fs::copy(&path, scripts.join(name)).with_context(|| format!("can't copy {}", path.display()))?;
             }
         }
-        // Node.js looks for packages beside the script.
-        std::os::unix::fs::symlink(packages.join(MODULES), scripts.join(MODULES)).context("can't link the packages")?;
-        Ok(Self { scripts: scripts.to_owned(), python: packages.join(PYTHON) })
+        Ok(Self { scripts: scripts.to_owned() })
+    }
+
+    /// Prepares for [`node`](Self::node), which looks for packages beside the script.
+    pub(crate) fn install_javascript(&self) -> Result<()> {
+        let read = |name| fs::read_to_string(self.scripts.join(name)).with_context(|| format!("can't read {name}"));
+        check_lock(&read("package.json")?, &read("package-lock.json")?)?;
+        runtimes::check_node()?;
+        self.install(&["package.json", "package-lock.json"], "node_modules", |folder| {
+            NPM.install(|| command_in(folder, "npm"))
+        })
+    }
+
+    /// Prepares for [`python`](Self::python).
+    pub(crate) fn install_python(&self) -> Result<()> {
+        runtimes::check_python()?;
+        self.install(&["requirements.txt"], "python", |folder| {
+            process::run(command_in(folder, "python3").args(["-m", "venv", "python"]), INSTALL_TIME_MAX)?;
+            PYPI.install(|| command_in(folder, folder.join(PYTHON)))
+        })
+    }
+
+    /// Links the directory `packages`, which `create` makes from the files `pins` once per machine.
+    fn install(&self, pins: &[&str], packages: &str, create: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+        let mut hasher = DefaultHasher::new();
+        for name in pins {
+            fs::read(self.scripts.join(name)).with_context(|| format!("can't read {name}"))?.hash(&mut hasher);
+        }
+        let _lock = cache::lock("clients")?;
+        let folder = cache::folder()?.join(format!("clients-{:016x}", hasher.finish()));
+        let complete = folder.join("complete");
+        if !complete.is_file() {
+            if folder.exists() {
+                fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
+            }
+            fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
+            for name in pins {
+                fs::copy(self.scripts.join(name), folder.join(name)).with_context(|| format!("can't copy {name}"))?;
+            }
+            create(&folder)?;
+            fs::write(&complete, "").context("can't mark the packages as complete")?;
+        }
+        symlink(folder.join(packages), self.scripts.join(packages)).context("can't link the packages")
     }
 
     /// Changes the expected CID of a known file to a wrong one.
@@ -61,47 +95,28 @@ impl Kit {
     }
 
     pub(crate) fn python(&self, script: &str) -> Command {
-        let mut command = Command::new(&self.python);
+        let mut command = Command::new(self.scripts.join(PYTHON));
         // Unbuffered output tells at once how far the script is.
         command.arg("-u").arg(self.scripts.join(script));
         command
     }
 }
 
-/// Installs the packages pinned in `source`, unless a former run did, and returns the folder.
-fn install(source: &Path) -> Result<PathBuf> {
-    let mut pins = DefaultHasher::new();
-    let has_python = source.join(REQUIREMENTS).is_file();
-    let names = PINS.into_iter().chain(has_python.then_some(REQUIREMENTS));
-    for name in names.clone() {
-        let path = source.join(name);
-        fs::read(&path).with_context(|| format!("can't read {}", path.display()))?.hash(&mut pins);
-    }
-    let _lock = cache::lock("clients")?;
-    let folder = cache::folder()?.join(format!("clients-{:016x}", pins.finish()));
-    let complete = folder.join("complete");
-    if complete.is_file() {
-        return Ok(folder);
-    }
-    if folder.exists() {
-        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
-    }
-    fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
-    for name in names {
-        fs::copy(source.join(name), folder.join(name)).with_context(|| format!("can't copy {name}"))?;
-    }
-    let mut npm = Command::new("npm");
-    npm.current_dir(&folder).args(["ci", "--no-audit", "--no-fund", "--ignore-scripts"]);
-    process::run(&mut npm, INSTALL_TIME_MAX)?;
-    if has_python {
-        let mut venv = Command::new("python3");
-        process::run(venv.current_dir(&folder).args(["-m", "venv", "python"]), INSTALL_TIME_MAX)?;
-        let mut pip = Command::new(folder.join(PYTHON));
-        pip.current_dir(&folder).args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]);
-        process::run(pip.args(["-r", REQUIREMENTS]), INSTALL_TIME_MAX)?;
-    }
-    fs::write(&complete, "").context("can't mark the packages as complete")?;
-    Ok(folder)
+/// `npm ci` notices an outdated lock file only if it can reach the registry.
+fn check_lock(manifest: &str, lock: &str) -> Result<()> {
+    let manifest: Value = serde_json::from_str(manifest).context("can't parse package.json")?;
+    let lock: Value = serde_json::from_str(lock).context("can't parse package-lock.json")?;
+    ensure!(
+        manifest["dependencies"] == lock["packages"][""]["dependencies"],
+        "package-lock.json doesn't match package.json; run `npm install --package-lock-only`"
+    );
+    Ok(())
+}
+
+fn command_in(folder: &Path, program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    command.current_dir(folder);
+    command
 }
 
 /// The text of a script with another CID in place of the right one.
@@ -110,12 +125,7 @@ fn with_wrong_cid(script: &str) -> Result<String> {
     Ok(script.replacen(RIGHT_CID, WRONG_CID, 1))
 }
 
-const SOURCE: &str = "tests/clients/rpc";
-const PINS: [&str; 2] = ["package.json", "package-lock.json"];
-const REQUIREMENTS: &str = "requirements.txt";
-const MODULES: &str = "node_modules";
 const PYTHON: &str = "python/bin/python";
-const INSTALL_TIME_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// The file `hello world`.
 const RIGHT_CID: &str = "Qmf412jQZiuVUtdgnB36FXFX7xg5V6KEbSJ4dpQuhkLyfD";
@@ -125,7 +135,16 @@ pub(crate) const WRONG_CID: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3
 
 #[cfg(test)]
 mod tests {
-    use super::{RIGHT_CID, WRONG_CID, with_wrong_cid};
+    use super::{RIGHT_CID, WRONG_CID, check_lock, with_wrong_cid};
+
+    #[test]
+    fn an_outdated_lock_file_is_found_without_a_registry() {
+        let manifest = r#"{"dependencies": {"a": "1.0.0"}}"#;
+        let lock = format!(r#"{{"packages": {{"": {manifest}}}}}"#);
+        assert!(check_lock(manifest, &lock).is_ok());
+        assert!(check_lock(&manifest.replace("1.0.0", "2.0.0"), &lock).is_err());
+        assert!(check_lock(manifest, "{").is_err());
+    }
 
     #[test]
     fn only_one_expected_cid_gets_wrong_and_a_script_without_it_is_refused() {

@@ -101,7 +101,9 @@ impl Plan<'_> {
 
     /// The scripts for Node.js. A part calls this once.
     pub(crate) fn kit(&self) -> Result<Kit> {
-        Kit::prepare_from(self.workspace, "tests/clients/swarm", &self.folder.join("scripts"))
+        let kit = Kit::copy(self.workspace, "tests/clients/swarm", &self.folder.join("scripts"))?;
+        kit.install_javascript()?;
+        Ok(kit)
     }
 
     /// The time for a step whose work grows with the sizes.

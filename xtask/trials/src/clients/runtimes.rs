@@ -2,17 +2,27 @@
 
 use std::process::Command;
 
-use crate::process;
+use anyhow::{Result, ensure};
+use xtask::process;
 
-/// A sentence about missing programs, with a remedy.
-pub fn lacking() -> Option<String> {
-    let node = process::capture(Command::new("node").arg("--version")).ok();
-    if !node.is_some_and(|version| is_new_enough(&version)) || !process::exists("npm") {
-        return Some(format!("Node.js {NODE_MIN} or newer is needed, with npm (https://nodejs.org)"));
-    }
+use crate::clients::registry::Unavailable;
+
+/// Fails with [`Unavailable`] and a remedy if Node.js or npm is missing.
+pub(crate) fn check_node() -> Result<()> {
+    let node = process::capture(Command::new("node").arg("--version"));
+    ensure!(
+        node.is_ok_and(|version| is_new_enough(&version)) && process::exists("npm"),
+        Unavailable(format!("Node.js {NODE_MIN} or newer is needed, with npm (https://nodejs.org)"))
+    );
+    Ok(())
+}
+
+/// Fails with [`Unavailable`] and a remedy if Python or its virtual environments are missing.
+pub(crate) fn check_python() -> Result<()> {
     let modules = process::capture(Command::new("python3").args(["-c", "import ensurepip, venv"]));
     let missing = "Python 3 is needed, with its module `venv` (on Debian: apt-get install python3-venv)";
-    modules.is_err().then(|| missing.to_owned())
+    ensure!(modules.is_ok(), Unavailable(missing.to_owned()));
+    Ok(())
 }
 
 /// Whether `version`, such as `v20.1.0`, is a supported release of Node.js.
