@@ -1,0 +1,38 @@
+# The checks that take too long for every commit, or whose result changes without a commit.
+name: Scheduled
+
+on:
+  schedule:
+    - cron: "23 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  full:
+    uses: ./.github/workflows/ci.yml
+    with:
+      full: true
+
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+
+      - name: Install Rust, and the version of cargo-deny that xtask pins
+        run: |
+          rustup toolchain install
+          version=$(sed -n 's/.*name: "cargo-deny", version: "\([^"]*\)".*/\1/p' xtask/src/ci/deny.rs)
+          micromamba create --yes --override-channels --channel conda-forge --prefix "$RUNNER_TEMP/deny" \
+            "cargo-deny=${version:?not found in deny.rs}"
+          echo "$RUNNER_TEMP/deny/bin" >> "$GITHUB_PATH"
+
+      - run: cargo deny --locked check advisories
