@@ -124,8 +124,8 @@ fn profile(workspace: &Workspace, work: &Path) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// Release 0.3.0.
-const LAST_RELEASE: &str = "5d76c4c";
+/// Release 0.4.0.
+const LAST_RELEASE: &str = "6716dd11";
 
 /// The version has to read the JSON of the pinned toolchain.
 const SEMVER_CHECKS: Tool = Tool { name: "cargo-semver-checks", version: "0.51.0" };
