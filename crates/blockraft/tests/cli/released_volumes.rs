@@ -29,7 +29,7 @@ use tokio::runtime::Runtime;
 
 use crate::harness::{PATIENCE, Run, run_in, wait_until};
 use crate::http_client::HttpClient;
-use crate::released::{exported, state_by, unpacked};
+use crate::released::{exported, hashed, state_by, unpacked};
 use crate::trio::free_addresses;
 
 #[test]
@@ -127,6 +127,27 @@ impl Archive {
         state_by(&run) + &exported(&run, "blockraft/files")
     }
 
+    /// Compares a server with the responses that releases record since 0.3.0. `list_pins` printed `pins.json`.
+    fn assert_recorded_responses(&self, server: &Server, client: &str, list_pins: &str) {
+        let run = |line: &str| self.run(&format!("{line} --client {client} --node {}", server.id().0));
+        assert_eq!(self.state(server, client) + &added_state(&run), self.text("state.txt"), "node {}", server.id());
+        assert_eq!(run("owner ls --json").text(), self.text("owners.json"));
+        assert_eq!(run(list_pins).text(), self.text("pins.json"));
+        assert_eq!(run("config get http_denylist").text(), self.text("denylist.txt"));
+    }
+
+    /// Expects a restored server to have some of the final pins, and the final site if it has any pins.
+    fn assert_earlier_state(&self, server: &Server, source: &str, blocks: usize, pins: usize) {
+        self.runtime.block_on(server.node().count(Consistency::Linearizable)).unwrap();
+        let run = |line: &str| self.run(&format!("{line} --client restored/client"));
+        assert_eq!(run("ls --quiet").text().lines().count(), blocks, "{source}");
+        let (listed, state) = (run("pin ls"), self.text("state.txt"));
+        assert_eq!(listed.text().lines().count(), pins, "{source}");
+        assert!(listed.text().lines().all(|pin| state.contains(pin)), "{source}: {}", listed.text());
+        assert!(pins == 0 || state.contains(&exported(&run, "site")), "{source}");
+        run("scrub --holds");
+    }
+
     /// Adds one block, and then a checkpoint and a backup on top of the released ones.
     fn put_and_back_up(&self, server: &Server) {
         self.run("put state.txt --client client");
@@ -219,6 +240,18 @@ impl Archive {
     fn path(&self, name: impl AsRef<Path>) -> PathBuf {
         self.folder.path().join(name)
     }
+}
+
+/// The parts of `state.txt` that release 0.3.0 added.
+fn added_state(run: &dyn Fn(&str) -> Run) -> String {
+    let sorted = |command: &str| {
+        let output = run(command);
+        let mut lines: Vec<_> = output.text().lines().collect();
+        lines.sort_unstable();
+        format!("# {command}\n{}\n", lines.join("\n"))
+    };
+    let settings = ["config get http_denylist", "config get http_sites"].map(|command| hashed(command, run(command)));
+    [sorted("ref keep site"), settings.concat(), sorted("pin ls --owner one"), sorted("pin ls --owner two")].concat()
 }
 
 /// Opens a folder in place of `s3://released`.

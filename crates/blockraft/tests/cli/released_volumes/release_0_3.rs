@@ -3,13 +3,10 @@
 //! The cluster has two owners with quotas, a pin that expires in 2040, a site that keeps two versions, MFS and a
 //! denylist. `state.txt`, `owners.json` and `pins.json` hold its responses from before all members were killed.
 
-use blockraft_node::Consistency;
 use blockraft_server::Server;
 use serde_json::json;
 
-use crate::harness::Run;
 use crate::http_client::HttpClient;
-use crate::released::{exported, hashed};
 use crate::released_volumes::{Archive, SOURCES};
 
 #[test]
@@ -47,25 +44,15 @@ fn the_older_backup_checkpoint_and_restore_point_of_5d76c4c_restore_earlier_stat
     ] {
         let archive = Archive::unpack(COMMIT);
         assert_eq!(archive.run("backup ls bucket/cold --points").text().lines().count(), 3);
-        let (server, state) = (archive.restore(source), archive.text("state.txt"));
-        archive.runtime.block_on(server.node().count(Consistency::Linearizable)).unwrap();
-        let run = |line: &str| archive.run(&format!("{line} --client restored/client"));
-        assert_eq!(run("ls --quiet").text().lines().count(), blocks, "{source}");
-        let listed = run("pin ls");
-        assert_eq!(listed.text().lines().count(), pins, "{source}");
-        assert!(listed.text().lines().all(|pin| state.contains(pin)), "{source}: {}", listed.text());
-        assert!(pins == 0 || state.contains(&exported(&run, "site")), "{source}");
-        run("scrub --holds");
+        let server = archive.restore(source);
+        archive.assert_earlier_state(&server, source, blocks, pins);
         archive.stop(vec![server]);
     }
 }
 
 fn assert_final_state(archive: &Archive, server: &Server, client: &str) {
     let run = |line: &str| archive.run(&format!("{line} --client {client} --node {}", server.id().0));
-    assert_eq!(archive.state(server, client) + &added_state(&run), archive.text("state.txt"), "node {}", server.id());
-    assert_eq!(run("owner ls --json").text(), archive.text("owners.json"));
-    assert_eq!(run("pin ls --long --json").text(), archive.text("pins.json"));
-    assert_eq!(run("config get http_denylist").text(), archive.text("denylist.txt"));
+    archive.assert_recorded_responses(server, client, "pin ls --long --json");
 
     let tokens = run("token ls --json").objects();
     let rights: Vec<_> = tokens.iter().map(|token| [&token["owner"], &token["scope"]]).collect();
@@ -81,18 +68,6 @@ fn assert_final_state(archive: &Archive, server: &Server, client: &str) {
 
     let gateway = HttpClient::at(server.http_gateway().unwrap()).with_token(archive.text("token.txt").trim());
     assert_eq!(gateway.request("GET / HTTP/1.0 | Host: www.example.org", None).text(), "v3\n");
-}
-
-/// The parts of `state.txt` that earlier releases don't have.
-fn added_state(run: &dyn Fn(&str) -> Run) -> String {
-    let sorted = |command: &str| {
-        let output = run(command);
-        let mut lines: Vec<_> = output.text().lines().collect();
-        lines.sort_unstable();
-        format!("# {command}\n{}\n", lines.join("\n"))
-    };
-    let settings = ["config get http_denylist", "config get http_sites"].map(|command| hashed(command, run(command)));
-    [sorted("ref keep site"), settings.concat(), sorted("pin ls --owner one"), sorted("pin ls --owner two")].concat()
 }
 
 const COMMIT: &str = "5d76c4c";
