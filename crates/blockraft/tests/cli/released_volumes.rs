@@ -8,6 +8,7 @@
 //! folder as their bucket.
 
 mod release_0_3;
+mod release_0_4;
 
 use std::fs;
 use std::path::{Path, PathBuf};
