@@ -139,7 +139,9 @@ mod tests {
     #[test]
     #[should_panic(expected = "caused the panic above")]
     fn a_length_that_is_not_checked_is_found() {
-        check_parser(&[b"\x03abc"], |bytes| bytes.first().is_some_and(|length| bytes[1..=usize::from(*length)] == *b"abc"));
+        check_parser(&[b"\x03abc"], |bytes| {
+            bytes.first().is_some_and(|length| bytes[1..=usize::from(*length)] == *b"abc")
+        });
     }
 
     #[test]

@@ -1,8 +1,7 @@
 //! An old cluster from the archive: unpacked, given free ports, started, queried and stopped.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::BufReader;
+use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,13 +9,13 @@ use std::time::Duration;
 use blockraft_blocks::{Block, Cid};
 use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, InspectError, Others, PutOutcome};
 use blockraft_types::NodeId;
-use lzma_rust2::XzReader;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::{interval, timeout};
 use xtask::live::daemon::Daemon;
 use xtask::live::ports::free_address;
 
+use crate::stored::archive::unpacked;
 use crate::stored::process;
 
 /// A cluster from the archive.
@@ -32,9 +31,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Unpacks the cluster, and gives its nodes and clients free ports to find each other.
     pub(crate) fn unpack(name: &'static str, test: &'static str) -> Self {
-        let archive = tempfile::tempdir().unwrap();
-        let file = File::open(concat!(env!("CARGO_MANIFEST_DIR"), "/868a06d.tar.xz")).unwrap();
-        tar::Archive::new(XzReader::new(BufReader::new(file), false)).unpack(archive.path()).unwrap();
+        let archive = unpacked("868a06d");
         let cluster = Self { archive, name, test, running: Vec::new(), runtime: Runtime::new().unwrap() };
         let mut moved = BTreeMap::new();
         for folder in cluster.data_dirs() {

@@ -1,11 +1,13 @@
-//! Data stored by the program of commit 868a06d, served and read by the current programs.
+//! Data stored by the program of commit 868a06d, served and read by the current programs, and the job queue of 0.4.0.
 //!
 //! The certificates of the clusters expire in December 2031. By then the authority in each cluster's folder has to
 //! issue new ones.
 
 #![expect(clippy::unwrap_used, reason = "in a test, a panic is how a claim fails")]
 
+mod archive;
 mod cluster;
+mod job_queue;
 mod process;
 
 use blockraft_blocks::{Block, HashCode};

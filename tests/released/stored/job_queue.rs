@@ -1,0 +1,83 @@
+//! The data directories and the backup that the example `job-queue` of release 0.4.0 left when it was killed.
+//!
+//! Job N has the payload `job N` and the request id `kN`, for N from 1 to 100. The databases hold about half of the
+//! jobs, and the redb logs hold the rest.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use blockraft_log_redb::RedbLog;
+use blockraft_raft::{Builder, Deduplicated, Network, NodeId, RaftConfig, Request, RequestError};
+use futures::future::{join_all, try_join_all};
+use job_queue::command::{Command, Job, Reply};
+use job_queue::queue::{Node, Queue};
+
+use crate::stored::archive::unpacked;
+
+#[tokio::test]
+async fn the_job_queue_of_6716dd11_keeps_its_jobs_and_request_ids() {
+    let archive = unpacked(COMMIT);
+    let mut jobs = JOBS;
+    for _upgrade_then_restart in 0..2 {
+        let network = Network::new();
+        let start = |id| {
+            let data = archive.path().join(format!("job-queue/data-{id}"));
+            builder(id, &data, &network).members(MEMBERS).start()
+        };
+        let nodes = try_join_all([1, 2, 3].map(start)).await.unwrap();
+        for node in &nodes {
+            assert_jobs_and_submit_one(node, jobs).await;
+            jobs += 1;
+        }
+        let comparison = nodes[0].compare_replicas().await.unwrap();
+        assert!(comparison.all_equal() && comparison.members.len() == 3, "{comparison:?}");
+        join_all(nodes.iter().map(Node::shutdown)).await;
+    }
+}
+
+#[tokio::test]
+async fn the_job_queue_backup_of_6716dd11_restores_its_jobs_and_request_ids() {
+    let archive = unpacked(COMMIT);
+    let data = archive.path().join("restored");
+    fs::create_dir(&data).unwrap();
+    let builder = builder(1, &data, &Network::new()).members("1=restored:1");
+    let node = builder.bootstrap_from(archive.path().join(BACKUP)).start().await.unwrap();
+    assert_jobs_and_submit_one(&node, JOBS).await;
+    node.shutdown().await;
+}
+
+/// Opens a data directory as the example does, but on a network in memory.
+fn builder(id: u64, data: &Path, network: &Network) -> Builder<Deduplicated<Queue>> {
+    let queue = Queue::new(redb::Database::create(data.join("jobs.redb")).unwrap()).unwrap();
+    let mut config = RaftConfig::default();
+    config.request_timeout = Duration::from_secs(60);
+    Node::builder(NodeId(id), Deduplicated::new(queue))
+        .config(config)
+        .on_disk(data.join("raft"), RedbLog::opener())
+        .transport(network.clone())
+}
+
+/// Expects exactly the jobs 1 to `count`, and that retries of their requests add none. Then submits the next job.
+async fn assert_jobs_and_submit_one(node: &Node, count: u64) {
+    let stored = node.read_blocking(|queue| queue.read(|view| Ok((view.jobs()?.collect(), view.next_ready()?))));
+    let (jobs, next_ready): (Result<Vec<_>, _>, _) = stored.await.unwrap().unwrap();
+    let job = |id| Job { id, payload: format!("job {id}"), attempt: 0, leased_until_ms: None };
+    assert_eq!(jobs.unwrap(), Vec::from_iter((1..=count).map(job)));
+    assert_eq!(next_ready, Some(1));
+
+    let submit =
+        |key: u64, id| node.append_entry(Request::new(format!("k{key}"), Command::Submit { payload: job(id).payload }));
+    let retries = try_join_all((1..=count).map(|id| submit(id, id))).await.unwrap();
+    assert_eq!(retries, Vec::from_iter((1..=count).map(|id| Ok(Reply::Submitted(id)))));
+    let next = count + 1;
+    assert_eq!(submit(1, next).await.unwrap(), Err(RequestError::Conflict));
+    assert_eq!(submit(next, next).await.unwrap(), Ok(Reply::Submitted(next)));
+}
+
+const COMMIT: &str = "6716dd11";
+const BACKUP: &str = "job-queue/data-1/backups/1798857715057.backup";
+const JOBS: u64 = 100;
+
+/// The stored addresses. The network is in memory, so no port is opened.
+const MEMBERS: &str = "1=127.0.0.1:19061,2=127.0.0.1:19062,3=127.0.0.1:19063";
