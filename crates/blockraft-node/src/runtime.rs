@@ -15,8 +15,10 @@ use std::task::Wake;
 use std::time::{SystemTime, UNIX_EPOCH};
 use std::{io, thread};
 
+use blockraft_driver::status::RoleStatus;
 use futures::FutureExt;
 use tokio::runtime::Handle;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::simulation::{Process, Work};
@@ -119,6 +121,11 @@ pub(crate) async fn ordered<F: Future>(wait: F) -> F::Output {
 /// Returns `time`, unless a simulation [shortens](Process::set_keeper_wait_max) it.
 pub(crate) fn keeper_wait(time: Duration) -> Duration {
     Process::current().map_or(time, |process| time.min(process.keeper_wait_max()))
+}
+
+/// Returns `roles`, unless a simulation [replaces](Process::set_task_roles) them for the leader's background tasks.
+pub(crate) fn task_roles(roles: watch::Receiver<RoleStatus>) -> watch::Receiver<RoleStatus> {
+    Process::current().and_then(|process| process.task_roles()).unwrap_or(roles)
 }
 
 /// One, unless a simulation [exaggerates](Process::set_load_factor) the load.

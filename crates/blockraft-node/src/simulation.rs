@@ -14,8 +14,10 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::task::Wake;
 
+use blockraft_driver::status::RoleStatus;
 use futures::future::LocalBoxFuture;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
@@ -52,6 +54,7 @@ struct State {
     load_factor: usize,
     label: Option<usize>,
     keeper_wait_max: Duration,
+    task_roles: Option<watch::Receiver<RoleStatus>>,
 }
 
 struct Queue {
@@ -146,6 +149,7 @@ impl Process {
             load_factor: 1,
             label: None,
             keeper_wait_max: Duration::MAX,
+            task_roles: None,
         };
         Self(Arc::new(Mutex::new(state)))
     }
@@ -218,6 +222,17 @@ impl Process {
 
     pub(crate) fn keeper_wait_max(&self) -> Duration {
         self.0.lock().keeper_wait_max
+    }
+
+    /// Shows the leader's background tasks these roles instead of the driver's. Call this before the tasks first run.
+    pub fn set_task_roles(&self, roles: watch::Receiver<RoleStatus>) {
+        self.0.lock().task_roles = Some(roles);
+    }
+
+    /// See [`set_task_roles`](Self::set_task_roles).
+    #[must_use]
+    pub fn task_roles(&self) -> Option<watch::Receiver<RoleStatus>> {
+        self.0.lock().task_roles.clone()
     }
 
     /// For pacing, each write counts as `factor` writes, each `factor` times as long. Call this before the node starts.

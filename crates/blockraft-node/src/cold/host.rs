@@ -46,7 +46,7 @@ pub(crate) struct ColdHost {
 impl ColdHost {
     /// Runs until the node stops.
     pub(crate) async fn do_chores(self) {
-        let (mut roles, bucket) = (self.reader.driver.roles(), Arc::clone(&self.reader.bucket));
+        let (mut roles, bucket) = (runtime::task_roles(self.reader.driver.roles()), Arc::clone(&self.reader.bucket));
         let (writer, chores) = (self.writer.clone(), Chores::new(Arc::new(self), Arc::clone(&bucket.gauge)));
         let lead = async {
             while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {

@@ -21,6 +21,7 @@ use crate::node::Node;
 use crate::peers::releases::Releases;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
+use crate::runtime;
 use crate::write::writer::Writer;
 
 /// The unpinned blocks on a page of the listing.
@@ -157,7 +158,9 @@ impl Collector {
             if let Err(error @ ReadError::Storage { .. }) = self.reader.follow_pins().await {
                 warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
             }
-            if policy.mode == CollectionMode::Off || self.driver.roles().borrow().role != Role::Leader {
+            if policy.mode == CollectionMode::Off
+                || runtime::task_roles(self.driver.roles()).borrow().role != Role::Leader
+            {
                 (walk, pause) = (Walk::default(), Pause::default());
                 continue;
             }

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use crate::peers::releases::Releases;
+use crate::runtime;
 use crate::write::writer::Writer;
 
 /// Runs until the cluster has the version of this release. Only the leader acts.
@@ -18,7 +19,7 @@ pub(crate) async fn finish_upgrade(releases: Arc<Releases>, writer: Writer) {
     loop {
         // A transport doesn't announce a change of a peer's version.
         sleep(LOOK_PERIOD).await;
-        if releases.driver.roles().borrow().role != Role::Leader {
+        if runtime::task_roles(releases.driver.roles()).borrow().role != Role::Leader {
             continue;
         }
         match raise(&releases, &writer, ClusterVersion::NEWEST).await {

@@ -24,11 +24,11 @@ use crate::swarm::janitor::Janitor;
 
 /// Reports the clock, and runs the chores whenever the node leads, until the node has stopped.
 pub(crate) async fn keep_pins(shared: Weak<Shared>) {
-    let Some((mut roles, writer)) = shared.upgrade().map(|shared| (shared.driver.roles(), shared.writer.clone()))
-    else {
+    let Some((roles, writer)) = shared.upgrade().map(|shared| (shared.driver.roles(), shared.writer.clone())) else {
         return;
     };
     let Some(clock) = shared.upgrade().map(|shared| Arc::new(KeeperHost::of(&shared))) else { return };
+    let mut roles = runtime::task_roles(roles);
     let terms = async {
         while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
             let Some(host) = shared.upgrade().map(|shared| KeeperHost::of(&shared)) else { return };
