@@ -159,13 +159,10 @@ impl Sum {
         self.failures.extend(failure.map(|failure| (report.seed, failure)));
     }
 
-    /// Marks that weren't met, without those that need owners.
+    /// Marks that weren't met.
     pub fn missing(&self) -> impl Iterator<Item = Mark> + '_ {
         // A store is seldom full for long enough in these worlds: `tests/setbacks.rs` demands that mark.
-        Mark::ALL
-            .iter()
-            .copied()
-            .filter(|mark| *mark != Mark::Shed && !mark.needs_owners() && self.marks.count(*mark) == 0)
+        Mark::ALL.iter().copied().filter(|mark| *mark != Mark::Shed && self.marks.count(*mark) == 0)
     }
 }
 

@@ -65,11 +65,15 @@ pub enum Fault {
     ForcedRecovery,
     /// A real node shuts down gracefully, and starts again.
     Shutdown,
+    /// The data plane learns late of applied entries.
+    LateNotice,
+    /// A deposed leader's background tasks continue for a while, although the node knows its successor.
+    Lingering,
 }
 
 impl Fault {
     /// All kinds.
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 32] = [
         Self::Loss,
         Self::Duplication,
         Self::Straggling,
@@ -100,6 +104,8 @@ impl Fault {
         Self::Copy,
         Self::ForcedRecovery,
         Self::Shutdown,
+        Self::LateNotice,
+        Self::Lingering,
     ];
 
     /// The name on the command line.
@@ -136,6 +142,8 @@ impl Fault {
             Self::Copy => "copy",
             Self::ForcedRecovery => "forced-recovery",
             Self::Shutdown => "shutdown",
+            Self::LateNotice => "late-notice",
+            Self::Lingering => "lingering",
         }
     }
 
@@ -145,7 +153,7 @@ impl Fault {
         Self::ALL.into_iter().find(|fault| fault.name() == name)
     }
 
-    const fn bit(self) -> u32 {
+    const fn bit(self) -> u64 {
         1 << self as u32
     }
 }
@@ -158,7 +166,7 @@ impl fmt::Display for Fault {
 
 /// A set of kinds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Faults(u32);
+pub struct Faults(u64);
 
 impl Faults {
     /// The empty set.

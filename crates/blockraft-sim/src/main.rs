@@ -86,11 +86,12 @@ struct Cli {
     #[arg(long)]
     bucket: bool,
 
-    /// Give every run background pin tasks and MFS, instead of one run in seven
+    /// Give every run background pin tasks and MFS, instead of one run in seven; no run has owners then
     #[arg(long)]
     keeper: bool,
 
-    /// As --keeper, with owners, quotas, expiry under wrong clocks, a kept reference and changes of a setting
+    /// As --keeper, with owners, quotas, expiry under wrong clocks, a kept reference and changes of a setting;
+    /// by default, about one run in twenty has them
     #[arg(long)]
     owners: bool,
 

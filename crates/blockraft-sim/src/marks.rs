@@ -217,6 +217,12 @@ marks! {
     Diverted = "the load kept a small block out of the log",
     /// The leader held a commit notice back.
     NoticeHeld = "a commit notice was held back",
+    /// The report of an applied entry reached the data plane more than a tick late.
+    AppliedNoticedLate = "the data plane learned late of an applied entry",
+    /// A deposed leader forwarded a command of its bucket tasks to its successor.
+    DeposedChangedBucket = "a deposed leader continued its bucket tasks",
+    /// A deposed leader forwarded a command of its keeper to its successor.
+    DeposedChangedPin = "a deposed leader continued its pin tasks",
     /// A bucket was attached to a group with blocks.
     AttachedOverBlocks = "a bucket was attached to a group with blocks",
     /// Queued blocks got their places in a pack.

@@ -170,6 +170,8 @@ impl Nemesis {
             | Fault::BulkLoss
             | Fault::Drift
             | Fault::SlowApply
+            | Fault::LateNotice
+            | Fault::Lingering
             | Fault::LateBirth => {}
         }
         if members.iter().all(|member| !member.is_up()) {

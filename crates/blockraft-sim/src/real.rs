@@ -8,6 +8,7 @@ pub(crate) mod running;
 
 mod blocks;
 mod endpoint;
+mod late_news;
 mod log;
 mod observer;
 mod requests;

@@ -21,7 +21,7 @@ use crate::place::place_of;
 use crate::stage::End;
 use crate::time::Time;
 use crate::trace::Lines;
-use crate::upkeep::plan::{Upkeep, WORLDS_PERMILLE};
+use crate::upkeep::plan::{OWNERS_PERMILLE, Upkeep, WORLDS_PERMILLE};
 use crate::wanted::Wanted;
 use crate::weather::Weather;
 use crate::world::World;
@@ -75,14 +75,29 @@ fn add_features(world: &mut World, seed: u64, limits: &Limits, climate: Option<C
         world.clients.dismiss_pinner();
         world.stage.allow_node_sessions();
         let upkeep = Upkeep::draw(chance, &world.stage.weather);
-        world.stage.upkeep =
-            Some(if limits.owners { upkeep.with_owners(chance, &world.stage.weather) } else { upkeep });
+        let has_owners = limits.owners || !limits.keeper && Chance::new(seed, 35).permille(OWNERS_PERMILLE);
+        world.stage.upkeep = Some(if has_owners { upkeep.with_owners(chance, &world.stage.weather) } else { upkeep });
     }
     if let Some(climate) = climate {
         world.stage.add_bucket(climate, Chance::new(seed, 17));
     }
     if Chance::new(seed, 28).permille(500) && !limits.without.has(Fault::Shutdown) {
         world.nemesis.add(&mut world.stage, Fault::Shutdown);
+    }
+    let stage = &mut world.stage;
+    let has_leader_tasks = stage.upkeep.is_some() || stage.bucket.is_some();
+    for (fault, is_drawn) in [
+        (Fault::LateNotice, Chance::new(seed, 32).permille(200)),
+        (Fault::Lingering, Chance::new(seed, 39).permille(400) && has_leader_tasks),
+    ] {
+        if is_drawn && !limits.without.has(fault) {
+            stage.weather.faults = stage.weather.faults.with(fault);
+        }
+    }
+    // Most other faults leave a deposed leader down or cut off, where its tasks can do no harm.
+    let faults = stage.weather.faults;
+    if faults.has(Fault::Lingering) && !faults.has(Fault::Transfer) && !limits.without.has(Fault::Transfer) {
+        world.nemesis.add(stage, Fault::Transfer);
     }
 }
 

@@ -135,7 +135,8 @@ impl Weather {
         let mut faults = Faults::NONE;
         // Operators' mistakes come from a sequence of their own, so that other draws don't shift.
         let operators = &mut Chance::new(seed, 12);
-        for fault in Fault::ALL.into_iter().filter(|fault| *fault != Fault::Shutdown) {
+        let is_drawn_here = |fault: &Fault| !matches!(fault, Fault::Shutdown | Fault::LateNotice | Fault::Lingering);
+        for fault in Fault::ALL.into_iter().filter(is_drawn_here) {
             let drawn =
                 if matches!(fault, Fault::Copy | Fault::ForcedRecovery) { &mut *operators } else { &mut *chance };
             if drawn.permille(density) {

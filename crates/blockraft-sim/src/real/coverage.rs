@@ -1,10 +1,12 @@
 //! Derives coverage marks from the nodes' log events, messages and entries.
 
-use blockraft_catalog::{AnyCommand, Command, Outcome, Settled, batch};
+use blockraft_catalog::cold::ColdChange;
+use blockraft_catalog::{AnyCommand, Command, GraphCommand, LifetimeCommand, Outcome, RequestCommand, Settled, batch};
 use blockraft_exchange::message::BulkHeader;
 use blockraft_types::Entry;
 use blockraft_wire::node::{self, ForwardReply, ForwardResult, NodeMessage, NotProposed, ReadIndexReply};
 use blockraft_wire::{Kind, frame};
+use bytes::Bytes;
 
 use crate::happening::Frame;
 use crate::marks::Mark;
@@ -50,6 +52,27 @@ pub(crate) fn of_frame(frame: &Frame, boot: u64) -> Option<Mark> {
             _ => None,
         },
     }
+}
+
+/// For a frame that forwards a command which only the leader's background tasks make.
+pub(super) fn of_deposed_leader(frame: &Bytes) -> Option<Mark> {
+    let NodeMessage::Forward(forward) = node::decode(frame.clone()).ok()? else { return None };
+    batch::decode_any(&forward.commands).ok()?.into_iter().find_map(|request| match request.command {
+        AnyCommand::Graph(GraphCommand::Cold(command)) => matches!(
+            command.change,
+            ColdChange::Enqueue(..)
+                | ColdChange::Condemn(..)
+                | ColdChange::Forget(_)
+                | ColdChange::BeginCheckpoint(_)
+                | ColdChange::CompleteCheckpoint(..)
+                | ColdChange::PublishCheckpoint(_)
+        )
+        .then_some(Mark::DeposedChangedBucket),
+        AnyCommand::Graph(GraphCommand::Request(
+            RequestCommand::ConvertPin(_) | RequestCommand::Lifetime(LifetimeCommand::Expire { .. }),
+        )) => Some(Mark::DeposedChangedPin),
+        _ => None,
+    })
 }
 
 /// Counts the marks of the newest committed entry.

@@ -23,6 +23,7 @@ use crate::happening::Frame;
 use crate::network::BULK_TIMEOUT_MICROS;
 use crate::place::{node_at, place_of};
 use crate::real::host::{Boot, Host};
+use crate::real::{coverage, late_news};
 use crate::replica_checks::judge_receipt;
 
 /// The run decides which nodes are connected, so addresses are ignored.
@@ -93,6 +94,11 @@ impl Transport for Endpoint {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         for message in exchange_messages(&frame) {
             self.boot.stage(|stage| judge_receipt(stage, self.boot.place, &self.blocks, &message));
+        }
+        if late_news::tasks_lead()
+            && let Some(mark) = coverage::of_deposed_leader(&frame)
+        {
+            self.boot.stage(|stage| stage.meet(mark));
         }
         self.boot.stage(|stage| stage.judge_leader(self.boot.place));
         let is_sent = self.connections.lock().contains_key(&to)

@@ -18,6 +18,7 @@ use tokio::sync::watch;
 use crate::block_disk::BlockDisk;
 use crate::marks::Mark;
 use crate::real::host::Boot;
+use crate::real::late_news;
 use crate::replica_checks::ReplicaChecks;
 use crate::stage::Stage;
 
@@ -55,6 +56,7 @@ impl Observer {
         let (place, rows, inline) = (self.boot.place, assembly.rows.clone(), Arc::clone(&assembly.inline));
         let replica = self.replica.get_or_init(|| ReplicaChecks { place, rows, blocks: self.blocks.clone(), inline });
         assembly.machine.observe(Arc::clone(self) as _);
+        late_news::delay_applied(self.boot.clone(), assembly);
         self.boot.stage(|stage| {
             assembly.machine.limit_steps(stage.steps);
             stage.found(place, &assembly.log);

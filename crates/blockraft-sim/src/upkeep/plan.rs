@@ -54,3 +54,6 @@ impl Upkeep {
 
 /// The share of the worlds with a keeper, among those without a client of gradual pins.
 pub(crate) const WORLDS_PERMILLE: u64 = 200;
+
+/// The share of the runs with owners, among those that have drawn a keeper.
+pub(crate) const OWNERS_PERMILLE: u64 = 333;

@@ -29,7 +29,8 @@ fn no_law_is_broken_in_the_first_worlds_and_they_meet_most_situations() {
     let sum = campaign(10, 70, Times::Once).run(|_| {});
     assert_eq!(sum.failures, []);
     assert_eq!(sum.seeds, 60);
-    let missing: Vec<&str> = sum.missing().filter(|mark| !OF_POINTS.contains(mark)).map(Mark::name).collect();
+    let has_own_test = |mark: &Mark| OF_POINTS.contains(mark) || mark.needs_owners();
+    let missing: Vec<&str> = sum.missing().filter(|mark| !has_own_test(mark)).map(Mark::name).collect();
     assert!(missing.len() < 12, "{missing:?}");
     assert!(sum.committed > 1_000, "{sum:?}");
 }
@@ -83,6 +84,21 @@ fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
     }
     for mark in Mark::ALL.iter().filter(|mark| mark.needs_owners()) {
         assert!(sums.iter().any(|sum| 0 < sum.marks.count(*mark)), "{mark:?}");
+    }
+}
+
+#[test]
+fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
+    let sum = campaign(1815, 1816, Times::Once).run(|_| {});
+    assert_eq!(sum.failures, []);
+    for mark in [
+        Mark::UploadOverQuota,
+        Mark::PinExpired,
+        Mark::AppliedNoticedLate,
+        Mark::DeposedChangedBucket,
+        Mark::DeposedChangedPin,
+    ] {
+        assert!(0 < sum.marks.count(mark), "{mark:?}");
     }
 }
 

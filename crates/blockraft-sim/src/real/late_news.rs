@@ -1,0 +1,76 @@
+//! Faults that delay news between the parts of one node, as a busy scheduler does.
+
+use blockraft_blocks::VouchedBlock;
+use blockraft_exchange::Input;
+use blockraft_member::assembly::Assembly;
+use blockraft_node::simulation::{self, Process};
+use blockraft_types::Role;
+use tokio::sync::{mpsc, watch};
+use tokio::time::sleep;
+
+use crate::fault::Fault;
+use crate::marks::Mark;
+use crate::real::host::{Boot, Host};
+use crate::stage::Stage;
+
+/// Delays the state machine's reports to the data plane, in their order.
+pub(super) fn delay_applied(boot: Boot, assembly: &mut Assembly<VouchedBlock>) -> Option<()> {
+    let draw_max = |stage: &mut Stage| stage.delays.between(NOTICE_MICROS_MAX / 30, NOTICE_MICROS_MAX);
+    let micros_max = boot.stage(|stage| stage.weather.faults.has(Fault::LateNotice).then(|| draw_max(stage)))??;
+    let (sender, late) = mpsc::unbounded_channel();
+    let mut reports = core::mem::replace(&mut assembly.tellings, late);
+    simulation::spawn(async move {
+        while let Some(first) = reports.recv().await {
+            let micros = wait(&boot, Fault::LateNotice, micros_max).await;
+            if matches!(first, Input::Applied { .. }) && boot.stage(|stage| stage.weather.tick < micros)? {
+                boot.stage(|stage| stage.meet(Mark::AppliedNoticedLate));
+            }
+            sender.send(first).ok()?;
+            while let Ok(report) = reports.try_recv() {
+                sender.send(report).ok()?;
+            }
+        }
+        Some(())
+    });
+    Some(())
+}
+
+/// Lets the leader's background tasks continue after it is deposed. Call this before the tasks first run.
+pub(super) fn delay_deposal(host: &Host) -> Option<()> {
+    host.boot.stage(|stage| stage.weather.faults.has(Fault::Lingering).then_some(()))??;
+    let (boot, mut roles) = (host.boot.clone(), host.node.roles());
+    let (seen, task_roles) = watch::channel(*roles.borrow_and_update());
+    host.process.set_task_roles(task_roles);
+    host.process.spawn(async move {
+        while roles.changed().await.is_ok() {
+            if seen.borrow().role == Role::Leader && roles.borrow().role != Role::Leader {
+                wait(&boot, Fault::Lingering, LINGERING_MICROS_MAX).await;
+            }
+            seen.send_replace(*roles.borrow_and_update());
+        }
+    });
+    Some(())
+}
+
+/// Whether [`delay_deposal`] shows the background tasks of the calling node that it leads.
+pub(super) fn tasks_lead() -> bool {
+    Process::current().and_then(|process| process.task_roles()).is_some_and(|roles| roles.borrow().role == Role::Leader)
+}
+
+/// Waits for a random time, but not beyond the end of the faults. Returns the microseconds.
+async fn wait(boot: &Boot, fault: Fault, micros_max: u64) -> u64 {
+    let draw = |stage: &mut Stage| {
+        let micros = stage.delays.between(0, micros_max).min(stage.weather.trouble.saturating_sub(stage.now.0));
+        (0 < micros).then(|| {
+            stage.strike(fault);
+            (micros, stage.duration(micros))
+        })
+    };
+    let Some((micros, time)) = boot.stage(draw).flatten() else { return 0 };
+    sleep(time).await;
+    micros
+}
+
+const NOTICE_MICROS_MAX: u64 = 150_000;
+
+const LINGERING_MICROS_MAX: u64 = 3_000_000;
