@@ -21,7 +21,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::simulation::{Process, Work};
+use crate::simulation::{Event, Process, Work};
 use crate::task_handle::Task;
 
 pub(crate) fn is_simulated() -> bool {
@@ -116,6 +116,13 @@ pub(crate) async fn ordered<F: Future>(wait: F) -> F::Output {
         None => wait.as_mut().poll(context),
     })
     .await
+}
+
+/// Tells a simulation's [observer](Process::set_observer) of an event. Does nothing in production.
+pub(crate) fn report<'a>(event: impl FnOnce() -> Event<'a>) {
+    if let Some(observer) = Process::current().and_then(|process| process.observer()) {
+        observer(event());
+    }
 }
 
 /// Returns `time`, unless a simulation [shortens](Process::set_keeper_wait_max) it.

@@ -3,7 +3,7 @@
 //! Inside [`run`], a node starts no thread, and takes tasks, wall clock and randomness from the current [`Process`]. Woken
 //! tasks are polled in the order of their start, because tokio's `watch` wakes them in random order.
 
-use core::cell::RefCell;
+use core::cell::{Cell, RefCell};
 use core::fmt;
 use core::future::poll_fn;
 use core::pin::pin;
@@ -15,6 +15,8 @@ use std::sync::Arc;
 use std::task::Wake;
 
 use blockraft_driver::status::RoleStatus;
+use blockraft_types::{Entry, LogIndex};
+use bytes::Bytes;
 use futures::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -37,6 +39,26 @@ pub enum Work {
     Blocking,
 }
 
+/// A step of the [current task](TaskId::current) that a node's disks and messages don't show.
+#[derive(Debug)]
+pub enum Event<'a> {
+    /// The task begins to select garbage, after the node has applied this index.
+    SelectsGarbage(LogIndex),
+    /// The task is about to propose or forward a batch.
+    Proposes {
+        /// The encoded commands.
+        body: &'a Bytes,
+        /// The task that submitted each command.
+        submitters: Vec<TaskId>,
+    },
+    /// The node has appended entries, and has not yet written or sent them.
+    Appended(&'a [Entry]),
+}
+
+/// Identifies a task within a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TaskId(pub u64);
+
 /// Tasks that share a wall clock, and crash and pause together. A task spawns into its own process.
 #[derive(Clone)]
 pub struct Process(Arc<Mutex<State>>);
@@ -53,9 +75,12 @@ struct State {
     has_crashed: bool,
     load_factor: usize,
     label: Option<usize>,
+    observer: Option<Observer>,
     keeper_wait_max: Duration,
     task_roles: Option<watch::Receiver<RoleStatus>>,
 }
+
+type Observer = Arc<dyn Fn(Event<'_>) + Send + Sync>;
 
 struct Queue {
     started: Instant,
@@ -74,6 +99,7 @@ struct QueueWaker {
 
 thread_local! {
     static CURRENT: RefCell<Option<Process>> = const { RefCell::new(None) };
+    static POLLED: Cell<u64> = const { Cell::new(MAIN) };
     /// All tasks but the one being polled.
     static TASKS: RefCell<BTreeMap<u64, (Process, LocalBoxFuture<'static, ()>)>> = const { RefCell::new(BTreeMap::new()) };
 }
@@ -102,6 +128,7 @@ pub async fn run<T>(seed: u64, main: impl Future<Output = T>) -> T {
         while let Some(woken) = due.pop_if(|_| has_budget_remaining()) {
             polls.1 += 1;
             assert!(polls.1 < POLLS_MAX, "a task is in a loop that never waits");
+            POLLED.set(woken.id);
             if woken.id != MAIN {
                 woken.run();
             } else if let Poll::Ready(output) = main.as_mut().poll(&mut Context::from_waker(&woken.into())) {
@@ -127,6 +154,14 @@ pub fn spawn<T: 'static>(task: impl Future<Output = T> + 'static) -> Task<T> {
     Process::current().expect("a simulation is running").spawn(task)
 }
 
+impl TaskId {
+    /// The calling task. Has no meaning outside of [`run`].
+    #[must_use]
+    pub fn current() -> Self {
+        Self(POLLED.get())
+    }
+}
+
 impl Process {
     /// A process without tasks or delays, whose wall clock is correct.
     ///
@@ -148,6 +183,7 @@ impl Process {
             has_crashed: false,
             load_factor: 1,
             label: None,
+            observer: None,
             keeper_wait_max: Duration::MAX,
             task_roles: None,
         };
@@ -202,6 +238,15 @@ impl Process {
     /// Sets the time that passes before each piece of work takes effect.
     pub fn set_delays(&self, delay: impl FnMut(Work) -> Duration + Send + 'static) {
         self.0.lock().delay = Some(Box::new(delay));
+    }
+
+    /// Sets the function that sees each [`Event`] of the process. It must not call the node.
+    pub fn set_observer(&self, observer: impl Fn(Event<'_>) + Send + Sync + 'static) {
+        self.0.lock().observer = Some(Arc::new(observer));
+    }
+
+    pub(crate) fn observer(&self) -> Option<Observer> {
+        self.0.lock().observer.clone()
     }
 
     /// Sets a number by which a log subscriber can tell whose event it sees.

@@ -10,6 +10,8 @@ use blockraft_member::consistency::Consistency;
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
+use crate::runtime;
+use crate::simulation::Event;
 
 impl Node {
     /// Names the pin behind this node's last [`CollectError::Pinning`](crate::CollectError::Pinning), and the command that
@@ -25,6 +27,7 @@ impl Reader {
         &self,
         mut names: BTreeSet<Multihash>,
     ) -> Result<Option<BTreeSet<Multihash>>, ReadError> {
+        runtime::report(|| Event::SelectsGarbage(self.rows.state().position.index));
         let pause = self.collection.guard.spare(self, &mut names).await.map_err(|error| self.unfollowed(&error))?;
         *self.collection.paused_by.lock() = pause.as_ref().map(|pause| pause.pin);
         Ok(pause.is_none().then_some(names))

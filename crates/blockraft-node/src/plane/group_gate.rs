@@ -18,6 +18,8 @@ use tokio::sync::mpsc;
 use crate::plane::effect_queue::{self, EffectReceiver, EffectSender};
 use crate::plane::gauges::Gauges;
 use crate::plane::log_holds::LogHolds;
+use crate::runtime;
+use crate::simulation::Event;
 
 /// Inputs for the data plane that take one place in the loop's queue.
 pub(crate) enum Inputs {
@@ -116,6 +118,9 @@ impl AppendGate for GroupGate {
     }
 
     fn observe(&mut self, event: LogEvent<'_>) {
+        if let LogEvent::Appended { entries } = event {
+            runtime::report(|| Event::Appended(entries));
+        }
         self.call(|gate| gate.observe(event));
     }
 

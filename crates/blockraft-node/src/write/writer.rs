@@ -45,6 +45,7 @@ use crate::plane::group_gate::Inputs;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
 use crate::runtime;
+use crate::simulation::{Event, TaskId};
 use crate::waiting::Waiting;
 use crate::write::distance::Distance;
 use crate::write::late_puts::LatePuts;
@@ -61,13 +62,16 @@ pub(crate) struct Asker {
     fate: oneshot::Sender<CommandFate>,
     /// The block that the command inlines, so that a leader needn't hash the bytes again.
     inlined: Option<Block>,
+    /// Lets a simulation tell equal commands apart.
+    task: TaskId,
 }
 
 /// A command for the queue, and the receiver of its fate. `block` is the block of a put.
 fn submission(request: AnyRequest, block: Option<&Block>) -> (Submission, oneshot::Receiver<CommandFate>) {
     let (fate, receiver) = oneshot::channel();
     let inlines = matches!(request.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. }));
-    (Submission { request, asker: Asker { fate, inlined: block.filter(|_| inlines).cloned() } }, receiver)
+    let asker = Asker { fate, inlined: block.filter(|_| inlines).cloned(), task: TaskId::current() };
+    (Submission { request, asker }, receiver)
 }
 
 /// Carries out writes of the node's clients.
@@ -538,6 +542,7 @@ async fn propose_batches(
             (Arc::clone(&proposer), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
         runtime::spawn(async move {
             let inlined: Vec<Block> = askers.iter_mut().filter_map(|asker| asker.inlined.take()).collect();
+            runtime::report(|| Event::Proposes { body: &body, submitters: askers.iter().map(|it| it.task).collect() });
             let fate = proposer.commit(body, &inlined, repeat, place).await;
             drop(round);
             tell(askers, &fate);
