@@ -100,9 +100,8 @@
 //! A deposed leader runs its background tasks while a partition or a pause hides the new term from it, but no fault
 //! prolongs them once it has stepped down.
 //!
-//! Checks: equal writes without a session look alike in the log, so each lost write with an unknown outcome can hide
-//! one later duplicate. GC is checked only against pins that were opened before its age limit, because the moment at
-//! which a node selects garbage isn't observed.
+//! Checks: GC must spare the pins that its node had applied when it began to select garbage; later pins may lose blocks.
+//! The temporary pin of a deployment expires after a day, which is longer than any run.
 //!
 //! Gradual pins: in runs without a keeper (`blockraft-keeper`), a client requests the steps, each of one to three
 //! vertices. Clients also use the production pin request logic, so one request's steps may go through several nodes.
@@ -178,6 +177,7 @@ mod nemesis;
 mod network;
 mod operator;
 mod oracle;
+mod origins;
 mod owner_audit;
 mod pin_audit;
 mod pin_rules;

@@ -21,6 +21,7 @@ use crate::dag::Dag;
 use crate::law::{Law, Verdict, demand};
 use crate::ledger::{Ledger, is_refusal};
 use crate::marks::Mark;
+use crate::origins::Origins;
 use crate::pins::{Pin, PinPicture, PinRequest, Pins};
 use crate::promises::Promises;
 use crate::references::{Named, References};
@@ -54,6 +55,7 @@ pub(crate) struct Oracle {
     relied_on: BTreeSet<(ImportId, Multihash)>,
     /// The commands that must not be repeated.
     unmatched: HashMap<AnyCommand, Unmatched>,
+    pub(crate) origins: Origins,
     /// The last entry first applied by a member in each term: it was committed in that term or before.
     by_term: BTreeMap<Term, (Position, ChainDigest)>,
     /// Moments, with the highest index acknowledged by then.
@@ -131,6 +133,7 @@ impl Oracle {
             collects_since: None,
             relied_on: BTreeSet::new(),
             unmatched: HashMap::new(),
+            origins: Origins::default(),
             by_term: BTreeMap::new(),
             acknowledged: Vec::new(),
         }
@@ -183,6 +186,7 @@ impl Oracle {
             }
             EntryKind::Blank => Vec::new(),
         };
+        self.origins.committed(position)?;
         let mut outcomes = Vec::with_capacity(requests.len());
         for (number, request) in (0..).zip(&requests) {
             let said = said.get(number as usize);

@@ -2,10 +2,10 @@
 
 use blockraft_catalog::audit::AUDIT_ALARM;
 use blockraft_catalog::{
-    AnyCommand, ClusterVersion, GraphCommand, GraphOutcome, Outcome, PinId, PinMode, PinPhase, PinRoot, RequestCommand,
-    Settled, Vertex,
+    AnyCommand, ClusterVersion, GraphCommand, GraphOutcome, Names, Outcome, PinId, PinMode, PinPhase, PinRoot,
+    RequestCommand, Settled, Vertex,
 };
-use blockraft_types::{Position, Turn};
+use blockraft_types::{LogIndex, Position, Turn};
 
 use crate::law::{Law, Verdict};
 use crate::marks::Mark;
@@ -26,6 +26,20 @@ impl Oracle {
             (0..).zip(&last.requests).filter_map(|(number, request)| {
                 let AnyCommand::Graph(command) = &request.command else { return None };
                 Some((command, *self.graph_outcomes.get(&(last.position.index, number))?))
+            })
+        })
+    }
+
+    /// The blocks of each GC command in the last entry, and the first index that its node may not have applied when it
+    /// selected them.
+    pub(crate) fn last_collections(&self) -> impl Iterator<Item = (&Names, LogIndex)> {
+        self.committed.last().into_iter().flat_map(|last| {
+            last.requests.iter().enumerate().filter_map(|(number, request)| {
+                let AnyCommand::Graph(GraphCommand::CollectOlder { names, before }) = &request.command else {
+                    return None;
+                };
+                let selected_at = self.origins.selected_at(last.position, number);
+                Some((names, selected_at.map_or(*before, |applied| applied.next().max(*before))))
             })
         })
     }

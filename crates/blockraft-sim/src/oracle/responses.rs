@@ -1,4 +1,6 @@
 //! Checks responses to writes, and counts writes, so that none is in the log more often than it was accepted.
+//!
+//! The counts need no help from the nodes, but can't tell equal writes apart. [`Origins`](crate::origins::Origins) can.
 
 use blockraft_catalog::{AnyCommand, AnyRequest, Command, Settled};
 use blockraft_types::LogIndex;

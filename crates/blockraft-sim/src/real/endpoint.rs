@@ -8,10 +8,12 @@ use async_trait::async_trait;
 use blockraft_exchange::message::Message;
 use blockraft_member::high_water::HighWaterMark;
 use blockraft_node::WIRE_VERSIONS;
+use blockraft_node::simulation::TaskId;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::inbox::{FrameSender, Inbox};
 use blockraft_transport::{Bulk, BulkError, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport};
 use blockraft_types::NodeId;
+use blockraft_wire::node::{self, NodeMessage};
 use blockraft_wire::{Kind, frame};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -99,6 +101,9 @@ impl Transport for Endpoint {
             && let Some(mark) = coverage::of_deposed_leader(&frame)
         {
             self.boot.stage(|stage| stage.meet(mark));
+        }
+        if let Ok(NodeMessage::Forward(forward)) = node::decode(frame.clone()) {
+            self.boot.stage(|stage| stage.oracle.origins.carries(TaskId::current(), forward.commands));
         }
         self.boot.stage(|stage| stage.judge_leader(self.boot.place));
         let is_sent = self.connections.lock().contains_key(&to)

@@ -3,6 +3,7 @@
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::{AnyCommand, Command, Outcome, RowPage, Settled};
 use blockraft_member::write_course::Done;
+use blockraft_node::simulation::TaskId;
 use blockraft_node::{Answer, Consistency, Count, ReadError, WriteError, Written};
 use blockraft_types::{LogIndex, Position};
 use tokio::time::sleep;
@@ -29,6 +30,9 @@ impl Request {
     /// `None` if a read fails.
     pub(super) async fn perform(&mut self) -> Option<End> {
         let node = &self.host.node;
+        if self.wanted.is_once() {
+            self.host.boot.stage(|stage| stage.oracle.origins.requested(TaskId::current()));
+        }
         let done =
             |Written { outcome, position }| Done { settled: Settled { outcome, position }, graph: None, number: 0 };
         let written = match self.wanted.clone() {
@@ -100,10 +104,13 @@ impl Request {
                 return End::Answered(Some(position));
             }
             stage.judge(stage.oracle.judge_response(wanted, *floor, settled));
+            stage.judge(stage.oracle.origins.acknowledged(TaskId::current(), position));
         }
         let end = stage.end_of_write(written);
         if end == End::NothingHappened {
             let verdict = stage.oracle.responded(wanted, *began, None);
+            stage.judge(verdict);
+            let verdict = stage.oracle.origins.refused(TaskId::current());
             stage.judge(verdict);
         }
         end

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use blockraft_catalog::MemoryTable;
 use blockraft_exchange::message::BulkHeader;
 use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, Reached};
-use blockraft_node::simulation::{Process, Work};
+use blockraft_node::simulation::{Process, TaskId, Work};
 use blockraft_node::start::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, StopReason};
 use blockraft_types::NodeId;
@@ -68,6 +68,10 @@ impl Running {
             log_faults,
         };
         running.process.set_label(boot.place);
+        let observed = boot.clone();
+        running.process.set_observer(move |event| {
+            observed.stage(|stage| stage.oracle.origins.observe(TaskId::current(), event));
+        });
         if stage.upkeep.as_ref().is_some_and(|upkeep| upkeep.clocks.is_some()) {
             running.process.set_keeper_wait_max(Duration::from_secs(10));
         }

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::{GraphCommand, PinId, PinPhase, Vertex};
+use blockraft_catalog::{PinId, PinPhase, Vertex};
 use blockraft_types::LogIndex;
 
 use crate::law::{Law, Verdict, demand};
@@ -40,20 +40,19 @@ impl Checker {
         Ok(())
     }
 
-    /// A node has applied all entries below `before` when it selects garbage, so it knows their pins and blocks.
+    /// A node that selects garbage knows the pins and blocks of all entries that it has applied.
     pub(crate) fn judge_gc(&mut self, oracle: &mut Oracle, library: &Library, now: Duration) -> Verdict {
         let mut is_spared = false;
         for (id, pin) in oracle.pins().all().iter().filter(|(_, pin)| pin.phase == PinPhase::Filling) {
             let (last, root) = (LogIndex(oracle.len() as u64), pin.request.root.vertex());
             let progress = self.progress.entry(*id).or_default();
             progress.entry(pin.held.len()).or_insert((last, now));
-            for (command, _) in oracle.last_commands() {
-                let GraphCommand::CollectOlder { names, before } = command else { continue };
-                let is_guarded = progress.values().any(|(index, time)| index < before && now < *time + GUARDED);
-                if !is_guarded || last < *before || !library.has(&root.multihash) {
+            for (names, unseen) in oracle.last_collections() {
+                let is_guarded = progress.values().any(|(index, time)| *index < unseen && now < *time + GUARDED);
+                if !is_guarded || last < unseen || !library.has(&root.multihash) {
                     continue;
                 }
-                let stable = BTreeMap::from_iter(oracle.unchanged(before.previous(), last.previous()));
+                let stable = BTreeMap::from_iter(oracle.unchanged(unseen.previous(), last.previous()));
                 let needed = Vec::from_iter(library.graph(root).iter().map(|vertex| vertex.multihash));
                 if needed.iter().all(|name| stable.get(name) == Some(&Presence::Present)) {
                     let lost = needed.iter().find(|name| names.as_slice().contains(name));
