@@ -111,7 +111,7 @@ fn work(oracle: &Oracle, rows: &Rows, library: &Library) -> Option<String> {
     Some(format!("{garbage} is garbage, and stays"))
 }
 
-fn is_finished(oracle: &Oracle, id: PinId, pin: &Pin, record: &GradualPin) -> bool {
+pub(crate) fn is_finished(oracle: &Oracle, id: PinId, pin: &Pin, record: &GradualPin) -> bool {
     match pin.phase {
         _ if record.is_of_folders() => oracle.pins().of_folders == Some(id),
         _ if pin.terms.expires.is_some_and(|expiry| expiry < HORIZON) => false,

@@ -106,3 +106,6 @@ impl Origins {
         self.entries.get(&position)?.get(number)?.selected_at
     }
 }
+
+#[cfg(test)]
+mod tests;

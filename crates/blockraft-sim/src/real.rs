@@ -13,3 +13,6 @@ mod log;
 mod observer;
 mod requests;
 mod workloads;
+
+#[cfg(test)]
+mod tests;

@@ -1,6 +1,7 @@
 //! Judges that must reject wrong histories.
 
 mod pins;
+mod upkeep;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::{self, BatchLimits};

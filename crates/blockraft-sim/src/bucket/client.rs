@@ -124,3 +124,6 @@ fn check_failure(stage: &mut Stage, place: usize, failure: &str) {
 const PHASE_MICROS: u64 = 200_000;
 
 const READ_PAUSE_MICROS_MAX: u64 = 100_000;
+
+#[cfg(test)]
+mod tests;

@@ -145,3 +145,6 @@ impl Request {
 fn answered(consistency: Consistency, position: Position) -> End {
     End::Answered((consistency != Consistency::Local).then_some(position))
 }
+
+#[cfg(test)]
+mod tests;

@@ -20,13 +20,13 @@ use crate::stage::End;
 use crate::wanted::Wanted;
 
 /// A catalog and the model, compared after every command.
-struct Pair {
-    catalog: Catalog<MemoryTable>,
-    oracle: Oracle,
+pub(super) struct Pair {
+    pub(super) catalog: Catalog<MemoryTable>,
+    pub(super) oracle: Oracle,
 }
 
 impl Pair {
-    fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u64) -> Self {
         let steps = StepLimits { vertices_max: 1 + seed as usize % 3, links_max: 1 + seed as usize % 4 };
         let mut catalog =
             Catalog::open(MemoryTable::new(), GroupId(0), ChainDigest::from_bytes([0; 16])).expect("a new one");
@@ -34,7 +34,7 @@ impl Pair {
         Self { catalog, oracle: Oracle::new(genesis(1), SessionLimits::FORMAT, steps) }
     }
 
-    fn commit(&mut self, wanted: Wanted) -> Result<End, (Law, String)> {
+    pub(super) fn commit(&mut self, wanted: Wanted) -> Result<End, (Law, String)> {
         let Self { catalog, oracle } = self;
         let request: AnyRequest = match wanted {
             Wanted::Graph(command) => command.into(),

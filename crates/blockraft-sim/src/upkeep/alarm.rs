@@ -2,10 +2,10 @@
 
 use blockraft_catalog::audit::{AUDIT_ALARM, AUDIT_REFERENCES};
 use blockraft_catalog::{Label, ReferenceChange, Target};
-use blockraft_node::{AuditFinding, AuditScope};
+use blockraft_node::{AuditFinding, AuditScope, CatalogAudit};
 use blockraft_types::LogIndex;
 
-use crate::law::{Law, demand};
+use crate::law::{Law, Verdict, demand};
 use crate::marks::Mark;
 use crate::oracle::Oracle;
 use crate::place::node_at;
@@ -15,19 +15,14 @@ pub(crate) async fn serve(client: Client, corrupts: bool) {
     loop {
         let is_active = client.pause(PAUSE_MILLIS_MAX).await;
         let Ok(audit) = client.node.catalog_audit().await else { continue };
-        let mut first = None;
-        let are_equal = audit.members.iter().all(|(_, finding)| match *finding {
-            CORRUPT => true,
-            AuditFinding::Read { digest, faults } => *first.get_or_insert(digest) == digest && faults <= Some(0),
-            finding => finding != AuditFinding::Unreadable,
-        });
-        client.judge(demand(are_equal && (corrupts || audit.alarm.is_none()), Law::NoAlarm, || format!("{audit:?}")));
+        client.judge(judge_audit(&audit, corrupts));
+        let is_read = audit.members.iter().any(|(_, finding)| matches!(finding, AuditFinding::Read { .. }));
         let is_raised = client.rows.is_suspect().unwrap_or(false);
         if is_raised {
             client.meet(Mark::CatalogAlarm);
         } else if !is_active || audit.members.iter().any(|(_, finding)| *finding == CORRUPT) {
             continue;
-        } else if corrupts && first.is_some() && client.permille(300) {
+        } else if corrupts && is_read && client.permille(300) {
             corrupt_report(&client, audit.index).await;
             continue;
         }
@@ -35,6 +30,17 @@ pub(crate) async fn serve(client: Client, corrupts: bool) {
             drop(client.node.begin_catalog_audit([AuditScope::Digests, AuditScope::Holds][client.below(2)]).await);
         }
     }
+}
+
+/// Demands equal and intact catalogs, apart from falsified reports, and no alarm in a run without those.
+pub(crate) fn judge_audit(audit: &CatalogAudit, corrupts: bool) -> Verdict {
+    let mut first = None;
+    let are_equal = audit.members.iter().all(|(_, finding)| match *finding {
+        CORRUPT => true,
+        AuditFinding::Read { digest, faults } => *first.get_or_insert(digest) == digest && faults <= Some(0),
+        finding => finding != AuditFinding::Unreadable,
+    });
+    demand(are_equal && (corrupts || audit.alarm.is_none()), Law::NoAlarm, || format!("{audit:?}"))
 }
 
 async fn corrupt_report(client: &Client, round: LogIndex) -> Option<()> {

@@ -68,5 +68,15 @@ impl Checker {
     }
 }
 
+/// Adds an MFS name to those that can't exist any more. Only one rename can take a name away.
+pub(crate) fn judge_gone(gone: &mut BTreeSet<String>, name: &str) -> Verdict {
+    demand(gone.insert(name.to_owned()), Law::FoldersKeepChanges, || format!("/{name} is renamed although it is gone"))
+}
+
+/// Demands that an MFS request finds no name that was `gone` when the request began.
+pub(crate) fn judge_found(gone: &BTreeSet<String>, name: &str) -> Verdict {
+    demand(!gone.contains(name), Law::FoldersKeepChanges, || format!("a request finds /{name}, which is gone"))
+}
+
 /// The standstill after which GC may give a pin up, less a second for rounding.
 const GUARDED: Duration = Duration::from_secs(119);

@@ -14,7 +14,7 @@ use futures::future::{Either, join, join3, select};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::fault::Fault;
-use crate::law::{Law, demand};
+use crate::upkeep::checker::{judge_found, judge_gone};
 use crate::upkeep::client::Client;
 use crate::upkeep::library::Library;
 use crate::upkeep::user::SHARED_MAX;
@@ -53,8 +53,8 @@ async fn write(client: &Client, shared: Option<Vertex>) -> Option<()> {
 async fn rename(client: &Client, folders: &Folders, from: String) -> Option<()> {
     let to = format!("{:x}", client.below(1 << 31));
     let dead = if moves(client, folders, &from, &to).await? { from } else { to };
-    let is_first = client.library.dead_names.lock().insert(dead.clone());
-    client.judge(demand(is_first, Law::FoldersKeepChanges, || format!("/{dead} is renamed although it is gone")));
+    let verdict = judge_gone(&mut client.library.dead_names.lock(), &dead);
+    client.judge(verdict);
     client.library.renamed.notify_waiters();
     Some(())
 }
@@ -89,12 +89,12 @@ async fn pause_until_rename(library: Library, process: Process, delay: Duration)
 
 /// Whether `from` was found and moved; `None` if that is unknown.
 async fn moves(client: &Client, folders: &Folders, from: &str, to: &str) -> Option<bool> {
-    let is_dead = client.library.dead_names.lock().contains(from);
+    let if_found = judge_found(&client.library.dead_names.lock(), from);
     let change = Change::Move { from: format!("/{from}").parse().ok()?, to: format!("/{to}").parse().ok()? };
     if let Err(error) = folders.change(client, &change).await {
         return matches!(error, FoldersError::Change(FolderError::Absent)).then_some(false);
     }
-    client.judge(demand(!is_dead, Law::FoldersKeepChanges, || format!("a change finds /{from}, which is gone")));
+    client.judge(if_found);
     Some(true)
 }
 
@@ -102,7 +102,7 @@ async fn token(client: &Client) -> Option<String> {
     let dead = client.library.dead_names.lock().clone();
     let block = client.node.get(*root(client).await?.multihash()?, Consistency::Local).await.ok()?.value?;
     let name = String::from_utf8(PbNode::decode(block.bytes()).ok()?.links.remove(0).name?.into()).ok()?;
-    client.judge(demand(!dead.contains(&name), Law::FoldersKeepChanges, || format!("the MFS root has /{name}")));
+    client.judge(judge_found(&dead, &name));
     Some(name)
 }
 

@@ -1,0 +1,75 @@
+//! Negative controls for the checks of responses.
+
+use blockraft_blocks::{Block, HashCode};
+use blockraft_catalog::{Outcome, Settled};
+use blockraft_member::write_course::Done;
+use blockraft_node::{Consistency, ReadError};
+use blockraft_types::{LogIndex, Position};
+
+use crate::law::Law;
+use crate::real::requests::Request;
+use crate::real::tests::in_task;
+use crate::wanted::Wanted;
+
+#[test]
+fn a_storage_error_in_a_read_is_a_violation() {
+    let fails = |error| after_put(|request, _| _ = request.served::<()>(Err(error)));
+    assert_eq!(fails(ReadError::Stopping), None);
+    assert_eq!(fails(ReadError::Storage { what: "unreadable".to_owned() }), Some(Law::NoPanic));
+}
+
+#[test]
+fn a_read_of_other_bytes_is_a_violation() {
+    let reads = |found| {
+        after_put(move |request, put| {
+            request.read([(*block(PUT).multihash(), Some(block(found)))], Consistency::Local, put);
+        })
+    };
+    assert_eq!(reads(PUT), None);
+    assert_eq!(reads("other"), Some(Law::RightBytes));
+}
+
+#[test]
+fn a_put_without_an_entry_needs_a_present_block_at_a_fresh_position() {
+    let found = |content, floor: fn(LogIndex) -> LogIndex| {
+        after_put(move |request, position| {
+            let request =
+                Request { wanted: Wanted::Put(block(content), None), floor: floor(position.index), ..request };
+            respond(&request, Settled { outcome: Outcome::AlreadyPresent, position });
+        })
+    };
+    assert_eq!(found(PUT, |index| index), None);
+    assert_eq!(found(PUT, LogIndex::next), Some(Law::WritesAreTrue));
+    assert_eq!(found("other", |index| index), Some(Law::WritesAreTrue));
+}
+
+#[test]
+fn a_write_with_an_entry_from_before_its_request_is_a_violation() {
+    let created = |floor: fn(LogIndex) -> LogIndex| {
+        after_put(move |request, position| {
+            let request = Request { floor: floor(position.index), ..request };
+            respond(&request, Settled { outcome: Outcome::Created, position });
+        })
+    };
+    assert_eq!(created(LogIndex::previous), None);
+    assert_eq!(created(|index| index), Some(Law::WritesAreTrue));
+}
+
+/// The invariant that `act` violates. It gets a put that is committed, and the position of its entry.
+fn after_put(act: impl FnOnce(Request, Position) + 'static) -> Option<Law> {
+    in_task(|host| async move {
+        let position = host.node.put(block(PUT)).await.unwrap().position;
+        let wanted = Wanted::Put(block(PUT), None);
+        act(Request { host, wanted, began: LogIndex::ZERO, floor: LogIndex::ZERO, page: None }, position);
+    })
+}
+
+fn respond(request: &Request, settled: Settled) {
+    request.host.boot.stage(|stage| request.written(stage, Ok(Done { settled, graph: None, number: 0 })));
+}
+
+fn block(content: &'static str) -> Block {
+    Block::hash(HashCode::Sha2_256, content)
+}
+
+const PUT: &str = "put";

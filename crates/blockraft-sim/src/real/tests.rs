@@ -1,0 +1,183 @@
+//! Negative controls for the checks around real nodes, in a cluster without faults or clients.
+
+use core::cell::Cell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use blockraft_blocks::{HashCode, Multihash, VouchedBlock, VouchedStore};
+use blockraft_catalog::Outcome;
+use blockraft_member::forwarding::BatchFate;
+use blockraft_member::write_course::CommandFate;
+use blockraft_node::simulation::TaskId;
+use blockraft_node::{StopReason, WriteError};
+use blockraft_types::{LogIndex, Position, Term};
+use bytes::Bytes;
+use tracing::warn;
+
+use crate::catch_up::{NEW, fair, leader};
+use crate::happening::What;
+use crate::law::Law;
+use crate::place::node_at;
+use crate::real::blocks::CheckedStore;
+use crate::real::host::Host;
+use crate::replica_checks::judge_bounds;
+use crate::trace::Lines;
+use crate::wanted::Wanted;
+use crate::world::World;
+
+#[test]
+fn a_lost_write_does_not_hide_a_duplicate() {
+    // Two clients delete the same block. The first request is lost, and the second one is submitted `times` times.
+    let submit = |at_leader: bool, times: usize, is_traced: bool| {
+        violation(|world, leader| {
+            let name = Multihash::of(HashCode::Sha2_256, b"a block");
+            for _ in 0..2 {
+                world.stage.oracle.requested(&Wanted::Delete(name, None));
+            }
+            let host = world.members[if at_leader { leader } else { follower(leader) }].host().unwrap();
+            let Host { boot, node, process, .. } = host;
+            process.spawn(async move {
+                if is_traced {
+                    boot.stage(|stage| stage.oracle.origins.requested(TaskId::current()));
+                }
+                for _ in 0..times {
+                    node.delete(name).await.unwrap();
+                }
+            });
+        })
+    };
+    for at_leader in [true, false] {
+        assert_eq!(submit(at_leader, 1, true), None);
+        assert_eq!(submit(at_leader, 2, true), Some(Law::AtMostOnce));
+        assert_eq!(submit(at_leader, 2, false), None, "the counts alone find two entries for two requests");
+    }
+}
+
+#[test]
+fn the_gc_checker_learns_what_a_node_had_applied_when_it_selected_garbage() {
+    let seen = Rc::new(Cell::new(None));
+    let noted = Rc::clone(&seen);
+    let law = in_task(|Host { boot, node, .. }| async move {
+        node.collect(None, 1).await.unwrap();
+        noted.set(boot.stage(|stage| {
+            let (last, _) = stage.oracle.links(LogIndex(u64::MAX)).pop().unwrap();
+            (last.index, stage.oracle.origins.selected_at(last, 0))
+        }));
+    });
+    let (collected_at, selected_at) = seen.get().unwrap();
+    assert!(selected_at.is_some_and(|index| LogIndex::ZERO < index && index < collected_at), "{selected_at:?}");
+    assert_eq!(law, None);
+}
+
+#[test]
+fn a_node_that_forgets_a_high_water_mark_is_a_violation() {
+    let learns = |further_terms: u64| {
+        violation(|world, leader| {
+            let mut learnt = world.members[follower(leader)].running.as_ref().unwrap().endpoint.learnt.lock();
+            let mark = learnt.get_mut(&node_at(leader)).unwrap();
+            assert_eq!(Some(mark.term), world.stage.leading[leader], "the mark follows the leader's messages");
+            mark.term.0 += further_terms;
+        })
+    };
+    assert_eq!(learns(0), None);
+    assert_eq!(learns(1), Some(Law::BehindItsPastIsSilent));
+}
+
+#[test]
+fn a_leader_without_the_committed_entries_is_a_violation() {
+    let leads = |place: usize| {
+        violation(|world, _| {
+            world.stage.leading[place] = Some(Term(99));
+            world.stage.judge_leader(place);
+            world.stage.leading[place] = None;
+        })
+    };
+    assert_eq!(leads(0), None);
+    assert_eq!(leads(NEW), Some(Law::LeaderCompleteness));
+}
+
+#[test]
+fn a_logged_alarm_or_a_refused_payload_is_a_violation() {
+    let logs = |log: fn()| in_task(move |_| async move { log() });
+    assert_eq!(logs(|| warn!(target: DRIVER, alarm = %"CommitStalled", "alarmed")), None);
+    assert_eq!(logs(|| warn!(target: DRIVER, alarm = %"Other", "alarmed")), Some(Law::NoAlarm));
+    assert_eq!(logs(|| warn!(target: DRIVER, "unreadable_range")), Some(Law::NoAlarm));
+    assert_eq!(logs(|| warn!(target: DRIVER, "foreign_body")), Some(Law::RightBytes));
+    assert_eq!(logs(|| warn!(target: "blockraft_node::peers::inbox", "refused_payload")), Some(Law::RightBytes));
+}
+
+#[test]
+fn a_node_that_stops_without_a_fault_is_a_violation() {
+    let stops = |reason| {
+        violation(|world, place| {
+            world.stage.after(0, place, world.members[place].boot(), What::Exit(Box::new(Ok(reason))));
+        })
+    };
+    assert_eq!(stops(StopReason::Shutdown), None);
+    assert_eq!(stops(StopReason::Cancelled), Some(Law::NoPanic));
+}
+
+#[test]
+fn storing_other_bytes_than_a_block_names_is_a_violation() {
+    let stores = |bytes: &'static [u8]| {
+        violation(|world, place| {
+            let running = world.members[place].running.as_ref().unwrap();
+            let store = CheckedStore(Arc::clone(&running.observer));
+            let name = Multihash::of(HashCode::Sha2_256, b"right");
+            let block = VouchedBlock::under_other_checksum(name, Bytes::from_static(bytes));
+            running.process.spawn(async move { store.put_vouched(&[block]).await });
+        })
+    };
+    assert_eq!(stores(b"right"), None);
+    assert_eq!(stores(b"wrong"), Some(Law::RightBytes));
+}
+
+#[test]
+fn a_queue_above_its_limit_is_a_violation() {
+    let exceeds = |excess| {
+        violation(|world, place| {
+            let mut status = world.members[place].host().unwrap().node.status();
+            status.exchange.puts = status.exchange.bounds.puts_max + excess;
+            judge_bounds(&mut world.stage, place, &status.driver, &status.exchange);
+        })
+    };
+    assert_eq!(exceeds(0), None);
+    assert_eq!(exceeds(1), Some(Law::Bounds));
+}
+
+#[test]
+fn a_response_with_the_outcome_of_another_command_is_a_violation() {
+    let fails = |error| violation(|world, _| _ = world.stage.end_of_write(Err(error)));
+    let too_short = BatchFate::Committed { position: Position::ZERO, outcomes: Vec::new() }.of_command(0);
+    let CommandFate::Unknown { reason } = too_short else { unreachable!("the response has no outcome") };
+    assert_eq!(fails(WriteError::Unknown { reason: "it is still under way" }), None);
+    assert_eq!(fails(WriteError::Unknown { reason }), Some(Law::WritesAreTrue));
+    assert_eq!(fails(WriteError::TurnTaken { outcome: Outcome::Deleted }), Some(Law::WritesAreTrue));
+}
+
+/// The invariant that is violated when `task` runs in the leader's process.
+pub(super) fn in_task<F: Future<Output = ()> + 'static>(task: impl FnOnce(Host) -> F) -> Option<Law> {
+    violation(|world, leader| {
+        let host = world.members[leader].host().unwrap();
+        host.process.spawn(task(host.clone()));
+    })
+}
+
+/// The invariant that is violated soon after `act`, which gets a settled cluster and the place of its leader.
+fn violation(act: impl FnOnce(&mut World, usize)) -> Option<Law> {
+    World::simulate(1, fair(), Lines::Dropped, |mut world| {
+        let leader = leader(&mut world).unwrap();
+        world.run(world.stage.now + SETTLE_MICROS, |_| false).unwrap();
+        act(&mut world, leader);
+        world.run(world.stage.now + SETTLE_MICROS, |_| false).err().map(|breach| breach.law)
+    })
+}
+
+const fn follower(leader: usize) -> usize {
+    (leader + 1) % 3
+}
+
+/// Longer than the time between two inspections of a node.
+const SETTLE_MICROS: u64 = 300_000;
+
+const DRIVER: &str = "blockraft_driver";
