@@ -209,11 +209,7 @@ impl Cli {
 
     /// Starts the traces to standard error.
     pub(crate) fn trace(&self) {
-        let quiet = match self.command {
-            Command::Serve(_) => 1,
-            _ => 0,
-        };
-        let filter = match self.verbose + quiet {
+        let filter = match self.verbosity() {
             0 => "error",
             1 => "warn,blockraft=info,blockraft_node=info,blockraft_driver=info,blockraft_client=info",
             2 => "info,quinn=warn",
@@ -232,6 +228,11 @@ impl Cli {
             .log_internal_errors(false)
             .with_ansi(std::io::stderr().is_terminal())
             .init();
+    }
+
+    /// The number of `-v`, and one more for a node.
+    fn verbosity(&self) -> u8 {
+        self.verbose.saturating_add(matches!(self.command, Command::Serve(_)).into())
     }
 }
 
@@ -293,9 +294,10 @@ be added; none will change its meaning. Errors go to standard error, as text.";
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
     use tracing_subscriber::filter::LevelFilter;
 
-    use super::trace_filter;
+    use super::{Cli, trace_filter};
 
     #[test]
     fn an_empty_variable_silences_no_node() {
@@ -303,5 +305,13 @@ mod tests {
         assert_eq!(level(None), Some(LevelFilter::WARN));
         assert_eq!(level(Some(" ")), Some(LevelFilter::WARN));
         assert_eq!(level(Some("debug")), Some(LevelFilter::DEBUG));
+    }
+
+    #[test]
+    fn a_node_logs_one_level_more_up_to_the_highest() {
+        for (command, count, level) in [("status", 1, 1), ("serve", 1, 2), ("serve", 300, 255)] {
+            let cli = Cli::try_parse_from(["blockraft", command, &format!("-{}", "v".repeat(count))]).unwrap();
+            assert_eq!(cli.verbosity(), level);
+        }
     }
 }
