@@ -94,7 +94,9 @@ impl Rpc {
         let (credentials, host) = authority.as_str().rsplit_once('@').unwrap_or(("", authority.as_str()));
         let authorization =
             (!credentials.is_empty()).then(|| authorization(credentials).ok_or_else(malformed)).transpose()?;
-        Ok(Self { client, address: format!("http://{host}"), authorization, heard: Arc::default() })
+        // A bracket that opens in the credentials may close in the host, which is then invalid alone.
+        let address = Some(format!("http://{host}")).filter(|address| address.parse::<Uri>().is_ok());
+        Ok(Self { client, address: address.ok_or_else(malformed)?, authorization, heard: Arc::default() })
     }
 
     /// A number that grows whenever a part of a block or of another short answer comes.
@@ -215,3 +217,32 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
 
 const JSON_BYTES_MAX: usize = 16 << 20;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_test_inputs::check_parser;
+    use hyper::Request;
+
+    use super::Rpc;
+
+    #[test]
+    fn a_bracket_across_credentials_and_host_is_refused() {
+        assert!(Rpc::new("http://[:me@:1]:5001").unwrap_err().message.contains("expected a URL"));
+    }
+
+    #[test]
+    fn mutated_kubo_addresses_make_valid_requests_without_credentials_in_the_url() {
+        check_parser(
+            &["http://me:hidden%40@a.test:5001/api/v0/", "http://hidden@[::1]:5001", "http://a.test"],
+            |bytes| {
+                let rpc = Rpc::new(&String::from_utf8_lossy(bytes));
+                let Ok(rpc) = rpc.inspect_err(|failure| assert!(!failure.message.contains("hidden"))) else {
+                    return false;
+                };
+                let request = Request::post(format!("{}/api/v0/id", rpc.address)).body(()).unwrap();
+                assert!(request.uri().path() == "/api/v0/id" && !rpc.address.contains('@'), "{}", rpc.address);
+                true
+            },
+        );
+    }
+}
