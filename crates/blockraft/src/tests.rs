@@ -1,3 +1,5 @@
+mod mutated;
+
 use clap::{CommandFactory, Parser};
 
 use super::*;

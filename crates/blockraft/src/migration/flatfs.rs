@@ -145,3 +145,26 @@ async fn read(name: Multihash, file: &Path, block_max: usize) -> Result<Block, S
     let bytes = tokio::fs::read(file).await.map_err(|error| causes(&error))?;
     Block::verify(name, bytes).map_err(|error| causes(&error))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use blockraft_blocks::{Block, Codec, HashCode};
+    use blockraft_test_inputs::check_parser;
+    use multibase::Base;
+
+    use super::name_of;
+
+    #[test]
+    fn mutated_block_file_names_end_with_their_multihash() {
+        let block = Block::hash(HashCode::Sha2_256, "a");
+        let names = [block.multihash().as_bytes().to_vec(), block.cid(Codec::RAW).to_bytes()];
+        check_parser(&names.map(|name| Base::Base32Upper.encode(name)), |bytes| {
+            let stem = String::from_utf8_lossy(bytes).replace('/', "");
+            let Some(name) = name_of(Path::new(&format!("{stem}.data"))) else { return false };
+            assert!(Base::Base32Upper.decode(stem).unwrap().ends_with(name.as_bytes()));
+            true
+        });
+    }
+}

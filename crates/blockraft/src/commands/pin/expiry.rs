@@ -62,7 +62,9 @@ const YEAR_10000: u64 = 253_402_300_800_000;
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, Expiry, parse_at};
+    use blockraft_test_inputs::check_parser;
+
+    use super::{Duration, Expiry, YEAR_10000, parse_at};
 
     #[test]
     fn an_expiry_is_a_future_time_with_a_clear_unit() {
@@ -77,5 +79,13 @@ mod tests {
         {
             assert!(parse_at(text, Duration::ZERO).unwrap_err().contains(advice), "{text}");
         }
+    }
+
+    #[test]
+    fn mutated_expiries_lie_between_now_and_the_year_10000() {
+        check_parser(&["Never", "1d5m", "1.5h", "9999-12-31T23:59:59.9Z", "1970-01-02 00:00+01"], |bytes| {
+            let expiry = parse_at(&String::from_utf8_lossy(bytes), Duration::from_secs(10));
+            expiry.inspect(|Expiry(time)| assert!(time.is_none_or(|time| (10_000..YEAR_10000).contains(&time)))).is_ok()
+        });
     }
 }

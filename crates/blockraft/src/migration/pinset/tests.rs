@@ -1,9 +1,11 @@
 //! Pinsets of all versions, as people save them.
 
-use serde_json::json;
+use blockraft_test_inputs::check_parser;
+use serde_json::{Map, Value, json};
 
 use crate::migration::foreign_pin::{ForeignPin, Kind};
-use crate::migration::pinset::list;
+use crate::migration::json_objects::JsonObjects;
+use crate::migration::pinset::{fill, list};
 
 fn pins(text: impl AsRef<[u8]>) -> Vec<ForeignPin> {
     list(text.as_ref(), "reading").unwrap().read().unwrap().map(Result::unwrap).collect()
@@ -89,4 +91,42 @@ fn other_pin_lists_are_read_or_named() {
         let message = list(text.as_bytes(), "reading").unwrap_err().message;
         assert!(message.contains("line 1: ") && message.contains(cause), "{message}");
     }
+}
+
+#[test]
+fn mutated_pinsets_are_cut_into_the_objects_of_a_valid_array() {
+    let array = json!([{ "cid": "a", "name": "ä🦀 }\"{\\" }, { "cid": { "/": "b" }, "metadata": {} }]);
+    let utf16 = array.to_string().encode_utf16().flat_map(u16::to_le_bytes).collect();
+    check_parser(&[array.to_string().into_bytes(), format!("{array:#}").into_bytes(), utf16], |bytes| {
+        let (mut objects, mut texts) = (JsonObjects::new(bytes).unwrap(), Vec::new());
+        while let Ok(Some((_, text))) = objects.next() {
+            texts.push(text);
+            assert!(texts.len() <= bytes.len());
+        }
+        // A brace at the start of a line begins a new object, so that a line that breaks off fails alone.
+        if let Ok(expected) = serde_json::from_slice::<Vec<Map<String, Value>>>(bytes)
+            && !bytes.windows(2).any(|pair| matches!(pair, b"\n{" | b"\r{"))
+        {
+            assert_eq!(
+                Vec::from_iter(texts.iter().map(|text| serde_json::from_slice::<Map<_, _>>(text).unwrap())),
+                expected
+            );
+        }
+        !texts.is_empty()
+    });
+}
+
+#[test]
+fn mutated_pinset_entries_survive_the_pin_list_and_keep_their_cid() {
+    let samples = [
+        json!({ "cid": { "/": "bafkqaaa" }, "type": 2, "metadata": { "a": "b" }, "timestamp": "2020-01-31T12:00:00Z" }),
+        json!({ "cid": "bafkqaaa", "type": "pin", "mode": "direct", "expire_at": "9999-01-01T01:00:02.5+01:00" }),
+        json!({ "Cid": "bafkqaaa", "Type": "recursive", "Name": "n" }),
+    ];
+    check_parser(&samples.map(|sample| sample.to_string()), |bytes| {
+        let mut pin = ForeignPin { line: Some(1), ..ForeignPin::default() };
+        pin.flaw = fill(&mut pin, bytes).err();
+        assert_eq!(serde_json::from_slice::<ForeignPin>(&serde_json::to_vec(&pin).unwrap()).unwrap(), pin);
+        pin.request().inspect(|(root, _)| assert_eq!(pin.cid.parse().as_ref(), Ok(root))).is_ok()
+    });
 }
