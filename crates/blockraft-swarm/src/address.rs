@@ -22,7 +22,7 @@ impl PeerAddress {
         let whole = text.trim().trim_end_matches('/');
         let (address, peer) = whole.rsplit_once("/p2p/").or_else(|| whole.rsplit_once("/ipfs/")).ok_or_else(wrong)?;
         let peer = parse_id(peer).filter(|_| whole.starts_with('/')).ok_or_else(wrong)?;
-        Ok(Self { peer, address: address.parse().ok().filter(is_supported) })
+        Ok(Self { peer, address: short(address).and_then(|text| text.parse().ok()).filter(is_supported) })
     }
 
     /// Like [`parse`](Self::parse), for an address that has to be dialled.
@@ -41,7 +41,10 @@ impl fmt::Display for PeerAddress {
 
 /// Reads a peer id or an IPNS name: a multihash in base 58, or a CID with the codec of keys.
 pub(crate) fn parse_id(text: &str) -> Option<PeerId> {
-    text.parse().ok().or_else(|| PeerId::from_bytes(multibase::decode(text).ok()?.1.strip_prefix(&KEY_CID)?).ok())
+    short(text)?
+        .parse()
+        .ok()
+        .or_else(|| PeerId::from_bytes(multibase::decode(text).ok()?.1.strip_prefix(&KEY_CID)?).ok())
 }
 
 /// The usual form of an IPNS name.
@@ -73,7 +76,12 @@ pub(crate) fn is_foreign(text: &str) -> bool {
 }
 
 fn parse_any(text: &str) -> Option<Multiaddr> {
-    text.trim().trim_end_matches('/').parse().ok()
+    short(text.trim().trim_end_matches('/'))?.parse().ok()
+}
+
+/// Decoding base 58 and base 36 takes quadratic time, so longer text is refused first.
+fn short(text: &str) -> Option<&str> {
+    (text.len() <= TEXT_BYTES_MAX).then_some(text)
 }
 
 fn unsupported(text: &str) -> String {
@@ -153,3 +161,5 @@ pub(crate) fn without_id(address: &Multiaddr) -> Multiaddr {
 
 /// Version 1, and the codec `libp2p-key`.
 const KEY_CID: [u8; 2] = [1, 0x72];
+/// Enough for any peer id in base 2, and for an address with two host names.
+const TEXT_BYTES_MAX: usize = 1_024;

@@ -6,11 +6,11 @@ use core::time::Duration;
 use libp2p::identity::{KeyType, Keypair};
 use time::OffsetDateTime;
 
-use crate::address::{ipns_name, parse_id};
+use crate::address::{PeerAddress, ipns_name, parse_id, parse_list};
 use crate::names::key_format::{decode, ipns_name_of};
 use crate::names::record::Record;
 
-const OF_KUBO: [(&[u8], &str, &[u8]); 4] = [
+pub(super) const OF_KUBO: [(&[u8], &str, &[u8]); 4] = [
     (include_bytes!("kubo/ed25519.key"), include_str!("kubo/ed25519.name"), include_bytes!("kubo/ed25519.record")),
     (include_bytes!("kubo/rsa.key"), include_str!("kubo/rsa.name"), include_bytes!("kubo/rsa.record")),
     (
@@ -76,4 +76,13 @@ fn no_ended_foreign_or_changed_record_is_taken() {
             assert_eq!(Record::validate(id, &changed, NOW), None);
         }
     }
+}
+
+/// Decoding one of these texts would take many minutes.
+#[test]
+fn overlong_names_and_addresses_are_refused_before_decoding() {
+    let (long, name) = ("z".repeat(1 << 20), OF_KUBO[0].1.trim());
+    assert_eq!((parse_id(&long), parse_list(&format!("/p2p/{long}"))), (None, None));
+    assert!(PeerAddress::parse(&format!("/dns/a.test/tcp/1/p2p/{long}")).is_err());
+    assert_eq!(PeerAddress::parse(&format!("/p2p/{long}/p2p-circuit/p2p/{name}")).unwrap().address, None);
 }
