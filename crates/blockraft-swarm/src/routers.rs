@@ -236,3 +236,33 @@ const RECORDS_MAX: usize = 1_024;
 
 /// The addresses taken from one record.
 const ADDRESSES_MAX: usize = 16;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_test_inputs::check_parser;
+    use serde_json::json;
+
+    use super::{ADDRESSES_MAX, BITSWAP, GATEWAY, Record};
+    use crate::address::is_supported;
+    use crate::providers::Provider;
+
+    #[test]
+    fn mutated_routing_records_give_few_providers_with_supported_addresses() {
+        let id = include_str!("tests/kubo/ed25519.name").trim();
+        let addresses = ["/ip4/192.0.2.1/tcp/4001", "/dns/a.test/tcp/443/tls/http", "/ip6/::1/udp/1/quic-v1"];
+        let samples = [
+            json!({ "Schema": "peer", "ID": id, "Addrs": addresses, "Protocols": [BITSWAP, GATEWAY] }),
+            json!({ "Addrs": ["/dns4/a.test/https"], "Protocol": GATEWAY }),
+        ];
+        check_parser(&samples.map(|sample| sample.to_string()), |bytes| {
+            let providers =
+                serde_json::from_slice::<Record>(bytes).map(|record| record.providers()).unwrap_or_default();
+            assert!(providers.len() <= 5);
+            assert!(providers.iter().all(|provider| match provider {
+                Provider::Peer(_, addresses) => addresses.len() <= ADDRESSES_MAX && addresses.iter().all(is_supported),
+                Provider::Http(url) => matches!(url.scheme(), "http" | "https"),
+            }));
+            !providers.is_empty()
+        });
+    }
+}

@@ -11,6 +11,7 @@ mod gateways;
 mod lookups;
 mod member;
 mod messages;
+mod mutated;
 mod names;
 mod read_ahead;
 mod records;

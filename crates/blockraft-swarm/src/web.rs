@@ -233,3 +233,27 @@ const DEFAULT_PAUSE: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 
 const PAUSES_MAX: usize = 1_024;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_test_inputs::check_parser;
+    use reqwest::Url;
+
+    use super::{Hop, NamedBy};
+
+    #[test]
+    fn mutated_redirect_locations_pass_trust_and_password_only_to_the_same_server() {
+        let url = Url::parse("http://me:secret@localhost:8080/ipfs/a").unwrap();
+        let first = Hop { url, named_by: NamedBy::Operator, host: None };
+        check_parser(
+            &["../b?c=d", "http://a.ipfs.localhost:8080/", "//user@[::1]:8080/", "https://a.test/"],
+            |bytes| {
+                let Some(next) = first.next(&String::from_utf8_lossy(bytes)) else { return false };
+                let is_trusted = next.named_by == NamedBy::Operator || next.url.password() == Some("secret");
+                assert!(matches!(next.url.scheme(), "http" | "https"));
+                assert_eq!(is_trusted, next.url.origin() == first.url.origin());
+                true
+            },
+        );
+    }
+}

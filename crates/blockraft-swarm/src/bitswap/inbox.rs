@@ -155,3 +155,20 @@ const MESSAGE_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Kubo keeps a stream of wants open, and opens another when needed.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(300);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_test_inputs::check_parser;
+    use futures::FutureExt;
+
+    use super::{MESSAGE_BYTES_MAX, read_length};
+
+    #[test]
+    fn mutated_length_prefixes_stay_within_the_message_limit() {
+        check_parser(&[&b"\x05"[..], b"\xac\x02", b"\x80\x80\x80\x02"], |bytes| {
+            let Ok(length) = read_length(&mut &*bytes).now_or_never().unwrap() else { return false };
+            assert!(length <= MESSAGE_BYTES_MAX && prost::decode_length_delimiter(bytes) == Ok(length));
+            true
+        });
+    }
+}
