@@ -115,3 +115,20 @@ fn parse(query: &str) -> Result<(Cid, Expected), Failure> {
     }
     Ok((cid.ok_or_else(usage)?, expected))
 }
+
+#[cfg(test)]
+mod tests {
+    use blockraft_test_inputs::check_parser;
+
+    use super::{Expected, parse};
+
+    #[test]
+    fn mutated_deploy_queries_never_drop_a_parameter() {
+        check_parser(&["cid=bafkqaaa", "expect=none&cid=bafkqaaa", "cid=bafkqaaa&expect=bafkqaaa"], |bytes| {
+            let Ok((_, expected)) = parse(&String::from_utf8_lossy(bytes)) else { return false };
+            let is_conditional = matches!(expected, Expected::Exactly(_));
+            assert_eq!(form_urlencoded::parse(bytes).count(), 1 + usize::from(is_conditional));
+            true
+        });
+    }
+}

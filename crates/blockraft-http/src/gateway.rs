@@ -266,3 +266,6 @@ async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusa
         Form::Content => content(access, asked, &trail).await,
     }
 }
+
+#[cfg(test)]
+mod tests;

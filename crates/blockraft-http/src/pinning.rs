@@ -205,3 +205,6 @@ const BODY_BYTES_MAX: usize = 64 << 10;
 
 /// The time for a description of a pin. A request under way takes a place from others.
 const BODY_PATIENCE: Duration = Duration::from_secs(20);
+
+#[cfg(test)]
+mod tests;

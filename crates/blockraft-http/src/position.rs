@@ -92,3 +92,18 @@ const POSITION: HeaderName = HeaderName::from_static("blockraft-position");
 
 /// How long the answer to a write waits for a position. The answer then leaves without one.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_test_inputs::check_parser;
+
+    use super::parse;
+
+    #[test]
+    fn mutated_positions_survive_printing() {
+        check_parser(&["7.1234", "0.18446744073709551615"], |bytes| {
+            let position = parse(&String::from_utf8_lossy(bytes));
+            position.inspect(|position| assert_eq!(parse(&position.to_string()), Some(*position))).is_some()
+        });
+    }
+}

@@ -17,6 +17,7 @@ mod hosts;
 mod machine;
 mod manual;
 mod monitoring;
+pub(crate) mod mutated;
 mod operations;
 mod outage;
 mod owner_table;

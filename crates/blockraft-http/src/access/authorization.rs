@@ -49,3 +49,33 @@ fn has_owners_secret(text: &[u8]) -> bool {
 const OWNED: &[u8] = b"owned_";
 
 const SECRET_DIGITS: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use axum::http::Request;
+    use blockraft_node::token::is_owned;
+    use blockraft_test_inputs::check_parser;
+    use multibase::Base;
+
+    use super::{bearer, may_be_of_owner};
+    use crate::tests::mutated::headers;
+
+    #[test]
+    fn mutated_authorization_headers_never_hide_an_owners_token() {
+        let token = format!("blockraft_ci_owned_{}", "0f".repeat(32));
+        let samples = [
+            format!("authorization: Bearer  {token}"),
+            format!("authorization: basic {}", Base::Base64Pad.encode(format!("me:{token}"))),
+            format!("authorization: bearer {}\nx-api-key: {token}", token.replace("owned_", "")),
+        ];
+        check_parser(&samples, |bytes| {
+            let Some(headers) = headers(bytes) else { return false };
+            let mut request = Request::new(()).into_parts().0;
+            request.headers = headers;
+            let is_of_owner = may_be_of_owner(&request);
+            assert!(is_of_owner || !bearer(&request.headers).is_some_and(is_owned));
+            assert!(is_of_owner || !String::from_utf8_lossy(bytes).contains(&format!(" {token}")));
+            is_of_owner
+        });
+    }
+}

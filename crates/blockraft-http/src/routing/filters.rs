@@ -21,6 +21,8 @@ fn takes(filter: &str, known: &[&str]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use blockraft_test_inputs::check_parser;
+
     use super::passes;
 
     #[test]
@@ -28,5 +30,15 @@ mod tests {
         for (filter, is_passed) in [("", true), ("TCP", true), ("!TCP", false), ("!udp,", true), ("udp,", false)] {
             assert_eq!(passes(&format!("filter-addrs={filter}"), &["ip4", "tcp"], "any"), is_passed, "{filter}");
         }
+    }
+
+    #[test]
+    fn mutated_provider_filters_ignore_case_and_obey_an_exclusion() {
+        check_parser(&["tcp,!udp", "!ip6,%20IP4,", "ip4&filter-protocols=unknown,transport-bitswap"], |bytes| {
+            let filter = String::from_utf8_lossy(bytes);
+            let passes = |start| passes(&format!("filter-addrs={start}{filter}"), &["ip4", "tcp"], "transport-bitswap");
+            assert!(!passes("!tcp,") && passes("TCP,") == passes("tcp,"));
+            passes("")
+        });
     }
 }

@@ -6,6 +6,7 @@ mod client;
 mod files;
 mod folders;
 mod graphs;
+mod mutated;
 mod network;
 mod options;
 mod pins;
