@@ -19,7 +19,7 @@ use crate::settings::node::{Settings, SettingsError};
 use crate::settings::raft;
 use crate::settings::report::{Report, Setting, Source, without_credentials};
 use crate::settings::swarm::SwarmSettings;
-use crate::typed::refuse_secret;
+use crate::typed::{is_quotable, refuse_secret};
 
 /// The values that take precedence over the settings file, and the defaults of a program.
 #[derive(Clone, Default)]
@@ -91,7 +91,11 @@ impl Overrides {
             }
         }
         let source = |key: &str| entries.get(key).map_or(Source::Default, |(source, _)| source.clone());
-        let refuse = |Mistake { key, problem }| refusal(&source(&key), format!("{} {problem}", key.escape_debug()));
+        let refuse = |Mistake { key, problem }| {
+            // TOML takes a list of one URL on a line of its own for a section, whose name may then hold a password.
+            let shown = if !key.contains(':') || is_quotable(&key) { key.as_str() } else { "the key" };
+            refusal(&source(&key), format!("{} {problem}", shown.escape_debug()))
+        };
         entries.iter().try_for_each(|(key, (_, given))| screen(key, given)).map_err(refuse)?;
         let mut keys =
             Keys::read(entries.iter().map(|(key, (_, given))| (key.as_str(), given)).collect()).map_err(refuse)?;

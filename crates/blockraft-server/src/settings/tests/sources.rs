@@ -139,3 +139,9 @@ fn a_section_is_not_taken_for_a_mistyped_key() {
     assert!(read("[http]\napi = 'off'", &[]).unwrap_err().contains("no sections"));
     assert!(read("[http_site]", &[]).unwrap_err().contains("did you mean http_sites?"));
 }
+
+#[test]
+fn a_url_in_the_place_of_a_key_is_not_quoted() {
+    let error = load("swarm_fetch = true\n[\"https://me:hidden@a.test\"]", &[]).unwrap_err();
+    assert!(error.contains("line 2: the key is no setting") && !error.contains("hidden"), "{error}");
+}
