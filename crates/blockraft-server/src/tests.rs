@@ -11,6 +11,7 @@ mod custom_transport;
 mod damages;
 mod lifecycle;
 mod losses;
+pub(crate) mod mutated;
 mod plans;
 mod rebuild;
 mod restore_points;

@@ -5,9 +5,11 @@ use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use blockraft_test_inputs::check_parser;
+
 use crate::init::{InitOptions, run};
 
-use super::{DataDir, DataDirError, folders_with_new_names};
+use super::{DataDir, DataDirError, folders_with_new_names, parse_reset_key};
 
 /// A new cluster of three, and the data directory of its first node.
 fn formed() -> (tempfile::TempDir, PathBuf) {
@@ -146,4 +148,14 @@ fn each_folder_with_a_new_name_is_known_before_it_is_made() {
     assert_eq!(folders_with_new_names(&at("a/b/c")), [at("a/b"), at("a"), there.path().to_owned()]);
     assert_eq!(folders_with_new_names(&at("a")), [there.path()]);
     assert_eq!(folders_with_new_names(Path::new("a")), [Path::new(".")]);
+}
+
+#[test]
+fn mutated_reset_keys_need_exactly_128_hexadecimal_digits() {
+    check_parser(&[format!("{}\n", "0fA9".repeat(32))], |bytes| {
+        let text = String::from_utf8_lossy(bytes);
+        let is_key = parse_reset_key(&text).is_some();
+        assert_eq!(is_key, text.trim().chars().map(|digit| digit.is_ascii_hexdigit()).eq([true; 128]));
+        is_key
+    });
 }

@@ -55,3 +55,20 @@ const FILE: &str = "membership";
 const MAGIC: &[u8] = b"brmembr\x01";
 const BYTES_MAX: u64 = 1 << 20;
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_types::{Incarnation, Membership, NodeId};
+
+    use super::{FILE, encode, read};
+    use crate::tests::mutated::check_file;
+
+    #[test]
+    fn mutated_membership_files_never_give_another_membership() {
+        let mut kept = Membership::of_voters([1, 2].map(|id| (NodeId(id.into()), Incarnation::from_bytes([id; 16]))));
+        kept.addresses.insert(NodeId(1), "a.test:4001".to_owned());
+        check_file(FILE, &[encode(&kept)], |dir, _| {
+            read(dir).unwrap().inspect(|read| assert_eq!(*read, kept)).is_some()
+        });
+    }
+}

@@ -1,6 +1,7 @@
 //! Tests of settings: errors name the wrong setting, and missing settings have default values.
 
 mod bucket;
+mod mutated;
 mod raft;
 mod sources;
 
