@@ -181,3 +181,22 @@ const LETTERS_MAX: usize = 512;
 
 /// Half of a secret.
 const SECRET_DIGITS_MIN: usize = 32;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_test_inputs::check_parser;
+
+    use super::{LETTERS_MAX, shown};
+
+    #[test]
+    fn mutated_texts_are_logged_short_and_without_a_tokens_secret() {
+        let secret = "0f".repeat(32);
+        let tokens = [format!("blockraft_ci_{secret}"), format!("blockraft_ci_owned_{secret}")];
+        check_parser(&tokens.each_ref().map(|token| format!("GET /é_{}?token={token}&a", "x".repeat(9))), |bytes| {
+            let text = String::from_utf8_lossy(bytes);
+            let logged = shown(&text);
+            assert!(logged.chars().count() <= LETTERS_MAX + 1 && !tokens.iter().any(|token| logged.contains(token)));
+            logged != text
+        });
+    }
+}

@@ -265,3 +265,6 @@ pub(crate) const TEXT_PREFIX: &str = "blockraft_";
 const OWNED: &str = "owned_";
 
 const NAME_BYTES_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests;

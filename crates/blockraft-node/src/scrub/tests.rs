@@ -10,6 +10,7 @@ use blockraft_catalog::MemoryTable;
 use blockraft_log::MemoryDisk;
 use blockraft_member::config::{Identity, NodeConfig};
 use blockraft_member::consistency::Consistency;
+use blockraft_test_inputs::check_parser;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use futures::future::join_all;
@@ -253,4 +254,25 @@ fn a_checkpoint_has_golden_bytes_and_any_damage_is_noticed() {
 fn a_thousand_bad_blocks_give_ten_warnings_a_minute() {
     let mut limit = WarningLimit::default();
     assert_eq!([60, 119, 120].map(|second| (0..1_000).filter(|_| limit.allows(second)).count()), [10, 0, 10]);
+}
+
+#[test]
+fn mutated_scrub_checkpoints_survive_encoding_and_can_be_resumed() {
+    let name = Multihash::of(HashCode::Sha2_256, b"a");
+    let samples = [
+        format!("blockraft scrub 1\npass urgent 3 4\nafter {name}\nlast 1 2\nreported 5"),
+        format!("blockraft scrub 1\nqueued {name}\nunrepairable {name}\noverflowed"),
+    ];
+    check_parser(&samples, |bytes| {
+        let file = [bytes, format!("\n{:08x}\n", crc32c::crc32c(bytes)).as_bytes()].concat();
+        let Some(checkpoint) = ScrubCheckpoint::decode(&file) else { return false };
+        assert_eq!(ScrubCheckpoint::decode(&checkpoint.encode()).as_ref(), Some(&checkpoint));
+        let mut state = State::new();
+        state.resume(checkpoint);
+        if let Some(pass) = state.pass(1) {
+            state.advance(pass, 1, Some(name), 1);
+            assert!(state.status().progress >= Some(pass.checked));
+        }
+        true
+    });
 }

@@ -213,3 +213,33 @@ const LINES_MAX: usize = 10;
 
 /// More than a fetch has, even after concurrent orders.
 const NOTES_MAX: usize = 256;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_catalog::Label;
+    use blockraft_test_inputs::check_parser;
+
+    use super::{JOBS, label, parts, pin_of, record};
+
+    #[test]
+    fn mutated_job_names_give_a_pin_that_survives_printing() {
+        check_parser(&["12.0", "18446744073709551615.7/origin/a"], |bytes| {
+            let name = Label::new(format!("{JOBS}{}", String::from_utf8_lossy(bytes)));
+            let Some(pin) = name.ok().and_then(|name| pin_of(&name, JOBS)) else { return false };
+            assert_eq!(pin_of(&label(format!("{JOBS}{pin}")), JOBS), Some(pin));
+            true
+        });
+    }
+
+    #[test]
+    fn mutated_failure_texts_fit_into_records_without_loss() {
+        check_parser(&["no peer has the block: é🦀 ".repeat(9)], |bytes| {
+            let text = String::from_utf8_lossy(bytes);
+            assert_eq!(
+                String::from_iter(parts(&text).iter().map(|part| record(part).record::<String>().unwrap())),
+                text
+            );
+            true
+        });
+    }
+}

@@ -1,5 +1,6 @@
 use blockraft_blocks::{Block, HashCode};
 use blockraft_exchange::message::PushBegun;
+use blockraft_test_inputs::check_parser;
 use blockraft_types::{BootNonce, Incarnation};
 
 use super::*;
@@ -74,4 +75,32 @@ fn fetched_blocks_differ_from_pushed_ones_by_their_mark() {
     assert!(frame::decode::<BulkHeader>(Kind::Exchange, fetched.clone()).is_err());
     let Transfer::Blocks(_, packed) = decode_transfer(pushed).unwrap() else { panic!("a shared transfer") };
     assert_eq!(decode_transfer(fetched).unwrap(), Transfer::Blocks(Delivery::Fetched, packed));
+}
+
+#[test]
+fn mutated_exchange_messages_survive_encoding() {
+    let message = Message::PushBegun(PushBegun { ticket: ticket(1), name: header().name().unwrap(), length: 8 });
+    let samples = [encode_message(&message).unwrap(), encode_messages(vec![message; 2]).unwrap()];
+    check_parser(&samples, |bytes| {
+        let Ok(messages) = decode_messages(Bytes::copy_from_slice(bytes)) else { return false };
+        assert_eq!(decode_messages(encode_messages(messages.clone()).unwrap()).unwrap(), messages);
+        true
+    });
+}
+
+#[test]
+fn mutated_transfer_headers_survive_encoding_or_name_few_blocks() {
+    let blocks = [1, 2].map(|counter| (ticket(counter), VouchedBlock::from(Block::hash(HashCode::Sha2_256, "one"))));
+    let samples =
+        [encode_bulk_header(&header(), Some(7)).unwrap(), encode_blocks(Delivery::Fetched, &blocks).unwrap().0];
+    check_parser(&samples, |bytes| {
+        let Ok(transfer) = decode_transfer(Bytes::copy_from_slice(bytes)) else { return false };
+        match &transfer {
+            Transfer::One(header, checksum) => {
+                assert_eq!(decode_transfer(encode_bulk_header(header, *checksum).unwrap()).unwrap(), transfer);
+            }
+            Transfer::Blocks(_, blocks) => assert!(blocks.len() <= GROUP_MEMBERS_MAX),
+        }
+        true
+    });
 }
