@@ -231,3 +231,26 @@ const FILE_BESIDE: &str = "client.toml.new";
 const AUTHORITY: &str = "ca.pem";
 const CERTIFICATE: &str = "client.pem";
 const KEY: &str = "client.key";
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::path::Path;
+
+    use blockraft_test_inputs::check_parser;
+
+    use super::{FILE, client_toml, parse};
+
+    #[test]
+    fn mutated_client_files_name_each_member_once_and_survive_saving() {
+        let sample = "format = 1\ncluster = \"07070707070707070707070707070707\"\n\
+            [[member]]\nnode = 1\naddress = \"[::1]:4001\"\n[[member]]\nnode = 2\naddress = \"node-2.test:4001\"\n";
+        check_parser(&[sample], |bytes| {
+            let Ok((cluster, members)) = parse(Path::new(FILE), &String::from_utf8_lossy(bytes)) else { return false };
+            let ids = BTreeSet::from_iter(members.iter().map(|member| member.node.0));
+            assert!(ids.len() == members.len() && ids.first().is_some_and(|id| *id != 0));
+            assert_eq!(parse(Path::new(FILE), &client_toml(cluster, &members).unwrap()).unwrap(), (cluster, members));
+            true
+        });
+    }
+}

@@ -184,3 +184,27 @@ const GOT_BLOCK_BYTES: u64 = 2 << 20;
 
 /// The most bytes of blocks in an answer; further blocks are left out.
 const ANSWER_BYTES: u64 = 8 << 20;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::{HashCode, Multihash};
+    use blockraft_test_inputs::check_parser;
+    use blockraft_types::Position;
+    use blockraft_wire::client::{Answer, DeleteOutcome, Operation, Response};
+    use bytes::Bytes;
+
+    use super::{Question, Reply};
+
+    #[test]
+    fn mutated_responses_are_taken_only_with_an_outcome_for_each_block() {
+        let request = Operation::Delete { multihashes: vec![Multihash::of(HashCode::Sha2_256, b"a"); 2] };
+        let answer = Answer::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] };
+        let sample = Response::Answered { position: Position::ZERO, answer }.encode().unwrap().into_contiguous();
+        check_parser(&[sample], |bytes| {
+            let reply = request.read(Bytes::copy_from_slice(bytes), Bytes::new());
+            let Some(Reply::Answered { answer, .. }) = reply else { return false };
+            assert!(matches!(&answer, Answer::Delete { outcomes } if outcomes.len() == 2), "{answer:?}");
+            true
+        });
+    }
+}
