@@ -2,6 +2,7 @@
 
 mod batches;
 mod graphs;
+mod mutated;
 mod outcomes;
 mod references;
 #[path = "../../../tests/src/settle.rs"]

@@ -1,0 +1,46 @@
+//! Mutated requests that the wire format accepts.
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_test_inputs::check_parser;
+use blockraft_types::Position;
+use blockraft_wire::client::graph::{CollectPurpose, PinExtent, Vertex};
+use blockraft_wire::client::reference::ReferenceChange;
+use blockraft_wire::client::{AnyRequest, Consistency, GraphOperation, GraphRequest, Operation, PinSearch, Request};
+use bytes::Bytes;
+use futures::future::join_all;
+
+use super::{answer, client, put, service, virtual_time};
+
+#[tokio::test(crate = "virtual_time")]
+async fn mutated_requests_get_a_response_and_leave_the_node_serving() {
+    let (service, client, block) = (service(1 << 20).await, client("admin"), Block::hash(HashCode::Sha2_256, "a"));
+    let (multihash, consistency, position) = (*block.multihash(), Consistency::Confirmed, Position::ZERO);
+    let (root, name) = (Vertex { codec: Codec::RAW, multihash }, "a/name".to_owned());
+    let basic = [
+        Operation::Get { multihashes: vec![multihash], consistency },
+        Operation::List { cursor: None, limit: 9, consistency },
+    ];
+    let graph = [
+        GraphOperation::PinNamed { root, extent: PinExtent::Recursive, name: name.clone() },
+        GraphOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Preview },
+        GraphOperation::References { prefix: name.clone(), after: Some(name.clone()), limit: 9, consistency },
+        GraphOperation::ChangeReference(ReferenceChange { name, expected: None, target: Some(block.cid(Codec::RAW)) }),
+        GraphOperation::SearchPins(PinSearch::default(), Some("alice".to_owned())),
+    ];
+    let frames = basic.map(|operation| Request { position, operation }.encode()).into_iter();
+    let frames = frames.chain(graph.map(|operation| GraphRequest { position, operation }.encode()));
+    let mut requests = Vec::new();
+    check_parser(&Vec::from_iter(frames.map(|frame| frame.unwrap().into_contiguous())), |bytes| {
+        let head = Bytes::copy_from_slice(bytes);
+        AnyRequest::decode_parts(head.clone(), Bytes::new()).inspect(|_| requests.push(head)).is_ok()
+    });
+    // Requests for a later position wait for their timeout, so many run at once.
+    for heads in requests.chunks(256) {
+        answer(put(&service, std::slice::from_ref(&block)).await);
+        let ask = async |head: &Bytes| !service.answer(&client, head.clone(), Bytes::new()).await.head.is_empty();
+        for (head, has_response) in heads.iter().zip(join_all(heads.iter().map(ask)).await) {
+            assert!(has_response, "{head:?}");
+        }
+    }
+    answer(put(&service, &[block]).await);
+}
