@@ -10,7 +10,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use thiserror::Error;
 
-use crate::gateway_url::GatewayUrl;
+use crate::gateway_url::{GatewayUrl, is_host_and_port};
 
 /// Scheme, host and port of a page, such as `http://localhost:3000` or `chrome-extension://ID`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +41,7 @@ impl FromStr for ApiOrigin {
             let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
             let host = authority.host();
             let port = match (scheme, authority.port_u16()) {
-                (_, None) if authority.as_str() != host => return None,
+                _ if !is_host_and_port(authority) => return None,
                 (_, None) | ("http", Some(80)) | ("https", Some(443)) => String::new(),
                 (_, Some(port)) => format!(":{port}"),
             };

@@ -56,7 +56,7 @@ impl FromStr for GatewayUrl {
         let read = || {
             let uri: Uri = text.parse().ok()?;
             let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
-            let has_sound_port = authority.port_u16().map_or(authority.as_str() == authority.host(), |port| port != 0);
+            let has_sound_port = is_host_and_port(authority) && authority.port_u16() != Some(0);
             let is_bare = uri.path() == "/" && !text.contains(['?', '#', '@', '*']);
             let url = Self::of(authority, scheme == "https");
             let has_sound_host = (1..=HOST_BYTES_MAX).contains(&url.host.len())
@@ -65,6 +65,12 @@ impl FromStr for GatewayUrl {
         };
         read().ok_or_else(|| ParseGatewayUrlError { text: text.to_owned() })
     }
+}
+
+/// Whether nothing stands beside host and port. `Authority` also accepts `a[::1]:80`, and calls `a[` its host.
+pub(crate) fn is_host_and_port(authority: &Authority) -> bool {
+    let port = authority.port().map(|port| format!(":{}", port.as_str())).unwrap_or_default();
+    authority.as_str().strip_suffix(&port) == Some(authority.host())
 }
 
 /// The longest host that fits into the target of a reference, beside the rest of a gateway's record.

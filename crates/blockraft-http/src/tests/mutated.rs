@@ -80,6 +80,13 @@ fn mutated_origins_and_gateway_urls_agree_on_host_and_port() {
 }
 
 #[test]
+fn an_origin_or_gateway_url_with_text_beside_its_brackets_is_refused() {
+    for text in ["https://a[2001:db8::1]:443", "https://[2001:db8::1]a:443"] {
+        assert!(text.parse::<ApiOrigin>().is_err() && text.parse::<GatewayUrl>().is_err(), "{text}");
+    }
+}
+
+#[test]
 fn mutated_host_names_are_found_in_any_case() {
     check_parser(&["www.Example.org.", "a-1.test", "bafkqaaa.ipfs.dweb.test", "name.ipns.localhost"], |bytes| {
         let (name, mut hosts) = (String::from_utf8_lossy(bytes), Hosts::default());
