@@ -285,13 +285,12 @@ impl<'a> Reader<'a> {
         Ok(None)
     }
 
-    /// Whether the name `known` and a colon come next, without a look beyond the length of `known`.
+    /// Whether the name `known` and a colon come next. The name may have escapes: some encoders write `/` as `\/`.
     fn accepts_name(&mut self, known: &str) -> bool {
-        let is_known = self.accepts(b'"') && self.rest().starts_with(known.as_bytes());
-        if is_known {
-            self.at += known.len();
-        }
-        is_known && self.rest().first() == Some(&b'"') && self.accepts(b'"') && self.accepts(b':')
+        // Most names differ in their first byte, and needn't be read twice.
+        let may_be_known = self.peek() == Some(b'"')
+            && self.rest().get(1).is_some_and(|first| *first == b'\\' || known.as_bytes().first() == Some(first));
+        may_be_known && self.text().is_ok_and(|name| name == known) && self.accepts(b':')
     }
 
     fn number(&mut self) -> Result<Event<'a>, DecodeValueError> {

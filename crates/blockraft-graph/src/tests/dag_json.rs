@@ -34,6 +34,13 @@ fn spaces_escapes_and_padding_are_read() {
 }
 
 #[test]
+fn the_names_of_links_and_bytes_may_have_escapes() {
+    assert_eq!(decode(format!(r#"{{"\/":"{}"}}"#, cid(2)).as_bytes()), Ok(cid(2).into()));
+    assert_eq!(decode(br#"{"\u002f":{"b\u0079tes":"AQ"}}"#), Ok(Value::Bytes(vec![1])));
+    assert!(matches!(decode(br#"{"\/a":"x"}"#), Ok(Value::Map(_))));
+}
+
+#[test]
 fn floats_look_as_in_javascript() {
     let floats = [(1.0, "1.0"), (-0.5, "-0.5"), (1e20, "100000000000000000000.0"), (1e21, "1e+21"), (1.5e-7, "1.5e-7")];
     for (float, text) in floats {
