@@ -2,10 +2,12 @@
 
 use std::io;
 
+use blockraft_blocks::limits::BLOCK_BYTES_MAX;
+
 use crate::disk::DiskFile;
 use crate::format::footer::{self, TRAILER_BYTES};
 use crate::format::segment::{HeaderFound, RECORDS_FROM};
-use crate::format::{FooterEntry, Mark, SegmentHeader, Trailer};
+use crate::format::{FooterEntry, Mark, RecordKind, SegmentHeader, Trailer};
 use crate::scan::read_or_zero;
 
 /// A sealed segment's table.
@@ -45,5 +47,9 @@ pub(crate) fn read_table(file: &dyn DiskFile, mark: Mark) -> io::Result<Option<S
     // The trailer is intact and says that the table fits the file, so the allocation is no larger than the file.
     let mut table = vec![0; trailer.table_bytes as usize];
     read_or_zero(file, &mut table, trailer.table_from)?;
-    Ok(footer::decode(&table, &trailer).map(|entries| SealedTable { entries, tail: trailer.table_from }))
+    let is_possible = |entry: &FooterEntry| {
+        entry.offset <= trailer.table_from && (entry.kind == RecordKind::Void || entry.length <= BLOCK_BYTES_MAX)
+    };
+    let entries = footer::decode(&table, &trailer).filter(|entries| entries.iter().all(is_possible));
+    Ok(entries.map(|entries| SealedTable { entries, tail: trailer.table_from }))
 }
