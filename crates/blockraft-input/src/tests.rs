@@ -1,3 +1,5 @@
+mod mutated;
+
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
