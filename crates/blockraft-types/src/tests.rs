@@ -1,3 +1,5 @@
+mod mutated;
+
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString;
