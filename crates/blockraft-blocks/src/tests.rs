@@ -3,4 +3,5 @@ mod convert;
 mod fault;
 mod memory;
 mod multihash;
+mod mutated;
 mod suite;
