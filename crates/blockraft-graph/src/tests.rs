@@ -13,6 +13,7 @@ mod invalid_text;
 mod javascript;
 mod libipld;
 mod links;
+mod mutated;
 mod path;
 mod recipe;
 mod store;
