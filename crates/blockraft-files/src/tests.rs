@@ -6,6 +6,7 @@ mod hostile;
 #[cfg(unix)]
 mod metadata;
 mod mutable;
+mod mutated;
 mod reads;
 mod second_runs;
 mod store;

@@ -226,3 +226,6 @@ const ASKED_AT_ONCE: usize = 1_024;
 /// Nanoseconds within which a file system may give two changes one time: two ticks of the kernel, or FAT's steps.
 const FINE_TICK: i128 = 20_000_000;
 const COARSE_TICK: i128 = 2_000_000_000;
+
+#[cfg(test)]
+mod tests;
