@@ -7,5 +7,6 @@ mod format;
 mod intact;
 mod interruptions;
 mod losses;
+mod mutated;
 mod requests;
 mod runs;
