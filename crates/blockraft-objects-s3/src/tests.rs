@@ -1,6 +1,7 @@
 //! Targets, settings, folders and messages. `cargo xtask s3` tests buckets against a real server.
 
 mod mock;
+mod mutated;
 mod requests;
 mod responses;
 mod roles;
