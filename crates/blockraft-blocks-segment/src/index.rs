@@ -286,3 +286,6 @@ const COVERED: u8 = b'c';
 const GRAVE: u8 = b'g';
 const ROW: u8 = b'm';
 const USAGE: u8 = b'u';
+
+#[cfg(test)]
+mod tests;

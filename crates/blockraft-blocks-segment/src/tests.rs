@@ -4,6 +4,7 @@ mod damage;
 mod files;
 mod footers;
 mod format;
+mod mutated;
 mod padding;
 mod poison;
 mod power;
