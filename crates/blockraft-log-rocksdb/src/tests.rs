@@ -3,6 +3,7 @@
 mod crash;
 mod damage;
 mod golden;
+mod mutated;
 mod open;
 mod salvage;
 mod scribe;
