@@ -2,4 +2,5 @@ mod crashes;
 mod damage;
 mod directories;
 mod disk;
+mod mutated;
 mod sample;
