@@ -11,6 +11,7 @@ mod flushes;
 mod futures;
 mod held_appends;
 mod in_loop;
+mod mutated;
 mod quick_entries;
 mod ranges;
 mod restoring;
