@@ -11,6 +11,7 @@ mod link;
 mod list;
 mod losses;
 mod members;
+mod mutated;
 mod options;
 mod peers;
 mod power_cuts;
