@@ -1,5 +1,7 @@
 //! Splitting, reassembly and receipts.
 
+mod mutated;
+
 use core::time::Duration;
 use std::sync::Arc;
 
