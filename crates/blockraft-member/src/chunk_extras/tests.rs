@@ -1,3 +1,5 @@
+mod mutated;
+
 use super::*;
 
 fn record(name: &'static [u8], value: &'static [u8]) -> PinRecord {
