@@ -6,6 +6,7 @@ mod faults;
 mod harness;
 mod line;
 mod lost_keys;
+mod mutated;
 mod renewal;
 mod secret;
 mod succession;

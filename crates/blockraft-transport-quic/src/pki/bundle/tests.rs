@@ -1,3 +1,5 @@
+mod mutated;
+
 use blockraft_types::ClusterId;
 
 use crate::pki::authority::Authority;
