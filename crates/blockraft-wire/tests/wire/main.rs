@@ -6,5 +6,6 @@
 mod golden;
 mod hostile;
 mod limits;
+mod mutated;
 mod round_trip;
 mod samples;

@@ -1,0 +1,129 @@
+//! Mutated snapshot rows, and mutated headers of the client frames that `hostile` has no samples of.
+
+use std::fmt::Debug;
+
+use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
+use blockraft_test_inputs::check_parser;
+use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Turns};
+use blockraft_wire::client::graph::{PinExtent, PinId};
+use blockraft_wire::client::swarm::{FetchStatus, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_wire::client::{
+    AnyRequest, BucketAnswer, BucketOperation, DumpAnswer, GraphAnswer, GraphChange, GraphOperation, GraphRequest,
+    GraphResponse, Histogram, Inspection, InspectionAnswer, OwnerUpdate, PinOptions, PinRow, PinRows, PinTerms,
+    PutProgress, PutProgressRequest, PutTimes, StageTimes, UnpinExtents, UnpinOptions,
+};
+use blockraft_wire::frame::PRELUDE_BYTES;
+use blockraft_wire::snapshot::{SnapshotRow, decode_rows, encode_rows};
+use blockraft_wire::{DecodeError, EncodeError, Frame};
+use bytes::Bytes;
+
+#[test]
+fn mutated_snapshot_rows_round_trip() {
+    let row = |bond: &'static str| SnapshotRow { multihash: name(), length: 300, created: AT, bond: bond.into() };
+    let samples =
+        [encode_rows(&[row("")], b""), encode_rows(&[row("")], b"a"), encode_rows(&[row("b"), row("")], b"a")];
+    check_parser(&samples, |bytes| {
+        let Ok((rows, clients)) = decode_rows(&Bytes::copy_from_slice(bytes)) else { return false };
+        assert_eq!(decode_rows(&encode_rows(&rows, &clients).into()), Ok((rows, clients)));
+        true
+    });
+}
+
+#[test]
+fn mutated_dag_requests_and_responses_round_trip() {
+    let turn = Turns::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
+    let mut update = OwnerUpdate::default();
+    (update.quota, update.grant) = (Some(Some(9)), vec!["g".into()]);
+    let changes = [
+        GraphChange::AddPinWith(root(), options(), terms()),
+        GraphChange::RemovePins(root(), UnpinOptions::new(UnpinExtents::Both).named("n").if_pinned(root())),
+        GraphChange::SetOwner("o".into(), update),
+        GraphChange::EndImport(ImportId { opened: LogIndex(7), number: 2 }),
+    ];
+    let operations = changes.map(|change| GraphOperation::InSession { turn, change: Box::new(change) });
+    let operations = operations.into_iter().chain([GraphOperation::Survey { after: Some(name()), limit: 9 }]);
+    let requests = operations.map(|operation| GraphRequest { position: AT, operation });
+    round_trips(requests, |request| request.encode(), GraphRequest::decode_parts);
+
+    let (mut row, mut rows) = (PinRow::new(root(), PinExtent::Recursive), PinRows::default());
+    (row.owner, row.expires) = (Some("o".into()), Some(7));
+    (rows.pins, rows.next) = (vec![row], Some("a".into()));
+    let answers = [GraphAnswer::PinRows(rows), GraphAnswer::PinRefused { reason: "r".into() }];
+    let responses = answers.map(|answer| GraphResponse::Answered { position: AT, answer });
+    round_trips(responses, |response| response.encode(), GraphResponse::decode_parts);
+}
+
+#[test]
+fn mutated_swarm_requests_and_responses_round_trip() {
+    let requests = [
+        SwarmOperation::OrderFetchWith { root: root(), options: options(), origins: vec!["o".into()], terms: terms() },
+        SwarmOperation::Fetch(PinId { opened: LogIndex(7), number: 2 }),
+        SwarmOperation::AddKey("a".into(), PrivateKey::new(vec![200])),
+    ];
+    round_trips(requests, |request| request.encode(), SwarmOperation::decode_parts);
+    let mut status = FetchStatus::default();
+    (status.missing, status.asked) = (Some(root()), vec!["p".into()]);
+    let answers = [SwarmAnswer::Fetch(Box::new(status)), SwarmAnswer::failed(SwarmFault::Invalid, "a")];
+    round_trips(answers.map(|answer| (AT, answer)), |(at, answer)| answer.encode(at), SwarmAnswer::decode_parts);
+}
+
+#[test]
+fn mutated_operator_requests_and_responses_round_trip() {
+    round_trips([BucketOperation::Attach("s3://b".into())], |request| request.encode(), BucketOperation::decode_parts);
+    let answers = [BucketAnswer::Status(Box::default()), BucketAnswer::failed("a")];
+    round_trips(answers, BucketAnswer::encode, BucketAnswer::decode_parts);
+    round_trips([Inspection::Scrub(None), Inspection::Bucket], Inspection::encode, Inspection::decode_parts);
+    let answers = [InspectionAnswer::Bucket(Box::default()), InspectionAnswer::failed("a")];
+    round_trips(answers, InspectionAnswer::encode, InspectionAnswer::decode_parts);
+    let blocks = DumpAnswer::Blocks(vec![Some("ab".into()), None, Some("c".into())]);
+    round_trips([blocks], DumpAnswer::encode, DumpAnswer::decode_parts);
+}
+
+#[test]
+fn mutated_put_statistics_round_trip() {
+    let request = PutProgressRequest { multihashes: vec![name()] };
+    round_trips([request], PutProgressRequest::encode, PutProgressRequest::decode_parts);
+    round_trips([PutProgress { delivered_bytes: Some(300) }], PutProgress::encode, PutProgress::decode_parts);
+    let stage = StageTimes { stage: "entry".into(), times: Histogram { counts: vec![0, 300, 1] } };
+    round_trips([PutTimes { stages: vec![stage] }], |times| times.encode(), PutTimes::decode_parts);
+}
+
+/// Mutates the headers of the samples, which have the same body, and corrects the length in the prelude.
+fn round_trips<T: Clone + PartialEq + Debug>(
+    samples: impl IntoIterator<Item = T>,
+    encode: impl Fn(T) -> Result<Frame, EncodeError>,
+    decode: impl Fn(Bytes, Bytes) -> Result<T, DecodeError>,
+) {
+    let frames: Vec<_> = samples.into_iter().map(|sample| encode(sample).unwrap().into_parts()).collect();
+    let (head, body) = &frames[0];
+    check_parser(&frames.iter().map(|(head, _)| &head[PRELUDE_BYTES..]).collect::<Vec<_>>(), |header| {
+        let length = (header.len() as u32).to_le_bytes();
+        let head = Bytes::from([&head[..4], &length, &head[8..PRELUDE_BYTES], header].concat());
+        // A server reads every request with this decoder.
+        let _may_be_a_response = AnyRequest::decode_parts(head.clone(), body.clone());
+        let Ok(value) = decode(head, body.clone()) else { return false };
+        let (head, body) = encode(value.clone()).unwrap().into_parts();
+        assert_eq!(decode(head, body), Ok(value));
+        true
+    });
+}
+
+fn name() -> Multihash {
+    Multihash::of(HashCode::Sha2_256, b"a")
+}
+
+fn root() -> Cid {
+    Cid::v1(Codec::RAW, name())
+}
+
+fn options() -> PinOptions {
+    PinOptions::default().named("n").with_meta("k", "v")
+}
+
+fn terms() -> PinTerms {
+    let mut terms = PinTerms::default();
+    (terms.owner, terms.expires) = (Some("o".into()), Some(9));
+    terms
+}
+
+const AT: Position = Position::ZERO;
