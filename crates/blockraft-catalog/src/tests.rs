@@ -22,6 +22,7 @@ mod lifetimes;
 mod lists;
 mod model;
 mod model_dag;
+mod mutated;
 mod outcome_list;
 mod owners;
 mod owners_random;
