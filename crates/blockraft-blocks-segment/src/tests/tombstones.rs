@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use blockraft_blocks::Lookup;
+use blockraft_test_inputs::rounds;
 
 use super::{Chance, block, open, small};
 use crate::active::file_name;
@@ -117,7 +118,7 @@ fn tombstones_stay_behind_records_that_a_rebuild_could_not_read() {
 fn after_power_cuts_amid_compactions_a_rebuild_finds_the_same_blocks() {
     let options = Options { compaction_step_bytes: 2_000, ..small() };
     let blocks: Vec<_> = (0..80).map(block).collect();
-    for seed in 0..20 {
+    for seed in 0..rounds(6, 20) {
         let ((disk, table, _), mut chance) = (cold(), Chance::new(seed));
         for life in 0..20 {
             let shared = (Arc::new(disk.clone()), Arc::new(table.clone()));

@@ -1,6 +1,7 @@
 //! Random commands for a bucket: the totals stay right, however the entries are applied.
 
 use blockraft_table::memory::MemoryTable;
+use blockraft_test_inputs::rounds;
 use blockraft_types::Entry;
 use proptest::prelude::*;
 
@@ -78,6 +79,8 @@ fn check_totals(catalog: &Catalog<MemoryTable>) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(rounds(64, 256)))]
+
     #[test]
     fn totals_hold_and_neither_groups_of_entries_nor_a_snapshot_change_the_state(
         choices in proptest::collection::vec((0..32_u8, 0..60_u64), 1..150),

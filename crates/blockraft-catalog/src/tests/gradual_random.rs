@@ -160,7 +160,7 @@ fn check_end(catalog: &mut Catalog<MemoryTable>, log: &mut Log, model: &Model) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(rounds(128, 512)))]
+    #![proptest_config(ProptestConfig::with_cases(rounds(64, 512)))]
 
     #[test]
     fn gradual_pins_hold_what_the_model_reaches(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_table::MemoryTable;
+use blockraft_test_inputs::rounds;
 use proptest::prelude::{ProptestConfig, any, prop, proptest};
 
 use super::gradual::{graph, leaf, link, node, pin_id};
@@ -20,7 +21,7 @@ use crate::{
 };
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(rounds(16, 48)))]
 
     #[test]
     fn owners_stay_apart_and_within_their_quotas(choices in prop::collection::vec(any::<[u8; 4]>(), 20..80)) {

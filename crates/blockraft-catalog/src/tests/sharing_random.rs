@@ -154,7 +154,7 @@ fn check_at_rest(catalog: &mut Catalog<MemoryTable>, log: &mut Log) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(rounds(16, 256)))]
+    #![proptest_config(ProptestConfig::with_cases(rounds(6, 256)))]
 
     #[test]
     fn pins_hold_and_count_exactly_their_graphs(

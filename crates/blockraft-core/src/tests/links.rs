@@ -63,7 +63,7 @@ fn all_64_ways_to_cut_the_links_of_three_members_leave_a_connected_quorum_workin
     let links = links(3);
     for mask in 0_u32..64 {
         let up = links.iter().enumerate().filter(|(at, _)| mask >> at & 1 == 1).map(|(_, link)| *link).collect();
-        for seed in 0..5 {
+        for seed in 0..rounds(1, 5) {
             check(3, &up, seed);
         }
     }
@@ -73,7 +73,7 @@ fn all_64_ways_to_cut_the_links_of_three_members_leave_a_connected_quorum_workin
 fn drawn_ways_to_cut_the_links_of_five_members_leave_a_connected_quorum_working() {
     let links = links(5);
     let mut chance = Chance::new(5);
-    for seed in 0..rounds(60, 400) {
+    for seed in 0..rounds(30, 400) {
         let cut = chance.pick(&[50, 200, 400]);
         let up = links.iter().copied().filter(|_| !chance.permille(cut)).collect();
         check(5, &up, seed);

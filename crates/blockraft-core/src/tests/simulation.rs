@@ -492,7 +492,7 @@ fn the_same_seed_tells_the_same_story() {
 #[test]
 fn a_cluster_under_random_faults_keeps_every_invariant_and_recovers() {
     let (mut committed, mut installed, mut unneeded) = (0, 0, 0);
-    let seeds = blockraft_test_inputs::rounds(40, 300);
+    let seeds = blockraft_test_inputs::rounds(15, 300);
     for seed in 1..=seeds {
         std::println!("seed {seed}");
         let outcome = run(seed, 1200);

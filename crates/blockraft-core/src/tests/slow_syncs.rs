@@ -78,7 +78,7 @@ fn run(seed: u64, sync: impl Fn(u64) -> u64 + Copy) -> (usize, usize) {
 /// Two heartbeats are answered within ten ticks, whatever the disk does.
 #[test]
 fn a_follower_whose_disk_is_slow_now_and_then_gets_each_entry_once() {
-    for ticks in [12, 15, 20, 25] {
+    for &ticks in sized(&[25][..], &[12, 15, 20, 25]) {
         for seed in 1..sized(2, 4) {
             let (sent, repeated) = run(seed, |at| if at % 5 == 0 { ticks } else { 2 });
             assert!(1_700 < sent && repeated <= sent / 200, "{repeated} of {sent} twice with syncs of {ticks} ticks");
@@ -88,7 +88,7 @@ fn a_follower_whose_disk_is_slow_now_and_then_gets_each_entry_once() {
 
 #[test]
 fn a_follower_whose_disk_is_always_slow_gets_each_entry_once() {
-    for ticks in [2, 8, 12, 15, 20, 25] {
+    for &ticks in sized(&[2, 25][..], &[2, 8, 12, 15, 20, 25]) {
         for seed in 1..sized(2, 4) {
             let (sent, repeated) = run(seed, |_| ticks);
             assert!(1_700 < sent && repeated == 0, "{repeated} of {sent} twice with syncs of {ticks} ticks");

@@ -1,5 +1,6 @@
 use blockraft_log::suite::{self, Directory, PowerCut};
 use blockraft_log::{CompactError, LogStore, PersistError, ReadError};
+use blockraft_test_inputs::sized;
 use blockraft_types::LogIndex;
 
 use super::disk::Disk;
@@ -25,7 +26,7 @@ fn the_log_passes_the_conformance_suite() {
 #[test]
 fn a_power_cut_at_any_write_keeps_all_acknowledged_transactions_and_no_partial_one() {
     let tears: [fn(usize) -> bool; 4] = [|_| false, |_| true, |sector| sector % 2 == 0, |sector| sector != 0];
-    for survives in tears {
+    for survives in tears.into_iter().skip(sized(3, 0)) {
         for calls in 0.. {
             let disk = Disk::new();
             disk.file().calls_left = calls;

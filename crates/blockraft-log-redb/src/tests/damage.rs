@@ -1,5 +1,7 @@
 use std::fs;
 
+use blockraft_test_inputs::sized;
+
 use super::disk::Disk;
 use super::sample::{STEPS, after, content, copy, expected, step};
 use crate::directory::DATABASE;
@@ -42,7 +44,7 @@ fn damage_under_an_open_log_gives_errors_but_no_panic_or_wrong_entry() {
         (after(STEPS, disk.uncached_log()), disk)
     };
     let (file, mut errors) = (fresh().1.file().cached.clone(), 0);
-    for place in places(&file).into_iter().filter(|place| 4096 <= *place) {
+    for place in places(&file).into_iter().filter(|place| 4096 <= *place).step_by(sized(5, 1)) {
         let (mut log, disk) = fresh();
         disk.file().cached[place] ^= 0x40;
         match content(&log) {

@@ -24,8 +24,14 @@ fn campaign(from: u64, to: u64, times: Times) -> Campaign {
 }
 
 #[test]
-fn no_law_is_broken_in_the_first_worlds_and_they_meet_most_situations() {
-    assert_eq!(campaign(0, 10, Times::Once).run(|_| {}).failures, []);
+fn the_first_ten_seeds_violate_no_invariant() {
+    let sum = campaign(0, 10, Times::Once).run(|_| {});
+    assert_eq!(sum.failures, []);
+    assert_eq!(sum.seeds, 10);
+}
+
+#[test]
+fn sixty_more_seeds_violate_no_invariant_and_meet_most_situations() {
     let sum = campaign(10, 70, Times::Once).run(|_| {});
     assert_eq!(sum.failures, []);
     assert_eq!(sum.seeds, 60);

@@ -3,6 +3,7 @@
 //! Wherever enough members hear each other, a member must lead, commit, and go on leading. In the outage of
 //! Cloudflare's etcd in 2020, a mask of links left the cluster without a stable leader.
 
+use blockraft_test_inputs::rounds;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
@@ -131,7 +132,8 @@ fn all_masks_of_three_members_have_a_stable_leader_wherever_two_hear_each_other(
 fn sampled_masks_of_five_members_have_a_stable_leader_wherever_three_hear_each_other() {
     let mut chance = ChaCha8Rng::seed_from_u64(5);
     let (mut sampled, mut with_quorum) = (0, 0);
-    while with_quorum < MASKS {
+    let masks: u64 = rounds(300, 2_000);
+    while with_quorum < masks {
         // Links are open with a probability of three quarters: with even odds, few masks have a quorum.
         let mask = Mask { size: 5, open: chance.next_u64() | chance.next_u64() };
         let first = chance.next_u64() % 6;
@@ -146,7 +148,6 @@ fn sampled_masks_of_five_members_have_a_stable_leader_wherever_three_hear_each_o
 const REQUEST_TICKS: u32 = 3 * ELECTION_TICKS;
 
 const SEEDS: u64 = 4;
-const MASKS: u64 = 2_000;
 
 /// A few votes may split.
 const TERMS_MAX: u64 = 6;
