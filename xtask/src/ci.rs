@@ -20,7 +20,7 @@ use anyhow::{Result, bail, ensure};
 use clap::Args;
 
 use crate::ci::rotation::Rotation;
-use crate::ci::steps::{QUICK, SHORTENED, STEPS, Step, When};
+use crate::ci::steps::{QUICK, STEPS, Step, When};
 use crate::setup;
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
@@ -38,7 +38,7 @@ pub(crate) struct Ci {
     #[arg(long = "only", value_name = "STEP")]
     only: Vec<String>,
 
-    /// Run the static checks, clippy, 200 simulation runs and `test --quick`; for use between commits
+    /// Run the static checks, clippy, 200 simulation runs and the fast tests; for use between commits
     #[arg(long, conflicts_with = "only")]
     quick: bool,
 
@@ -81,14 +81,13 @@ impl Ci {
         report(&rows, first, started.elapsed());
         if self.quick {
             println!("\nLeft out: {}. `cargo xtask ci --full` runs everything.", left_out(&steps).join(", "));
-            println!("Shortened: {}, {}.", SHORTENED.name, SHORTENED.about);
         }
         self.judge(&rows)
     }
 
     fn steps(&self) -> Vec<&'static Step> {
         if self.quick {
-            return STEPS.iter().filter(|step| QUICK.contains(&step.name)).chain([SHORTENED]).collect();
+            return STEPS.iter().filter(|step| QUICK.contains(&step.name)).collect();
         }
         STEPS.iter().filter(|step| self.only.is_empty() || self.only.iter().any(|only| only == step.name)).collect()
     }
@@ -249,12 +248,15 @@ mod tests {
         assert_eq!(without(false), "");
         assert_eq!(
             without(true),
-            "deny package tutorial programs s3 cluster drill clients doc seeds seeded api dependents bucket drills"
+            "deny package test-rest tutorial programs s3 cluster drill clients doc seeds seeded api dependents bucket \
+             drills"
         );
     }
 
     #[test]
-    fn the_readme_test_command_is_in_the_first_tier() {
-        assert!(STEPS.iter().any(|step| step.name == "test" && step.when == When::Alone));
+    fn both_parts_of_the_tests_are_in_the_first_tier() {
+        for name in ["test", "test-rest"] {
+            assert!(STEPS.iter().any(|step| step.name == name && step.when == When::Alone), "{name}");
+        }
     }
 }

@@ -15,7 +15,12 @@ use anyhow::{Context, Result, bail};
 
 /// The calling cargo, so that all children use the pinned toolchain.
 pub fn cargo() -> Command {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo_tool(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+/// Cargo, or a program that calls it.
+pub(crate) fn cargo_tool(program: impl AsRef<OsStr>) -> Command {
+    let mut cargo = Command::new(program);
     // `cargo run` sets these variables for xtask, and the build script of `ring` watches them. Passed on, they would
     // have `ring` and all crates above it compiled again after every cargo command that was typed directly.
     let is_of_xtask = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");

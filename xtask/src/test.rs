@@ -1,20 +1,39 @@
-//! `cargo xtask test`: sets up the machine and runs every test.
+//! `cargo xtask test`: sets up the machine, and runs the fast suite, the rest of the tests, or both.
 //!
 //! With cargo-nextest, tests of all binaries run side by side, each under the time limit of `.config/nextest.toml`.
 
+mod fast_suite;
+mod functions;
+mod rest;
+mod runner;
+
 use std::num::NonZeroUsize;
+use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::Args;
 
+use crate::test::runner::Runner;
 use crate::workspace::Workspace;
 use crate::{process, setup};
 
-/// Set up the machine if necessary, then run every test
+/// Set up the machine if necessary, then run the fast suite, or all tests with `--full`
 #[derive(Debug, Args)]
 pub(crate) struct Test {
+    /// Run every test at its full size, and the doctests
+    #[arg(long)]
+    full: bool,
+
+    /// Run only what the fast suite leaves out, and fail if a test is in neither part
+    #[arg(long, conflicts_with_all = ["full", "arguments"])]
+    rest: bool,
+
+    /// The same as the default
+    #[arg(long, hide = true, conflicts_with_all = ["full", "rest"])]
+    quick: bool,
+
     /// The timeout for building and running, in minutes; none by default
     #[arg(long)]
     minutes: Option<u64>,
@@ -23,11 +42,7 @@ pub(crate) struct Test {
     #[arg(long, value_name = "N", default_value = "2")]
     overlap: NonZeroUsize,
 
-    /// Neither build nor test the program and the simulator
-    #[arg(long)]
-    quick: bool,
-
-    /// Arguments for `cargo test` in place of `--workspace`, for instance `-- -p blockraft-core`
+    /// Arguments for `cargo test` in place of a suite, for instance `-- -p blockraft-core`
     #[arg(last = true)]
     arguments: Vec<String>,
 }
@@ -35,46 +50,48 @@ pub(crate) struct Test {
 impl Test {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         setup::ensure(workspace)?;
-        let has_nextest = process::capture(workspace.cargo().args(["nextest", "--version"])).is_ok();
-        if !has_nextest {
+        let threads = thread::available_parallelism()?.saturating_mul(self.overlap).to_string();
+        let mut defaults = vec![("RUST_TEST_THREADS", threads.as_str()), ("NEXTEST_TEST_THREADS", threads.as_str())];
+        defaults.extend((self.full || self.rest).then_some(("FULL_SIZE_TESTS", "1")));
+        defaults.retain(|(name, _)| std::env::var_os(name).is_none());
+
+        let runner = if self.rest { Runner::find(workspace).with_nextest()? } else { Runner::find(workspace) };
+        if !runner.has_nextest() {
             eprintln!("With cargo-nextest installed, the tests end sooner, and each has a time limit.");
         }
-        let threads = thread::available_parallelism()?.saturating_mul(self.overlap).to_string();
         let limit = self.minutes.map_or(Duration::MAX, |minutes| Duration::from_secs(minutes.saturating_mul(60)));
         let (started, mut result) = (Instant::now(), Ok(()));
-        for arguments in self.commands(has_nextest) {
-            let mut cargo = workspace.cargo();
-            let unset = THREADS.into_iter().filter(|name| std::env::var_os(name).is_none());
-            cargo.args(arguments).envs(unset.map(|name| (name, &threads)));
-            result = result.and(process::run(&mut cargo, limit.saturating_sub(started.elapsed())));
-        }
-        if self.quick && self.arguments.is_empty() {
-            println!("Left out: the tests of blockraft and blockraft-sim.");
+        for mut command in self.commands(workspace, &runner)? {
+            command.envs(defaults.iter().copied());
+            result = result.and(process::run(&mut command, limit.saturating_sub(started.elapsed())));
         }
         result.context("not every test passed")?;
+        if self.rest {
+            rest::check(workspace, &runner)?;
+        }
         println!("\nThe tests passed, in {} s with their build.", started.elapsed().as_secs());
+        if !self.full && !self.rest && self.arguments.is_empty() {
+            println!("{}", fast_suite::left_out());
+        }
         Ok(())
     }
 
-    /// The arguments of each call of cargo.
-    fn commands(&self, has_nextest: bool) -> Vec<Vec<&str>> {
-        let mut plain = vec!["test", "--locked"];
+    fn commands(&self, workspace: &Workspace, runner: &Runner<'_>) -> Result<Vec<Command>> {
         if !self.arguments.is_empty() {
-            plain.extend(self.arguments.iter().map(String::as_str));
-            return vec![plain];
+            let mut cargo = workspace.cargo();
+            cargo.args(["test", "--locked"]).args(&self.arguments);
+            return Ok(vec![cargo]);
         }
-        let mut packages = vec!["--workspace", "--no-fail-fast"];
-        if self.quick {
-            packages.extend(["--exclude=blockraft", "--exclude=blockraft-sim"]);
+        if !self.full && !self.rest {
+            return Ok(fast_suite::selections().iter().map(|selection| runner.run(selection)).collect());
         }
-        plain.extend(&packages);
-        if !has_nextest {
-            return vec![plain];
-        }
+        let selection = if self.rest { rest::selection(workspace)? } else { vec!["--workspace".to_owned()] };
         // Nextest runs no doctests. Its summary comes last, where readers of a long log begin.
-        plain.extend(["--doc", "--", "--quiet"]);
-        vec![plain, [vec!["nextest", "run", "--locked"], packages].concat()]
+        let doctests = runner.has_nextest().then(|| {
+            let mut cargo = workspace.cargo();
+            cargo.args(["test", "--locked", "--no-fail-fast", "--workspace", "--doc", "--", "--quiet"]);
+            cargo
+        });
+        Ok(doctests.into_iter().chain([runner.run(&selection)]).collect())
     }
 }
-
-const THREADS: [&str; 2] = ["RUST_TEST_THREADS", "NEXTEST_TEST_THREADS"];

@@ -1,6 +1,5 @@
 //! The steps of CI, a line for each property of the main branch.
 
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
@@ -63,7 +62,13 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step { name: "lock", about: "the lock file of tests/other-rafts fits our crates", when: When::Alone, run: lock },
     Step { name: "package", about: "every crate can be packed for a registry", when: When::Alone, run: package },
-    Step { name: "test", about: "the README's test command", when: When::Alone, run: test },
+    Step { name: "test", about: "the README's test command: the fast suite", when: When::Alone, run: test },
+    Step {
+        name: "test-rest",
+        about: "all other tests and the full sizes; no test is in neither part",
+        when: When::Alone,
+        run: test_rest,
+    },
     Step { name: "tutorial", about: "the tutorial works with Kubo's own command", when: When::Alone, run: tutorial },
     Step {
         name: "programs",
@@ -105,9 +110,9 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "seeds",
-        about: "2,000 simulated clusters, 1,000 RaftNode groups, and the slowest tests at full size",
+        about: "2,000 simulated clusters violate no invariant, and meet every situation",
         when: When::Afterwards,
-        run: seeds,
+        run: |workspace| runs::sim(workspace, "--seeds 2000 --all-marks"),
     },
     Step {
         name: "seeded",
@@ -160,16 +165,8 @@ pub(crate) const STEPS: &[Step] = &[
     },
 ];
 
-/// The steps that `--quick` runs in full.
-pub(crate) const QUICK: [&str; 7] = ["fmt", "tidy", "arrows", "bare", "lock", "clippy", "sim"];
-
-/// The step that `--quick` runs in part.
-pub(crate) const SHORTENED: &Step = &Step {
-    name: "test",
-    about: "without the tests of the program and of the simulator",
-    when: When::Alone,
-    run: quick_test,
-};
+/// The steps that `--quick` runs.
+pub(crate) const QUICK: [&str; 8] = ["fmt", "tidy", "arrows", "bare", "lock", "test", "clippy", "sim"];
 
 fn fmt(workspace: &Workspace) -> Result<()> {
     process::run(workspace.cargo().args(["fmt", "--all", "--check"]), minutes(2))
@@ -203,8 +200,8 @@ fn test(workspace: &Workspace) -> Result<()> {
     process::run_quoted(workspace.cargo().args(["xtask", "test"]), Duration::MAX)
 }
 
-fn quick_test(workspace: &Workspace) -> Result<()> {
-    process::run_quoted(workspace.cargo().args(["xtask", "test", "--quick"]), Duration::MAX)
+fn test_rest(workspace: &Workspace) -> Result<()> {
+    process::run_quoted(workspace.cargo().args(["xtask", "test", "--rest"]), Duration::MAX)
 }
 
 /// Packs without building, which would compile every crate once more.
@@ -216,41 +213,14 @@ fn package(workspace: &Workspace) -> Result<()> {
     process::run(&mut cargo, minutes(5))
 }
 
-fn seeds(workspace: &Workspace) -> Result<()> {
-    runs::sim(workspace, "--seeds 2000 --all-marks")?;
-    let mut cargo = workspace.cargo();
-    cargo.envs([("FULL_SIZE_TESTS", "1"), ("BLOCKRAFT_TEST_SEEDS", "1000")]);
-    named_tests(&mut cargo, &["--lib", "--test=worlds"], SIZED_TESTS)
-}
-
-/// The tests that `cargo xtask test` runs at a smaller size.
-const SIZED_TESTS: &[&str] = &[
-    "a_cluster_under_random_faults_keeps_every_invariant_and_recovers",
-    "a_follower_whose_disk_is_always_slow_gets_each_entry_once",
-    "a_follower_whose_disk_is_slow_now_and_then_gets_each_entry_once",
-    "a_large_pin_is_filled_and_released",
-    "a_sound_application_breaks_no_law_and_meets_every_situation",
-    "both_elect_the_same_leaders_and_commit_the_same_entries",
-    "drawn_ways_to_cut_the_links_of_five_members_leave_a_connected_quorum_working",
-    "gradual_pins_hold_what_the_model_reaches",
-    "no_law_is_broken_in_any_state_of_the_small_spaces",
-    "pins_hold_and_count_exactly_their_graphs",
-];
-
 fn tutorial(workspace: &Workspace) -> Result<()> {
+    const NAME: &str = "the_tutorial_works_as_written";
     let Some(ipfs) = kubo::install()? else { bail!(Skipped(kubo::LACKING.to_owned())) };
-    named_tests(workspace.cargo().env("TEST_IPFS", ipfs), &["--test=cli"], &["the_tutorial_works_as_written"])
-}
-
-/// Runs some tests again, and fails if one of them no longer exists.
-fn named_tests(cargo: &mut Command, targets: &[&str], names: &[&str]) -> Result<()> {
-    // With the whole workspace, the binaries are those of the step `test`.
-    cargo.args(["test", "--locked", "--workspace"]).args(targets).arg("--").args(names);
-    let mut output = String::new();
-    process::run_watched(cargo, minutes(30), |line| output.push_str(line))?;
-    for name in names {
-        ensure!(output.contains(&format!("{name} ...")), "the test `{name}` did not run");
-    }
+    let (mut cargo, mut output) = (workspace.cargo(), String::new());
+    // With the whole workspace, the binary is that of the step `test`.
+    cargo.env("TEST_IPFS", ipfs).args(["test", "--locked", "--workspace", "--test=cli", "--", NAME]);
+    process::run_watched(&mut cargo, minutes(30), |line| output.push_str(line))?;
+    ensure!(output.contains(&format!("{NAME} ...")), "the test `{NAME}` did not run");
     Ok(())
 }
 

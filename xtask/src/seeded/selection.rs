@@ -1,4 +1,4 @@
-//! The tests that exist only under `#[cfg(seeded_bugs)]`. The step `test` runs all others.
+//! The tests that exist only under `#[cfg(seeded_bugs)]`. The steps `test` and `test-rest` run all others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -70,20 +70,20 @@ impl Selection {
 
 /// A line of code, with the attributes above.
 #[derive(Default)]
-struct Item<'a> {
-    code: &'a str,
+pub(crate) struct Item<'a> {
+    pub(crate) code: &'a str,
     is_seeded: bool,
     /// The line of the test attribute.
-    test: Option<usize>,
+    pub(crate) test: Option<usize>,
 }
 
 impl<'a> Item<'a> {
-    fn name_after(&self, keyword: &str) -> Option<&'a str> {
+    pub(crate) fn name_after(&self, keyword: &str) -> Option<&'a str> {
         self.code.split([' ', '(', ';']).skip_while(|word| *word != keyword).nth(1)
     }
 }
 
-fn items(text: &str) -> Vec<Item<'_>> {
+pub(crate) fn items(text: &str) -> Vec<Item<'_>> {
     let (mut items, mut item) = (Vec::new(), Item::default());
     for (number, code) in text.lines().map(str::trim).enumerate() {
         if code.starts_with("#[cfg(") && code.contains("seeded_bugs") && !code.contains("not(seeded_bugs") {

@@ -1,0 +1,97 @@
+//! Finds the test functions in the sources, and those among them whose size depends on `FULL_SIZE_TESTS`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail};
+
+use crate::seeded::selection::items;
+use crate::workspace::Workspace;
+
+#[derive(Debug)]
+pub(crate) struct TestFunction {
+    pub(crate) package: String,
+    pub(crate) file: PathBuf,
+    pub(crate) name: String,
+    /// Whether it calls `sized` or `rounds` of `blockraft-test-inputs`.
+    pub(crate) is_sized: bool,
+}
+
+/// The test functions of all crates of the workspace, except those whose names come from a macro.
+pub(crate) fn all(workspace: &Workspace) -> Result<Vec<TestFunction>> {
+    let (members, mut functions) = (workspace.members()?, Vec::new());
+    for file in workspace.files()?.iter().filter(|file| file.extension().is_some_and(|extension| extension == "rs")) {
+        let directory = file.ancestors().find(|directory| workspace.root().join(directory).join("Cargo.toml").exists());
+        if let Some(member) = members.iter().find(|member| Some(member.folder.as_path()) == directory) {
+            let text = fs::read_to_string(workspace.root().join(file));
+            functions.extend(of_file(
+                &member.name,
+                file,
+                &text.with_context(|| format!("can't read {}", file.display()))?,
+            )?);
+        }
+    }
+    Ok(functions)
+}
+
+fn of_file(package: &str, file: &Path, text: &str) -> Result<Vec<TestFunction>> {
+    let has_sizes = text.contains("blockraft_test_inputs::") && package != "xtask";
+    let mut functions: Vec<TestFunction> = Vec::new();
+    // The configuration of a `proptest!` block stands before its tests. All later tests of the file count as sized.
+    let (mut is_in_test, mut has_sized_config) = (false, false);
+    for item in items(text) {
+        if ["fn ", "async fn ", "pub"].iter().any(|start| item.code.starts_with(start)) {
+            let name = item.name_after("fn").filter(|name| item.test.is_some() && !name.starts_with('$'));
+            is_in_test = name.is_some();
+            if let Some(name) = name {
+                let (package, file, name) = (package.to_owned(), file.to_owned(), name.to_owned());
+                functions.push(TestFunction { package, file, name, is_sized: has_sized_config });
+            }
+        } else if has_sizes && calls_size(item.code) {
+            match functions.last_mut() {
+                _ if item.code.starts_with("#![proptest_config") => has_sized_config = true,
+                Some(test) if is_in_test => test.is_sized = true,
+                _ => bail!(
+                    "{}: `{}` is outside of a test function, so CI can't tell which test to repeat at full size\n  \
+                     Fix: choose the size in the test, and pass it to the helper.",
+                    file.display(),
+                    item.code
+                ),
+            }
+        }
+    }
+    Ok(functions)
+}
+
+fn calls_size(code: &str) -> bool {
+    let mut calls = ["sized(", "rounds(", "rounds::<"].into_iter().flat_map(|call| code.match_indices(call));
+    calls.any(|(start, _)| !code[..start].ends_with(|before: char| before.is_alphanumeric() || before == '_'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::of_file;
+
+    fn found(lines: &[&str]) -> Result<Vec<(String, bool)>, String> {
+        let text = format!("use blockraft_test_inputs::rounds;\n{}", lines.join("\n"));
+        let functions = of_file("a", "a.rs".as_ref(), &text).map_err(|error| error.to_string())?;
+        Ok(functions.into_iter().map(|function| (function.name, function.is_sized)).collect())
+    }
+
+    #[test]
+    fn a_size_belongs_to_the_test_that_chooses_it() {
+        let plain = ["#[test]", "fn plain() {", "oversized(1);", "}"];
+        let looping = ["#[tokio::test]", "async fn looping() {", "for _ in 0..rounds(1, 2) {}", "}"];
+        let property = ["#![proptest_config(with_cases(rounds(1, 2)))]", "#[test]", "fn property(x in 0..1) {}"];
+        let generated = ["#[test]", "fn $name() {}"];
+        let expected = [("looping", true), ("plain", false), ("property", true), ("property", true)];
+        let functions = found(&[&looping[..], &plain, &property, &property[1..], &generated].concat()).unwrap();
+        assert_eq!(functions, expected.map(|(name, is_sized)| (name.to_owned(), is_sized)));
+    }
+
+    #[test]
+    fn a_size_in_a_helper_is_refused() {
+        let error = found(&["#[test]", "fn test() {}", "fn seeds() -> u64 {", "sized(1, 2)", "}"]).unwrap_err();
+        assert!(error.contains("`sized(1, 2)` is outside of a test function"), "{error}");
+    }
+}

@@ -1,0 +1,132 @@
+//! The tests that CI runs after the fast suite, and the check that the two parts together are complete.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, ensure};
+
+use crate::process;
+use crate::seeded::selection::Selection;
+use crate::test::fast_suite;
+use crate::test::functions::{self, TestFunction};
+use crate::test::runner::{CompiledTest, Runner};
+use crate::workspace::Workspace;
+
+/// Nextest's arguments for the tests that the fast suite leaves out, or runs at a smaller size.
+pub(crate) fn selection(workspace: &Workspace) -> Result<Vec<String>> {
+    let sized = functions::all(workspace)?.into_iter().filter(|function| function.is_sized);
+    let sized = sized.map(|TestFunction { package, name, .. }| format!("package({package}) & test(/\\b{name}$/)"));
+    let filters = fast_suite::complement().into_iter().chain(sized).map(|filter| format!("--filterset={filter}"));
+    Ok(["--workspace".to_owned()].into_iter().chain(filters).collect())
+}
+
+/// Fails if a test is in neither part, if both parts run it at the same size, or if they can't share their build.
+pub(crate) fn check(workspace: &Workspace, runner: &Runner<'_>) -> Result<()> {
+    check_features(workspace)?;
+    let mut fast = BTreeSet::new();
+    for selection in fast_suite::selections() {
+        fast.extend(runner.list(&selection)?);
+    }
+    let (rest, all) = (runner.list(&selection(workspace)?)?, runner.list(&["--workspace".to_owned()])?);
+    let mut functions = functions::all(workspace)?;
+    let for_mutations = Selection::find(workspace)?;
+    functions.retain(|function| !for_mutations.names().any(|name| *name == function.name));
+    let mut errors = overlaps_and_gaps(&fast, &rest, &all, &functions);
+    // Other platforms leave some tests out with `cfg`.
+    if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+        errors.extend(never_compiled(&functions, &all));
+    }
+    errors.extend(fast_suite::unused_names(&all).iter().map(|name| format!("`{name}` in fast_suite.rs names no test")));
+    ensure!(errors.is_empty(), "the fast suite and the rest don't add up:\n  {}", errors.join("\n  "));
+    let (repeated, others) = (rest.intersection(&fast).count(), rest.difference(&fast).count());
+    println!(
+        "Of {} tests, the fast suite has {} and the rest {others}. {repeated} ran again at full size.",
+        all.len(),
+        fast.len()
+    );
+    Ok(())
+}
+
+fn overlaps_and_gaps(
+    fast: &BTreeSet<CompiledTest>,
+    rest: &BTreeSet<CompiledTest>,
+    all: &BTreeSet<CompiledTest>,
+    functions: &[TestFunction],
+) -> Vec<String> {
+    let sized: BTreeSet<_> = functions.iter().filter(|function| function.is_sized).map(key_of_function).collect();
+    let error = |test: &CompiledTest| {
+        let what = match (fast.contains(test), rest.contains(test), sized.contains(&key_of_test(test))) {
+            (false, false, _) => "is in neither part",
+            (true, true, false) => "is in both parts",
+            (true, false, true) => "never runs at full size",
+            _ => return None,
+        };
+        Some(format!("{} {} {what}", test.binary, test.name))
+    };
+    all.iter().filter_map(error).collect()
+}
+
+/// A forgotten `mod` or a `test = false` would hide these from both parts.
+fn never_compiled(functions: &[TestFunction], all: &BTreeSet<CompiledTest>) -> Vec<String> {
+    let compiled: BTreeSet<_> = all.iter().map(key_of_test).collect();
+    let missing = functions.iter().filter(|function| !compiled.contains(&key_of_function(function)));
+    missing.map(|function| format!("{} of {} is in no test binary", function.name, function.file.display())).collect()
+}
+
+fn key_of_function(function: &TestFunction) -> (&str, &str) {
+    (&function.package, &function.name)
+}
+
+fn key_of_test(test: &CompiledTest) -> (&str, &str) {
+    (&test.package, test.name.rsplit("::").next().unwrap_or_default())
+}
+
+/// Cargo compiles a dependency again, and everything above it, if the selected packages give it other features.
+fn check_features(workspace: &Workspace) -> Result<()> {
+    let features = |packages: &[String]| -> Result<BTreeSet<String>> {
+        let mut cargo = workspace.cargo();
+        cargo.args(["tree", "--locked", "--edges=normal,build,dev", "--prefix=none", "--format={p} {f}"]);
+        let tree = process::capture(cargo.args(packages))?;
+        Ok(tree.lines().map(|line| line.trim_end_matches("(*)").trim().to_owned()).collect())
+    };
+    let (fast, all) = (features(&fast_suite::packages())?, features(&["--workspace".to_owned()])?);
+    let different: Vec<&str> = fast.difference(&all).map(String::as_str).collect();
+    ensure!(
+        different.is_empty(),
+        "the fast suite would compile these again, with fewer features than the demo: {}\n  Fix: add the missing \
+         features to the dev-dependencies in tests/released/Cargo.toml.",
+        different.join("; ")
+    );
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BTreeSet, CompiledTest, TestFunction, never_compiled, overlaps_and_gaps};
+
+    fn tests(names: &str) -> BTreeSet<CompiledTest> {
+        let test = |name| CompiledTest { package: "a".into(), binary: "a".into(), name: format!("tests::{name}") };
+        names.split(' ').map(test).collect()
+    }
+
+    fn function(package: &str, name: &str) -> TestFunction {
+        TestFunction { package: package.into(), file: "a.rs".into(), name: name.into(), is_sized: name == "sized" }
+    }
+
+    #[test]
+    fn each_test_must_run_exactly_once_at_its_full_size() {
+        let (all, functions) = (tests("quick slow sized"), [function("a", "sized"), function("a", "quick")]);
+        let errors = |fast, rest| overlaps_and_gaps(&tests(fast), &tests(rest), &all, &functions).join(", ");
+        assert_eq!(errors("quick sized", "slow sized"), "");
+        assert_eq!(errors("quick", "slow sized"), "");
+        assert_eq!(errors("quick sized", "sized"), "a tests::slow is in neither part");
+        assert_eq!(errors("quick sized", "quick slow sized"), "a tests::quick is in both parts");
+        assert_eq!(errors("quick sized", "slow"), "a tests::sized never runs at full size");
+    }
+
+    #[test]
+    fn a_test_function_that_is_not_compiled_is_found() {
+        let functions = [function("a", "quick"), function("a", "forgotten"), function("b", "quick")];
+        let expected = ["forgotten of a.rs is in no test binary", "quick of a.rs is in no test binary"];
+        assert_eq!(never_compiled(&functions, &tests("quick")), expected);
+    }
+}
