@@ -261,8 +261,19 @@ impl<'a> Reader<'a> {
 
     /// The link or the bytes that begin here, or nothing before an ordinary map.
     fn reserved(&mut self) -> Result<Option<Event<'a>>, DecodeValueError> {
-        let start = self.at;
-        if self.maps == Maps::WithLinks && self.accepts(b'{') && self.accepts_name(SLASH) {
+        let (start, mut has_escapes) = (self.at, false);
+        match self.link_or_bytes(&mut has_escapes) {
+            Ok(None) => {}
+            // Releases before 0.5.0 took every map with an escaped name for a plain one, and such blocks must still open.
+            Err(_) if has_escapes => {}
+            read => return read,
+        }
+        self.at = start;
+        Ok(None)
+    }
+
+    fn link_or_bytes(&mut self, has_escapes: &mut bool) -> Result<Option<Event<'a>>, DecodeValueError> {
+        if self.maps == Maps::WithLinks && self.accepts(b'{') && self.accepts_name(SLASH, has_escapes) {
             let at = self.at;
             if self.peek() == Some(b'"') {
                 let cid = self.text()?;
@@ -270,7 +281,7 @@ impl<'a> Reader<'a> {
                 let cid = Target::from_text(&cid).map_err(|source| DecodeValueError::Link { at, source })?;
                 return Ok(Some(Event::Link(cid)));
             }
-            if self.accepts(b'{') && self.accepts_name(BYTES) && self.peek() == Some(b'"') {
+            if self.accepts(b'{') && self.accepts_name(BYTES, has_escapes) && self.peek() == Some(b'"') {
                 let at = self.at;
                 let base64 = self.text()?;
                 self.expect(b'}', "the end of bytes")?;
@@ -281,16 +292,20 @@ impl<'a> Reader<'a> {
                 return Ok(Some(Event::Bytes(Cow::Owned(bytes))));
             }
         }
-        self.at = start;
         Ok(None)
     }
 
     /// Whether the name `known` and a colon come next. The name may have escapes: some encoders write `/` as `\/`.
-    fn accepts_name(&mut self, known: &str) -> bool {
+    fn accepts_name(&mut self, known: &str, has_escapes: &mut bool) -> bool {
         // Most names differ in their first byte, and needn't be read twice.
         let may_be_known = self.peek() == Some(b'"')
             && self.rest().get(1).is_some_and(|first| *first == b'\\' || known.as_bytes().first() == Some(first));
-        may_be_known && self.text().is_ok_and(|name| name == known) && self.accepts(b':')
+        let start = self.at;
+        if !may_be_known || !self.text().is_ok_and(|name| name == known) {
+            return false;
+        }
+        *has_escapes |= self.at - start != known.len() + 2;
+        self.accepts(b':')
     }
 
     fn number(&mut self) -> Result<Event<'a>, DecodeValueError> {

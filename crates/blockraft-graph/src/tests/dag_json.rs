@@ -37,7 +37,16 @@ fn spaces_escapes_and_padding_are_read() {
 fn the_names_of_links_and_bytes_may_have_escapes() {
     assert_eq!(decode(format!(r#"{{"\/":"{}"}}"#, cid(2)).as_bytes()), Ok(cid(2).into()));
     assert_eq!(decode(br#"{"\u002f":{"b\u0079tes":"AQ"}}"#), Ok(Value::Bytes(vec![1])));
-    assert!(matches!(decode(br#"{"\/a":"x"}"#), Ok(Value::Map(_))));
+}
+
+#[test]
+fn a_map_with_escaped_names_that_is_no_link_stays_a_map() {
+    let with_more = format!(r#"{{"\/":"{}","b":1}}"#, cid(2));
+    let maps = [r#"{"\/a":"x"}"#, r#"{"\/":"home"}"#, r#"{"/":{"b\u0079tes":"?"}}"#, &with_more];
+    for map in maps {
+        assert!(matches!(decode(map.as_bytes()), Ok(Value::Map(_))), "{map}");
+    }
+    assert!(decode(br#"{"/":"ho\u006de"}"#).is_err());
 }
 
 #[test]
