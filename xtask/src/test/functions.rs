@@ -35,29 +35,30 @@ pub(crate) fn all(workspace: &Workspace) -> Result<Vec<TestFunction>> {
 }
 
 fn of_file(package: &str, file: &Path, text: &str) -> Result<Vec<TestFunction>> {
-    let has_sizes = text.contains("blockraft_test_inputs::") && package != "xtask";
     let mut functions: Vec<TestFunction> = Vec::new();
     // The configuration of a `proptest!` block stands before its tests. All later tests of the file count as sized.
     let (mut is_in_test, mut has_sized_config) = (false, false);
     for item in items(text) {
-        if ["fn ", "async fn ", "pub"].iter().any(|start| item.code.starts_with(start)) {
+        if ITEM_STARTS.iter().any(|start| item.code.starts_with(start)) {
             let name = item.name_after("fn").filter(|name| item.test.is_some() && !name.starts_with('$'));
             is_in_test = name.is_some();
             if let Some(name) = name {
                 let (package, file, name) = (package.to_owned(), file.to_owned(), name.to_owned());
                 functions.push(TestFunction { package, file, name, is_sized: has_sized_config });
             }
-        } else if has_sizes && calls_size(item.code) {
-            match functions.last_mut() {
-                _ if item.code.starts_with("#![proptest_config") => has_sized_config = true,
-                Some(test) if is_in_test => test.is_sized = true,
-                _ => bail!(
-                    "{}: `{}` is outside of a test function, so CI can't tell which test to repeat at full size\n  \
-                     Fix: choose the size in the test, and pass it to the helper.",
-                    file.display(),
-                    item.code
-                ),
-            }
+        }
+        if !calls_size(item.code) || WITHOUT_SIZES.contains(&package) {
+            continue;
+        }
+        match functions.last_mut() {
+            _ if item.code.starts_with("#![proptest_config") => has_sized_config = true,
+            Some(test) if is_in_test => test.is_sized = true,
+            _ => bail!(
+                "{}: `{}` is outside of a test function, so CI can't tell which test to repeat at full size\n  Fix: \
+                 choose the size in the test, and pass it to the helper.",
+                file.display(),
+                item.code
+            ),
         }
     }
     Ok(functions)
@@ -68,20 +69,25 @@ fn calls_size(code: &str) -> bool {
     calls.any(|(start, _)| !code[..start].ends_with(|before: char| before.is_alphanumeric() || before == '_'))
 }
 
+/// A line that starts like this ends the function before it.
+const ITEM_STARTS: [&str; 6] = ["fn ", "async fn ", "const fn ", "static ", "pub ", "pub("];
+
+/// They define the functions, or name them in strings.
+const WITHOUT_SIZES: [&str; 2] = ["blockraft-test-inputs", "xtask"];
+
 #[cfg(test)]
 mod tests {
     use super::of_file;
 
     fn found(lines: &[&str]) -> Result<Vec<(String, bool)>, String> {
-        let text = format!("use blockraft_test_inputs::rounds;\n{}", lines.join("\n"));
-        let functions = of_file("a", "a.rs".as_ref(), &text).map_err(|error| error.to_string())?;
+        let functions = of_file("a", "a.rs".as_ref(), &lines.join("\n")).map_err(|error| error.to_string())?;
         Ok(functions.into_iter().map(|function| (function.name, function.is_sized)).collect())
     }
 
     #[test]
     fn a_size_belongs_to_the_test_that_chooses_it() {
         let plain = ["#[test]", "fn plain() {", "oversized(1);", "}"];
-        let looping = ["#[tokio::test]", "async fn looping() {", "for _ in 0..rounds(1, 2) {}", "}"];
+        let looping = ["#[tokio::test]", "async fn looping() {", "publish(0..rounds(1, 2));", "}"];
         let property = ["#![proptest_config(with_cases(rounds(1, 2)))]", "#[test]", "fn property(x in 0..1) {}"];
         let generated = ["#[test]", "fn $name() {}"];
         let expected = [("looping", true), ("plain", false), ("property", true), ("property", true)];
