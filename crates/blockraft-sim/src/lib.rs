@@ -96,9 +96,7 @@
 //! commands. Resource limits are checked every 25 ticks of a node. When a link fails in one direction, both ends close
 //! the connection, so only the core's tests cover lasting one-way partitions.
 //!
-//! Timing: timers round up to a millisecond. No fault delays the news of applied entries on its way to the data plane.
-//! A deposed leader runs its background tasks while a partition or a pause hides the new term from it, but no fault
-//! prolongs them once it has stepped down.
+//! Timing: timers round up to a millisecond.
 //!
 //! Checks: GC must spare the pins that its node had applied when it began to select garbage; later pins may lose blocks.
 //! The temporary pin of a deployment expires after a day, which is longer than any run.
