@@ -1,9 +1,9 @@
-//! Requests of operators: peer health, learners and leadership transfer.
+//! Requests of operators: peer health, the end of the log, learners and leadership transfer.
 
 use core::fmt;
 use std::sync::Arc;
 
-use blockraft_types::{LogIndex, NodeId, Term};
+use blockraft_types::{LogIndex, NodeId, Position, Term};
 use tokio::time::{Instant, sleep};
 
 use crate::app::App;
@@ -22,6 +22,18 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "metrics", alias = "replication", alias = "last_contact")]
     pub fn peers(&self) -> Vec<PeerHealth> {
         self.if_running().map(|running| running.peers()).unwrap_or_default()
+    }
+
+    /// The term and index of the last entry in this member's log, committed or not, or else in its snapshot.
+    ///
+    /// The member with the greatest position is the best survivor for a
+    /// [forced recovery](crate::Builder::force_recovery). Unlike the commit index, the position outlasts a restart. The
+    /// call needs no quorum, and may lag by a tick. The result is `None` before this member has a group, and after it
+    /// has stopped.
+    #[must_use]
+    #[doc(alias = "last_log_id", alias = "last_log_index", alias = "LastIndex")]
+    pub fn last_entry(&self) -> Option<Position> {
+        self.if_running().map(|running| running.driver.status().last())
     }
 
     /// Adds a member that serves reads and forwards commands, but doesn't vote or count towards the quorum.

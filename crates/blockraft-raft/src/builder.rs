@@ -108,7 +108,8 @@ impl<A: App> Builder<A> {
     ///
     /// Every entry in this member's log is committed. **Acknowledged commands that only the others stored are lost**,
     /// and if a majority of the old members runs again, it is a second group. Later starts with the same ids only log
-    /// a warning, even after members were added.
+    /// a warning, even after members were added. Of several survivors, choose the one with the greatest
+    /// [`last_entry`](RaftNode::last_entry).
     #[doc(alias = "RecoverCluster", alias = "force_new_cluster")]
     pub fn force_recovery(mut self, lost: impl IntoIterator<Item = NodeId>) -> Self {
         self.origin.lost.get_or_insert_default().extend(lost);

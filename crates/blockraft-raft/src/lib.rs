@@ -100,7 +100,7 @@ mod writes;
 
 pub use blockraft_driver::{RaftConfig, RaftStats};
 pub use blockraft_transport::Network;
-pub use blockraft_types::{LogIndex, Membership, NodeId, Role, Term};
+pub use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 
 pub use app::{App, Database, RequestTable};
 pub use batch::COMMAND_BYTES_MAX;

@@ -8,8 +8,8 @@ use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{LogThread, reconcile};
 use blockraft_log::{LogState, LogStore};
 use blockraft_peers::witness_file::marks_of;
-use blockraft_types::{Membership, NodeId};
-use tracing::warn;
+use blockraft_types::{Membership, NodeId, Position};
+use tracing::{info, warn};
 
 use crate::app::App;
 use crate::applied::Applied;
@@ -155,6 +155,9 @@ impl<A: App> Opened<A> {
             self.load()?;
         }
         let log_state = self.log_state()?;
+        // `load` has moved the log up to an installed snapshot, so the log ends with all that a recovery would keep.
+        let Position { term, index } = log_state.last.position;
+        info!(node = self.identity.node.0, last_term = term.0, last_index = index.0, "opened_log");
         let Self { app, applied, log, files, .. } = self;
         let applied = applied.unwrap_or_else(|| Applied::new(genesis));
         let in_force = log_state.memberships.last().map_or(&applied.membership, |(_, newest)| newest).clone();

@@ -26,7 +26,7 @@ pub fn routes<A: App>(backups: PathBuf) -> Router<RaftNode<A>> {
 }
 
 async fn status<A: App>(node: State<RaftNode<A>>) -> Json<Value> {
-    Json(json!({ "raft": node.stats(), "group_version": node.group_version() }))
+    Json(json!({ "raft": node.stats(), "last_entry": node.last_entry(), "group_version": node.group_version() }))
 }
 
 async fn peers<A: App>(node: State<RaftNode<A>>) -> Json<Vec<PeerHealth>> {

@@ -1,9 +1,9 @@
 //! The survivor of a permanent quorum loss.
 
-use blockraft_types::NodeId;
+use blockraft_types::{NodeId, Position};
 
 use crate::error::{Error, ErrorKind};
-use crate::tests::group::{COMPACTION, Group, MANY, assert_error, pass};
+use crate::tests::group::{COMPACTION, Group, MANY, assert_error, pass, until};
 use crate::tests::list::Command;
 
 /// A group whose members have all crashed, with entries after their stored states.
@@ -34,6 +34,39 @@ async fn a_survivor_keeps_its_log_and_the_option_is_harmless_later() {
             group.crash(1).await;
         }
         assert!(group[4].members().await.unwrap().voters.into_keys().eq([1, 4, 5, 6].map(NodeId)));
+    }
+}
+
+/// Member 5 misses the last commands, and member 4 forgets its commit index in a restart.
+#[tokio::test(start_paused = true)]
+async fn the_survivor_with_the_greatest_last_entry_has_all_commands() {
+    for is_compacted in [false, true] {
+        let mut group = Group::of(5).await;
+        group[1].transfer_leadership(NodeId(1)).await.unwrap();
+        group.write(1, 3).await;
+        group.check().await;
+        group.isolate(5);
+        group.write(4, 3).await;
+        if is_compacted {
+            group[4].snapshot().await.unwrap();
+            until(|| group[4].stats().log_size == 0).await;
+        }
+        pass(COMPACTION).await;
+        let last = Position { term: group[4].current_term(), index: group[4].stats().commit_index };
+        for id in 1..=4 {
+            group.crash(id).await;
+        }
+        group.start(4).await.unwrap();
+        assert_eq!(group[4].stats().log_size == 0, is_compacted);
+        assert_eq!(group[4].last_entry(), Some(last));
+        group.reconnect(5);
+        pass(30_000).await;
+        assert_eq!(group[5].stats().commit_index < group[4].stats().commit_index, is_compacted);
+        assert!(group[5].last_entry().unwrap() < group[4].last_entry().unwrap());
+        group.shut_down(4).await;
+        group.shut_down(5).await;
+        recover(&mut group, 4, &[1, 2, 3, 5]).await.unwrap();
+        group.check().await;
     }
 }
 
