@@ -35,7 +35,7 @@ impl Client {
             match install(client) {
                 Ok(()) => clients.push(client),
                 Err(error) if error.is::<Unavailable>() => {
-                    skipped.push(format!("skipped: the {part} can't run: {error}"))
+                    skipped.push(format!("skipped: the {part} can't run: {error}"));
                 }
                 Err(error) => return Err(error),
             }
