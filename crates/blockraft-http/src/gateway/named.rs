@@ -55,8 +55,10 @@ pub(crate) fn linked_domain<'a>(origin: &'a Origin, request: &Parts) -> Option<&
     let Parts { uri, headers, .. } = request;
     let is_routed = ["/ipfs/", "/ipns/", "/routing/v1/"].iter().any(|start| uri.path().starts_with(start));
     // Caches store answers by `Host`, so no other header may bring a stranger's site under that name.
-    let direct = headers.get(header::HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
-    let direct = direct.as_ref().or(uri.authority())?;
+    let direct = match headers.get(header::HOST) {
+        Some(host) => Authority::try_from(host.as_bytes()).ok()?,
+        None => uri.authority()?.clone(),
+    };
     let host = Some(origin.authority.host()).filter(|host| host.eq_ignore_ascii_case(direct.host()))?;
     let top = host.trim_end_matches('.').rsplit_once('.')?.1;
     (!is_routed && top.starts_with(char::is_alphabetic)).then_some(host)

@@ -27,7 +27,10 @@ impl Origin {
         // Each proxy of a chain appends a value.
         let first = |name| Some(request.headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
         let sound = |host: &str| host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
-        let direct = first(header::HOST).map_or_else(|| request.uri.authority().cloned(), sound);
+        let direct = match request.headers.get(header::HOST) {
+            Some(_) => first(header::HOST).and_then(sound),
+            None => request.uri.authority().cloned(),
+        };
         // Caches store answers by `Host`, so no other header may bring foreign content under the origin of a root.
         let is_of_root = |host: &Authority| served.hosts().find(host.host()).is_some_and(|host| host != Host::Domain);
         let authority = match first(FORWARDED_HOST) {

@@ -153,6 +153,10 @@ async fn mutated_forwarded_hosts_never_replace_the_host_of_a_root() {
         "/a\nhost: [::1]\nx-forwarded-host: www.a.test., proxy.test\nx-forwarded-proto: HTTPS, http",
         "http://a.test:8080/a",
     ];
+    // The target's host must not stand in for a `Host` that is present but invalid.
+    assert!(Origin::of(&request("http://a.test/\nhost: é".as_bytes()).unwrap(), &served).is_none());
+    let forwarded = request(b"http://a.test/\nhost: b/\nx-forwarded-host: a.test").unwrap();
+    assert_eq!(linked_domain(&Origin::of(&forwarded, &served).unwrap(), &forwarded), None);
     check_parser(&samples, |bytes| {
         let Some(request) = request(bytes) else { return false };
         let Some(origin) = Origin::of(&request, &served) else { return false };
