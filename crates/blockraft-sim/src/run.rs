@@ -77,6 +77,11 @@ fn add_features(world: &mut World, seed: u64, limits: &Limits, climate: Option<C
         let upkeep = Upkeep::draw(chance, &world.stage.weather);
         let has_owners = limits.owners || !limits.keeper && Chance::new(seed, 35).permille(OWNERS_PERMILLE);
         world.stage.upkeep = Some(if has_owners { upkeep.with_owners(chance, &world.stage.weather) } else { upkeep });
+        if has_owners {
+            // A voter that waits for a snapshot reports its clock every second, and the nodes' clocks run up to 25 times
+            // as fast as the run's. The limit must cover those entries too, or no transfer ends.
+            world.stage.weather.exchange.pinned_entries_max *= 5;
+        }
     }
     if let Some(climate) = climate {
         world.stage.add_bucket(climate, Chance::new(seed, 17));
