@@ -26,7 +26,7 @@ pub(crate) struct Test {
     #[arg(long)]
     full: bool,
 
-    /// Run only what the fast suite leaves out, and fail if a test is in neither part
+    /// Run only what the fast suite leaves out or shortens, and fail if a test is in neither part
     #[arg(long, conflicts_with_all = ["full", "arguments"])]
     rest: bool,
 

@@ -43,7 +43,7 @@ pub(crate) fn unused_names(all: &BTreeSet<CompiledTest>) -> Vec<&'static str> {
 pub(crate) fn left_out() -> String {
     let packages: Vec<_> = LEFT_OUT_PACKAGES.iter().map(|name| name.trim_start_matches("blockraft-")).collect();
     format!(
-        "This was the fast suite. It left out:\n  - the tests of {}\n  - most tests of the program's commands\n  \
+        "This was the fast suite. It skipped:\n  - the tests of {}\n  - most tests of the program's commands\n  \
          - the slow tests that {} lists\n  - the full size of random and crash tests\n  - doctests and examples\n\
          `cargo xtask test --full` runs everything.",
         packages.join(", "),
