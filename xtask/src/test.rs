@@ -52,7 +52,9 @@ impl Test {
         setup::ensure(workspace)?;
         let threads = thread::available_parallelism()?.saturating_mul(self.overlap).to_string();
         let mut defaults = vec![("RUST_TEST_THREADS", threads.as_str()), ("NEXTEST_TEST_THREADS", threads.as_str())];
-        defaults.extend((self.full || self.rest).then_some(("FULL_SIZE_TESTS", "1")));
+        if self.full || self.rest {
+            defaults.extend([("FULL_SIZE_TESTS", "1"), ("NEXTEST_PROFILE", "full")]);
+        }
         defaults.retain(|(name, _)| std::env::var_os(name).is_none());
 
         let runner = if self.rest { Runner::find(workspace).with_nextest()? } else { Runner::find(workspace) };
