@@ -59,10 +59,13 @@ const LEFT_OUT_PACKAGES: &[&str] = &[
     "blockraft-client",
     "blockraft-service",
     "blockraft-files",
+    "blockraft-graph",
+    "blockraft-backup",
     "blockraft-blockstore",
     "blockraft-testkit",
     "blockraft-history",
     "blockraft-load",
+    "blockraft-tests",
     "job-queue",
     "xtask",
     "xtask-trials",
@@ -78,17 +81,23 @@ const PROGRAM_TESTS: &[&str] = &[
     "an_upload_to_a_follower_succeeds_without_a_retry_while_the_leader_is_killed",
 ];
 
-/// Parts of the names of tests that take over five CPU seconds, and would prove little at a smaller size.
+/// Parts of the names of tests that take over three CPU seconds, and would prove little at a smaller size.
 const SLOW_TESTS: &[&str] = &[
     // Inputs at a size limit.
     "a_pin_of_a_wide_block_comes_with_a_snapshot",
-    "every_tree_has_the_cid_of_the_importer_in_javascript",
-    "files_around_a_chunk_and_around_a_full_node",
+    "a_put_waits_for_a_thousand_records_at_most",
+    "twenty_times_the_bound_stream_through",
+    "two_thousand_segments_live_in_a_process",
+    // Variants of tests that the suite runs.
+    "every_wrong_store_is_flagged",
+    "old_and_new_views_show_what_the_unfiltered_table_shows",
+    "restore_earlier_states",
     // Simulations that must meet certain situations.
     "a_catalog_and_the_model_agree_on_",
     "a_node_that_joins_and_loses_its_power",
     "a_seed_takes_the_same_way_each_time",
     "each_restore_point_has_the_state_at_its_position",
+    "no_law_is_broken_in_any_state_of_the_small_spaces",
     "no_law_is_broken_in_worlds_with_",
     "sixty_more_seeds_violate_no_invariant",
 ];
