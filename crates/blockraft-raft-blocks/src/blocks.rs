@@ -1,37 +1,35 @@
-//! The state machine: a set of multihashes, whose bytes are in the user's store.
+//! The state machine for a [`BlockStore`], whose key is a multihash.
 
 use core::fmt;
-use std::collections::BTreeSet;
 use std::io;
-use std::ops::Bound;
 use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_blocks::{Block, BlockStore, Multihash, Page};
-use blockraft_raft::{App, Snapshot, SnapshotReader};
+use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, Page};
+use blockraft_raft::{App, LogIndex, Repairer, Snapshot, SnapshotReader};
+use bytes::Bytes;
 
+use crate::backend::{Backend, store_failed};
 use crate::command::Command;
-use crate::payloads::Payloads;
+use crate::key::Key;
+use crate::replica::{Replica, apply_one, needs_restart};
 
-/// The [`App`] that replicates a [`BlockStore`].
+/// The [`App`] that replicates a [`BlockStore`]. For a store that is keyed by CID, use [`CidBlocks`](crate::CidBlocks).
 ///
 /// The replicated state is the set of blocks that commands have put and not deleted. Replies and reads depend on that
-/// set alone, so the store may be durable or volatile, and may hold [other blocks](Self::untracked). Each start writes
-/// back what the store lacks. Give each member its own store, and delete replicated blocks only by commands.
+/// set alone, so the store may hold [other blocks](Self::untracked). Give each member its own store, and delete
+/// replicated blocks only by commands. The store's calls run in the context of the tokio runtime in which the value was
+/// created, if there is one. A failed write stops the member.
 ///
 /// # Panics
 ///
-/// `apply` panics if the store refuses a write, which stops the member with the store's error. It also panics instead of
-/// deadlocking if the store has to wait while an `in_memory` member runs on a current-thread runtime.
+/// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
+/// store has to wait while an `in_memory` member runs on a current-thread runtime.
 #[doc(alias = "ReplicatedBlockStore")]
-pub struct Blocks {
-    /// A store has no transactions and is ahead of the log after a restart, so its own listing can't be the state.
-    replicated: BTreeSet<Multihash>,
-    payloads: Arc<Payloads>,
-}
+pub struct Blocks(Arc<Replica<Arc<dyn BlockStore>>>);
 
 impl Blocks {
-    /// Replicates `store`, whose calls will run in the context of the current tokio runtime, if there is one.
+    /// Replicates a store that may lose its blocks, like [`CidBlocks::volatile`](crate::CidBlocks::volatile).
     #[must_use]
     pub fn new(store: impl BlockStore) -> Self {
         Self::shared(Arc::new(store))
@@ -40,32 +38,57 @@ impl Blocks {
     /// As [`new`](Self::new), for a caller that keeps a handle, for example to close the store after the shutdown.
     #[must_use]
     pub fn shared(store: Arc<dyn BlockStore>) -> Self {
-        Self { replicated: BTreeSet::new(), payloads: Arc::new(Payloads::new(store)) }
+        Self(Replica::new(store, false))
     }
 
-    /// Reads and verifies a replicated block. It waits for the store, so call it in `RaftNode::read_blocking`.
+    /// Replicates a store on disk without a second copy, like [`CidBlocks::durable`](crate::CidBlocks::durable).
+    ///
+    /// An existing member can switch from [`new`](Self::new) at a restart. Release 0.4.0 can't open its directory then.
+    #[must_use]
+    pub fn durable(store: Arc<dyn BlockStore>) -> Self {
+        Self(Replica::new(store, true))
+    }
+
+    /// Reads and verifies this member's copy of a replicated block. It waits for the store, so call it in
+    /// `RaftNode::read_blocking`.
     ///
     /// # Errors
-    /// The store failed, or this member's copy is damaged or missing ([`io::ErrorKind::InvalidData`]).
+    /// The store failed, or the copy is damaged or missing ([`io::ErrorKind::InvalidData`]). The block is then repaired
+    /// in the background.
     pub fn get(&self, multihash: Multihash) -> io::Result<Option<Block>> {
-        self.has(multihash).then(|| self.payloads.get(multihash)).transpose()
+        self.has(multihash).then(|| self.0.wait(self.0.read(&key(&multihash)))).transpose()
+    }
+
+    /// As [`get`](Self::get), but as a future that also waits for a repair, like
+    /// [`CidBlocks::get`](crate::CidBlocks::get).
+    ///
+    /// # Errors
+    /// Neither this member nor a connected one has an intact copy.
+    pub fn fetch(&self, multihash: Multihash) -> impl Future<Output = io::Result<Option<Block>>> + Send + use<> {
+        self.0.fetch(key(&multihash))
     }
 
     /// Whether a block is replicated.
     #[must_use]
     pub fn has(&self, multihash: Multihash) -> bool {
-        self.replicated.contains(&multihash)
+        self.0.has(&key(&multihash))
     }
 
     /// The number of replicated blocks.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.replicated.len()
+        self.0.count()
     }
 
     /// The replicated blocks in the order of their multihashes, beginning behind `after`.
     pub fn list(&self, after: Option<Multihash>) -> impl Iterator<Item = Multihash> {
-        self.replicated.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)).copied()
+        self.0.list(after.as_ref().map(key))
+    }
+
+    /// See [`CidBlocks::missing_blocks`](crate::CidBlocks::missing_blocks).
+    #[must_use]
+    pub fn missing_blocks(&self) -> Option<usize> {
+        self.0.missing_blocks()
     }
 
     /// A page of the blocks in this member's store that aren't replicated. Even an empty page may have a next one.
@@ -75,7 +98,8 @@ impl Blocks {
     /// # Errors
     /// The store failed.
     pub fn untracked(&self, after: Option<Multihash>) -> io::Result<Page> {
-        let mut page = self.payloads.list(after)?;
+        let list = async { self.0.store.list(after, LIST_LIMIT_MAX).await };
+        let mut page = self.0.wait(list).map_err(|error| store_failed(&error))?;
         page.entries.retain(|listed| !self.has(listed.multihash));
         Ok(page)
     }
@@ -85,20 +109,7 @@ impl Blocks {
     /// # Errors
     /// The store failed.
     pub fn delete_untracked(&self, multihashes: impl IntoIterator<Item = Multihash>) -> io::Result<()> {
-        self.payloads.delete(multihashes.into_iter().filter(|multihash| !self.has(*multihash)).collect())
-    }
-
-    fn write(&mut self, command: Command) -> io::Result<bool> {
-        // A snapshot may have been dropped unwritten.
-        self.payloads.release()?;
-        match command {
-            Command::Put(block) => {
-                let is_new = self.replicated.insert(*block.multihash());
-                self.payloads.put(&[block]).map(|()| is_new)
-            }
-            Command::Delete(hash) if self.replicated.remove(&hash) => self.payloads.delete(vec![hash]).map(|()| true),
-            Command::Delete(_) => Ok(false),
-        }
+        self.0.delete_untracked(multihashes.into_iter().map(|multihash| key(&multihash)))
     }
 }
 
@@ -106,49 +117,28 @@ impl App for Blocks {
     type Command = Command;
     type Reply = bool;
 
-    #[expect(clippy::panic, reason = "it stops the member; after an error as a reply, the members would differ")]
     fn apply(&mut self, command: Command) -> bool {
-        self.write(command).unwrap_or_else(|error| panic!("{error}; fix the store, and start this member again"))
+        apply_one(&self.0, command)
     }
 
-    /// Writes a version and a count, all multihashes, and then a put for each block.
+    fn apply_batch(&mut self, commands: &mut dyn Iterator<Item = (LogIndex, Command)>) -> io::Result<Vec<bool>> {
+        self.0.apply(commands.map(|(_, command)| command)).map_err(needs_restart)
+    }
+
     fn snapshot(&self) -> Snapshot {
-        let (held, payloads) = (self.payloads.hold(&self.replicated), Arc::clone(&self.payloads));
-        Snapshot::of_bytes(move |out| {
-            Snapshot::of_items([(VERSION, held.len() as u64)]).write_to(out)?;
-            held.iter().try_for_each(|multihash| Snapshot::of_items([*multihash]).write_to(out))?;
-            for multihash in held.iter() {
-                Snapshot::of_items([Command::Put(payloads.get(*multihash)?)]).write_to(out)?;
-            }
-            drop(held);
-            payloads.release()
-        })
+        self.0.snapshot()
     }
 
-    fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
-        let (VERSION, count) = snapshot.item::<(u8, u64)>()? else {
-            return Err(io::Error::other("the snapshot has an unknown format: run a later version of the program"));
-        };
-        let new = (0..count).map(|_| snapshot.item()).collect::<io::Result<BTreeSet<Multihash>>>()?;
-        // Deletes come first, so that the store never needs space for both states.
-        self.payloads.delete(self.replicated.difference(&new).copied().collect())?;
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        for multihash in &new {
-            let block = match snapshot.item()? {
-                Command::Put(block) if block.multihash() == multihash => block,
-                Command::Put(_) | Command::Delete(_) => {
-                    return Err(io::Error::new(io::ErrorKind::InvalidData, format!("the snapshot lacks {multihash}")));
-                }
-            };
-            bytes += block.bytes().len();
-            batch.push(block);
-            if BATCH_BYTES <= bytes || batch.len() == LIST_LIMIT_MAX || new.last() == Some(multihash) {
-                self.payloads.put(&core::mem::take(&mut batch))?;
-                bytes = 0;
-            }
-        }
-        self.replicated = new;
-        Ok(())
+    fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        self.0.restore(snapshot)
+    }
+
+    fn local_snapshot(&self) -> Option<Snapshot> {
+        self.0.local_snapshot()
+    }
+
+    fn repairer(&self) -> Option<Repairer> {
+        Some(self.0.repairer())
     }
 }
 
@@ -158,7 +148,61 @@ impl fmt::Debug for Blocks {
     }
 }
 
-const VERSION: u8 = 1;
+fn key(multihash: &Multihash) -> Key {
+    Key::new(multihash.as_bytes())
+}
 
-/// A restore hands the store about this much at once, so that many blocks share a sync.
-const BATCH_BYTES: usize = 8 << 20;
+impl Backend for Arc<dyn BlockStore> {
+    type Id = Multihash;
+    type Block = Block;
+    type Command = Command;
+
+    const SNAPSHOT_FORMAT: u8 = 1;
+
+    fn parse(key: &Key) -> io::Result<Multihash> {
+        Multihash::from_bytes(key.as_bytes()).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    }
+
+    fn verify(multihash: Multihash, bytes: Bytes) -> Option<Block> {
+        Block::verify(multihash, bytes).ok()
+    }
+
+    fn bytes(block: &Block) -> &Bytes {
+        block.bytes()
+    }
+
+    fn put_command(block: Block) -> Command {
+        Command::Put(block)
+    }
+
+    fn split(command: Command) -> (Key, Option<Block>) {
+        match command {
+            Command::Put(block) => (key(block.multihash()), Some(block)),
+            Command::Delete(multihash) => (key(&multihash), None),
+        }
+    }
+
+    async fn get(&self, multihash: Multihash) -> io::Result<Option<Block>> {
+        Ok(match (**self).get(multihash).await.map_err(|error| store_failed(&error))? {
+            Lookup::Present(block) if *block.multihash() == multihash => Some(block),
+            Lookup::Present(_) | Lookup::Absent | Lookup::Damaged => None,
+        })
+    }
+
+    async fn has_many(&self, multihashes: &[Multihash]) -> io::Result<Vec<bool>> {
+        (**self).has_many(multihashes).await.map_err(|error| store_failed(&error))
+    }
+
+    async fn put_many(&self, blocks: &[Block]) -> io::Result<()> {
+        (**self).put_many(blocks).await.map(drop).map_err(|error| store_failed(&error))
+    }
+
+    async fn delete_many(&self, multihashes: &[Multihash]) -> io::Result<()> {
+        (**self).delete_many(multihashes).await.map(drop).map_err(|error| store_failed(&error))
+    }
+
+    /// The writes of a [`BlockStore`] are durable when they return.
+    async fn flush(&self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,8 +1,10 @@
-//! The commands, and their encoding in the log and in snapshots.
+//! The commands of [`Blocks`](crate::Blocks), and their encoding in the log and in snapshots.
 
 use blockraft_blocks::{Block, Multihash};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::key::Raw;
 
 /// A change of the replicated blocks. The reply is `true` if the command added or removed a block.
 ///
@@ -23,13 +25,4 @@ fn write_block<S: Serializer>(block: &Block, serializer: S) -> Result<S::Ok, S::
 fn read_block<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Block, D::Error> {
     let (multihash, bytes) = <(Multihash, &[u8])>::deserialize(deserializer)?;
     Block::verify(multihash, bytes.to_vec()).map_err(D::Error::custom)
-}
-
-/// serde would write a plain slice one byte at a time.
-struct Raw<'a>(&'a [u8]);
-
-impl Serialize for Raw<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(self.0)
-    }
 }

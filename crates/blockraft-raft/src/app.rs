@@ -2,9 +2,11 @@
 
 use std::io;
 
+use blockraft_types::LogIndex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::repair::Repairer;
 use crate::snapshot::{Snapshot, SnapshotReader};
 
 /// A state that changes only by commands. Every member applies the same commands in the same order.
@@ -28,6 +30,23 @@ pub trait App: Send + Sync + 'static {
     /// order of a hash map. Refuse a wrong command with a reply, since a panic would stop every member.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 
+    /// Applies up to 1,024 committed commands in order, and returns a reply for each. Members call only this method,
+    /// whose default calls [`apply`](Self::apply) in a loop.
+    ///
+    /// Override it to share one write or sync among many commands, or to get each command's log index. The index is the
+    /// same on every member, and commands in one entry share it. **Batches differ between members**, so the outcome
+    /// must not depend on where a batch ends.
+    ///
+    /// # Errors
+    /// An error stops the member, and the next start applies the commands again. Use it if your storage fails.
+    #[doc(alias = "ApplyBatch", alias = "BatchingFSM")]
+    fn apply_batch(
+        &mut self,
+        commands: &mut dyn Iterator<Item = (LogIndex, Self::Command)>,
+    ) -> io::Result<Vec<Self::Reply>> {
+        Ok(commands.map(|(_, command)| self.apply(command)).collect())
+    }
+
     /// Freezes the whole state. Commands wait for this call, but not for the writing of the result.
     ///
     /// If a snapshot fails, the member logs a warning, keeps its log and tries again later.
@@ -38,6 +57,23 @@ pub trait App: Send + Sync + 'static {
     /// # Errors
     /// An error stops the member. The next start calls this method again, also after a crash.
     fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()>;
+
+    /// A smaller snapshot for this member's own restarts, which omits data that is durable elsewhere on its machine.
+    ///
+    /// Writing it must first sync that data, and [`restore`](Self::restore) must accept it. The member then stores
+    /// only this kind, and writes one at each start and shutdown. Other members and backups still get a full
+    /// [`snapshot`](Self::snapshot). Not used with a [`Database`].
+    #[doc(alias = "checkpoint")]
+    fn local_snapshot(&self) -> Option<Snapshot> {
+        None
+    }
+
+    /// The task that repairs a replicated block store from the other members. Called once, at the start.
+    ///
+    /// If your state contains a store of `blockraft-raft-blocks`, return that store's repairer.
+    fn repairer(&self) -> Option<Repairer> {
+        None
+    }
 
     /// The database that holds the state, if the state is durable by itself. Snapshots then serve only other members.
     fn database(&mut self) -> Option<&mut dyn Database> {
@@ -59,6 +95,10 @@ pub trait App: Send + Sync + 'static {
     {
         0
     }
+}
+
+pub(crate) fn incomplete_batch() -> io::Error {
+    io::Error::other("`App::apply_batch` must take every command, and return one reply for each")
 }
 
 /// The database of an [`App`], which stores the position in the log together with the state.

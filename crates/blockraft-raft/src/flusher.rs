@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::app::App;
+use crate::snapshot::Snapshot;
 use crate::state::{Replica, State};
 use crate::storage::checked_file;
 use crate::storage::files::{Files, SNAPSHOT};
@@ -61,7 +62,7 @@ impl<A: App> Flusher<A> {
         let is_due = !core::mem::take(&mut stored.is_unreported)
             && stored.next_at <= self.applied_bytes.load(Ordering::Relaxed)
             && stored.failure.is_none_or(|(at, pause)| pause <= at.elapsed());
-        if is_due && let Err(error) = self.write(&mut stored) {
+        if is_due && let Err(error) = self.write(&mut stored, smallest_snapshot) {
             let retry_in = stored.failure.map_or(PAUSE_MIN, |(_, pause)| PAUSE_MAX.min(2 * pause));
             stored.failure = Some((Instant::now(), retry_in));
             warn!(storage = %self.files, %error, ?retry_in, "snapshot_not_written");
@@ -71,7 +72,7 @@ impl<A: App> Flusher<A> {
 
     pub(crate) fn snapshot_now(&self) -> io::Result<Anchor> {
         let mut stored = self.stored.lock();
-        self.write(&mut stored)?;
+        self.write(&mut stored, smallest_snapshot)?;
         stored.is_unreported = true;
         Ok(stored.anchor)
     }
@@ -83,13 +84,28 @@ impl<A: App> Flusher<A> {
         Ok(())
     }
 
-    fn write(&self, stored: &mut Stored) -> io::Result<()> {
+    /// Writes a [local snapshot](App::local_snapshot) before a shutdown, so that the next start repeats no command.
+    pub(crate) fn snapshot_at_stop(&self) -> Anchor {
+        let mut stored = self.stored.lock();
+        if self.state.anchor().is_some_and(|anchor| anchor != stored.anchor)
+            && let Err(error) = self.write(&mut stored, A::local_snapshot)
+        {
+            warn!(storage = %self.files, %error, "snapshot_not_written");
+        }
+        stored.anchor
+    }
+
+    fn write(&self, stored: &mut Stored, take: fn(&A) -> Option<Snapshot>) -> io::Result<()> {
         let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
-        let (applied, snapshot) = self.state.freeze()?;
+        let Some((applied, snapshot)) = self.state.freeze_with(take)? else { return Ok(()) };
         checked_file::write(self.files.as_ref(), SNAPSHOT, &applied, snapshot)?;
         *stored = Stored::new(applied.anchor(), applied_bytes, self.files.as_ref());
         Ok(())
     }
+}
+
+fn smallest_snapshot<A: App>(app: &A) -> Option<Snapshot> {
+    app.local_snapshot().or_else(|| Some(app.snapshot()))
 }
 
 impl Stored {

@@ -7,12 +7,13 @@ use blockraft_peers::Work;
 use blockraft_peers::guarded::Guarded;
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::{Membership, NodeId};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use crate::app::App;
 use crate::formation::answer_of_member;
 use crate::message::{Fetch, Message};
 use crate::proposer::propose;
+use crate::repair::{Responder, Response};
 use crate::running::Running;
 use crate::storage::files::Files;
 use crate::tasks::Tasks;
@@ -25,6 +26,8 @@ pub(crate) struct Inbox<A: App> {
     pub(crate) tasks: Tasks,
     /// At most one export for each member.
     pub(crate) exports: BTreeMap<NodeId, watch::Sender<Fetch>>,
+    pub(crate) responder: Responder,
+    pub(crate) repairs: mpsc::Sender<Response>,
 }
 
 impl<A: App> Inbox<A> {
@@ -78,6 +81,14 @@ impl<A: App> Inbox<A> {
             }
             Message::Compared { token, progress } => {
                 self.running.machine.digests.responses.lock().insert(from.node, (token, progress));
+            }
+            Message::Repair { token, request } => {
+                if let Some(work) = self.responder.take(from.node, token, request) {
+                    self.tasks.spawn(work);
+                }
+            }
+            Message::Repairing { token } => {
+                drop(self.repairs.try_send(Response { from: from.node, token, body: None }))
             }
             Message::Answer { .. } | Message::Chunk { .. } => {}
         }

@@ -7,8 +7,9 @@ use std::sync::{Arc, Weak};
 use blockraft_driver::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 use blockraft_log::Anchor;
 use blockraft_types::{Entry, EntryKind, LogIndex};
+use tracing::warn;
 
-use crate::app::App;
+use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
 use crate::batch;
 use crate::digest::Digests;
@@ -23,7 +24,7 @@ pub(crate) struct Machine<A: App> {
     flusher: Arc<Flusher<A>>,
     writes: Arc<Writes<A::Reply>>,
     digests: Arc<Digests>,
-    /// Set before a shutdown, which needs no snapshot.
+    /// Set before a shutdown, which needs no full snapshot.
     pub(crate) is_stopping: Arc<AtomicBool>,
 }
 
@@ -53,6 +54,11 @@ fn restore<A: App>(app: &mut A, files: &dyn Files) -> io::Result<Applied> {
         database.commit(&applied.to_record()?)?;
         database.sync()?;
         files.remove(SNAPSHOT)?;
+    } else if let Some(local) = app.local_snapshot()
+        && let Err(error) = checked_file::write(files, SNAPSHOT, &applied, local)
+    {
+        // The file may be a full snapshot, which only takes more space.
+        warn!(storage = %files, %error, "snapshot_not_written");
     }
     Ok(applied)
 }
@@ -76,10 +82,11 @@ impl<A: App> Machine<A> {
 
     /// Applies `entries` in one transaction, and then replies to this member's callers.
     fn execute(&self, entries: &[Entry]) -> Result<(), ApplyError> {
-        let (mut index, mut own, mut is_removed_now) = (LogIndex::ZERO, Vec::new(), false);
+        let (mut index, mut own, mut replies, mut is_removed_now) = (LogIndex::ZERO, Vec::new(), Vec::new(), false);
         let changed = self.flusher.state.change(|Replica { app, applied }| {
             // A removal within a snapshot doesn't tell which batches came before it.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
+            let mut commands = Vec::new();
             for Entry { head, body } in entries {
                 index = head.position.index;
                 self.flusher.applied_bytes.fetch_add(body.len() as u64 + ENTRY_BYTES, Ordering::Relaxed);
@@ -87,22 +94,27 @@ impl<A: App> Machine<A> {
                 if head.kind != EntryKind::Command {
                     continue;
                 }
-                let (batch, commands) = batch::decode(body)?;
+                let (batch, encoded) = batch::decode(body)?;
                 if !applied.admit(batch) {
                     continue;
                 }
-                let mut replies = commands.map(|command| Ok(app.apply(decode(command?).map_err(other_version)?)));
-                if batch.node == self.writes.own.node {
-                    own.push((batch, replies.collect::<io::Result<_>>()?));
-                } else {
-                    replies.try_for_each(|reply| reply.map(drop))?;
+                let (before, is_own) = (commands.len(), batch.node == self.writes.own.node);
+                for bytes in encoded {
+                    commands.push(Encoded { index, bytes: bytes?, is_own });
                 }
+                own.extend(is_own.then_some((batch, commands.len() - before)));
             }
+            for part in commands.chunks(APPLIED_COMMANDS_MAX) {
+                let all = apply_commands(app, part, &mut index)?.into_iter().zip(part);
+                replies.extend(all.filter(|(_, command)| command.is_own).map(|(reply, _)| reply));
+            }
+            index = applied.position.index;
             is_removed_now = !was_removed && applied.membership.is_removed(self.writes.own.node);
             app.database().map_or(Ok(()), |database| database.commit(&applied.to_record()?))
         });
         changed.map_err(|error| ApplyError { index, source: error.into() })?;
-        own.into_iter().for_each(|(batch, replies)| self.writes.executed(batch, replies));
+        let mut replies = replies.into_iter();
+        own.into_iter().for_each(|(batch, count)| self.writes.executed(batch, replies.by_ref().take(count).collect()));
         if is_removed_now {
             self.writes.removed();
         }
@@ -153,7 +165,7 @@ impl<A: App> StateMachine for Machine<A> {
         if self.flusher.has_database {
             return self.flusher.sync().map_err(|error| FlushError { source: error.into() });
         }
-        self.background_flush().map_or_else(|| Ok(self.flusher.anchor()), |flush| flush())
+        self.background_flush().map_or_else(|| Ok(self.flusher.snapshot_at_stop()), |flush| flush())
     }
 
     fn background_flush(&self) -> Option<BackgroundFlush> {
@@ -165,9 +177,35 @@ impl<A: App> StateMachine for Machine<A> {
     }
 }
 
+/// A command in an entry.
+struct Encoded<'a> {
+    index: LogIndex,
+    bytes: &'a [u8],
+    /// Whether this member proposed it, and so needs the reply.
+    is_own: bool,
+}
+
+/// Decodes each command when the application takes it. After a failure, `index` names the last one taken.
+fn apply_commands<A: App>(app: &mut A, commands: &[Encoded<'_>], index: &mut LogIndex) -> io::Result<Vec<A::Reply>> {
+    let (mut undecodable, mut untaken) = (None, commands.iter());
+    let next = |command: &Encoded<'_>| {
+        *index = command.index;
+        decode(command.bytes).map(|decoded| (command.index, decoded)).map_err(|error| undecodable = Some(error)).ok()
+    };
+    let replies = app.apply_batch(&mut untaken.by_ref().map_while(next).fuse())?;
+    match undecodable {
+        Some(error) => Err(other_version(error)),
+        None if untaken.len() == 0 && replies.len() == commands.len() => Ok(replies),
+        None => Err(incomplete_batch()),
+    }
+}
+
 fn other_version(error: io::Error) -> io::Error {
     io::Error::other(format!("{error}; run a version of the program that knows this command"))
 }
+
+/// Limits the memory for the replies of one [`App::apply_batch`], whose documentation states this number.
+const APPLIED_COMMANDS_MAX: usize = 1_024;
 
 /// What an entry counts beside its body: the cost of its replay at a start.
 const ENTRY_BYTES: u64 = 1 << 10;

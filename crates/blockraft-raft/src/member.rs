@@ -1,5 +1,6 @@
 //! The task of a member, from its formation to its stop.
 
+use core::future::pending;
 use core::pin::Pin;
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -21,7 +22,6 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::warn;
 
 use crate::app::App;
-use crate::committed;
 use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
 use crate::formation::{Formation, closed};
 use crate::health::Health;
@@ -32,6 +32,7 @@ use crate::opened::{Joined, Opened};
 use crate::outbox::SparingOutbox;
 use crate::policy::{Policy, REDIAL_TIME};
 use crate::proposer::{BATCHES_MAX, propose_batches};
+use crate::repair::{Peers, Repairer, Responder};
 use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
 use crate::state::{Replica, State};
@@ -40,6 +41,7 @@ use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
 use crate::transfer::gate::{Gate, Transfers};
 use crate::transfer::import::Import;
+use crate::{bulk_lane, committed};
 
 pub(crate) struct Member<A: App> {
     pub(crate) own: Peer,
@@ -121,7 +123,7 @@ impl<A: App> Member<A> {
         if let Err(found) = guard.ask_all(election).await {
             return Err(self.rolled_back(&found).await);
         }
-        let transfers = Arc::<Transfers>::default();
+        let (transfers, repairer) = (Arc::<Transfers>::default(), replica.app.repairer());
         let outbox = Arc::new(SparingOutbox::new(GuardedOutbox::new(Arc::clone(&guard))));
         let parts = DriverParts {
             node: self.own.node,
@@ -159,8 +161,10 @@ impl<A: App> Member<A> {
             request_timeout,
         });
         self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));
-        let receiving = self.spawn_tasks(&running, genesis.clone());
+        let (receiving, peers) = self.spawn_tasks(&running, genesis.clone(), repairer.as_ref());
         let write_witness = self.keep_witness(guard);
+        // Dropped before the driver's shutdown, which waits for snapshots that may be waiting for a repair.
+        let repair = repairer.map_or_else(|| Box::pin(pending()) as _, |repairer| (repairer.run)(peers));
         self.shared.phase.send_replace(Phase::Running(Arc::clone(&running)));
         let reason = tokio::select! {
             biased;
@@ -174,6 +178,7 @@ impl<A: App> Member<A> {
             by = self.bootstrapped_by_mistake(&running, &genesis) => self.wiped(by, true).await,
             _ = receiving => closed(),
             outdated = running.monitor() => outdated,
+            error = repair => failed("repairing the block store")(error),
         };
         is_stopping.store(true, Ordering::Relaxed);
         running.driver.shutdown().await;
@@ -214,15 +219,24 @@ impl<A: App> Member<A> {
         Ok(driver)
     }
 
-    /// The result resolves when the transport has closed.
-    fn spawn_tasks(&self, running: &Arc<Running<A>>, genesis: Membership) -> oneshot::Receiver<()> {
+    /// The receiver resolves when the transport has closed.
+    fn spawn_tasks(
+        &self,
+        running: &Arc<Running<A>>,
+        genesis: Membership,
+        repairer: Option<&Repairer>,
+    ) -> (oneshot::Receiver<()>, Peers) {
         let (tasks, files) = (&self.tasks, || Arc::clone(&self.files));
+        let (chunk_sender, chunks) = mpsc::channel(bulk_lane::QUEUED_MAX);
+        let (repairs, responses) = mpsc::channel(bulk_lane::QUEUED_MAX);
         let inbox = Inbox {
             running: Arc::clone(running),
             files: files(),
             genesis,
             tasks: tasks.clone(),
             exports: BTreeMap::new(),
+            responder: Responder::new(repairer, self.transport(), files()),
+            repairs: repairs.clone(),
         };
         let ((is_receiving, receiving), inbox) = (oneshot::channel(), inbox.run(Arc::clone(&self.transport)));
         tasks.spawn(async move {
@@ -231,10 +245,11 @@ impl<A: App> Member<A> {
         });
         (0..BATCHES_MAX)
             .for_each(|_| tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(&self.shared.writes))));
-        tasks.spawn(Import { running: Arc::clone(running), files: files() }.run(self.own.boot.0));
+        tasks.spawn(Import { running: Arc::clone(running), files: files(), chunks }.run(self.own.boot.0));
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
-        receiving
+        tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, repairs));
+        (receiving, Peers::new(running, files(), self.own.boot.0, responses))
     }
 
     /// Writes the marks of the peers whenever they have changed. The result writes them once more.
@@ -338,7 +353,7 @@ fn of_disowned(disowned: Disowned) -> Error {
 }
 
 /// The version of the messages between members.
-pub(crate) const WIRE_VERSION: u16 = 2;
+pub(crate) const WIRE_VERSION: u16 = 3;
 
 /// Every version states its term with a request for a read index.
 const ASKER_STATE_SINCE: u16 = 1;

@@ -43,6 +43,15 @@ pub(crate) enum Message {
         token: u64,
         progress: Progress,
     },
+    /// A request to the peer's [`Repairer`](crate::Repairer).
+    Repair {
+        token: u64,
+        request: Vec<u8>,
+    },
+    /// The header of the response on the bulk lane. On the control lane, it says that the response is being sent.
+    Repairing {
+        token: u64,
+    },
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

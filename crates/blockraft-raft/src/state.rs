@@ -109,10 +109,18 @@ impl<A: App> State<A> {
 
     /// Both parts of the state at the same entry. Blocks during a change. A panic in the snapshot becomes an error.
     pub(crate) fn freeze(&self) -> io::Result<(Applied, Snapshot)> {
+        self.freeze_with(|app| Some(app.snapshot()))?.ok_or_else(gone)
+    }
+
+    /// As [`freeze`](Self::freeze), for another kind of snapshot, which the application may not have.
+    pub(crate) fn freeze_with(
+        &self,
+        take: impl FnOnce(&A) -> Option<Snapshot>,
+    ) -> io::Result<Option<(Applied, Snapshot)>> {
         let place = self.replica.read();
         let Replica { app, applied } = place.as_deref().ok_or_else(gone)?;
-        let snapshot = catching(|| Ok(app.snapshot()))?;
-        Ok((applied.clone(), Snapshot::of_bytes(|out| catching(|| snapshot.write_to(out)))))
+        let snapshot = catching(|| Ok(take(app)))?;
+        Ok(snapshot.map(|snapshot| (applied.clone(), Snapshot::of_bytes(|out| catching(|| snapshot.write_to(out))))))
     }
 }
 

@@ -5,12 +5,14 @@ use core::ops::Deref;
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Read};
 
+use blockraft_types::LogIndex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::app::{App, Database, RequestTable};
+use crate::app::{App, Database, RequestTable, incomplete_batch};
+use crate::repair::Repairer;
 use crate::requests::history::{History, Record};
-use crate::requests::request::{Request, RequestError};
+use crate::requests::request::{Key, Request, RequestError};
 use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, write_item};
 
 /// Wraps an [`App`], so that a [`Request`] that a client repeats takes effect once and gets the first reply.
@@ -44,29 +46,99 @@ impl<A> Deduplicated<A> {
     }
 }
 
-impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
-    type Command = Request<A::Command>;
-    type Reply = Result<A::Reply, RequestError>;
-
-    fn apply(&mut self, Request { key, command, .. }: Self::Command) -> Self::Reply {
-        let Some(key) = key else { return Ok(self.app.apply(command)) };
-        if let Some(first) = self.history.find(&key)? {
-            return first.reply.as_ref().and_then(|bytes| decode(bytes).ok()).ok_or(RequestError::ReplyDropped);
-        }
-        let reply = self.app.apply(command);
-        let (record, has_database) = (Record::new(key, encode(&reply).ok()), self.app.database().is_some());
-        self.history.push(record, |number| self.unsaved.extend(has_database.then_some(number)));
-        Ok(reply)
+impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
+    /// The first reply to the request, or its refusal; `None` if it should be executed.
+    fn known_reply(&self, key: &Key) -> Option<Result<A::Reply, RequestError>> {
+        let reply = |first: &Record| first.reply.as_ref().and_then(|bytes| decode(bytes).ok());
+        Some(self.history.find(key).transpose()?.and_then(|first| reply(first).ok_or(RequestError::ReplyDropped)))
     }
 
-    fn snapshot(&self) -> Snapshot {
-        let (first, records, inner) = (self.history.first, self.history.records.clone(), self.app.snapshot());
+    fn remember(&mut self, key: Key, reply: &A::Reply) {
+        let (record, has_database) = (Record::new(key, encode(reply).ok()), self.app.database().is_some());
+        self.history.push(record, |number| self.unsaved.extend(has_database.then_some(number)));
+    }
+
+    fn apply_new(
+        &mut self,
+        requests: Vec<(LogIndex, Request<A::Command>)>,
+        replies: &mut Vec<Result<A::Reply, RequestError>>,
+    ) -> io::Result<()> {
+        if requests.is_empty() {
+            return Ok(());
+        }
+        let (keys, commands): (Vec<_>, Vec<_>) =
+            requests.into_iter().map(|(index, request)| (request.key, (index, request.command))).unzip();
+        let mut commands = commands.into_iter();
+        let new = self.app.apply_batch(&mut commands)?;
+        if commands.len() != 0 || new.len() != keys.len() {
+            return Err(incomplete_batch());
+        }
+        for (key, reply) in keys.into_iter().zip(new) {
+            if let Some(key) = key {
+                self.remember(key, &reply);
+            }
+            replies.push(Ok(reply));
+        }
+        Ok(())
+    }
+
+    fn with_history(&self, inner: Snapshot) -> Snapshot {
+        let (first, records) = (self.history.first, self.history.records.clone());
         Snapshot::of_bytes(move |out| {
             out.write_all(MAGIC)?;
             write_item(out, &(VERSION, first, records.len()))?;
             records.into_iter().try_for_each(|record| write_item(out, record.as_ref()))?;
             inner.write_to(out)
         })
+    }
+}
+
+impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
+    type Command = Request<A::Command>;
+    type Reply = Result<A::Reply, RequestError>;
+
+    fn apply(&mut self, Request { key, command, .. }: Self::Command) -> Self::Reply {
+        let Some(key) = key else { return Ok(self.app.apply(command)) };
+        self.known_reply(&key).unwrap_or_else(|| {
+            let reply = self.app.apply(command);
+            self.remember(key, &reply);
+            Ok(reply)
+        })
+    }
+
+    /// Passes new requests on together. A request whose outcome may depend on them waits until they are applied.
+    fn apply_batch(
+        &mut self,
+        requests: &mut dyn Iterator<Item = (LogIndex, Self::Command)>,
+    ) -> io::Result<Vec<Self::Reply>> {
+        let (mut replies, mut new, mut new_ids) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for (index, request) in requests {
+            if let Some(key) = &request.key {
+                if new_ids.contains(&key.id) || !self.history.stays_new(key, new_ids.len()) {
+                    self.apply_new(core::mem::take(&mut new), &mut replies)?;
+                    new_ids.clear();
+                    if let Some(reply) = self.known_reply(key) {
+                        replies.push(reply);
+                        continue;
+                    }
+                }
+                new_ids.insert(key.id.clone());
+            }
+            new.push((index, request));
+        }
+        self.apply_new(new, &mut replies).map(|()| replies)
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        self.with_history(self.app.snapshot())
+    }
+
+    fn local_snapshot(&self) -> Option<Snapshot> {
+        self.app.local_snapshot().map(|inner| self.with_history(inner))
+    }
+
+    fn repairer(&self) -> Option<Repairer> {
+        self.app.repairer()
     }
 
     /// Also accepts a snapshot of the unwrapped application.

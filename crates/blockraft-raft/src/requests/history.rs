@@ -56,6 +56,12 @@ impl History {
         }
     }
 
+    /// Whether the command should be executed now, and also after `pushes` records with other ids.
+    pub(super) fn stays_new(&self, key: &Key, pushes: usize) -> bool {
+        let evictions = (self.records.len() + pushes).saturating_sub(RECORDS_MAX) as u64;
+        matches!(self.find(key), Ok(None)) && key.mark.is_none_or(|mark| self.first + evictions <= mark)
+    }
+
     /// Appends a record, and reports the number of each record that this adds, changes or evicts.
     pub(super) fn push(&mut self, record: Record, mut changed: impl FnMut(u64)) {
         changed(self.next());

@@ -8,6 +8,7 @@ use blockraft_core::LogPoint;
 use blockraft_driver::{Snapshot, SnapshotOffer};
 use blockraft_types::NodeId;
 use bytes::Bytes;
+use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
@@ -21,14 +22,24 @@ use crate::storage::files::{Files, RECEIVED, with_files};
 pub(crate) struct Import<A: App> {
     pub(crate) running: Arc<Running<A>>,
     pub(crate) files: Arc<dyn Files>,
+    pub(crate) chunks: mpsc::Receiver<Chunk>,
+}
+
+/// A part of a snapshot of `total` bytes.
+pub(crate) struct Chunk {
+    pub(crate) from: NodeId,
+    pub(crate) fetch: Fetch,
+    pub(crate) total: u64,
+    pub(crate) body: Bytes,
 }
 
 impl<A: App> Import<A> {
     /// Imports one snapshot at a time. The numbers of the transfers follow the random number `transfer`.
-    pub(crate) async fn run(self, mut transfer: u64) {
-        let offer = &self.running.transfers.offer;
+    pub(crate) async fn run(mut self, mut transfer: u64) {
+        let running = Arc::clone(&self.running);
+        let offer = &running.transfers.offer;
         let (mut offers, mut pause) = (offer.subscribe(), FAILURE_PAUSE);
-        let (health, own) = (&self.running.health, self.running.driver.node());
+        let (health, own) = (&running.health, running.driver.node());
         while let Some(SnapshotOffer { from, .. }) =
             offers.wait_for(Option::is_some).await.ok().and_then(|offer| *offer)
         {
@@ -52,7 +63,7 @@ impl<A: App> Import<A> {
     }
 
     /// Also succeeds if the transfer is given up for another one.
-    async fn import(&self, source: NodeId, transfer: u64) -> io::Result<()> {
+    async fn import(&mut self, source: NodeId, transfer: u64) -> io::Result<()> {
         self.clear().await?;
         let mut fetch = Fetch { transfer, offset: 0 };
         loop {
@@ -73,22 +84,19 @@ impl<A: App> Import<A> {
     }
 
     /// The length of the snapshot and a chunk. `None` if the source has dropped the snapshot, or is silent and deposed.
-    async fn fetch(&self, source: NodeId, wanted: Fetch) -> Option<(u64, Bytes)> {
-        let transport = self.running.transport.as_ref();
-        let answer = || async {
-            loop {
-                let (from, bulk) = transport.receive_bulk().await?;
-                if let Some(Message::Chunk { fetch, total }) = Message::decode(bulk.header)
-                    && (from.node, fetch) == (source, wanted)
-                {
-                    return (total != 0).then_some((total, bulk.body));
-                }
-            }
-        };
+    async fn fetch(&mut self, source: NodeId, wanted: Fetch) -> Option<(u64, Bytes)> {
         let mut silences = 0;
         while silences < SILENCES_MAX || self.running.role().leader.is_none_or(|leader| leader == source) {
-            Message::Fetch(wanted).send(source, transport);
-            match timeout(REPEAT_INTERVAL, answer()).await {
+            Message::Fetch(wanted).send(source, self.running.transport.as_ref());
+            let answer = async {
+                loop {
+                    let Chunk { from, fetch, total, body } = self.chunks.recv().await?;
+                    if (from, fetch) == (source, wanted) {
+                        return (total != 0).then_some((total, body));
+                    }
+                }
+            };
+            match timeout(REPEAT_INTERVAL, answer).await {
                 Ok(answer) => return answer,
                 Err(_) => silences += 1,
             }

@@ -1,0 +1,190 @@
+//! The state machine for a [`CidStore`].
+
+use core::fmt;
+use core::marker::PhantomData;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_raft::{App, LogIndex, Repairer, Snapshot, SnapshotReader};
+use bytes::Bytes;
+use cid::Cid;
+
+use crate::backend::{Backend, store_failed};
+use crate::cid_command::{CidCommand, parse_cid, verify};
+use crate::cid_store::CidStore;
+use crate::key::Key;
+use crate::replica::{Replica, apply_one, needs_restart};
+
+/// The [`App`] that replicates a [`CidStore`]. [`CidCommand`] changes it.
+///
+/// The replicated state is the set of blocks that commands have put and not deleted. Replies and reads depend on that
+/// set alone, so the store may hold other blocks too. Give each member its own store, and delete replicated blocks only
+/// by commands. The store's calls run in the context of the tokio runtime in which the value was created, if there is
+/// one. A failed write stops the member.
+///
+/// # Panics
+///
+/// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
+/// store has to wait while an `in_memory` member runs on a current-thread runtime.
+#[doc(alias = "ReplicatedBlockStore")]
+pub struct CidBlocks<S>(Arc<Replica<CidBackend<S>>>);
+
+impl<S: CidStore> CidBlocks<S> {
+    /// Replicates a store that keeps its blocks across restarts, once they are [flushed](CidStore::flush).
+    ///
+    /// The member's directory holds only the log and the list of CIDs, and a restart continues from the last flush. If
+    /// the store was emptied or rolled back, the member refills it from the others.
+    #[must_use]
+    pub fn durable(store: S) -> Self {
+        Self(Replica::new(CidBackend(store), true))
+    }
+
+    /// Replicates a store that may lose its blocks, such as one in memory.
+    ///
+    /// The member's directory holds a copy of all blocks, which each start writes to the store.
+    #[must_use]
+    pub fn volatile(store: S) -> Self {
+        Self(Replica::new(CidBackend(store), false))
+    }
+
+    /// Reads and verifies a replicated block. A damaged or missing copy is first repaired from another member.
+    ///
+    /// Return the future from `RaftNode::read`, and await it afterwards. Commands continue meanwhile, and the result is
+    /// still linearizable: `node.read(|blocks| blocks.get(&cid)).await?.await?`.
+    ///
+    /// # Errors
+    /// Neither this member nor a connected one has an intact copy.
+    pub fn get(&self, cid: &Cid) -> impl Future<Output = io::Result<Option<Bytes>>> + Send + use<S> {
+        let block = self.0.fetch(key(cid));
+        async { Ok(block.await?.map(|(_, bytes)| bytes)) }
+    }
+
+    /// Whether a block is replicated.
+    #[must_use]
+    pub fn has(&self, cid: &Cid) -> bool {
+        self.0.has(&key(cid))
+    }
+
+    /// The number of replicated blocks.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.0.count()
+    }
+
+    /// The replicated blocks in the order of their CIDs' bytes, beginning behind `after`.
+    pub fn list(&self, after: Option<Cid>) -> impl Iterator<Item = Cid> {
+        self.0.list(after.as_ref().map(key))
+    }
+
+    /// The number of replicated blocks that this member knows to be missing or damaged in its store, and is repairing.
+    ///
+    /// `None` until a durable store has been checked after the start. The member is a full copy only at `Some(0)`, so
+    /// wait for that before you remove another member.
+    #[must_use]
+    pub fn missing_blocks(&self) -> Option<usize> {
+        self.0.missing_blocks()
+    }
+
+    /// Deletes blocks from this member's store, and skips those that are replicated. Call it in
+    /// `RaftNode::read_blocking` with the store's own listing, to reclaim the space of deletes that the store missed.
+    ///
+    /// # Errors
+    /// The store failed.
+    pub fn delete_untracked(&self, cids: impl IntoIterator<Item = Cid>) -> io::Result<()> {
+        self.0.delete_untracked(cids.into_iter().map(|cid| key(&cid)))
+    }
+}
+
+impl<S: CidStore> App for CidBlocks<S> {
+    type Command = CidCommand<S>;
+    type Reply = bool;
+
+    fn apply(&mut self, command: CidCommand<S>) -> bool {
+        apply_one(&self.0, command)
+    }
+
+    fn apply_batch(&mut self, commands: &mut dyn Iterator<Item = (LogIndex, CidCommand<S>)>) -> io::Result<Vec<bool>> {
+        self.0.apply(commands.map(|(_, command)| command)).map_err(needs_restart)
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        self.0.snapshot()
+    }
+
+    fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        self.0.restore(snapshot)
+    }
+
+    fn local_snapshot(&self) -> Option<Snapshot> {
+        self.0.local_snapshot()
+    }
+
+    fn repairer(&self) -> Option<Repairer> {
+        Some(self.0.repairer())
+    }
+}
+
+impl<S: CidStore> fmt::Debug for CidBlocks<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CidBlocks").field("count", &self.count()).finish_non_exhaustive()
+    }
+}
+
+fn key(cid: &Cid) -> Key {
+    Key::new(&cid.to_bytes())
+}
+
+struct CidBackend<S>(S);
+
+impl<S: CidStore> Backend for CidBackend<S> {
+    type Id = Cid;
+    type Block = (Cid, Bytes);
+    type Command = CidCommand<S>;
+
+    const SNAPSHOT_FORMAT: u8 = 3;
+
+    fn parse(key: &Key) -> io::Result<Cid> {
+        parse_cid(key.as_bytes()).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a key is not a CID"))
+    }
+
+    fn verify(cid: Cid, bytes: Bytes) -> Option<(Cid, Bytes)> {
+        verify::<S>(&cid, &bytes).ok().map(|()| (cid, bytes))
+    }
+
+    fn bytes((_, bytes): &(Cid, Bytes)) -> &Bytes {
+        bytes
+    }
+
+    fn put_command((cid, bytes): (Cid, Bytes)) -> CidCommand<S> {
+        CidCommand { cid, bytes: Some(bytes), store: PhantomData }
+    }
+
+    fn split(CidCommand { cid, bytes, .. }: CidCommand<S>) -> (Key, Option<(Cid, Bytes)>) {
+        (key(&cid), bytes.map(|bytes| (cid, bytes)))
+    }
+
+    async fn get(&self, cid: Cid) -> io::Result<Option<(Cid, Bytes)>> {
+        let bytes = self.0.get(&cid).await.map_err(|error| store_failed(&*error))?;
+        Ok(bytes.and_then(|bytes| Self::verify(cid, bytes)))
+    }
+
+    async fn has_many(&self, cids: &[Cid]) -> io::Result<Vec<bool>> {
+        let mut found = Vec::with_capacity(cids.len());
+        for cid in cids {
+            found.push(self.0.has(cid).await.map_err(|error| store_failed(&*error))?);
+        }
+        Ok(found)
+    }
+
+    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+        self.0.put_many(blocks).await.map_err(|error| store_failed(&*error))
+    }
+
+    async fn delete_many(&self, cids: &[Cid]) -> io::Result<()> {
+        self.0.delete_many(cids).await.map_err(|error| store_failed(&*error))
+    }
+
+    async fn flush(&self) -> io::Result<()> {
+        self.0.flush().await.map_err(|error| store_failed(&*error))
+    }
+}

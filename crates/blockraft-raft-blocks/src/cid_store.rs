@@ -1,0 +1,68 @@
+//! The trait for a store that is keyed by CID.
+
+use core::error::Error;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cid::Cid;
+
+/// The result of a store's call. `?` converts any error.
+pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
+
+/// Your block store on one machine, which [`CidBlocks`](crate::CidBlocks) replicates. Implement it with `async fn`.
+///
+/// The key is the whole CID: two CIDs with the same multihash are two blocks, and deleting one must keep the other. The
+/// store needn't verify hashes, and a batch needn't be atomic. Reads and a flush may run beside a write.
+#[doc(alias = "BlockStore")]
+pub trait CidStore: Send + Sync + 'static {
+    /// Stores verified blocks, some of which may be present already. An error stops the member.
+    fn put_many(&self, blocks: &[(Cid, Bytes)]) -> impl Future<Output = StoreResult<()>> + Send;
+
+    /// Reads a block. After an error, wrong bytes or `None`, a replicated block is repaired from another member.
+    fn get(&self, cid: &Cid) -> impl Future<Output = StoreResult<Option<Bytes>>> + Send;
+
+    /// Whether a block is present. A durable store is asked about every block after each start, in the background.
+    fn has(&self, cid: &Cid) -> impl Future<Output = StoreResult<bool>> + Send;
+
+    /// Deletes blocks, some of which may be absent. An error stops the member.
+    fn delete_many(&self, cids: &[Cid]) -> impl Future<Output = StoreResult<()>> + Send;
+
+    /// Makes all earlier writes survive a power cut. Until then the log protects them, so they need no sync of their own.
+    fn flush(&self) -> impl Future<Output = StoreResult<()>> + Send;
+
+    /// Adds hash functions: returns the digest of `bytes`, or `None` if you don't know the multihash `code` either.
+    ///
+    /// SHA2-256, SHA2-512, SHA3-256, BLAKE3, BLAKE2b-256 and the identity function are built in. Upgrade all members
+    /// before you use a new function: a member that can't verify a committed block stops until it is upgraded.
+    #[must_use]
+    fn digest(_code: u64, _bytes: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+}
+
+/// Lets you keep a handle to the store.
+impl<S: CidStore> CidStore for Arc<S> {
+    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
+        S::put_many(self, blocks).await
+    }
+
+    async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
+        S::get(self, cid).await
+    }
+
+    async fn has(&self, cid: &Cid) -> StoreResult<bool> {
+        S::has(self, cid).await
+    }
+
+    async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
+        S::delete_many(self, cids).await
+    }
+
+    async fn flush(&self) -> StoreResult<()> {
+        S::flush(self).await
+    }
+
+    fn digest(code: u64, bytes: &[u8]) -> Option<Vec<u8>> {
+        S::digest(code, bytes)
+    }
+}

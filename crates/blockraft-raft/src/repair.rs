@@ -1,0 +1,221 @@
+//! Requests between members for data that an application stores outside its state, such as blocks.
+//!
+//! A request is repeated on the control lane until its response arrives on the bulk lane.
+
+use core::fmt;
+use core::pin::Pin;
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_transport::{Bulk, Transport};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, timeout};
+
+use crate::app::App;
+use crate::message::Message;
+use crate::running::Running;
+use crate::storage::files::{Files, with_files};
+
+/// The background task that repairs a member's block store from the other members. See [`App::repairer`].
+pub struct Repairer {
+    pub(crate) respond: Respond,
+    pub(crate) run: Box<dyn FnOnce(Peers) -> Boxed<'static, io::Error> + Send>,
+}
+
+type Respond = Arc<dyn Fn(&[u8]) -> Bytes + Send + Sync>;
+type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+impl Repairer {
+    /// For `blockraft-raft-blocks`. `respond` may block. `run` must not, and stops the member if it returns.
+    #[doc(hidden)]
+    pub fn new<F: Future<Output = io::Error> + Send + 'static>(
+        respond: impl Fn(&[u8]) -> Bytes + Send + Sync + 'static,
+        run: impl FnOnce(Peers) -> F + Send + 'static,
+    ) -> Self {
+        Self { respond: Arc::new(respond), run: Box::new(|peers| Box::pin(run(peers))) }
+    }
+}
+
+/// The other members, as a [`Repairer`] sees them.
+#[doc(hidden)]
+pub struct Peers {
+    group: Arc<dyn Group>,
+    transport: Arc<dyn Transport>,
+    files: Arc<dyn Files>,
+    timeout: Duration,
+    /// The token of the last request, and the responses.
+    exchange: tokio::sync::Mutex<(u64, mpsc::Receiver<Response>)>,
+}
+
+pub(crate) struct Response {
+    pub(crate) from: NodeId,
+    pub(crate) token: u64,
+    /// `None` while the peer is still sending it.
+    pub(crate) body: Option<Bytes>,
+}
+
+impl Peers {
+    /// The tokens of the requests follow the random number `token`.
+    pub(crate) fn new<A: App>(
+        running: &Arc<Running<A>>,
+        files: Arc<dyn Files>,
+        token: u64,
+        responses: mpsc::Receiver<Response>,
+    ) -> Self {
+        let (transport, timeout) = (Arc::clone(&running.transport), running.request_timeout);
+        Self {
+            group: Arc::<Running<A>>::clone(running),
+            transport,
+            files,
+            timeout,
+            exchange: (token, responses).into(),
+        }
+    }
+
+    /// The members that can take a request now.
+    #[must_use]
+    pub fn connected(&self) -> Vec<NodeId> {
+        self.group.connected()
+    }
+
+    /// Waits until this member has applied all entries that were committed before the call.
+    pub async fn caught_up(&self) {
+        self.group.caught_up().await;
+    }
+
+    /// Whether snapshots are written on other threads than the repairer's, and can therefore wait for it.
+    #[must_use]
+    pub fn has_threads(&self) -> bool {
+        self.files.blocks()
+    }
+
+    /// Runs `work` on a thread that may block, if the member has threads. A shutdown waits for it.
+    ///
+    /// # Errors
+    /// `work` failed or panicked.
+    pub async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        // Without threads, nothing else would interrupt a long series of calls.
+        tokio::task::yield_now().await;
+        with_files(&self.files, |_| work()).await
+    }
+
+    /// The response of `peer`; `None` if it disconnects, or is silent for the request timeout.
+    pub async fn ask(&self, peer: NodeId, request: Vec<u8>) -> Option<Bytes> {
+        let (token, responses) = &mut *self.exchange.lock().await;
+        *token = token.wrapping_add(1);
+        let (message, mut heard) = (Message::Repair { token: *token, request }, Instant::now());
+        while heard.elapsed() < self.timeout && self.connected().contains(&peer) {
+            message.send(peer, self.transport.as_ref());
+            let receive = async {
+                loop {
+                    match responses.recv().await? {
+                        response if (response.from, response.token) != (peer, *token) => {}
+                        Response { body: None, .. } => heard = Instant::now(),
+                        Response { body, .. } => return body,
+                    }
+                }
+            };
+            if let Ok(body) = timeout(REPEAT_INTERVAL, receive).await {
+                return body;
+            }
+        }
+        None
+    }
+}
+
+/// A running member without the type of its application.
+trait Group: Send + Sync {
+    fn connected(&self) -> Vec<NodeId>;
+    fn caught_up(&self) -> Boxed<'_, ()>;
+}
+
+impl<A: App> Group for Running<A> {
+    fn connected(&self) -> Vec<NodeId> {
+        let connected = self.peers().into_iter().filter(|peer| peer.connected).map(|peer| peer.id);
+        connected.filter(|peer| REPAIR_SINCE <= self.transport.wire_version(*peer)).collect()
+    }
+
+    fn caught_up(&self) -> Boxed<'_, ()> {
+        Box::pin(self.catch_up())
+    }
+}
+
+/// Serves the requests of the other members, one at a time for each.
+pub(crate) struct Responder {
+    respond: Respond,
+    transport: Arc<dyn Transport>,
+    files: Arc<dyn Files>,
+    /// The token of each peer's newest request.
+    wanted: BTreeMap<NodeId, watch::Sender<u64>>,
+}
+
+impl Responder {
+    /// A member without a repairer sends empty responses.
+    pub(crate) fn new(repairer: Option<&Repairer>, transport: Arc<dyn Transport>, files: Arc<dyn Files>) -> Self {
+        let empty: Respond = Arc::new(|_| Bytes::new());
+        let respond = repairer.map_or(empty, |repairer| Arc::clone(&repairer.respond));
+        Self { respond, transport, files, wanted: BTreeMap::new() }
+    }
+
+    /// The work for a request, unless a response to `peer` is under way. The peer then repeats its request.
+    pub(crate) fn take(
+        &mut self,
+        peer: NodeId,
+        token: u64,
+        request: Vec<u8>,
+    ) -> Option<impl Future<Output = ()> + use<>> {
+        self.wanted.retain(|_, wanted| !wanted.is_closed());
+        if let Some(wanted) = self.wanted.get(&peer) {
+            wanted.send_replace(token);
+            return None;
+        }
+        let (sender, mut wanted) = watch::channel(token);
+        self.wanted.insert(peer, sender);
+        let (respond, transport, files) =
+            (Arc::clone(&self.respond), Arc::clone(&self.transport), Arc::clone(&self.files));
+        Some(async move {
+            let body = with_files(&files, move |_| Ok(respond(&request))).await.unwrap_or_default();
+            let notice = Message::Repairing { token };
+            // The peer waits for as long as it hears of the transfer, however slow the link is.
+            let unwanted = async {
+                while timeout(SILENCE_MAX, wanted.changed()).await.is_ok_and(|changed| changed.is_ok())
+                    && *wanted.borrow_and_update() == token
+                {
+                    notice.send(peer, transport.as_ref());
+                }
+            };
+            tokio::select! {
+                biased;
+                () = unwanted => {}
+                _repeated_if_lost = transport.bulk(peer, Bulk { header: notice.encode(), body }) => {}
+            }
+        })
+    }
+}
+
+impl fmt::Debug for Repairer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Repairer").finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Peers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Peers").finish_non_exhaustive()
+    }
+}
+
+/// The wire version that introduced these requests.
+const REPAIR_SINCE: u16 = 3;
+
+const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A response is dropped if the peer hasn't repeated its request for this long.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
