@@ -48,6 +48,23 @@ impl Guard {
         }
     }
 
+    /// Pins that were removed but still hold blocks. The list may be incomplete after very many changes.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    pub async fn releasing(&self, replica: &dyn Replica) -> Result<Vec<PinId>, KeeperError> {
+        self.follow(replica).await?;
+        let (pins, now) = (Arc::clone(&self.pins), replica.now());
+        read(replica, move |rows| {
+            let mut pins = pins.lock();
+            for id in pins.releasing.clone() {
+                pins.note(id, rows.gradual_pin(&id)?.value.as_ref(), now);
+            }
+            Ok(pins.releasing.iter().copied().collect())
+        })
+        .await
+    }
+
     /// Lets pins count that stand still, for two minutes from `now`.
     pub fn note_bucket_failure(&self, now: Duration) {
         *self.hindered.lock() = Some(now);
@@ -132,6 +149,7 @@ enum Need {
 #[derive(Debug, Default)]
 struct Filling {
     known: BTreeMap<PinId, Progress>,
+    releasing: BTreeSet<PinId>,
     /// The last pin of the listing. Newer pins come behind.
     listed: Option<PinId>,
     /// The place of the last look at the changes of pins.
@@ -164,6 +182,10 @@ impl Filling {
         match pin.filter(|pin| pin.phase == PinPhase::Filling) {
             Some(pin) => self.known.entry(id).or_default().note(pin, now),
             None => drop(self.known.remove(&id)),
+        }
+        self.releasing.remove(&id);
+        if pin.is_some_and(|pin| pin.phase == PinPhase::Releasing) && self.releasing.len() < LIST_LIMIT_MAX {
+            self.releasing.insert(id);
         }
         if KNOWN_MAX < self.known.len() {
             let pins = self.known.pop_first().into_iter().chain(self.forgotten);

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::PinMode;
+use blockraft_catalog::{PinId, PinMode};
 use blockraft_keeper::KeeperError;
 use blockraft_member::consistency::Consistency;
 
+use crate::answer::Answer;
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
@@ -31,6 +32,13 @@ impl Reader {
         let pause = self.collection.guard.spare(self, &mut names).await.map_err(|error| self.unfollowed(&error))?;
         *self.collection.paused_by.lock() = pause.as_ref().map(|pause| pause.pin);
         Ok(pause.is_none().then_some(names))
+    }
+
+    /// The pins that were removed before this call and still hold blocks.
+    pub(crate) async fn releasing_pins(&self) -> Result<Answer<Vec<PinId>>, ReadError> {
+        let position = self.look_up(Consistency::Linearizable, |rows| rows.knows_requests()).await?.position;
+        let value = self.collection.guard.releasing(self).await.map_err(|error| self.unfollowed(&error))?;
+        Ok(Answer { value, position })
     }
 
     pub(crate) async fn follow_pins(&self) -> Result<(), ReadError> {

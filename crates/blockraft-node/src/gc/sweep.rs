@@ -67,7 +67,7 @@ impl Node {
     /// # Errors
     /// See [`CollectError`].
     pub async fn collect(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, CollectError> {
-        self.collect_page(after, self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?).await
+        self.collect_page(after, self.page_to_collect(after, limit).await?).await
     }
 
     /// Collects a page like [`collect`](Self::collect). Also counts the spared blocks, and names the removed ones.
@@ -79,7 +79,7 @@ impl Node {
         after: Option<Multihash>,
         limit: usize,
     ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
-        let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?;
+        let page = self.page_to_collect(after, limit).await?;
         let (unpinned, mut sweep, mut removed) = (page.value.rows.clone(), Sweep::default(), Vec::new());
         let collected = self.collect_page(after, page).await?;
         sweep.next = collected.next;
@@ -102,6 +102,15 @@ impl Node {
             }
         }
         Ok(Answer { value: (sweep, removed), position })
+    }
+
+    /// An unpin that a failover interrupts returns while its pin still holds blocks. The first page finishes such pins.
+    async fn page_to_collect(&self, after: Option<Multihash>, limit: usize) -> Result<AsOf<RowPage>, ReadError> {
+        if after.is_none() {
+            let pins = self.shared.reader.releasing_pins().await?;
+            self.give_back(pins.value, pins.position).await;
+        }
+        self.shared.reader.collectable(after, limit, Consistency::Linearizable).await
     }
 
     pub(super) fn collect_page(

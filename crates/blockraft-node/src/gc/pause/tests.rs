@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{GraphCommand, Label, Links, Notes, Owner, OwnerUpdate, PinId, PinRoot, Vertex};
 use blockraft_keeper::{Guard, KeeperError, Replica, Rows};
+use blockraft_member::consistency::Consistency;
 use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
 use blockraft_wire::client::PinOptions;
 use futures::future::{join, join_all};
@@ -68,6 +69,26 @@ async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_
     };
     timeout(Duration::from_secs(60), join(join_all((0..4).map(upload)), collect)).await.expect("in time");
     pins.fill(old).await.expect("no block was collected");
+    node.shutdown().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_collection_deletes_the_blocks_of_a_pin_whose_release_was_interrupted() {
+    let (node, (root, blocks)) = (upgraded_node().await, file());
+    for uses_sweep in [false, true] {
+        for block in blocks.clone() {
+            node.put(block).await.expect("put");
+        }
+        let pin = node.pin_set().place(order(root)).await.expect("placed");
+        node.pin_set().fill(pin).await.expect("complete");
+        node.graph_command(GraphCommand::ReleasePin { pin }).await.expect("removed");
+        if uses_sweep {
+            node.sweep(None, 1_000).await.expect("swept");
+        } else {
+            node.collect(None, 1_000).await.expect("collected");
+        }
+        assert_eq!(node.count(Consistency::Linearizable).await.expect("counted").value.blocks, 0);
+    }
     node.shutdown().await;
 }
 
