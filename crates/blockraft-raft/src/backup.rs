@@ -6,17 +6,19 @@ use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use blockraft_driver::forced_recovery::TERMS_AHEAD;
 use blockraft_peers::durable_file;
-use blockraft_types::{LogIndex, Membership};
+use blockraft_types::{LogIndex, Membership, Position, Term};
 
 use crate::app::App;
 use crate::applied::Applied;
 use crate::error::{Error, ErrorKind, failed};
 use crate::node::RaftNode;
-use crate::snapshot::Snapshot;
-use crate::storage::checked_file::{self, WRITE_BYTES};
+use crate::snapshot::{Snapshot, SnapshotReader, write_item};
+use crate::storage::checked_file::{self, Append, FIRST_FORMAT, WRITE_BYTES};
 use crate::storage::directory::append_synced;
 use crate::storage::files::{Files, RECEIVED, RESTORING, temporary, with_files};
+use crate::versions;
 
 impl<A: App> RaftNode<A> {
     /// Writes the state to the file `path`, for [`bootstrap_from`](crate::Builder::bootstrap_from), and returns the
@@ -33,31 +35,51 @@ impl<A: App> RaftNode<A> {
         let path = path.into();
         let running = self.in_time(self.caught_up()).await?;
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
-        let (what, state) = (format!("writing the backup {}", path.display()), Arc::clone(&running.state));
+        let what = format!("writing the backup {}", path.display());
         // Concurrent backups to one path, even by different members, must not share a temporary file.
         let (boot, call) = (self.shared().writes.own.boot.0, CALLS.fetch_add(1, Ordering::Relaxed));
         let mut unfinished = path.clone().into_os_string();
         unfinished.push(temporary(format_args!(".{boot:x}-{call}")));
         let write = move |_: &dyn Files| {
-            let (applied, snapshot) = state.freeze()?;
-            let written = write(&path, unfinished.as_ref(), &applied, snapshot);
+            let (applied, snapshot) = running.state.freeze()?;
+            // Read after the freeze, since the state may contain commands of a version that was just reached.
+            let version = running.health.versions.heard();
+            let written = write(&path, unfinished.as_ref(), &applied, version, snapshot);
             written.inspect_err(|_| drop(fs::remove_file(&unfinished))).map(|()| applied.position.index)
         };
         with_files(&flusher.files, write).await.map_err(failed(what))
     }
 }
 
-fn write(path: &Path, unfinished: &Path, applied: &Applied, snapshot: Snapshot) -> io::Result<()> {
+fn write(path: &Path, unfinished: &Path, applied: &Applied, version: u32, snapshot: Snapshot) -> io::Result<()> {
     let file = File::create_new(unfinished)?;
     if let Ok(earlier) = fs::metadata(path) {
         file.set_permissions(earlier.permissions())?;
     }
-    checked_file::encode(&|bytes| append_synced(&file, bytes), applied, snapshot)?;
+    encode(&|bytes| append_synced(&file, bytes), applied, version, snapshot)?;
     durable_file::rename(unfinished, path)
 }
 
+/// At group version 0, a backup has the first format, which every release reads.
+pub(crate) fn encode(append: Append<'_>, applied: &Applied, version: u32, snapshot: Snapshot) -> io::Result<()> {
+    if version == 0 {
+        return checked_file::encode(append, FIRST_FORMAT, applied, snapshot);
+    }
+    let body = Snapshot::of_bytes(move |out| write_item(out, &version).and_then(|()| snapshot.write_to(out)));
+    checked_file::encode(append, VERSIONED_FORMAT, applied, body)
+}
+
+/// Opens the backup in [`RECEIVED`]. Returns the restored group's first position, its version, and the snapshot.
+pub(crate) fn open(files: &dyn Files) -> io::Result<(Position, u32, impl BufRead)> {
+    let (format, applied, mut body) = checked_file::open_up_to::<Applied>(VERSIONED_FORMAT, files, RECEIVED)?;
+    let version = if format == VERSIONED_FORMAT { SnapshotReader::new(&mut body).item()? } else { 0 };
+    let Position { term, index } = applied.position;
+    let term = term.0.checked_add(RESTORE_TERMS_AHEAD).ok_or_else(|| io::Error::other("its term is too high"))?;
+    Ok((Position { term: Term(term), index }, version, body))
+}
+
 /// Copies a backup to [`RECEIVED`] and verifies the copy, since a newer backup may replace the original at any time.
-pub(crate) fn import(path: &Path, files: &dyn Files) -> Result<(), Error> {
+pub(crate) fn import(path: &Path, files: &dyn Files, app_version: u32) -> Result<(), Error> {
     let unusable = |error: io::Error| {
         let cause = if error.kind() == io::ErrorKind::InvalidData {
             "it is damaged, or `RaftNode::backup` didn't write it".to_owned()
@@ -74,7 +96,8 @@ pub(crate) fn import(path: &Path, files: &dyn Files) -> Result<(), Error> {
         source.consume(source.buffer().len());
     }
     checked_file::verify(files, RECEIVED).map_err(unusable)?;
-    checked_file::open::<Applied>(files, RECEIVED).map(drop).map_err(unusable)
+    let (_, version, _) = open(files).map_err(unusable)?;
+    versions::refuse_downgrade(app_version, version)
 }
 
 /// Rewrites an [imported](import) backup to [`RESTORING`], as a snapshot of the new group.
@@ -82,11 +105,19 @@ pub(crate) fn import(path: &Path, files: &dyn Files) -> Result<(), Error> {
 /// The log begins after the backup's position, so members that are added later need a snapshot.
 pub(crate) fn adopt(files: &Arc<dyn Files>, genesis: Membership) -> io::Result<()> {
     let (mut header, source) = (Applied::new(genesis), Arc::clone(files));
-    header.position = checked_file::open::<Applied>(files.as_ref(), RECEIVED)?.0.position;
-    header.is_installed = true;
-    let body = Snapshot::of_bytes(move |out| {
-        io::copy(&mut checked_file::open::<Applied>(source.as_ref(), RECEIVED)?.1, out).map(drop)
-    });
+    let (position, version, _) = open(files.as_ref())?;
+    (header.position, header.is_installed) = (position, true);
+    let body = Snapshot::of_bytes(move |out| io::copy(&mut open(source.as_ref())?.2, out).map(drop));
     checked_file::write(files.as_ref(), RESTORING, &header, body)?;
+    // After `RESTORING`, which tells a start without a group to remove the version too.
+    if version != 0 {
+        versions::store(files.as_ref(), version)?;
+    }
     files.remove(RECEIVED)
 }
+
+/// The format whose body begins with the group version.
+const VERSIONED_FORMAT: u8 = 2;
+
+/// Terms serve as fencing tokens, so a restored group must pass the old one, even after forced recoveries of that one.
+const RESTORE_TERMS_AHEAD: u64 = 1_000 * TERMS_AHEAD;

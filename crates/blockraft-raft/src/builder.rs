@@ -98,6 +98,9 @@ impl<A: App> Builder<A> {
     ///
     /// The storage and any database must be empty, and the member must list only itself. The group is a new one, so
     /// stop the old members first. Later starts with this option log a warning, and don't read the file.
+    ///
+    /// The group starts a trillion terms after the backup, and keeps its [version](RaftNode::group_version): with an
+    /// older program, `start` fails with [`ErrorKind::Unsupported`].
     #[doc(alias = "restore", alias = "import_snapshot")]
     pub fn bootstrap_from(mut self, backup: impl Into<PathBuf>) -> Self {
         self.origin.backup = Some(backup.into());

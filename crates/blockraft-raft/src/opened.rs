@@ -19,7 +19,7 @@ use crate::state::Replica;
 use crate::storage::checked_file::unreadable;
 use crate::storage::files::{FROM_BACKUP, Files, RESTORING, SNAPSHOT, WITNESS, if_found};
 use crate::storage::identity::{GROUP, Identity};
-use crate::{backup, recovery};
+use crate::{backup, recovery, versions};
 
 /// How a member may come to have a group of its own.
 #[derive(Clone, Debug, Default)]
@@ -75,6 +75,10 @@ impl<A: App> Opened<A> {
     /// Loads the state, and brings the log in line with it.
     fn load(&mut self) -> Result<(), Error> {
         let (files, has_group) = (self.files.as_ref(), self.identity.genesis.is_some());
+        if has_group {
+            // An older program must not get to restore a snapshot. `Versions::open` reports an unreadable file.
+            versions::refuse_downgrade(self.app.app_version(), versions::load(files).unwrap_or(0))?;
+        }
         if has_group && self.has(RESTORING)? {
             let named = files.replace(FROM_BACKUP, &[]).and_then(|()| files.rename(RESTORING, SNAPSHOT));
             named.map_err(self.unwritable())?;
@@ -95,7 +99,7 @@ impl<A: App> Opened<A> {
         let files = self.files.as_ref();
         let invalid = |advice| Err(ErrorKind::Invalid.saying(format_args!("{files} has no group: {advice}")));
         if self.has(RESTORING)? {
-            files.remove(RESTORING).map_err(self.unwritable())?;
+            versions::remove(files).and_then(|()| files.remove(RESTORING)).map_err(self.unwritable())?;
         }
         match origin {
             Origin { lost: Some(_), .. } => {
@@ -105,7 +109,7 @@ impl<A: App> Opened<A> {
                 return invalid("with `bootstrap_from`, list only this member, and add the others with `add_member`");
             }
             Origin { backup: Some(path), .. } => {
-                backup::import(path, files)?;
+                backup::import(path, files, self.app.app_version())?;
                 self.has_imported_backup = true;
             }
             Origin { bootstraps: Some(false), lists_only_itself: true, .. } => {

@@ -45,16 +45,14 @@ impl Versions {
         self.reported.notify_one();
     }
 
+    pub(crate) fn heard(&self) -> u32 {
+        self.heard.load(Ordering::Relaxed)
+    }
+
     /// The highest known group version, or the reason to stop if this program is older.
     pub(crate) fn newest(&self) -> Result<u32, Error> {
-        let (own, group) = (self.own, self.heard.load(Ordering::Relaxed));
-        if group <= own {
-            return Ok(group);
-        }
-        Err(ErrorKind::Unsupported.saying(format_args!(
-            "this program has application version {own}, but its group has reached version {group} and can't be \
-             downgraded: start this member with version {group} or later"
-        )))
+        let group = self.heard();
+        refuse_downgrade(self.own, group).map(|()| group)
     }
 
     /// Stores `group` and puts it into effect. If it can't be stored, returns the time after which to try again.
@@ -65,17 +63,31 @@ impl Versions {
     }
 }
 
+pub(crate) fn refuse_downgrade(own: u32, group: u32) -> Result<(), Error> {
+    if group <= own {
+        return Ok(());
+    }
+    Err(ErrorKind::Unsupported.saying(format_args!(
+        "this program has application version {own}, but its group has reached version {group} and can't be \
+         downgraded: start this member with version {group} or later"
+    )))
+}
+
 fn not_kept(error: &io::Error) {
     warn!(%error, "group_version_not_kept");
 }
 
-fn load(files: &dyn Files) -> io::Result<u32> {
+pub(crate) fn load(files: &dyn Files) -> io::Result<u32> {
     checked_file::verify(files, NAME)?;
     Ok(checked_file::open(files, NAME)?.0)
 }
 
 pub(crate) fn store(files: &dyn Files, group: u32) -> io::Result<()> {
     checked_file::write(files, NAME, &group, Snapshot::of_bytes(|_| Ok(()))).map(drop)
+}
+
+pub(crate) fn remove(files: &dyn Files) -> io::Result<()> {
+    files.remove(NAME)
 }
 
 const NAME: &str = "group-version";

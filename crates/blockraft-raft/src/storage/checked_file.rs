@@ -1,4 +1,4 @@
-//! The format of identities, snapshots and backups: [`MAGIC`], a header as an item, a body, and XXH3-128 of all these.
+//! The format of identities, snapshots and backups: [`MAGIC`], a format byte, a header item, a body, and a checksum.
 
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 
@@ -19,7 +19,7 @@ pub(crate) fn write(
 ) -> io::Result<u64> {
     let unfinished = temporary(name);
     files.remove(&unfinished)?;
-    let written = encode(&|bytes| files.append(&unfinished, bytes), header, body);
+    let written = encode(&|bytes| files.append(&unfinished, bytes), FIRST_FORMAT, header, body);
     // The log needs the room if the disk is full.
     written.inspect_err(|_| drop(files.remove(&unfinished)))?;
     files.rename(&unfinished, name)?;
@@ -29,17 +29,19 @@ pub(crate) fn write(
 /// Passes the bytes of a file to `append`, in large pieces.
 pub(crate) fn encode(
     append: Append<'_>,
+    format: u8,
     header: &(impl Serialize + DeserializeOwned),
     body: Snapshot,
 ) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(WRITE_BYTES, Sink { append, hash: Xxh3::new() });
     out.write_all(&MAGIC)?;
+    out.write_all(&[format])?;
     write_item(&mut out, header)?;
     body.write_to(&mut out)?;
     append(&out.into_inner()?.hash.digest128().to_le_bytes())
 }
 
-type Append<'a> = &'a dyn Fn(&[u8]) -> io::Result<()>;
+pub(crate) type Append<'a> = &'a dyn Fn(&[u8]) -> io::Result<()>;
 
 /// Reads the whole file, and compares its checksum.
 pub(crate) fn verify(files: &dyn Files, name: &str) -> io::Result<()> {
@@ -54,12 +56,22 @@ pub(crate) fn verify(files: &dyn Files, name: &str) -> io::Result<()> {
 
 /// The header and the body of a [verified](verify) file.
 pub(crate) fn open<'a, H: DeserializeOwned>(files: &'a dyn Files, name: &'a str) -> io::Result<(H, impl BufRead)> {
-    let (mut source, mut magic) = (Source::open(files, name)?, [0; MAGIC.len()]);
-    source.read_exact(&mut magic)?;
-    if magic != MAGIC {
+    open_up_to(FIRST_FORMAT, files, name).map(|(_, header, body)| (header, body))
+}
+
+/// As [`open`], for a file of any format up to `newest`. Also returns the format.
+pub(crate) fn open_up_to<'a, H: DeserializeOwned>(
+    newest: u8,
+    files: &'a dyn Files,
+    name: &'a str,
+) -> io::Result<(u8, H, impl BufRead)> {
+    let (mut source, mut start) = (Source::open(files, name)?, [0; MAGIC.len() + 1]);
+    source.read_exact(&mut start)?;
+    let [magic @ .., format] = start;
+    if magic != MAGIC || !(FIRST_FORMAT..=newest).contains(&format) {
         return Err(io::Error::other(format!("the file `{name}` has a newer format: use the release that wrote it")));
     }
-    Ok((SnapshotReader::new(&mut source).item()?, source))
+    Ok((format, SnapshotReader::new(&mut source).item()?, source))
 }
 
 /// The error of a start that can't read the member's own files. No further start mends a damaged file.
@@ -116,8 +128,8 @@ impl Read for Source<'_> {
     }
 }
 
-/// The last byte is the version.
-const MAGIC: [u8; 8] = *b"blkraft\x01";
+const MAGIC: [u8; 7] = *b"blkraft";
+pub(crate) const FIRST_FORMAT: u8 = 1;
 
 const CHECKSUM_BYTES: usize = 16;
 pub(crate) const WRITE_BYTES: usize = 2 << 20;

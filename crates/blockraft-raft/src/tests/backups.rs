@@ -2,14 +2,17 @@
 
 use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use blockraft_log::MemoryDisk;
 use blockraft_types::NodeId;
 use tempfile::TempDir;
 
 use crate::error::ErrorKind;
+use crate::storage::checked_file;
+use crate::storage::identity::Identity;
 use crate::tests::group::{Group, assert_error};
+use crate::tests::list::Command;
 use crate::{App, MemoryStorage, Network, RaftNode, Snapshot, SnapshotReader};
 
 const PLANS: [fn() -> Group; 2] = [|| Group::planned(3), || Group::planned(3).with_databases()];
@@ -62,6 +65,102 @@ async fn a_restore_survives_a_power_cut_at_every_change() {
             group.check().await;
             group.wipe(1).await;
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_group_leads_in_a_later_term_than_the_old_group_reached_by_force() {
+    let directory = TempDir::new().unwrap();
+    let (mut group, path) = (Group::of(3).await, directory.path().join("backup"));
+    group[1].backup(&path).await.unwrap();
+    for id in 1..=3 {
+        group.crash(id).await;
+    }
+    group.start_with(1, |builder| builder.force_recovery([2, 3].map(NodeId))).await.unwrap();
+    group.check().await;
+    let old = group[1].current_term();
+    group.wipe(1).await;
+    group.listed = vec![1];
+    group.start_with(1, |builder| builder.bootstrap_from(&path)).await.unwrap();
+    group.check().await;
+    assert!(old < group[1].current_term(), "{old}, and then {}", group[1].current_term());
+}
+
+/// The backup of a lost member with a database, at group version 2.
+async fn lost_at_version_two(directory: &TempDir) -> (Group, PathBuf) {
+    let (mut group, path) = (Group::planned(1).with_databases(), directory.path().join("backup"));
+    group.host(1).lock().app_version = 2;
+    group = group.started().await;
+    group[1].append_entry(Command::Since(2)).await.unwrap();
+    group[1].backup(&path).await.unwrap();
+    group.wipe(1).await;
+    (group, path)
+}
+
+fn has_group(storage: &MemoryStorage) -> bool {
+    checked_file::open::<Identity>(storage.open().0.as_ref(), "identity").is_ok_and(|(own, _)| own.genesis.is_some())
+}
+
+async fn assert_version_one_is_refused(group: &mut Group, path: &Path) {
+    let restores = group.host(1).lock().restores;
+    group.host(1).lock().app_version = 1;
+    let refusal = group.start_with(1, |builder| builder.bootstrap_from(path)).await.unwrap_err();
+    assert_error(&refusal, ErrorKind::Unsupported, "version 2 or later");
+    assert_eq!(group.host(1).lock().restores, restores);
+    group.host(1).lock().app_version = 2;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_older_program_can_neither_begin_nor_finish_a_restore() {
+    let directory = TempDir::new().unwrap();
+    let (mut group, path) = lost_at_version_two(&directory).await;
+    for changes in 0.. {
+        assert_version_one_is_refused(&mut group, &path).await;
+        assert!(!has_group(&group.storages[&1]));
+        group.storages[&1].cut_power_after(Some(changes));
+        if group.start_with(1, |builder| builder.bootstrap_from(&path)).await.is_ok() {
+            assert_eq!(group[1].group_version(), 2);
+            break;
+        }
+        assert_version_one_is_refused(&mut group, &path).await;
+        group.start_with(1, |builder| builder.bootstrap_from(&path)).await.unwrap();
+        assert_eq!(group[1].group_version(), 2);
+        group.check().await;
+        group.wipe(1).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_restore_leaves_no_group_version() {
+    let directory = TempDir::new().unwrap();
+    let (mut group, path) = lost_at_version_two(&directory).await;
+    for changes in 0.. {
+        group.host(1).lock().app_version = 2;
+        group.storages.entry(1).or_default().cut_power_after(Some(changes));
+        group.start_with(1, |builder| builder.bootstrap_from(&path)).await.unwrap_err();
+        if has_group(&group.storages[&1]) {
+            break;
+        }
+        group.host(1).lock().app_version = 0;
+        group.start(1).await.unwrap();
+        assert_eq!(group[1].read(|list| list.numbers.len()).await.unwrap(), 0);
+        group.wipe(1).await;
+    }
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn each_injected_bug_of_a_restore_is_noticed() {
+    for (bug, test) in [
+        ("RestoreKeepsTerm", a_restored_group_leads_in_a_later_term_than_the_old_group_reached_by_force as fn()),
+        ("OlderProgramRestores", an_older_program_can_neither_begin_nor_finish_a_restore),
+        ("RestoreForgetsVersion", an_older_program_can_neither_begin_nor_finish_a_restore),
+        ("AbandonedRestoreKeepsVersion", an_abandoned_restore_leaves_no_group_version),
+    ] {
+        crate::planted::choose(Some(bug));
+        let noticed = std::panic::catch_unwind(test);
+        crate::planted::choose(None);
+        assert!(noticed.is_err(), "{bug}");
     }
 }
 
