@@ -68,6 +68,14 @@ pub trait App: Send + Sync + 'static {
         None
     }
 
+    /// What [`compare_replicas`](crate::RaftNode::compare_replicas) hashes. It is never stored or restored.
+    ///
+    /// Equal states must yield the same items, in any order. Override it if an item of the [`snapshot`](Self::snapshot)
+    /// contains a `HashMap` or `HashSet`, whose encoding differs between members: sort it, or make each entry an item.
+    fn fingerprint(&self) -> Snapshot {
+        self.snapshot()
+    }
+
     /// The task that repairs a replicated block store from the other members. Called once, at the start.
     ///
     /// If your state contains a store of `blockraft-raft-blocks`, return that store's repairer.

@@ -7,6 +7,7 @@ use core::future::pending;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use blockraft_transport::Transport;
 use blockraft_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -14,7 +15,7 @@ use tracing::error;
 
 use crate::app::App;
 use crate::batch;
-use crate::digest::Progress;
+use crate::digest::{Progress, Subject};
 use crate::error::{Error, ErrorKind, unavailable};
 use crate::message::Message;
 use crate::node::RaftNode;
@@ -31,16 +32,16 @@ pub struct Comparison {
     pub members: BTreeMap<NodeId, Agreement>,
 }
 
-/// How a member's snapshot relates to that of the comparing member.
+/// How a member's [fingerprint](App::fingerprint) relates to that of the comparing member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Agreement {
-    /// The snapshots have the same bytes.
+    /// The fingerprints have the same bytes.
     Equal,
-    /// The snapshots have the same [items](crate::Snapshot::of_items) in a different order. This is normal for the
-    /// entries of a hash map, and a divergence for those of a list.
+    /// The fingerprints have the same [items](crate::Snapshot::of_items) in a different order. This is normal for
+    /// the entries of a hash map, and a divergence for those of a list.
     DifferentOrder,
-    /// The snapshots differ.
+    /// The fingerprints differ.
     Different,
     /// The member wasn't compared, for the given reason.
     Unknown(String),
@@ -55,10 +56,11 @@ impl Comparison {
 }
 
 impl<A: App> RaftNode<A> {
-    /// Compares a hash of every member's [snapshot](App::snapshot) at the same log index, while commands continue.
+    /// Compares a hash of every member's [fingerprint](App::fingerprint) at one log index, while commands continue.
     ///
     /// This finds an `apply` that isn't deterministic, or a database that was changed from outside. The call waits for as
     /// long as a member is hashing. A member that is down is reported after the request timeout at most.
+    /// While a member of blockraft 0.4 is connected, all members hash their [snapshots](App::snapshot) instead.
     ///
     /// # Errors
     /// As [`read`](Self::read), and [`ErrorKind::Failed`] if this member's snapshot fails. The member keeps running.
@@ -69,8 +71,9 @@ impl<A: App> RaftNode<A> {
         let mut count = digests.count.lock().await;
         *count += 1;
         let token = own.boot.0.wrapping_add(*count);
+        let subject = common_subject(running.transport.as_ref());
         let hash = async {
-            if let (_, Some(work)) = digests.request(own.node, token) {
+            if let (_, Some(work)) = digests.request(own.node, token, subject) {
                 work.await;
             }
             pending().await
@@ -78,8 +81,18 @@ impl<A: App> RaftNode<A> {
         tokio::select! {
             biased;
             never = hash => never,
-            result = self.until_stopped(Poll::new(&running, token).run()) => result,
+            result = self.until_stopped(Poll::new(&running, token, subject).run()) => result,
         }
+    }
+}
+
+/// An older member that connects later ignores the request for a fingerprint, and is reported as unknown.
+fn common_subject(transport: &dyn Transport) -> Subject {
+    let mut connected = transport.peers().into_iter().filter_map(|peer| peer.connected);
+    if connected.all(|peer| FINGERPRINT_SINCE <= transport.wire_version(peer.node)) {
+        Subject::Fingerprint
+    } else {
+        Subject::Snapshot
     }
 }
 
@@ -87,12 +100,14 @@ impl<A: App> RaftNode<A> {
 struct Poll<'a, A: App> {
     running: &'a Running<A>,
     token: u64,
+    subject: Subject,
     members: BTreeMap<NodeId, Option<Progress>>,
 }
 
 impl<'a, A: App> Poll<'a, A> {
-    fn new(running: &'a Running<A>, token: u64) -> Self {
-        Self { running, token, members: running.membership().members().map(|(node, _)| (node, None)).collect() }
+    fn new(running: &'a Running<A>, token: u64, subject: Subject) -> Self {
+        let members = running.membership().members().map(|(node, _)| (node, None)).collect();
+        Self { running, token, subject, members }
     }
 
     async fn run(mut self) -> Result<Comparison, Error> {
@@ -116,6 +131,10 @@ impl<'a, A: App> Poll<'a, A> {
     async fn repeat_while(&mut self, is_awaited: impl Fn(&Option<Progress>) -> bool) {
         let (Running { transport, machine, driver, .. }, token) = (self.running, self.token);
         let (own, mut active) = (driver.node(), Instant::now());
+        let question = match self.subject {
+            Subject::Snapshot => Message::Compare { token },
+            Subject::Fingerprint => Message::CompareFingerprints { token },
+        };
         while active.elapsed() < self.running.request_timeout {
             let awaited = |node: &NodeId| self.members.get(node).is_some_and(&is_awaited);
             let connected = transport.peers().into_iter().filter_map(|peer| Some(peer.connected?.node));
@@ -123,10 +142,10 @@ impl<'a, A: App> Poll<'a, A> {
             if peers.is_empty() && !awaited(&own) {
                 return;
             }
-            peers.into_iter().for_each(|node| Message::Compare { token }.send(node, transport.as_ref()));
+            peers.into_iter().for_each(|node| question.send(node, transport.as_ref()));
             sleep(POLL_INTERVAL).await;
             let mut responses = core::mem::take(&mut *machine.digests.responses.lock());
-            responses.insert(own, (token, machine.digests.request(own, token).0));
+            responses.insert(own, (token, machine.digests.request(own, token, self.subject).0));
             for (node, (_, progress)) in responses.into_iter().filter(|(_, (of, _))| *of == token) {
                 if progress == Progress::Hashing {
                     active = Instant::now();
@@ -152,11 +171,14 @@ impl<'a, A: App> Poll<'a, A> {
             }
             Some(Progress::Failed(why)) => Agreement::Unknown(format!("its snapshot failed: {why}")),
             Some(Progress::Ready | Progress::Done(..)) => Agreement::Unknown("it lags behind, or has restarted".into()),
-            Some(Progress::Hashing) | None => Agreement::Unknown("it is down, or runs blockraft 0.3".into()),
+            Some(Progress::Hashing) | None => Agreement::Unknown("it is down, or runs an older blockraft".into()),
         };
         let members = self.members.into_iter().map(|(peer, progress)| (peer, agreement(peer, progress))).collect();
         Ok(Comparison { index, members })
     }
 }
+
+/// The first wire version with [`Message::CompareFingerprints`].
+const FINGERPRINT_SINCE: u16 = 3;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -10,6 +10,7 @@ use blockraft_types::{Membership, NodeId};
 use tokio::sync::{mpsc, watch};
 
 use crate::app::App;
+use crate::digest::Subject;
 use crate::formation::answer_of_member;
 use crate::message::{Fetch, Message};
 use crate::proposer::propose;
@@ -72,13 +73,8 @@ impl<A: App> Inbox<A> {
             _ if !self.running.is_member(from) => {}
             Message::Status(status) => self.running.take_status(from, status),
             Message::HandOver { term, to } => self.running.hand_over(term, to),
-            Message::Compare { token } => {
-                let (progress, work) = self.running.machine.digests.request(from.node, token);
-                if let Some(work) = work {
-                    self.tasks.spawn(work);
-                }
-                Message::Compared { token, progress }.send(from.node, self.running.transport.as_ref());
-            }
+            Message::Compare { token } => self.compare(from.node, token, Subject::Snapshot),
+            Message::CompareFingerprints { token } => self.compare(from.node, token, Subject::Fingerprint),
             Message::Compared { token, progress } => {
                 self.running.machine.digests.responses.lock().insert(from.node, (token, progress));
             }
@@ -98,6 +94,14 @@ impl<A: App> Inbox<A> {
         let answer = answer_of_member(asker, &self.genesis, &self.running.driver.memberships().borrow());
         Message::Answer { round, answer }.send(asker.node, self.running.transport.as_ref());
         let _nobody_is_adding = self.running.newcomers.send((asker, 0));
+    }
+
+    fn compare(&self, asker: NodeId, token: u64, subject: Subject) {
+        let (progress, work) = self.running.machine.digests.request(asker, token, subject);
+        if let Some(work) = work {
+            self.tasks.spawn(work);
+        }
+        Message::Compared { token, progress }.send(asker, self.running.transport.as_ref());
     }
 
     fn export(&mut self, peer: NodeId, fetch: Fetch) {

@@ -148,8 +148,10 @@ impl<A: App> StateMachine for Machine<A> {
                 && let Some((asker, token)) = batch::as_marker(last)
             {
                 let Flusher { state, files, .. } = self.flusher.as_ref();
-                let snapshot = || state.freeze().map(|(_, snapshot)| snapshot);
-                self.digests.marked(asker, token, || (last.head.position.index, Arc::clone(files), snapshot()));
+                self.digests.marked(asker, token, |subject| {
+                    let frozen = state.freeze_as(|app| subject.of(app)).map(|(_, snapshot)| snapshot);
+                    (last.head.position.index, Arc::clone(files), frozen)
+                });
             }
         }
         Ok(vec![(); entries.len()])

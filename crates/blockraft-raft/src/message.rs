@@ -35,7 +35,7 @@ pub(crate) enum Message {
         term: Term,
         to: NodeId,
     },
-    /// Asks for the progress of a replica comparison.
+    /// Asks for the progress of a comparison of snapshots.
     Compare {
         token: u64,
     },
@@ -50,6 +50,10 @@ pub(crate) enum Message {
     },
     /// The header of the response on the bulk lane. On the control lane, it says that the response is being sent.
     Repairing {
+        token: u64,
+    },
+    /// As `Compare`, for [fingerprints](crate::App::fingerprint).
+    CompareFingerprints {
         token: u64,
     },
 }

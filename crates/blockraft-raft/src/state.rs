@@ -109,7 +109,12 @@ impl<A: App> State<A> {
 
     /// Both parts of the state at the same entry. Blocks during a change. A panic in the snapshot becomes an error.
     pub(crate) fn freeze(&self) -> io::Result<(Applied, Snapshot)> {
-        self.freeze_with(|app| Some(app.snapshot()))?.ok_or_else(gone)
+        self.freeze_as(A::snapshot)
+    }
+
+    /// As [`freeze`](Self::freeze), for another view of the state.
+    pub(crate) fn freeze_as(&self, take: impl FnOnce(&A) -> Snapshot) -> io::Result<(Applied, Snapshot)> {
+        self.freeze_with(|app| Some(take(app)))?.ok_or_else(gone)
     }
 
     /// As [`freeze`](Self::freeze), for another kind of snapshot, which the application may not have.

@@ -3,6 +3,7 @@
 mod backups;
 mod bootstraps;
 mod commands;
+mod comparisons;
 mod databases;
 mod directories;
 mod formats;

@@ -137,6 +137,16 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         self.app.local_snapshot().map(|inner| self.with_history(inner))
     }
 
+    /// Omits the replies, and whether they are still stored: both depend on their encoding, which may differ.
+    fn fingerprint(&self) -> Snapshot {
+        let (first, records, inner) = (self.history.first, self.history.records.clone(), self.app.fingerprint());
+        Snapshot::of_bytes(move |out| {
+            write_item(out, &(first, records.len()))?;
+            records.iter().enumerate().try_for_each(|(place, record)| write_item(out, &(place, record.request())))?;
+            inner.write_to(out)
+        })
+    }
+
     fn repairer(&self) -> Option<Repairer> {
         self.app.repairer()
     }

@@ -93,6 +93,11 @@ impl Record {
         Self { id, fingerprint, reply: reply.filter(|bytes| bytes.len() <= REPLY_BYTES_MAX).map(Into::into) }
     }
 
+    /// The id and the command's fingerprint, which all members store alike.
+    pub(super) fn request(&self) -> (Box<[u8]>, u64) {
+        (self.id.clone(), self.fingerprint)
+    }
+
     fn reply_bytes(&self) -> usize {
         self.reply.as_ref().map_or(0, |reply| reply.len())
     }
