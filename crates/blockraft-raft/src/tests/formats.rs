@@ -15,11 +15,12 @@ use crate::message::{Answer, Failure, Fetch, Message, Status};
 use crate::node::RaftNode;
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::checked_file;
+use crate::storage::files::RECEIVED;
 use crate::storage::identity::Identity;
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::{COMPACTION, Group, assert_error, pass, soon};
 use crate::tests::list::{Command, List};
-use crate::versions;
+use crate::{backup, versions};
 
 #[test]
 fn all_formats_have_their_golden_bytes() {
@@ -38,6 +39,11 @@ fn all_formats_have_their_golden_bytes() {
     let status = Status { applied: LogIndex(9), app_version: 4, group_version: 3, failures };
     let compared = |progress| Message::Compared { token: 5, progress }.encode();
     versions::store(files.as_ref(), 300).unwrap();
+    for (name, version) in [("backup-0", 0), ("backup", 300)] {
+        backup::encode(&|bytes| files.append(name, bytes), &applied, version, Snapshot::of_items([1_u64, 300]))
+            .unwrap();
+    }
+    assert_eq!(files.read("backup-0").unwrap(), files.read("snapshot").unwrap());
     let mut text = String::new();
     for (name, bytes) in [
         ("identity", files.read("identity").unwrap().into()),
@@ -61,6 +67,10 @@ fn all_formats_have_their_golden_bytes() {
         ("compared-hashing", compared(Progress::Hashing)),
         ("compared-done", compared(Progress::Done(LogIndex(9), Digest { bytes: 300, items: 7 }))),
         ("compared-failed", compared(Progress::Failed("full".to_owned()))),
+        ("repair", Message::Repair { token: 5, request: vec![1, 2] }.encode()),
+        ("repairing", Message::Repairing { token: 5 }.encode()),
+        ("compare-fingerprints", Message::CompareFingerprints { token: 5 }.encode()),
+        ("backup", files.read("backup").unwrap().into()),
     ] {
         writeln!(text, "{name} {bytes:x}").unwrap();
     }
@@ -72,6 +82,16 @@ fn all_formats_have_their_golden_bytes() {
     assert_eq!(Applied::of_record(&record).unwrap().executed(node), BATCH.sequence);
     record[0] += 1;
     assert!(Applied::of_record(&record).is_err());
+}
+
+#[test]
+fn a_backup_whose_term_would_overflow_is_an_error() {
+    for (term, expected) in [(4, Some(Term(1_000_000_000_004))), (u64::MAX - 1, None)] {
+        let (files, mut applied) = (MemoryStorage::new().open().0, Applied::new(Membership::default()));
+        applied.position.term = Term(term);
+        backup::encode(&|bytes| files.append(RECEIVED, bytes), &applied, 0, Snapshot::of_items([1])).unwrap();
+        assert_eq!(backup::open(files.as_ref()).ok().map(|(position, ..)| position.term), expected);
+    }
 }
 
 #[test]

@@ -14,11 +14,11 @@ use crate::requests::deduplicated::Deduplicated;
 use crate::requests::request::Request;
 use crate::snapshot::SnapshotReader;
 use crate::storage::checked_file;
-use crate::storage::files::SNAPSHOT;
+use crate::storage::files::{RECEIVED, SNAPSHOT};
 use crate::storage::identity::Identity;
 use crate::storage::memory::MemoryStorage;
 use crate::tests::list::{Command, List};
-use crate::{batch, member_list};
+use crate::{backup, batch, member_list};
 
 #[test]
 fn mutated_member_lists_round_trip_within_their_limits() {
@@ -47,8 +47,20 @@ fn mutated_batches_round_trip() {
 
 #[test]
 fn mutated_messages_round_trip() {
-    let names =
-        ["inquiry", "empty", "member", "id-used", "chunk", "status", "hand-over", "compared-done", "compared-failed"];
+    let names = [
+        "inquiry",
+        "empty",
+        "member",
+        "id-used",
+        "chunk",
+        "status",
+        "hand-over",
+        "compared-done",
+        "compared-failed",
+        "repair",
+        "repairing",
+        "compare-fingerprints",
+    ];
     let frames = names.map(golden);
     check_parser(&frames.each_ref().map(|frame| &frame[12..]), |header| {
         let frame = [&frames[0][..4], &(header.len() as u32).to_le_bytes(), &[0; 4], header].concat();
@@ -67,7 +79,18 @@ fn mutated_positions_in_a_database_round_trip() {
     });
 }
 
-/// A backup has the format of a snapshot file.
+#[test]
+fn mutated_backups_start_in_a_later_term() {
+    let (files, _) = MemoryStorage::new().open();
+    check_parser(&["snapshot", "backup"].map(golden), |file| {
+        files.replace(RECEIVED, file).unwrap();
+        let Ok((position, ..)) = backup::open(files.as_ref()) else { return false };
+        let (_, stored, _) = checked_file::open_up_to::<Applied>(2, files.as_ref(), RECEIVED).unwrap();
+        assert!(stored.position.term < position.term && stored.position.index == position.index);
+        true
+    });
+}
+
 #[test]
 fn mutated_snapshot_and_identity_files_load_no_more_than_they_hold() {
     let (files, _) = MemoryStorage::new().open();
