@@ -152,8 +152,8 @@ pub(crate) struct Responder {
     respond: Respond,
     transport: Arc<dyn Transport>,
     files: Arc<dyn Files>,
-    /// The token of each peer's newest request.
-    wanted: BTreeMap<NodeId, watch::Sender<u64>>,
+    /// Each peer's newest request, with its token.
+    wanted: BTreeMap<NodeId, watch::Sender<(u64, Vec<u8>)>>,
 }
 
 impl Responder {
@@ -164,7 +164,7 @@ impl Responder {
         Self { respond, transport, files, wanted: BTreeMap::new() }
     }
 
-    /// The work for a request, unless a response to `peer` is under way. The peer then repeats its request.
+    /// The work for a request, unless a response to `peer` is under way. That work then serves this request too.
     pub(crate) fn take(
         &mut self,
         peer: NodeId,
@@ -173,28 +173,35 @@ impl Responder {
     ) -> Option<impl Future<Output = ()> + use<>> {
         self.wanted.retain(|_, wanted| !wanted.is_closed());
         if let Some(wanted) = self.wanted.get(&peer) {
-            wanted.send_replace(token);
+            wanted.send_replace((token, request));
             return None;
         }
-        let (sender, mut wanted) = watch::channel(token);
+        let (sender, mut wanted) = watch::channel((token, request));
         self.wanted.insert(peer, sender);
         let (respond, transport, files) =
             (Arc::clone(&self.respond), Arc::clone(&self.transport), Arc::clone(&self.files));
         Some(async move {
-            let body = with_files(&files, move |_| Ok(respond(&request))).await.unwrap_or_default();
-            let notice = Message::Repairing { token };
-            // The peer waits for as long as it hears of the transfer, however slow the link is.
-            let unwanted = async {
-                while timeout(SILENCE_MAX, wanted.changed()).await.is_ok_and(|changed| changed.is_ok())
-                    && *wanted.borrow_and_update() == token
-                {
-                    notice.send(peer, transport.as_ref());
+            loop {
+                let ((token, request), respond) = (wanted.borrow_and_update().clone(), Arc::clone(&respond));
+                let body = with_files(&files, move |_| Ok(respond(&request))).await.unwrap_or_default();
+                let notice = Message::Repairing { token };
+                // The peer waits for as long as it hears of the transfer, however slow the link is.
+                let unwanted = async {
+                    while timeout(SILENCE_MAX, wanted.changed()).await.is_ok_and(|changed| changed.is_ok())
+                        && wanted.borrow_and_update().0 == token
+                    {
+                        notice.send(peer, transport.as_ref());
+                    }
+                };
+                tokio::select! {
+                    biased;
+                    () = unwanted => {}
+                    _repeated_if_lost = transport.bulk(peer, Bulk { header: notice.encode(), body }) => {}
                 }
-            };
-            tokio::select! {
-                biased;
-                () = unwanted => {}
-                _repeated_if_lost = transport.bulk(peer, Bulk { header: notice.encode(), body }) => {}
+                // The peer's next request may arrive before the transport has confirmed this response.
+                if wanted.borrow().0 == token {
+                    break;
+                }
             }
         })
     }
