@@ -23,7 +23,7 @@ impl<B: Backend> Replica<B> {
         Repairer::new(move |request| responder.respond(request), move |peers| Repair::new(replica, peers).run())
     }
 
-    fn respond(&self, request: &[u8]) -> Bytes {
+    pub(crate) fn respond(&self, request: &[u8]) -> Bytes {
         let (mut blocks, mut bytes, start) = (Vec::new(), 0, Instant::now());
         for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(KEYS_MAX) {
             let block = self.wait(self.read(key)).ok();
@@ -61,7 +61,7 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Stores the intact blocks of a response. Returns how many of the keys it covers, and how many it repaired.
-    fn store_response(&self, keys: &[Key], response: &[u8]) -> io::Result<(usize, usize)> {
+    pub(crate) fn store_response(&self, keys: &[Key], response: &[u8]) -> io::Result<(usize, usize)> {
         let found = postcard::from_bytes::<Vec<Option<&[u8]>>>(response).unwrap_or_default();
         let verify = |(key, bytes): (&Key, &Option<&[u8]>)| {
             Some((key.clone(), B::verify(B::parse(key).ok()?, Bytes::copy_from_slice((*bytes)?))?))
@@ -101,11 +101,12 @@ impl<B: Backend> Repair<B> {
 
     /// Detects a store that was emptied or rolled back while the member was down.
     async fn check_store(&self) -> io::Result<()> {
+        // After a crash, the index still has blocks whose deletes are about to be replayed.
+        self.peers.caught_up().await;
+        self.replica.index.lock().is_replaying = false;
         if !self.replica.index.lock().is_unchecked {
             return Ok(());
         }
-        // After a crash, the index still has blocks whose deletes are about to be replayed.
-        self.peers.caught_up().await;
         let mut after = None;
         while let Some(last) = self.blocking(move |replica| replica.check_page(after.as_ref())).await? {
             after = Some(last);

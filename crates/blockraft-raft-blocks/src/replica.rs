@@ -46,7 +46,8 @@ pub(crate) struct Writes {
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn new(store: B, is_durable: bool) -> Arc<Self> {
-        let (index, repair_wanted, writes, flushing, failure) = Default::default();
+        let (mut index, repair_wanted, writes, flushing, failure): (Mutex<Index>, _, _, _, _) = Default::default();
+        index.get_mut().is_replaying = is_durable;
         let runtime = Handle::try_current().ok();
         Arc::new(Self { store, is_durable, runtime, index, repair_wanted, writes, flushing, failure })
     }
@@ -97,7 +98,9 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn put(&self, writes: &mut Writes, blocks: Vec<(Key, B::Block)>) -> io::Result<()> {
         let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
         // Many stores skip the put of a key that they have, so a damaged copy is deleted first.
-        let damaged: Vec<Key> = keys.iter().filter(|key| self.index.lock().is_missing(key)).cloned().collect();
+        let (mut damaged, others): (Vec<Key>, _) =
+            keys.iter().cloned().partition(|key| self.index.lock().is_missing(key));
+        damaged.extend(self.torn(others)?);
         self.delete_now(&damaged)?;
         if !blocks.is_empty() {
             self.write(self.store.put_many(&blocks))?;
@@ -109,6 +112,20 @@ impl<B: Backend> Replica<B> {
             index.replicated.insert(key);
         }
         Ok(())
+    }
+
+    /// During the replay after a start, the blocks that the store has with the wrong bytes.
+    fn torn(&self, keys: Vec<Key>) -> io::Result<Vec<Key>> {
+        if keys.is_empty() || !self.index.lock().is_replaying {
+            return Ok(Vec::new());
+        }
+        let (stored, mut torn) = (self.stored(&keys).unwrap_or_else(|_| vec![true; keys.len()]), Vec::new());
+        for (key, is_stored) in keys.into_iter().zip(stored) {
+            if is_stored && !matches!(self.wait(self.store.get(B::parse(&key)?)), Ok(Some(_))) {
+                torn.push(key);
+            }
+        }
+        Ok(torn)
     }
 
     /// Removes blocks from the index, and deletes them once no snapshot needs them. Also finishes earlier removals.
