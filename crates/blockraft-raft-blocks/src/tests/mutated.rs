@@ -1,10 +1,17 @@
-//! Mutated commands.
+//! Mutated commands, snapshots and repair messages.
 
-use blockraft_blocks::{Block, HashCode};
-use blockraft_raft::{Snapshot, SnapshotReader};
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
+use blockraft_raft::{App, Snapshot, SnapshotReader};
 use blockraft_test_inputs::check_parser;
 
 use crate::command::Command;
+use crate::key::Key;
+use crate::replica::Replica;
+use crate::tests::cids::{decode, encode, kinds, with};
+use crate::tests::state::{block, bytes, hash, restore};
+use crate::tests::store::{Change, data, delete};
 
 #[test]
 fn mutated_commands_put_only_intact_blocks() {
@@ -22,5 +29,60 @@ fn mutated_commands_put_only_intact_blocks() {
             assert!(block.multihash().names(block.bytes()));
         }
         true
+    });
+}
+
+#[test]
+fn mutated_cid_commands_put_only_intact_blocks() {
+    let puts = kinds().map(|cid| Change::put(cid, data(12)).unwrap());
+    check_parser(&Vec::from_iter(puts.into_iter().chain([delete(1)]).map(encode)), |bytes| {
+        let (Some(command), (mut blocks, store)) = (decode(bytes), with([])) else { return false };
+        assert_eq!(decode(&encode(command.clone())).unwrap().cid(), command.cid());
+        assert_eq!(usize::from(blocks.apply(command)), store.blocks().len());
+        true
+    });
+}
+
+#[test]
+fn mutated_snapshots_restore_only_valid_cids_and_intact_blocks() {
+    let mut source = with([1, 2, 3]).0;
+    let _holds_the_deleted_block = source.snapshot();
+    source.apply(delete(3));
+    check_parser(&[source.snapshot(), source.local_snapshot().unwrap()].map(bytes), |bytes| {
+        let (mut blocks, store) = with([]);
+        let is_restored = restore(&mut blocks, bytes).is_ok();
+        assert!(blocks.list(None).count() == blocks.count() && store.blocks().keys().all(|cid| blocks.has(cid)));
+        is_restored
+    });
+}
+
+type ByMultihash = Replica<Arc<dyn BlockStore>>;
+
+fn replica(numbers: [u32; 2]) -> (Arc<ByMultihash>, Vec<Key>) {
+    let replica = ByMultihash::new(Arc::new(MemoryStore::new()), true);
+    replica.apply(numbers.map(block).map(Command::Put).into_iter()).unwrap();
+    (replica, numbers.map(|number| Key::new(hash(number).as_bytes())).into())
+}
+
+#[test]
+fn mutated_repair_requests_get_only_stored_blocks() {
+    let (replica, keys) = replica([1, 2]);
+    check_parser(&[postcard::to_extend(&keys, Vec::new()).unwrap()], |request| {
+        let response = replica.respond(request);
+        let blocks: Vec<Option<&[u8]>> = postcard::from_bytes(&response).unwrap();
+        assert!(blocks.iter().flatten().all(|bytes| matches!(bytes, [b'1' | b'2'])));
+        !blocks.is_empty()
+    });
+}
+
+#[test]
+fn mutated_repair_responses_store_only_intact_blocks() {
+    let (replica, keys) = replica([1, 2]);
+    check_parser(&[[2, 1, 1, b'1', 1, 1, b'2']], |response| {
+        assert!(keys.iter().all(|key| replica.index.lock().mark_missing(key)));
+        let (covered, repaired) = replica.store_response(&keys, response).unwrap();
+        assert!(repaired <= covered && covered <= 2 && replica.count() == 2);
+        assert!(repaired <= b"12".iter().filter(|byte| response.contains(byte)).count());
+        0 < repaired
     });
 }

@@ -23,13 +23,13 @@ fn with(numbers: impl IntoIterator<Item = u32>) -> (Blocks, Arc<MemoryStore>) {
     (blocks, store)
 }
 
-fn bytes(snapshot: Snapshot) -> Vec<u8> {
+pub(super) fn bytes(snapshot: Snapshot) -> Vec<u8> {
     let mut bytes = Vec::new();
     snapshot.write_to(&mut bytes).unwrap();
     bytes
 }
 
-fn restore(blocks: &mut Blocks, mut bytes: &[u8]) -> io::Result<()> {
+pub(super) fn restore(blocks: &mut impl App, mut bytes: &[u8]) -> io::Result<()> {
     blocks.restore(SnapshotReader::new(&mut bytes))
 }
 

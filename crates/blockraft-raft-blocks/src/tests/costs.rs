@@ -1,0 +1,80 @@
+//! Counts the work that a store has to do.
+
+use blockraft_test_inputs::sized;
+use futures::future::join_all;
+
+use crate::tests::group::Group;
+use crate::tests::store::{Calls, Fate, put};
+
+/// The fewest puts per write of any member's store, when each caller awaits one put after the other.
+async fn puts_per_write(callers: u32, member_of: impl Fn(u32) -> u64) -> usize {
+    let (mut group, each) = (Group::of(3, 0).await, sized(8, 40));
+    let call = async |caller| {
+        for number in caller * each..(caller + 1) * each {
+            assert!(group[member_of(caller)].append_entry(put(number)).await.unwrap());
+        }
+    };
+    join_all((0..callers).map(call)).await;
+    group.catch_up().await;
+    let calls = [1, 2, 3].map(|id| group.store(id).take_calls());
+    println!("{calls:?}");
+    assert!(calls.iter().all(|calls| calls.put_blocks == (callers * each) as usize && calls.gets == 0));
+    calls.iter().map(|calls| calls.put_blocks / (calls.writes + calls.flushes)).min().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn sixty_four_callers_on_one_member_share_a_store_write_among_16_puts() {
+    for id in 1..=3 {
+        assert!(16 <= puts_per_write(64, |_| id).await);
+    }
+    assert_eq!(puts_per_write(1, |_| 1).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn sixty_four_callers_on_three_members_share_a_store_write_among_16_puts() {
+    assert!(16 <= puts_per_write(64, |caller| u64::from(caller % 3 + 1)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_clean_restart_reads_and_puts_no_block() {
+    let mut group = Group::of(3, 300).await;
+    for id in 1..=3 {
+        group.shut_down(id).await;
+        group.store(id).cut_power(|| Fate::Lost);
+        group.store(id).take_calls();
+        group.start(id).await;
+        group.until_missing(id, 0).await;
+        assert_eq!(Calls { flushes: 0, ..group.store(id).take_calls() }, Calls::default());
+        group.store(id).assert_holds(0..300);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_crash_repeats_only_the_puts_since_the_last_snapshot() {
+    let mut group = Group::of(3, 100).await;
+    group[2].snapshot().await.unwrap();
+    group.put(1, 100..107).await;
+    group.crash(2).await;
+    group.store(2).take_calls();
+    group.start(2).await;
+    group.until_missing(2, 0).await;
+    let calls = group.store(2).take_calls();
+    assert_eq!((calls.put_blocks, calls.gets), (7, 7));
+    // After the replay, a put reads nothing, even if the store has the block.
+    group.put(1, 100..110).await;
+    assert_eq!(group.store(2).take_calls().gets, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lagging_member_puts_only_the_blocks_of_a_snapshot_that_it_lacks() {
+    let mut group = Group::of(3, 100).await;
+    group.shut_down(3).await;
+    group.put(1, 100..107).await;
+    group.compact().await;
+    group.store(3).take_calls();
+    group.start(3).await;
+    group.until_missing(3, 0).await;
+    assert!(!group.traffic.lock().transfers.is_empty());
+    assert_eq!(group.store(3).take_calls().put_blocks, 7);
+    group.store(3).assert_holds(0..107);
+}

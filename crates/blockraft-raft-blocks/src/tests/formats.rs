@@ -1,0 +1,67 @@
+//! The bytes of commands, snapshots and repairs, which never change.
+
+use std::sync::Arc;
+
+use blockraft_blocks::MemoryStore;
+use blockraft_raft::App;
+
+use crate::blocks::Blocks;
+use crate::command::Command::{Delete, Put};
+use crate::tests::cids::{encode, with};
+use crate::tests::group::{Group, assert_says};
+use crate::tests::state::{block, bytes, hash, restore};
+use crate::tests::store::{cid, delete, put};
+
+/// A length of 36, version 1, dag-cbor and the multihash.
+fn key(number: u32) -> Vec<u8> {
+    [&[36, 1, 0x71], hash(number).as_bytes()].concat()
+}
+
+#[test]
+fn cid_commands_keep_their_bytes() {
+    assert_eq!(encode(put(7)), [&[64][..], &key(7), &[1, 1, b'7']].concat());
+    assert_eq!(encode(delete(7)), [&[64][..], &key(7), &[0]].concat());
+}
+
+#[test]
+fn snapshots_by_cid_keep_their_bytes() {
+    let (mut blocks, store) = with([7, 8]);
+    let _holds_the_deleted_block = blocks.snapshot();
+    blocks.apply(delete(8));
+    let full = [&[2, 0, 0, 0, 3, 1, 37, 0, 0, 0][..], &key(7), &[41, 0, 0, 0, 64], &key(7), &[1, 1, b'7']].concat();
+    let local = [&[2, 0, 0, 0, 4, 1, 37, 0, 0, 0][..], &key(7), &[37, 0, 0, 0], &key(8)].concat();
+    assert_eq!((&bytes(blocks.snapshot()), &bytes(blocks.local_snapshot().unwrap())), (&full, &local));
+    store.assert_holds([7, 8]);
+    for golden in [full, local] {
+        let mut restored = with([]).0;
+        restore(&mut restored, &golden).unwrap();
+        assert!(restored.list(None).eq([cid(7)]));
+        assert_says(&restore(&mut Blocks::new(MemoryStore::new()), &golden).unwrap_err(), "don't switch");
+    }
+}
+
+#[test]
+fn local_snapshots_by_multihash_keep_their_bytes() {
+    let [mut blocks, mut restored] = [(); 2].map(|()| Blocks::durable(Arc::new(MemoryStore::new())));
+    assert!(blocks.apply(Put(block(7))) && blocks.apply(Put(block(8))));
+    let _holds_the_deleted_block = blocks.snapshot();
+    blocks.apply(Delete(hash(8)));
+    let golden =
+        [&[2, 0, 0, 0, 2, 1, 35, 0, 0, 0, 34], hash(7).as_bytes(), &[35, 0, 0, 0, 34], hash(8).as_bytes()].concat();
+    assert_eq!(bytes(blocks.local_snapshot().unwrap()), golden);
+    restore(&mut restored, &golden).unwrap();
+    assert!(restored.list(None).eq([hash(7)]));
+    assert_says(&restore(&mut with([]).0, &golden).unwrap_err(), "don't switch");
+}
+
+#[tokio::test(start_paused = true)]
+async fn repair_requests_and_responses_keep_their_bytes() {
+    let mut group = Group::of(2, 9).await;
+    [(1, 7), (1, 8), (2, 8)].into_iter().for_each(|(id, number)| group.store(id).damage(&cid(number)));
+    group.traffic.lock().frames = Some(Vec::new());
+    let reads = group[1].read(|blocks| [7, 8].map(|number| blocks.get(&cid(number)))).await.unwrap();
+    futures::future::join_all(reads).await;
+    let (traffic, request) = (group.traffic.lock(), [&[2][..], &key(8), &key(7)].concat());
+    assert!(traffic.frames.iter().flatten().any(|frame| frame.ends_with(&request)));
+    assert_eq!(traffic.transfers[0], [2, 0, 1, 1, b'7'][..]);
+}

@@ -1,0 +1,235 @@
+//! Members that a test starts and crashes, on links that it can disturb.
+
+use core::fmt::Display;
+use core::ops::Index;
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+
+use blockraft_log_redb::RedbLog;
+use blockraft_raft::{App, Builder, Error, MemoryStorage, Network, NodeId, RaftConfig, RaftNode};
+use blockraft_testkit::rand::SeedableRng;
+use blockraft_testkit::rand::rngs::StdRng;
+use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::{Binding, Bulk, SendError, Transport, TransportOpener};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tempfile::TempDir;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use crate::tests::store::{Cids, Store, cid, put};
+
+pub(super) struct Group<A: App = Cids> {
+    pub(super) network: Network,
+    pub(super) traffic: Arc<Mutex<Traffic>>,
+    pub(super) config: RaftConfig,
+    /// The members that each start lists.
+    pub(super) listed: Vec<u64>,
+    /// Without it, the members are in memory.
+    pub(super) directory: Option<TempDir>,
+    pub(super) storages: BTreeMap<u64, MemoryStorage>,
+    pub(super) nodes: BTreeMap<u64, RaftNode<A>>,
+    pub(super) seed: u64,
+    stores: BTreeMap<u64, Store>,
+    tasks: BTreeMap<u64, JoinHandle<()>>,
+}
+
+/// The faults of the bulk lane, and what the links have carried.
+#[derive(Default)]
+pub(super) struct Traffic {
+    /// The members that change the last byte of each transfer.
+    pub(super) liars: BTreeSet<u64>,
+    pub(super) loses_transfers: bool,
+    /// Milliseconds before a transfer arrives, and from then until its sender knows that.
+    pub(super) transfer_time: u64,
+    pub(super) confirmation_time: u64,
+    /// The bodies of all transfers.
+    pub(super) transfers: Vec<Bytes>,
+    /// Frames are recorded while this is `Some`.
+    pub(super) frames: Option<Vec<Bytes>>,
+}
+
+impl<A: App> Group<A> {
+    /// A group whose members haven't started yet.
+    pub(super) fn planned(size: u64) -> Self {
+        let (network, traffic, directory, storages, nodes, seed, stores, tasks) = Default::default();
+        let (config, listed) = (RaftConfig::default(), (1..=size).collect());
+        Self { network, traffic, config, listed, directory, storages, nodes, seed, stores, tasks }
+    }
+
+    pub(super) fn store(&mut self, id: u64) -> Store {
+        self.stores.entry(id).or_default().clone()
+    }
+
+    pub(super) async fn start_app(&mut self, id: u64, app: A) -> Result<(), Error> {
+        self.start_with(id, app, |builder| builder).await
+    }
+
+    pub(super) async fn start_with(
+        &mut self,
+        id: u64,
+        app: A,
+        options: impl FnOnce(Builder<A>) -> Builder<A>,
+    ) -> Result<(), Error> {
+        let (network, traffic) = (self.network.clone(), Arc::clone(&self.traffic));
+        let open = move |binding: Binding| async move { Ok(Link::new(id, network.open(binding).await?, traffic)) };
+        let builder = options(RaftNode::builder(NodeId(id), app).config(self.config).transport(open));
+        let builder = self.listed.iter().fold(builder, |builder, id| builder.members(format!("{id}=host:{id}")));
+        let builder = match &self.directory {
+            Some(directory) => builder.on_disk(directory.path().join(id.to_string()), RedbLog::opener()),
+            None => builder.in_memory(self.storages.entry(id).or_default()),
+        };
+        self.seed += 1;
+        let chance = StdRng::seed_from_u64(self.seed);
+        let node = builder.start_with(chance, |member| drop(self.tasks.insert(id, tokio::spawn(member)))).await?;
+        self.nodes.insert(id, node);
+        Ok(())
+    }
+
+    pub(super) async fn crash(&mut self, id: u64) {
+        self.tasks[&id].abort();
+        soon(self.nodes.remove(&id).unwrap().stopped()).await;
+    }
+
+    pub(super) async fn shut_down(&mut self, id: u64) {
+        soon(self.nodes.remove(&id).unwrap().shutdown()).await;
+    }
+}
+
+impl Group {
+    /// Durable members that have applied the puts of the blocks below `count`.
+    pub(super) async fn of(size: u64, count: u32) -> Self {
+        Self::planned(size).started(count).await
+    }
+
+    pub(super) async fn started(mut self, count: u32) -> Self {
+        for id in self.listed.clone() {
+            self.start(id).await;
+        }
+        self.put(1, 0..count).await;
+        self
+    }
+
+    pub(super) async fn start(&mut self, id: u64) {
+        let blocks = Cids::durable(self.store(id));
+        self.start_app(id, blocks).await.unwrap();
+    }
+
+    /// Returns when all running members have applied the puts.
+    pub(super) async fn put(&self, at: u64, numbers: impl IntoIterator<Item = u32>) {
+        self[at].append_entries(numbers.into_iter().map(put)).await.unwrap();
+        self.catch_up().await;
+    }
+
+    pub(super) async fn catch_up(&self) {
+        for node in self.nodes.values() {
+            node.read(|_| ()).await.unwrap();
+        }
+    }
+
+    /// Makes the running members drop their logs.
+    pub(super) async fn compact(&self) {
+        for node in self.nodes.values() {
+            node.snapshot().await.unwrap();
+            until(async || node.stats().log_size == 0).await;
+        }
+    }
+
+    pub(super) async fn get(&self, at: u64, number: u32) -> io::Result<Option<Bytes>> {
+        soon(self[at].read(|blocks| blocks.get(&cid(number))).await.unwrap()).await
+    }
+
+    /// Waits until the member reports so many missing blocks.
+    pub(super) async fn until_missing(&self, id: u64, count: usize) {
+        until(async || self[id].read(Cids::missing_blocks).await.is_ok_and(|missing| missing == Some(count))).await;
+    }
+}
+
+impl<A: App> Index<u64> for Group<A> {
+    type Output = RaftNode<A>;
+
+    fn index(&self, id: u64) -> &RaftNode<A> {
+        &self.nodes[&id]
+    }
+}
+
+/// A transport on which frames take a millisecond.
+struct Link {
+    id: u64,
+    inner: Arc<dyn Transport>,
+    traffic: Arc<Mutex<Traffic>>,
+    under_way: mpsc::UnboundedSender<(Instant, NodeId, Bytes)>,
+}
+
+impl Link {
+    fn new(id: u64, inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<Hooked<Self>> {
+        let ((under_way, mut frames), sender) = (mpsc::unbounded_channel(), Arc::clone(&inner));
+        tokio::spawn(async move {
+            while let Some((arrival, to, frame)) = frames.recv().await {
+                sleep_until(arrival).await;
+                let _lost = sender.send(to, frame);
+            }
+        });
+        Arc::new(Hooked(Self { id, inner, traffic, under_way }))
+    }
+}
+
+impl Hooks for Link {
+    fn inner(&self) -> &dyn Transport {
+        &*self.inner
+    }
+
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        SendError::check_size(&frame)?;
+        self.traffic.lock().frames.iter_mut().for_each(|frames| frames.push(frame.clone()));
+        let _runtime_has_ended = self.under_way.send((Instant::now() + Duration::from_millis(1), to, frame));
+        Ok(())
+    }
+
+    /// Delivers the transfer itself, so that it can delay the sender afterwards.
+    async fn passes_bulk(&self, to: NodeId, transfer: &mut Bulk) -> bool {
+        let (header, mut body) = (transfer.header.clone(), transfer.body.to_vec());
+        let (is_lost, before, after) = {
+            let mut traffic = self.traffic.lock();
+            traffic.transfers.push(transfer.body.clone());
+            body.last_mut().into_iter().for_each(|byte| *byte ^= u8::from(traffic.liars.contains(&self.id)));
+            (traffic.loses_transfers, traffic.transfer_time, traffic.confirmation_time)
+        };
+        if !is_lost {
+            pass(before).await;
+            let _lost = self.inner.bulk(to, Bulk { header, body: body.into() }).await;
+            pass(after).await;
+        }
+        false
+    }
+
+    fn exchanges_versions(&self) -> bool {
+        self.inner.exchanges_versions()
+    }
+}
+
+pub(super) async fn soon<T>(future: impl Future<Output = T>) -> T {
+    timeout(Duration::from_secs(100), future).await.expect("an end")
+}
+
+pub(super) async fn until(holds: impl AsyncFn() -> bool) {
+    soon(async {
+        while !holds().await {
+            pass(10).await;
+        }
+    })
+    .await;
+}
+
+/// Lets virtual time pass, in a test with `start_paused`.
+pub(super) async fn pass(milliseconds: u64) {
+    sleep(Duration::from_millis(milliseconds)).await;
+}
+
+#[track_caller]
+pub(super) fn assert_says(error: &impl Display, words: &str) {
+    assert!(error.to_string().contains(words), "{error}");
+}

@@ -1,0 +1,37 @@
+//! Each bug of `tests/mistakes/raft-blocks.toml` fails a test that passes without it.
+
+use std::collections::BTreeSet;
+use std::panic::catch_unwind;
+
+use crate::planted;
+use crate::tests::{cids, faults, repairs, restarts};
+
+#[test]
+fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
+    let simulation: fn() = faults::no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete;
+    let cases: &[(&str, fn())] = &[
+        ("LocalSnapshotWithoutFlush", restarts::a_power_cut_of_the_only_member_loses_no_put),
+        ("LocalSnapshotWithoutFlush", simulation),
+        ("TornPutKept", restarts::a_power_cut_of_the_only_member_loses_no_put),
+        ("TornPutKept", simulation),
+        ("FailedStoreFlushRetried", restarts::a_failed_flush_is_never_retried_and_the_log_is_kept),
+        ("StoreUncheckedAtStart", repairs::an_emptied_or_rolled_back_store_is_refilled_without_a_read),
+        ("StoreUncheckedAtStart", simulation),
+        ("RepairUnverified", repairs::wrong_bytes_from_a_peer_are_dropped_and_the_repair_is_retried),
+        ("RepairUnflushed", repairs::a_damaged_block_is_served_and_repaired_durably),
+        ("RepairUndoesDelete", repairs::a_repair_does_not_bring_back_a_block_that_was_deleted_meanwhile),
+        ("CidCommandDecodedUnverified", cids::wrong_bytes_are_refused_by_the_constructor_and_at_decoding),
+        ("StoredBytesServedUnverified", cids::a_damaged_copy_is_never_served_and_a_put_replaces_it),
+        ("DamagedCopyKeptAtPut", cids::a_damaged_copy_is_never_served_and_a_put_replaces_it),
+        ("SnapshotHoldsNoBlocks", cids::a_snapshot_holds_deleted_blocks_until_it_is_written),
+        ("PostponedDeleteUndoesPut", cids::a_snapshot_holds_deleted_blocks_until_it_is_written),
+    ];
+    assert_eq!(BTreeSet::from_iter(cases.iter().map(|(bug, _)| bug)), BTreeSet::from_iter(planted::ALL));
+    let is_missed = |(bug, test): &&(&str, fn())| {
+        planted::choose(None);
+        test();
+        planted::choose(Some(bug));
+        catch_unwind(test).is_ok()
+    };
+    assert_eq!(Vec::from_iter(cases.iter().filter(is_missed).map(|(bug, _)| *bug)), [""; 0]);
+}

@@ -1,0 +1,183 @@
+//! A store in memory that counts its calls, and has the faults of a disk.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cid::Cid;
+use parking_lot::Mutex;
+
+use crate::cid_blocks::CidBlocks;
+use crate::cid_command::{CidCommand, verify};
+use crate::cid_store::{CidStore, StoreResult};
+use crate::tests::state::hash;
+
+pub(super) type Cids = CidBlocks<Store>;
+pub(super) type Change = CidCommand<Store>;
+
+/// Like many real stores, it skips the put of a key that it has. Clones are handles of the same store.
+#[derive(Clone, Default)]
+pub(super) struct Store(pub(super) Arc<Mutex<Content>>);
+
+#[derive(Default)]
+pub(super) struct Content {
+    blocks: BTreeMap<Cid, Bytes>,
+    /// Each block that was written since the last flush, with its flushed bytes.
+    unflushed: BTreeMap<Cid, Option<Bytes>>,
+    calls: Calls,
+    /// The name of the method that fails.
+    failing: Option<&'static str>,
+    has_got_wrong_bytes: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Calls {
+    /// Calls of `put_many` and `delete_many`.
+    pub(super) writes: usize,
+    pub(super) put_blocks: usize,
+    pub(super) gets: usize,
+    pub(super) flushes: usize,
+}
+
+/// What a power cut does to an unflushed write.
+#[derive(Clone, Copy)]
+pub(super) enum Fate {
+    Kept,
+    Lost,
+    /// The key stays, with half of its bytes.
+    Torn,
+}
+
+impl Store {
+    /// The calls since the last use of this method.
+    pub(super) fn take_calls(&self) -> Calls {
+        core::mem::take(&mut self.0.lock().calls)
+    }
+
+    pub(super) fn fail(&self, method: Option<&'static str>) {
+        self.0.lock().failing = method;
+    }
+
+    pub(super) fn cut_power(&self, mut fate: impl FnMut() -> Fate) {
+        let Content { blocks, unflushed, .. } = &mut *self.0.lock();
+        for (cid, flushed) in core::mem::take(unflushed) {
+            let written = blocks.remove(&cid);
+            let left = match fate() {
+                Fate::Kept => written,
+                Fate::Lost => flushed,
+                Fate::Torn => written.map(|bytes| bytes.slice(..bytes.len() / 2)),
+            };
+            blocks.extend(left.map(|bytes| (cid, bytes)));
+        }
+    }
+
+    pub(super) fn blocks(&self) -> BTreeMap<Cid, Bytes> {
+        let content = self.0.lock();
+        assert!(!content.has_got_wrong_bytes, "wrong bytes were put");
+        content.blocks.clone()
+    }
+
+    /// Rolls the store back to a result of [`blocks`](Self::blocks), or empties it.
+    pub(super) fn replace(&self, blocks: BTreeMap<Cid, Bytes>) {
+        let mut content = self.0.lock();
+        (content.blocks, content.unflushed) = (blocks, BTreeMap::new());
+    }
+
+    pub(super) fn damage(&self, cid: &Cid) {
+        self.0.lock().blocks.entry(*cid).and_modify(|bytes| *bytes = "damaged".into());
+    }
+
+    #[track_caller]
+    pub(super) fn assert_holds(&self, numbers: impl IntoIterator<Item = u32>) {
+        let expected: BTreeMap<_, _> = numbers.into_iter().map(|number| (cid(number), data(number))).collect();
+        let found = self.blocks();
+        assert!(found == expected, "the store holds {:?}", found.values());
+    }
+
+    fn call<T>(
+        &self,
+        method: &str,
+        count: impl FnOnce(&mut Calls),
+        work: impl FnOnce(&mut Content) -> T,
+    ) -> StoreResult<T> {
+        let mut content = self.0.lock();
+        count(&mut content.calls);
+        if content.failing == Some(method) {
+            return Err(format!("{method} is out of order").into());
+        }
+        Ok(work(&mut content))
+    }
+}
+
+impl CidStore for Store {
+    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
+        self.call(
+            "put_many",
+            |calls| calls.writes += 1,
+            |content| {
+                content.calls.put_blocks += blocks.len();
+                for (cid, bytes) in blocks {
+                    content.has_got_wrong_bytes |= verify::<Self>(cid, bytes).is_err();
+                    if !content.blocks.contains_key(cid) {
+                        content.blocks.insert(*cid, bytes.clone());
+                        content.unflushed.entry(*cid).or_default();
+                    }
+                }
+            },
+        )
+    }
+
+    async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
+        self.call("get", |calls| calls.gets += 1, |content| content.blocks.get(cid).cloned())
+    }
+
+    async fn has(&self, cid: &Cid) -> StoreResult<bool> {
+        self.call("has", |_| {}, |content| content.blocks.contains_key(cid))
+    }
+
+    async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
+        self.call(
+            "delete_many",
+            |calls| calls.writes += 1,
+            |content| {
+                for cid in cids {
+                    content.unflushed.entry(*cid).or_insert(content.blocks.remove(cid));
+                }
+            },
+        )
+    }
+
+    async fn flush(&self) -> StoreResult<()> {
+        self.call("flush", |calls| calls.flushes += 1, |content| content.unflushed.clear())
+    }
+
+    fn digest(code: u64, bytes: &[u8]) -> Option<Vec<u8>> {
+        (code == REVERSED).then(|| bytes.iter().rev().copied().collect())
+    }
+}
+
+pub(super) fn cid(number: u32) -> Cid {
+    cid_with(DAG_CBOR, hash(number).as_bytes())
+}
+
+pub(super) fn cid_with(codec: u64, multihash: &[u8]) -> Cid {
+    Cid::new_v1(codec, cid::multihash::Multihash::from_bytes(multihash).unwrap())
+}
+
+pub(super) fn data(number: u32) -> Bytes {
+    number.to_string().into()
+}
+
+pub(super) fn put(number: u32) -> Change {
+    Change::put(cid(number), data(number)).unwrap()
+}
+
+pub(super) fn delete(number: u32) -> Change {
+    Change::delete(cid(number))
+}
+
+pub(super) const DAG_CBOR: u64 = 0x71;
+pub(super) const RAW: u64 = 0x55;
+
+/// The multihash code of the store's own hash function.
+pub(super) const REVERSED: u64 = 0x7f;
