@@ -1,6 +1,7 @@
 //! An application wrapper that executes each request id once.
 
 use core::fmt;
+use core::iter::Peekable;
 use core::ops::Deref;
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Read};
@@ -58,28 +59,31 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
         self.history.push(record, |number| self.unsaved.extend(has_database.then_some(number)));
     }
 
+    /// Applies requests up to the first one whose outcome may depend on those before it.
+    ///
+    /// A request is taken only when the application asks for it, so that an error names the right log entry.
     fn apply_new(
         &mut self,
-        requests: Vec<(LogIndex, Request<A::Command>)>,
-        replies: &mut Vec<Result<A::Reply, RequestError>>,
-    ) -> io::Result<()> {
-        if requests.is_empty() {
-            return Ok(());
-        }
-        let (keys, commands): (Vec<_>, Vec<_>) =
-            requests.into_iter().map(|(index, request)| (request.key, (index, request.command))).unzip();
-        let mut commands = commands.into_iter();
-        let new = self.app.apply_batch(&mut commands)?;
-        if commands.len() != 0 || new.len() != keys.len() {
+        requests: &mut Peekable<impl Iterator<Item = (LogIndex, Request<A::Command>)>>,
+    ) -> io::Result<Vec<A::Reply>> {
+        let (mut keys, mut ids) = (Vec::new(), BTreeSet::new());
+        let next = || {
+            let is_new = |key: &Key| self.history.stays_new(key, ids.len()) && ids.insert(key.id.clone());
+            let (index, request) = requests.next_if(|(_, request)| request.key.as_ref().is_none_or(is_new))?;
+            keys.push(request.key);
+            Some((index, request.command))
+        };
+        let mut commands = core::iter::from_fn(next).fuse();
+        let replies = self.app.apply_batch(&mut commands)?;
+        if commands.next().is_some() || replies.len() != keys.len() {
             return Err(incomplete_batch());
         }
-        for (key, reply) in keys.into_iter().zip(new) {
+        for (key, reply) in keys.into_iter().zip(&replies) {
             if let Some(key) = key {
-                self.remember(key, &reply);
+                self.remember(key, reply);
             }
-            replies.push(Ok(reply));
         }
-        Ok(())
+        Ok(replies)
     }
 
     fn with_history(&self, inner: Snapshot) -> Snapshot {
@@ -111,22 +115,16 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         &mut self,
         requests: &mut dyn Iterator<Item = (LogIndex, Self::Command)>,
     ) -> io::Result<Vec<Self::Reply>> {
-        let (mut replies, mut new, mut new_ids) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for (index, request) in requests {
-            if let Some(key) = &request.key {
-                if new_ids.contains(&key.id) || !self.history.stays_new(key, new_ids.len()) {
-                    self.apply_new(core::mem::take(&mut new), &mut replies)?;
-                    new_ids.clear();
-                    if let Some(reply) = self.known_reply(key) {
-                        replies.push(reply);
-                        continue;
-                    }
-                }
-                new_ids.insert(key.id.clone());
+        let (mut replies, mut requests) = (Vec::new(), requests.peekable());
+        while let Some((_, request)) = requests.peek() {
+            if let Some(reply) = request.key.as_ref().and_then(|key| self.known_reply(key)) {
+                replies.push(reply);
+                requests.next();
+            } else {
+                replies.extend(self.apply_new(&mut requests)?.into_iter().map(Ok));
             }
-            new.push((index, request));
         }
-        self.apply_new(new, &mut replies).map(|()| replies)
+        Ok(replies)
     }
 
     fn snapshot(&self) -> Snapshot {
