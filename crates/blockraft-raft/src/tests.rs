@@ -1,6 +1,7 @@
 //! Tests of whole members. All but those on directories run in virtual time.
 
 mod backups;
+mod batches;
 mod bootstraps;
 mod commands;
 mod comparisons;
@@ -8,8 +9,10 @@ mod databases;
 mod directories;
 mod formats;
 mod group;
+mod journal;
 mod link;
 mod list;
+mod local_snapshots;
 mod losses;
 mod members;
 mod mutated;
