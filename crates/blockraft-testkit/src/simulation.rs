@@ -33,8 +33,10 @@ use crate::simulation::report::Report;
 ///
 /// # Laws
 ///
-/// - After each command and each restore, a member's state equals that of a copy that has only applied commands.
-/// - All members apply the same commands in the same order, with equal replies.
+/// - After each batch and each restore, a member's state equals that of a copy that has only applied commands, in
+///   batches of one. So the outcome of [`App::apply_batch`] doesn't depend on where batches end.
+/// - `apply_batch` takes every command, and returns one reply for each.
+/// - All members apply the same commands in the same order, with equal log indexes and replies.
 /// - An acknowledged command takes effect once, a refused command never, and any other at most once. That
 ///   includes a command that a client repeats at another member under the same request id.
 /// - Reads and writes are linearizable.
@@ -48,7 +50,8 @@ use crate::simulation::report::Report;
 /// A seed repeats commands and faults as long as the versions of the crates stay the same. It doesn't control the
 /// application's own randomness, such as the order of a `HashMap`: that failure may recur at another command, or only in
 /// some runs. All members share one machine and a moment of real time, so a use of the date or the environment goes
-/// unnoticed. Only [`with_database`](Self::with_database) checks what a database holds after a restart.
+/// unnoticed. Only [`with_database`](Self::with_database) checks what a database holds after a restart. A
+/// [local snapshot](App::local_snapshot) is restored only into the running copy that wrote it, never after a restart.
 #[must_use]
 pub struct Simulation {
     model: Arc<Model>,

@@ -51,6 +51,7 @@ pub(crate) fn run_drills(judge: &Judge, chance: &mut StdRng) -> Result<(), Breac
             restarted.push((copy, law));
         }
     }
+    drills.restore_local_snapshot(batched)?;
     if model.can_reopen { drills.restart_around_restore() } else { Ok(()) }
 }
 
@@ -109,7 +110,7 @@ impl Drills<'_> {
     }
 
     fn apply(&self, copy: &mut Instance, last: usize) -> Result<(), Breach> {
-        (copy.committed + 1..=last).try_for_each(|count| self.judge.apply(copy, count, Law::Deterministic))
+        (copy.committed + 1..=last).try_for_each(|count| self.judge.apply(copy, count..=count, Law::Deterministic))
     }
 
     fn restart(&self, mut copy: Instance, uncommitted: usize, law: Law) -> Result<Instance, Breach> {
@@ -123,6 +124,18 @@ impl Drills<'_> {
         report.reopened_databases += 1;
         report.interrupted_transactions += u64::from(uncommitted > 0);
         Ok(copy)
+    }
+
+    /// A local snapshot is valid only on its own storage, so the copy that wrote it restores it.
+    fn restore_local_snapshot(&self, mut copy: Instance) -> Result<(), Breach> {
+        if copy.has_database() {
+            return Ok(());
+        }
+        Law::RestoresLocal.blamed("with a local snapshot", || {
+            let Some(snapshot) = copy.app.freeze_local() else { return Ok(()) };
+            copy.app.replace(&write_snapshot(snapshot)?)?;
+            self.compare(&copy, &self.reference)
+        })
     }
 
     /// Installs a snapshot like a member that crashes before the commit, and again after the sync.

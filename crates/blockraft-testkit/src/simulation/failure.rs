@@ -42,7 +42,10 @@ pub(crate) struct Breach {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Law {
     Deterministic,
+    Batches,
+    Completes,
     Restores,
+    RestoresLocal,
     Encodes,
     Versions,
     Commits,
@@ -84,6 +87,15 @@ impl Law {
                 "`apply` or the first state depends on the order of a hash map, a clock, randomness or shared data. The \
                  seed controls none of these"
             }
+            Self::Batches => {
+                "the result of `apply_batch` depends on where a batch ends, which differs between members. Each command \
+                 must see the effects of all earlier commands"
+            }
+            Self::Completes => {
+                "`apply_batch` must take every command and return one reply for each. It may fail only if its storage \
+                 fails, and must refuse a wrong command with a reply"
+            }
+            Self::RestoresLocal => "`local_snapshot` omits a part of the state, or `restore` can't read its format",
             Self::Restores => {
                 "`snapshot` omits a part of the state, or `restore` doesn't read all of it or keeps a part of the old state"
             }

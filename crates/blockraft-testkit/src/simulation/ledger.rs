@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use blockraft_raft::LogIndex;
+
 use crate::simulation::failure::{Breach, Law};
 
 #[derive(Default)]
@@ -13,6 +15,8 @@ pub(crate) struct Ledger {
     commands: Vec<(Vec<u8>, Fate)>,
     /// Tickets, as first applied.
     order: Vec<usize>,
+    /// The log index of each command in `order`.
+    indexes: Vec<LogIndex>,
     /// Tickets that must directly follow the previous ticket.
     joined: BTreeSet<usize>,
     /// The highest count in any answer.
@@ -47,9 +51,19 @@ impl Ledger {
         self.joined.get(&(self.order.get(count.checked_sub(1)?)? + 1))
     }
 
-    /// The command that leads to the state `count`.
-    pub(crate) fn command(&self, count: usize) -> Vec<u8> {
-        self.commands[self.order[count - 1]].0.clone()
+    /// The command that leads to the state `count`, with its log index.
+    pub(crate) fn command(&self, count: usize) -> (LogIndex, Vec<u8>) {
+        (self.indexes[count - 1], self.commands[self.order[count - 1]].0.clone())
+    }
+
+    /// Records the log index that a member gave to the command `count`, after [`applied`](Self::applied).
+    pub(crate) fn indexed(&mut self, count: usize, index: LogIndex) -> Result<(), Breach> {
+        match self.indexes.get(count - 1) {
+            Some(first) if *first == index => {}
+            None if self.indexes.last() <= Some(&index) => self.indexes.push(index),
+            _ => return Err(Law::SameOrder.broken(format_args!("command {count} has the wrong log index {index}"))),
+        }
+        Ok(())
     }
 
     pub(crate) fn applied(&mut self, ticket: usize, count: usize) -> Result<(), Breach> {

@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, Snapshot, SnapshotReader};
+use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, SnapshotReader};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 
@@ -163,23 +163,37 @@ pub(crate) fn write_snapshot(snapshot: Snapshot) -> Result<Vec<u8>, Breach> {
 
 /// An [`App`] with encoded commands.
 pub(crate) trait Replica: Any + Send + Sync {
-    fn execute(&mut self, command: &[u8]) -> Result<Reply, Breach>;
+    /// Applies one batch, and returns a reply for each command.
+    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Breach>;
     fn freeze(&self) -> Snapshot;
+    fn freeze_local(&self) -> Option<Snapshot>;
     fn replace(&mut self, snapshot: &[u8]) -> Result<(), Breach>;
     fn version(&self) -> u32;
     fn as_database(&mut self) -> Option<&mut dyn Database>;
 }
 
 impl<A: App> Replica for A {
-    fn execute(&mut self, command: &[u8]) -> Result<Reply, Breach> {
-        let Ok((command, [])) = postcard::take_from_bytes(command) else {
-            return Err(Law::Encodes.broken("postcard can't decode a command that it has encoded"));
+    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Breach> {
+        let decoded = batch.iter().map(|(index, bytes)| match postcard::take_from_bytes(bytes) {
+            Ok((command, [])) => Ok((*index, command)),
+            _ => Err(Law::Encodes.broken("postcard can't decode a command that it has encoded")),
+        });
+        let (mut commands, count) = (decoded.collect::<Result<Vec<_>, _>>()?.into_iter(), batch.len());
+        let finding = match self.apply_batch(&mut commands) {
+            Err(error) => format!("failed: {error}"),
+            Ok(_) if commands.len() > 0 => format!("took {} of {count} commands", count - commands.len()),
+            Ok(replies) if replies.len() != count => format!("returned {} replies for {count} commands", replies.len()),
+            Ok(replies) => return Ok(replies.into_iter().map(|reply| Box::new(reply) as Reply).collect()),
         };
-        Ok(Box::new(self.apply(command)))
+        Err(Law::Completes.broken(format_args!("`apply_batch` {finding}")))
     }
 
     fn freeze(&self) -> Snapshot {
         self.snapshot()
+    }
+
+    fn freeze_local(&self) -> Option<Snapshot> {
+        self.local_snapshot()
     }
 
     fn replace(&mut self, mut snapshot: &[u8]) -> Result<(), Breach> {

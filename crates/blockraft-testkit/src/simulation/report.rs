@@ -54,6 +54,8 @@ pub struct Report {
     pub deduplicated_requests: u64,
     /// Successful calls of `append_entries`.
     pub multi_command_calls: u64,
+    /// Calls of `App::apply_batch` with several commands.
+    pub multi_command_batches: u64,
     /// Successful calls of `RaftNode::snapshot`.
     pub requested_snapshots: u64,
     /// Snapshots that the simulation made fail.

@@ -2,7 +2,7 @@ use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{App, Database, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
+use blockraft_raft::{App, Database, LogIndex, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
 use blockraft_test_inputs::rounds;
 use blockraft_transport::{Binding, Transport, TransportOpener};
 use rand::Rng;
@@ -21,6 +21,8 @@ use crate::simulation::model::difference;
 struct Cache {
     pairs: HashMap<u8, u8>,
     evictions: u64,
+    /// The log index of the last command.
+    index: u64,
     position: Option<Vec<u8>>,
     flaw: Option<Flaw>,
 }
@@ -34,11 +36,17 @@ enum Flaw {
     ReadsTooLittle,
     ForgetsPosition,
     Panics,
+    CountsOneEvictionPerBatch,
+    RepliesWithFirstIndex,
+    TakesOneCommand,
+    RepliesOnce,
+    Fails,
+    LocalSnapshotForgetsField,
 }
 
 impl App for Cache {
     type Command = (u8, u8);
-    type Reply = (Option<u8>, u64);
+    type Reply = (Option<u8>, u64, u64);
 
     fn apply(&mut self, (key, value): (u8, u8)) -> Self::Reply {
         let old = self.pairs.insert(key, value);
@@ -46,25 +54,50 @@ impl App for Cache {
             let mut keys = self.pairs.keys().copied();
             let evicted = match self.flaw {
                 Some(Flaw::EvictsInHashOrder) => keys.next(),
-                Some(Flaw::RepliesInHashOrder) => return (keys.next(), 0),
+                Some(Flaw::RepliesInHashOrder) => return (keys.next(), 0, 0),
                 Some(Flaw::Panics) => panic!("the cache is full"),
                 _ => keys.min(),
             };
             self.pairs.remove(&evicted.unwrap());
             self.evictions += 1;
         }
-        (old, self.evictions)
+        (old, self.evictions, self.index)
+    }
+
+    fn apply_batch(
+        &mut self,
+        commands: &mut dyn Iterator<Item = (LogIndex, (u8, u8))>,
+    ) -> io::Result<Vec<Self::Reply>> {
+        let (mut replies, evictions) = (Vec::<Self::Reply>::new(), self.evictions);
+        for (index, command) in commands {
+            self.index = index.0;
+            replies.push(self.apply(command));
+            match self.flaw {
+                Some(Flaw::CountsOneEvictionPerBatch) => self.evictions = self.evictions.min(evictions + 1),
+                Some(Flaw::RepliesWithFirstIndex) => replies.last_mut().unwrap().2 = replies[0].2,
+                Some(Flaw::TakesOneCommand) => break,
+                Some(Flaw::RepliesOnce) => replies.truncate(1),
+                Some(Flaw::Fails) => return Err(io::Error::other("no such key")),
+                _ => {}
+            }
+        }
+        Ok(replies)
+    }
+
+    fn local_snapshot(&self) -> Option<Snapshot> {
+        let index = if self.flaw == Some(Flaw::LocalSnapshotForgetsField) { 0 } else { self.index };
+        Some(Snapshot::of_items([(self.pairs.clone(), self.evictions, index)]))
     }
 
     fn snapshot(&self) -> Snapshot {
         let evictions = if self.flaw == Some(Flaw::ForgetsField) { 0 } else { self.evictions };
-        Snapshot::of_items([(self.pairs.clone(), evictions)])
+        Snapshot::of_items([(self.pairs.clone(), evictions, self.index)])
     }
 
     fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
         let old = self.pairs.clone();
         if self.flaw != Some(Flaw::ReadsTooLittle) {
-            (self.pairs, self.evictions) = snapshot.item()?;
+            (self.pairs, self.evictions, self.index) = snapshot.item()?;
         }
         if self.flaw == Some(Flaw::KeepsOldPairs) {
             self.pairs.extend(old);
@@ -154,6 +187,24 @@ fn a_wrong_snapshot_or_restore_is_flagged_and_repeated() {
 }
 
 #[test]
+fn a_dependence_on_batch_boundaries_is_flagged_and_repeated() {
+    flagged(Flaw::CountsOneEvictionPerBatch, Law::Batches, "with several commands in one batch");
+    flagged(Flaw::RepliesWithFirstIndex, Law::Batches, "in one batch, the replies to command");
+}
+
+#[test]
+fn an_incomplete_or_failed_batch_is_flagged_and_repeated() {
+    flagged(Flaw::TakesOneCommand, Law::Completes, "`apply_batch` took 1 of ");
+    flagged(Flaw::RepliesOnce, Law::Completes, "`apply_batch` returned 1 replies for ");
+    flagged(Flaw::Fails, Law::Completes, "`apply_batch` failed: no such key");
+}
+
+#[test]
+fn a_wrong_local_snapshot_is_flagged_and_repeated() {
+    flagged(Flaw::LocalSnapshotForgetsField, Law::RestoresLocal, "index: 0");
+}
+
+#[test]
 fn a_panic_is_reported_with_its_message() {
     flagged(Flaw::Panics, Law::NeverPanics, "the cache is full");
 }
@@ -187,6 +238,16 @@ fn the_ledger_notices_each_wrong_history() {
     assert_eq!(law(|ledger| ledger.acknowledged(1, 1)), Some(Law::Once));
     assert_eq!(law(|ledger| ledger.acknowledged(0, 1).and(ledger.read(ledger.answered, 0))), Some(Law::Linearizable));
     assert_eq!(law(|ledger| ledger.read(0, 1).and(ledger.read(ledger.answered, 0))), Some(Law::Linearizable));
+}
+
+#[test]
+fn the_ledger_notices_a_log_index_that_differs_or_falls() {
+    let is_valid = |history: &[(usize, u64)]| {
+        let mut ledger = Ledger::default();
+        history.iter().all(|(count, index)| ledger.indexed(*count, LogIndex(*index)).is_ok())
+    };
+    assert!(is_valid(&[(1, 5), (2, 5), (3, 7), (1, 5)]));
+    assert!(!is_valid(&[(1, 5), (1, 6)]) && !is_valid(&[(1, 5), (2, 4)]));
 }
 
 #[test]

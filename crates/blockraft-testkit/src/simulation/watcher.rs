@@ -1,10 +1,11 @@
-//! Wraps a member's application, and compares it with a twin that never restores.
+//! Wraps a member's application, and compares it with a twin that never restores and gets one command at a time.
 
+use core::ops::RangeInclusive;
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::sync::Arc;
 
-use blockraft_raft::{App, Database, Deduplicated, NodeId, RaftNode, RequestTable, Snapshot, SnapshotReader};
+use blockraft_raft::{App, Database, Deduplicated, LogIndex, NodeId, RaftNode, RequestTable, Snapshot, SnapshotReader};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use tokio::sync::mpsc;
@@ -55,18 +56,20 @@ impl Judge {
     }
 
     pub(crate) fn step(&self, replica: &mut Instance, count: usize, law: Law) -> Result<(), Breach> {
-        self.apply(replica, count, law)?;
+        self.apply(replica, count..=count, law)?;
         replica.commit(count)
     }
 
-    /// Applies the command `count`. Another reply than the first breaks `law`.
-    pub(crate) fn apply(&self, replica: &mut Instance, count: usize, law: Law) -> Result<(), Breach> {
-        let reply = replica.app.execute(&self.ledger.lock().command(count))?;
-        let mut replies = self.replies.lock();
-        match replies.get(count - 1).map(|first| (self.model.compare_replies)(&*reply, &**first)) {
-            Some(Some(both)) => return Err(law.broken(format_args!("the replies to command {count} differ{both}"))),
-            Some(None) => {}
-            None => replies.push(reply),
+    /// Applies the commands `batch` in one call. Another reply than the first breaks `law`.
+    pub(crate) fn apply(&self, replica: &mut Instance, batch: RangeInclusive<usize>, law: Law) -> Result<(), Breach> {
+        let commands = Vec::from_iter(batch.clone().map(|count| self.ledger.lock().command(count)));
+        for (count, reply) in batch.zip(replica.app.execute(&commands)?) {
+            let mut replies = self.replies.lock();
+            match replies.get(count - 1).map(|first| (self.model.compare_replies)(&*reply, &**first)) {
+                Some(Some(both)) => return Err(law.broken(format_args!("the replies to command {count} differ{both}"))),
+                Some(None) => {}
+                None => replies.push(reply),
+            }
         }
         Ok(())
     }
@@ -115,6 +118,8 @@ pub(crate) struct Watcher {
     remains: Arc<Mutex<Remains>>,
     replica: Instance,
     twin: Instance,
+    /// The batches that `replica` has applied since its start or its last restore.
+    batches: Vec<RangeInclusive<usize>>,
     requests: Requests,
     /// The law that a difference breaks.
     suspect: Law,
@@ -126,21 +131,69 @@ impl Watcher {
         remains.lock().is_loaded = false;
         let Stored { count, requests, .. } = remains.lock().committed.clone();
         let (replica, twin) = (judge.replay(count)?, judge.replay(count)?);
-        Ok(Self { node, judge, remains, replica, twin, requests, suspect: Law::Deterministic, count })
+        Ok(Self {
+            node,
+            judge,
+            remains,
+            replica,
+            twin,
+            batches: Vec::new(),
+            requests,
+            suspect: Law::Deterministic,
+            count,
+        })
     }
 
-    /// Makes a change, and compares the states. Snapshots get the blame only if replays agree with each other.
-    fn change(&mut self, what: &str, change: impl FnOnce(&mut Self) -> Result<(), Breach>) {
+    /// Brings the twin and then the replica to `count`, and compares their states.
+    fn change(
+        &mut self,
+        what: &str,
+        change_twin: impl FnOnce(&mut Self) -> Result<(), Breach>,
+        change_replica: impl FnOnce(&mut Self) -> Result<(), Breach>,
+    ) {
         Arc::clone(&self.judge).check(|| {
-            let Err(mut breach) = change(self).and_then(|()| self.compare(&self.replica, what)) else { return Ok(()) };
-            let differs = |_| self.judge.replay(self.count).and_then(|replay| self.compare(&replay, what)).is_err();
-            if breach.law == Law::Restores && (0..REPLAYS).any(differs) {
-                breach.law = Law::Deterministic;
-            }
-            Err(breach)
+            change_twin(self)?;
+            let changed = Law::NeverPanics.catching(|| {
+                change_replica(self)?;
+                self.replica.commit(self.count)?;
+                self.compare(&self.replica, what)
+            });
+            changed.map_err(|breach| self.diagnose(breach))
         });
         let mut remains = self.remains.lock();
         remains.highest_count = remains.highest_count.max(self.count);
+    }
+
+    /// Finds the cause by replays, each of which resembles the replica in one more respect than the previous one.
+    fn diagnose(&self, breach: Breach) -> Breach {
+        let fails = |replay: &dyn Fn() -> Result<Instance, Breach>| {
+            Law::NeverPanics.catching(|| self.compare(&replay()?, "")).is_err()
+        };
+        let (law, situation) = if ![self.suspect, Law::NeverPanics].contains(&breach.law) {
+            return breach;
+        } else if (0..REPLAYS).any(|_| fails(&|| self.judge.replay(self.count))) {
+            (Law::Deterministic, "")
+        } else if fails(&|| self.replay_transactions(1)) {
+            (Law::SeesOwnWrites, "with several commands in one transaction, ")
+        } else if fails(&|| self.replay_transactions(usize::MAX)) {
+            (Law::Batches, "with several commands in one batch, ")
+        } else {
+            return breach;
+        };
+        law.broken(format_args!("{situation}{}", breach.finding))
+    }
+
+    /// Commits where the replica did, and passes up to `batch_max` commands at once.
+    fn replay_transactions(&self, batch_max: usize) -> Result<Instance, Breach> {
+        let mut copy = self.judge.replay(self.batches.first().map_or(self.count, |batch| batch.start() - 1))?;
+        for batch in &self.batches {
+            for first in batch.clone().step_by(batch_max) {
+                let last = first.saturating_add(batch_max - 1).min(*batch.end());
+                self.judge.apply(&mut copy, first..=last, self.suspect)?;
+            }
+            copy.commit(*batch.end())?;
+        }
+        Ok(copy)
     }
 
     fn compare(&self, replica: &Instance, what: &str) -> Result<(), Breach> {
@@ -168,14 +221,29 @@ impl App for Watcher {
     /// The count after the command.
     type Reply = usize;
 
-    fn apply(&mut self, (ticket, _): (usize, u32)) -> usize {
-        self.count += 1;
-        self.change("command", |Self { judge, replica, twin, suspect, count, .. }| {
-            judge.ledger.lock().applied(ticket, *count)?;
-            judge.step(twin, *count, Law::Deterministic)?;
-            judge.step(replica, *count, *suspect)
-        });
+    fn apply(&mut self, _: (usize, u32)) -> usize {
+        self.judge.fail(Law::Runs.broken("a member called `apply` instead of `apply_batch`"));
         self.count
+    }
+
+    fn apply_batch(&mut self, commands: &mut dyn Iterator<Item = (LogIndex, (usize, u32))>) -> io::Result<Vec<usize>> {
+        let commands = Vec::from_iter(commands);
+        let batch = self.count + 1..=self.count + commands.len();
+        self.judge.report.lock().multi_command_batches += u64::from(commands.len() > 1);
+        self.count = *batch.end();
+        self.batches.push(batch.clone());
+        self.change(
+            "command",
+            |Self { judge, twin, .. }| {
+                batch.clone().zip(commands).try_for_each(|(count, (index, (ticket, _)))| {
+                    judge.ledger.lock().applied(ticket, count)?;
+                    judge.ledger.lock().indexed(count, index)?;
+                    judge.step(twin, count, Law::Deterministic)
+                })
+            },
+            |Self { judge, replica, suspect, .. }| judge.apply(replica, batch.clone(), *suspect),
+        );
+        Ok(batch.collect())
     }
 
     fn snapshot(&self) -> Snapshot {
@@ -198,11 +266,12 @@ impl App for Watcher {
         snapshot.read_exact(&mut count)?;
         (self.count, self.suspect) = (usize::from_le_bytes(count), Law::Restores);
         self.count_restore();
-        self.change("restoring the snapshot of command", |Self { judge, replica, twin, count, .. }| {
-            *twin = judge.replay(*count)?;
-            replica.app.replace(&judge.snapshots.lock().bytes[count])?;
-            replica.commit(*count)
-        });
+        self.batches.clear();
+        self.change(
+            "restoring the snapshot of command",
+            |Self { judge, twin, count, .. }| judge.replay(*count).map(|replay| *twin = replay),
+            |Self { judge, replica, count, .. }| replica.app.replace(&judge.snapshots.lock().bytes[count]),
+        );
         Ok(())
     }
 
