@@ -44,6 +44,7 @@ mod log;
 mod log_rocksdb;
 mod node;
 mod program;
+mod raft_blocks;
 mod seams;
 mod service;
 mod sync_futures;

@@ -1,4 +1,4 @@
-//! The examples of commit 868a06d run unchanged; the example of a transport is part of the test `api`.
+//! The examples of commit 868a06d, and `block_store` of 0.4.0, run unchanged. The test `api` has the transport example.
 
 use std::process::Command;
 
@@ -20,6 +20,11 @@ fn three_nodes_lose_their_leader_and_go_on() {
 #[test]
 fn bulk_goes_over_quic() {
     run(env!("CARGO_BIN_EXE_quic_bulk"), &["16", "256", "4"], "QUIC bulk, 256 KiB, 4 at once: ");
+}
+
+#[test]
+fn three_members_replicate_a_block_store() {
+    run(env!("CARGO_BIN_EXE_block_store"), &[], "leader: ");
 }
 
 fn run(program: &str, arguments: &[&str], said: &str) {

@@ -1,4 +1,4 @@
-//! Data stored by the program of commit 868a06d, served and read by the current programs, and the job queue of 0.4.0.
+//! Data stored by the program of commit 868a06d, served and read by the current programs, and `RaftNode` data of 0.4.0.
 //!
 //! The certificates of the clusters expire in December 2031. By then the authority in each cluster's folder has to
 //! issue new ones.
@@ -9,6 +9,7 @@ mod archive;
 mod cluster;
 mod job_queue;
 mod process;
+mod raft_blocks;
 
 use blockraft_blocks::{Block, HashCode};
 
