@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use blockraft_raft_blocks::{Bytes, Cid, CidStore, StoreResult};
-use redb::{Database, Durability, ReadableDatabase, Table, TableDefinition};
+use redb::{Database, Durability, ReadableDatabase, ReadableTable, Table, TableDefinition};
 
 pub(crate) struct RedbStore(Database);
 
@@ -13,7 +13,11 @@ impl RedbStore {
         store.write(Durability::Immediate, |_| Ok(())).map(|()| store)
     }
 
-    fn write(&self, sync: Durability, change: impl FnOnce(&mut Table<&[u8], &[u8]>) -> redb::Result) -> StoreResult<()> {
+    fn write(
+        &self,
+        sync: Durability,
+        change: impl FnOnce(&mut Table<&[u8], &[u8]>) -> redb::Result,
+    ) -> StoreResult<()> {
         let mut transaction = self.0.begin_write()?;
         transaction.set_durability(sync)?;
         change(&mut transaction.open_table(BLOCKS)?)?;
