@@ -24,7 +24,7 @@ use crate::reads::Reads;
 use crate::ready::{
     Accepted, ChangeAnswer, ChangeOutcome, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, SafeRead,
 };
-use crate::reconfiguration::{self, Planned};
+use crate::reconfiguration::{self, Planned, Request};
 use crate::status::ProgressStatus;
 use crate::transit::Transit;
 use crate::transition::Transition;
@@ -202,7 +202,7 @@ impl Leader {
         if let Some(Transfer { to, .. }) = self.transfer {
             return Err(ProposalRefusal::Transferring { to });
         }
-        // The successor may lack entries that a leader appends after its own removal.
+        // The successor may lack entries that a leader appends after its own removal or demotion.
         if !member.is_voter() {
             return Err(self
                 .successor(member)
@@ -405,8 +405,8 @@ impl Leader {
 /// Changes of members (Raft paper, section 6; thesis, chapter 4).
 impl Leader {
     /// Begins a change of members, if the moment is right (Raft paper, section 6; thesis, chapter 4).
-    pub(crate) fn change_members(&mut self, member: &mut Member, ticket: ChangeTicket, change: &MembershipChange) {
-        let outcome = self.plan_change(member, change).map(|planned| match planned {
+    pub(crate) fn change_members(&mut self, member: &mut Member, ticket: ChangeTicket, request: Request<'_>) {
+        let outcome = self.plan_change(member, request).map(|planned| match planned {
             Planned::AlreadySo => ChangeOutcome::AlreadySo,
             Planned::Next(next) => {
                 self.append_membership(member, next);
@@ -416,11 +416,11 @@ impl Leader {
         member.outbox.changes.push(ChangeAnswer { ticket, outcome });
     }
 
-    fn plan_change(&self, member: &Member, change: &MembershipChange) -> Result<Planned, ChangeRefusal> {
+    fn plan_change(&self, member: &Member, request: Request<'_>) -> Result<Planned, ChangeRefusal> {
         if let Some(Transfer { to, .. }) = self.transfer {
             return Err(ChangeRefusal::Transferring { to });
         }
-        if *change == MembershipChange::Revert {
+        if request == Request::Change(&MembershipChange::Revert) {
             return self.revertible(member).map(Planned::Next).ok_or(ChangeRefusal::NothingToRevert);
         }
         // The bug of 2015 (raft-dev, "bug in single-server membership changes"): before an entry of its own term is
@@ -432,7 +432,7 @@ impl Leader {
         if !settled {
             return Err(ChangeRefusal::InProgress { index: member.membership_index() });
         }
-        let planned = reconfiguration::plan(member.membership(), change)?;
+        let planned = request.plan(member.membership(), member.membership_index())?;
         if let Planned::Next(next) = &planned {
             promotion::check(member, next, self.first_index, |node| self.progress.get(&node))?;
             if !self.is_heard_by_quorum(member, next) {
@@ -456,8 +456,8 @@ impl Leader {
     }
 
     /// Acts on the commit of a configuration. A joint configuration is left by whichever leader commits it; an entry of
-    /// the leader's own term must be committed as well, so that both majorities have spoken. A removed leader hands
-    /// over and steps down.
+    /// the leader's own term must be committed as well, so that both majorities have spoken. A removed or demoted
+    /// leader hands over and steps down.
     fn go_on_with_change(&mut self, member: &mut Member) -> Transition {
         if !member.membership_is_committed() || member.commit_index() < self.first_index {
             return Transition::Stay;

@@ -5,7 +5,7 @@
 
 mod effects;
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 
 use blockraft_types::message::{
     AppendEntriesReply, AppendVerdict, Ballot, CampaignReason, ConflictHint, HeartbeatReply, InstallSnapshotReply,
@@ -27,6 +27,7 @@ use crate::member::{Installation, Member, Memory};
 use crate::ready::{
     ChangeAnswer, InForce, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, Standing, StateChange,
 };
+use crate::reconfiguration::Request;
 use crate::recovery::Recovery;
 use crate::restored::{RestoreError, Restored};
 use crate::snapshot::Snapshot;
@@ -98,10 +99,7 @@ impl Raft {
             Input::Message { from, message } if from != self.member.id => self.receive(from, message),
             Input::Message { .. } => {}
             Input::Propose { ticket, bodies } => self.propose(ticket, &bodies),
-            Input::ChangeMembership { ticket, change } => match &mut self.role {
-                RoleState::Leader(leader) => leader.change_members(&mut self.member, ticket, &change),
-                RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_change(ticket),
-            },
+            Input::ChangeMembership { ticket, change } => self.change_members(ticket, Request::Change(&change)),
             Input::Read { ticket } => match &mut self.role {
                 RoleState::Leader(leader) => leader.read(&mut self.member, ticket),
                 RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_read(ticket),
@@ -145,6 +143,22 @@ impl Raft {
         match &mut self.role {
             RoleState::Leader(leader) => leader.propose(&mut self.member, ticket, bodies),
             RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_proposal(ticket),
+        }
+    }
+
+    /// Asks that exactly `voters` vote: listed learners are promoted and other voters demoted to learners, in one step.
+    ///
+    /// `based_on` is the [index](InForce::index) of the committed configuration that the caller has seen. If another
+    /// one is in force, the request is refused as [`ChangeRefusal::Outdated`], so it never undoes a later change.
+    /// Otherwise it is handled and answered like an [`Input::ChangeMembership`].
+    pub fn set_voters(&mut self, ticket: ChangeTicket, voters: &BTreeSet<NodeId>, based_on: LogIndex) {
+        self.change_members(ticket, Request::Voters { voters, based_on });
+    }
+
+    fn change_members(&mut self, ticket: ChangeTicket, request: Request<'_>) {
+        match &mut self.role {
+            RoleState::Leader(leader) => leader.change_members(&mut self.member, ticket, request),
+            RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_change(ticket),
         }
     }
 

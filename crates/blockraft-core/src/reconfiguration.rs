@@ -3,12 +3,38 @@
 //! Voters change only through a joint configuration, which needs both the old and the new voters, so any two
 //! configurations that can be in force at once have overlapping quorums. Whether a change may begin now is decided by
 //! the leader, not here.
+//!
+//! A joint configuration lists the voters that it demotes as learners already. So a leader of any release finishes a
+//! demotion, by dropping the outgoing voters.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use blockraft_types::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
-use blockraft_types::{ChangeRefusal, Membership, MembershipChange, NodeId};
+use blockraft_types::{ChangeRefusal, LogIndex, Membership, MembershipChange, NodeId};
+
+/// A request for another configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Request<'a> {
+    Change(&'a MembershipChange),
+    /// See [`Raft::set_voters`](crate::Raft::set_voters).
+    Voters {
+        voters: &'a BTreeSet<NodeId>,
+        based_on: LogIndex,
+    },
+}
+
+impl Request<'_> {
+    /// The configuration that the request produces from `current`, which is committed at `index` and not joint.
+    pub(crate) fn plan(self, current: &Membership, index: LogIndex) -> Result<Planned, ChangeRefusal> {
+        match self {
+            Self::Change(change) => plan(current, change),
+            // A demotion can be undone, so a late or repeated request must not apply to a later configuration.
+            Self::Voters { based_on, .. } if based_on != index => Err(ChangeRefusal::Outdated { index }),
+            Self::Voters { voters, .. } => with_voters(current, voters),
+        }
+    }
+}
 
 /// The outcome of a change to a settled configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +85,17 @@ fn moved(current: &Membership, node: NodeId, address: Option<&String>) -> Planne
     }
 }
 
+/// The configuration in which exactly `voters` vote, and all other members are learners.
+fn with_voters(current: &Membership, voters: &BTreeSet<NodeId>) -> Result<Planned, ChangeRefusal> {
+    let mut demoted = current.voters.clone();
+    demoted.retain(|node, _| !voters.contains(node));
+    let mut planned = reconfigure(current, voters, &demoted.keys().copied().collect())?;
+    if let Planned::Next(joint) = &mut planned {
+        joint.learners.append(&mut demoted);
+    }
+    Ok(planned)
+}
+
 fn reconfigure(
     current: &Membership,
     promote: &BTreeSet<NodeId>,
@@ -101,12 +138,13 @@ pub(crate) fn left(joint: &Membership) -> Membership {
     without_traces_of_the_removed(joint, next)
 }
 
-/// The configuration before a joint one: only the outgoing voters. The members due for promotion stay learners.
+/// The configuration before a joint one: only the outgoing voters. Nobody is promoted or demoted.
 pub(crate) fn reverted(joint: &Membership) -> Membership {
     let mut next = joint.clone();
     next.voters = core::mem::take(&mut next.outgoing);
     let promoted = joint.voters.iter().filter(|(node, _)| !joint.outgoing.contains_key(node));
     next.learners.extend(promoted);
+    next.learners.retain(|node, _| !joint.outgoing.contains_key(node));
     next
 }
 

@@ -6,6 +6,7 @@ mod after_trouble;
 mod chance;
 mod cluster;
 mod configurations;
+mod demotion;
 mod hostile;
 mod image;
 mod judge;

@@ -14,14 +14,15 @@ use crate::id::{Incarnation, NodeId};
 /// A configuration of a group (Raft paper, section 6).
 ///
 /// While `outgoing` is not empty the configuration is *joint*: elections and commitment need a majority of `voters`
-/// *and* a majority of `outgoing`. A node never stands in `learners` and among the voters of either half.
+/// *and* a majority of `outgoing`. A node is never in both `learners` and `voters`. A voter that is being demoted is in
+/// both `learners` and `outgoing`, and counts as a voter until the joint configuration is left.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Membership {
     /// The voters; in a joint configuration, the incoming voters.
     pub voters: BTreeMap<NodeId, Incarnation>,
     /// The voters of the configuration being left; empty unless joint.
     pub outgoing: BTreeMap<NodeId, Incarnation>,
-    /// Members that receive the log and answer vote requests, but are never counted.
+    /// Members that receive the log and answer vote requests, but are not counted.
     pub learners: BTreeMap<NodeId, Incarnation>,
     /// The highest removed id. Ids are assigned in ascending order and never reused, so a non-member with this id or a
     /// lower id was removed, or can never become a member.

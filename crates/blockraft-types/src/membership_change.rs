@@ -119,4 +119,10 @@ pub enum ChangeRefusal {
     /// No change is in progress.
     #[error("there is no membership change to abort")]
     NothingToRevert,
+    /// The change was based on another configuration than the current one, and might undo a later change.
+    #[error("the membership was changed meanwhile, at entry {index}")]
+    Outdated {
+        /// The entry with the current configuration.
+        index: LogIndex,
+    },
 }

@@ -57,7 +57,7 @@ pub(super) struct Cluster {
     pub(super) refused_reads: Vec<(ReadTicket, ReadRefusal)>,
     pub(super) accepted: BTreeMap<ProposalTicket, LogIndex>,
     pub(super) refused: Vec<(ProposalTicket, ProposalRefusal)>,
-    changes: BTreeMap<ChangeTicket, Result<ChangeOutcome, ChangeRefusal>>,
+    pub(super) changes: BTreeMap<ChangeTicket, Result<ChangeOutcome, ChangeRefusal>>,
     pub(super) alarms: Vec<(NodeId, Alarm)>,
     pub(super) snapshots_installed: u64,
     pub(super) snapshots_unneeded: u64,
@@ -391,13 +391,13 @@ impl Cluster {
         self.nodes.get_mut(&id).expect("the node exists")
     }
 
-    const fn ticket(&mut self) -> u64 {
+    pub(super) const fn ticket(&mut self) -> u64 {
         self.tickets += 1;
         self.tickets
     }
 
     /// Performs the effects of a member until no effect is left.
-    fn settle(&mut self, id: NodeId) {
+    pub(super) fn settle(&mut self, id: NodeId) {
         loop {
             let raft = self.node_mut(id).raft.as_mut().expect("the node is up");
             let ready = raft.take_ready();

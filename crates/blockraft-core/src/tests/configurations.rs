@@ -55,6 +55,9 @@ impl Configurations {
         assert!(quorums_meet(before, next), "{id:?} went from {before:?} to {next:?}, whose quorums need not meet");
         let comes = next.members().map(|(node, _)| node).find(|node| self.gone.contains(node));
         assert_eq!(comes, None, "{id:?} gave a removed id again");
+        assert!(next.voters.keys().all(|node| !next.learners.contains_key(node)), "{id:?} made a voter a learner too");
+        let dropped = before.learners.keys().find(|node| next.incarnation(**node).is_none());
+        assert!(!before.is_joint() || dropped.is_none(), "{id:?} removed {dropped:?} instead of demoting it");
         if !before.is_joint() {
             let in_place = next.voters == before.voters || next.outgoing == before.voters;
             assert!(in_place, "{id:?} changed voters without a joint configuration");

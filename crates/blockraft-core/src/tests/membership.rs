@@ -18,13 +18,13 @@ use super::solo::{OTHER, PEER, SELF, Solo, append, heartbeat, heartbeat_reply};
 use crate::ready::{ChangeOutcome, ProposalRefusal, Standing};
 use crate::{BodyHead, Config, Input, ProposalTicket};
 
-const NEW: NodeId = NodeId(4);
+pub(super) const NEW: NodeId = NodeId(4);
 
 fn add(node: NodeId) -> MembershipChange {
     MembershipChange::AddLearner { node, incarnation: incarnation(node), address: None }
 }
 
-fn reconfigure(promote: &[NodeId], remove: &[NodeId]) -> MembershipChange {
+pub(super) fn reconfigure(promote: &[NodeId], remove: &[NodeId]) -> MembershipChange {
     let set = |nodes: &[NodeId]| nodes.iter().copied().collect::<BTreeSet<_>>();
     MembershipChange::Reconfigure { promote: set(promote), remove: set(remove) }
 }
@@ -39,7 +39,7 @@ fn leader() -> Solo {
 }
 
 /// The same with node 4 as a learner that holds all entries.
-fn leader_with_learner() -> Solo {
+pub(super) fn leader_with_learner() -> Solo {
     let mut leader = leader();
     leader.change(add(NEW)).expect("nothing speaks against it");
     for peer in [PEER, OTHER, NEW] {
@@ -53,7 +53,7 @@ fn in_force(member: &Solo) -> Membership {
     member.raft.status().membership
 }
 
-fn ids(half: &std::collections::BTreeMap<NodeId, Incarnation>) -> Vec<u64> {
+pub(super) fn ids(half: &std::collections::BTreeMap<NodeId, Incarnation>) -> Vec<u64> {
     half.keys().map(|node| node.0).collect()
 }
 

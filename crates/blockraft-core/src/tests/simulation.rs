@@ -11,6 +11,7 @@ use blockraft_types::{LogIndex, Membership, MembershipChange, Message, NodeId};
 use super::chance::Chance;
 use super::cluster::{Cluster, Envelope, incarnation, voters};
 use super::configurations::is_quorum;
+use crate::ready::ChangeOutcome;
 use crate::{Config, Input, Options, Snapshot};
 
 /// The faults of a run, in thousandths per tick, node or message.
@@ -54,6 +55,7 @@ struct World {
     transfers: Vec<(u64, NodeId, u64, Snapshot)>,
     cut: BTreeSet<(NodeId, NodeId)>,
     paused_until: BTreeMap<NodeId, u64>,
+    demotions: u64,
 }
 
 /// A cluster and a mix of faults, drawn from `seed`, through `ticks` of trouble and a healing.
@@ -64,7 +66,12 @@ pub(super) fn run(seed: u64, ticks: u64) -> Outcome {
     }
     world.heal();
     let Cluster { snapshots_installed, snapshots_unneeded, .. } = world.cluster;
-    Outcome { committed: world.cluster.committed(), snapshots_installed, snapshots_unneeded }
+    Outcome {
+        committed: world.cluster.committed(),
+        snapshots_installed,
+        snapshots_unneeded,
+        demotions: world.demotions,
+    }
 }
 
 /// The result of a run.
@@ -72,6 +79,7 @@ pub(super) struct Outcome {
     committed: LogIndex,
     snapshots_installed: u64,
     snapshots_unneeded: u64,
+    demotions: u64,
 }
 
 impl World {
@@ -92,6 +100,7 @@ impl World {
             transfers: Vec::new(),
             cut: BTreeSet::new(),
             paused_until: BTreeMap::new(),
+            demotions: 0,
         }
     }
 
@@ -268,10 +277,29 @@ impl World {
         let recovers = ids.iter().any(|id| self.cluster.is_recovering(*id));
         if self.chance.permille(weather.change) && !recovers {
             let leader = self.cluster.leader().filter(|leader| self.is_awake(*leader)).unwrap_or(id);
-            let change = self.draw_change(leader);
-            self.cluster.change(leader, change);
+            if self.chance.permille(300) {
+                self.set_voters(leader);
+            } else {
+                let change = self.draw_change(leader);
+                self.cluster.change(leader, change);
+            }
         }
         self.post();
+    }
+
+    /// Asks `leader` for any set of voters, based on the configuration of some member, which may be outdated.
+    fn set_voters(&mut self, leader: NodeId) {
+        let caller = Some(self.chance.pick(&self.cluster.ids())).filter(|id| self.cluster.is_up(*id));
+        let seen = self.cluster.raft(caller.unwrap_or(leader)).status();
+        let voters = seen.membership.members().map(|(node, _)| node).filter(|_| self.chance.permille(650)).collect();
+        let before = self.cluster.raft(leader).status();
+        if let Some(Ok(ChangeOutcome::Begun { .. })) = self.cluster.set_voters(leader, &voters, seen.membership_index) {
+            assert_eq!(seen.membership_index, before.membership_index, "an outdated request changed the voters");
+            let joint = self.cluster.raft(leader).membership();
+            let stays = |(node, _)| joint.voters.contains_key(&node) || joint.learners.contains_key(&node);
+            assert!(joint.voters.keys().eq(&voters) && before.membership.members().all(stays), "{joint:?}");
+            self.demotions += u64::from(!before.membership.voters.keys().all(|node| voters.contains(node)));
+        }
     }
 
     /// A request that an operator might send to `leader`, sensible or not.
@@ -491,7 +519,7 @@ fn the_same_seed_tells_the_same_story() {
 #[cfg(not(seeded_bugs))]
 #[test]
 fn a_cluster_under_random_faults_keeps_every_invariant_and_recovers() {
-    let (mut committed, mut installed, mut unneeded) = (0, 0, 0);
+    let (mut committed, mut installed, mut unneeded, mut demotions) = (0, 0, 0, 0);
     let seeds = blockraft_test_inputs::rounds(15, 300);
     for seed in 1..=seeds {
         std::println!("seed {seed}");
@@ -499,9 +527,12 @@ fn a_cluster_under_random_faults_keeps_every_invariant_and_recovers() {
         committed += outcome.committed.0;
         installed += outcome.snapshots_installed;
         unneeded += outcome.snapshots_unneeded;
+        demotions += outcome.demotions;
     }
     std::println!("{committed} entries were committed, {installed} snapshots installed, {unneeded} too late");
+    std::println!("{demotions} demotions were begun");
     assert!(seeds <= committed, "the faults left room for work");
     let few = seeds < 100;
     assert!(few || (0 < installed && 0 < unneeded), "snapshots are installed, and come too late");
+    assert!(few || 0 < demotions, "voters are demoted");
 }
