@@ -388,6 +388,11 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
                 self.changes.insert(ticket, promise);
                 Event::ChangeMembership { ticket, change }
             }
+            Item::SetVoters { voters, based_on, promise } => {
+                let ticket = ChangeTicket(self.next_ticket());
+                self.changes.insert(ticket, promise);
+                return self.replica.set_voters(ticket, &voters, based_on);
+            }
             Item::InTransit { peer, term, transit } => return self.replica.in_transit(peer, term, transit),
             Item::Gate(event) => Event::Gate(event),
             Item::Transfer { to } => Event::TransferLeadership { to },

@@ -4,6 +4,7 @@ use core::fmt;
 use core::future::Future;
 use core::panic::RefUnwindSafe;
 use core::sync::atomic::{AtomicU64, Ordering};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use blockraft_core::Transit;
@@ -140,6 +141,21 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
             handle.shared.inbox.push(Item::Change { change, promise }).map_err(|_| ChangeError::Stopped)?;
             answer.await.unwrap_or(Err(ChangeError::Stopped))
         }
+    }
+
+    /// Requests that exactly `voters` vote and all other members are learners, as
+    /// [`change_membership`](Self::change_membership) requests other changes.
+    ///
+    /// `based_on` is the index of the committed configuration that the caller has seen in
+    /// [`memberships`](Self::memberships). The request is refused if another one is in force.
+    ///
+    /// # Errors
+    ///
+    /// See [`ChangeError`].
+    pub async fn set_voters(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Result<ChangeOutcome, ChangeError> {
+        let (promise, answer) = oneshot::channel();
+        self.shared.inbox.push(Item::SetVoters { voters, based_on, promise }).map_err(|_| ChangeError::Stopped)?;
+        answer.await.unwrap_or(Err(ChangeError::Stopped))
     }
 
     /// The configuration in force on this member, to be watched.

@@ -2,7 +2,7 @@
 
 use core::pin::pin;
 use core::task::Waker;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Instant;
 
 use blockraft_core::Transit;
@@ -61,6 +61,7 @@ pub(crate) enum Item<O, E> {
     Propose { term: Option<Term>, body: Bytes, promise: Promise<O> },
     Read(Option<Following>, oneshot::Sender<Result<LogIndex, ReadError>>),
     Change { change: MembershipChange, promise: ChangePromise },
+    SetVoters { voters: BTreeSet<NodeId>, based_on: LogIndex, promise: ChangePromise },
     Gate(E),
     Transfer { to: NodeId },
     PeerConnected(NodeId),

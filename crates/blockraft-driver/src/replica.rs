@@ -9,11 +9,13 @@ mod entries;
 mod inquiry;
 mod sending;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::vec::Drain;
 
 use blockraft_core::ready::Outgoing;
-use blockraft_core::{BodyHead, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed, Transit};
+use blockraft_core::{
+    BodyHead, ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed, Transit,
+};
 use blockraft_log::Anchor;
 use blockraft_types::message::AppendEntries;
 use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
@@ -179,6 +181,10 @@ impl<G: AppendGate> Replica<G> {
                 self.take_changes(changes);
             }
         }
+    }
+
+    pub(crate) fn set_voters(&mut self, ticket: ChangeTicket, voters: &BTreeSet<NodeId>, based_on: LogIndex) {
+        self.raft.set_voters(ticket, voters, based_on);
     }
 
     pub(crate) fn in_transit(&mut self, peer: NodeId, term: Term, transit: Transit) {
