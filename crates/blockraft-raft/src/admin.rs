@@ -42,8 +42,9 @@ impl<A: App> RaftNode<A> {
     /// for the learner to catch up: [`peers`](Self::peers) shows its lag. For an existing learner, it records the address.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`] for a voter, and [`ErrorKind::Unsupported`] for a program below the
-    /// [group version](Self::group_version). After [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
+    /// [`ErrorKind::Invalid`] for a voter, which needs [`demote_member`](Self::demote_member), and
+    /// [`ErrorKind::Unsupported`] for a program below the [group version](Self::group_version). After
+    /// [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
     #[doc(alias = "add_nonvoter", alias = "add_non_voting", alias = "observer")]
     pub async fn add_learner(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
         let address = address.to_string().trim().parse().map_err(|error| ErrorKind::Invalid.saying(error))?;

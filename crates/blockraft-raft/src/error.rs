@@ -42,6 +42,8 @@ pub enum ErrorKind {
     ///
     /// A member whose program is too old for its group also stops with this kind.
     Unsupported,
+    /// Another call changed the voters during [`set_voters`](crate::RaftNode::set_voters). A repetition would override it.
+    Conflict,
 }
 
 impl Error {

@@ -86,6 +86,14 @@ impl<A: App> Inbox<A> {
             Message::Repairing { token } => {
                 drop(self.repairs.try_send(Response { from: from.node, token, body: None }))
             }
+            Message::SetVoters { token, based_on, voters } => {
+                if let Some(work) = self.running.serve_voters(from.node, token, voters, based_on) {
+                    self.tasks.spawn(work);
+                }
+            }
+            Message::SetVotersResponse { token, refusal } => {
+                let _nobody_waits = self.running.voter_requests.responses.send((token, refusal));
+            }
             Message::Answer { .. } | Message::Chunk { .. } => {}
         }
     }

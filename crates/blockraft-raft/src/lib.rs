@@ -98,6 +98,7 @@ mod tests;
 mod transfer;
 mod upgrade;
 mod versions;
+mod voters;
 mod writes;
 
 pub use blockraft_driver::{RaftConfig, RaftStats};

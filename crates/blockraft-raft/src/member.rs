@@ -41,6 +41,7 @@ use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
 use crate::transfer::gate::{Gate, Transfers};
 use crate::transfer::import::Import;
+use crate::voters::VoterRequests;
 use crate::{bulk_lane, committed};
 
 pub(crate) struct Member<A: App> {
@@ -158,6 +159,7 @@ impl<A: App> Member<A> {
             transfers,
             read_indexes,
             newcomers: broadcast::Sender::new(NEWCOMERS_MAX),
+            voter_requests: VoterRequests::new(self.own.boot.0),
             request_timeout,
         });
         self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));

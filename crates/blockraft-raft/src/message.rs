@@ -1,8 +1,10 @@
 //! The messages beside those of consensus. Later releases may only append variants, which earlier ones ignore.
 
+use std::collections::BTreeSet;
+
 use blockraft_frames::{Frame, Kind, frame};
 use blockraft_transport::Transport;
-use blockraft_types::{LogIndex, NodeId, Term};
+use blockraft_types::{ChangeRefusal, LogIndex, NodeId, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
@@ -55,6 +57,16 @@ pub(crate) enum Message {
     /// As `Compare`, for [fingerprints](crate::App::fingerprint).
     CompareFingerprints {
         token: u64,
+    },
+    /// Asks the leader for these voters, if its configuration is still that of the entry `based_on`.
+    SetVoters {
+        token: u64,
+        based_on: LogIndex,
+        voters: BTreeSet<NodeId>,
+    },
+    SetVotersResponse {
+        token: u64,
+        refusal: Option<ChangeRefusal>,
     },
 }
 

@@ -12,13 +12,14 @@ use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::app::App;
-use crate::error::{Error, ErrorKind};
+use crate::error::{Error, ErrorKind, unavailable};
 use crate::health::Health;
 use crate::machine::{Machine, MachineHandle};
 use crate::message::Failure;
 use crate::outbox::SparingOutbox;
 use crate::state::State;
 use crate::transfer::gate::{Gate, Transfers};
+use crate::voters::{Goal, VoterRequests};
 
 pub(crate) struct Running<A: App> {
     pub(crate) driver: DriverHandle<Machine<A>, Gate>,
@@ -31,6 +32,7 @@ pub(crate) struct Running<A: App> {
     pub(crate) read_indexes: mpsc::Sender<ReadIndexAsker>,
     /// The senders of inquiries, which have no group yet, with an application version that they have at least.
     pub(crate) newcomers: broadcast::Sender<(Peer, u32)>,
+    pub(crate) voter_requests: VoterRequests,
     pub(crate) machine: MachineHandle<A>,
     pub(crate) health: Health,
     pub(crate) request_timeout: Duration,
@@ -65,19 +67,20 @@ impl<A: App> Running<A> {
 
     /// Adds `node` as a learner, and promotes it once it has caught up.
     pub(crate) async fn add_member(&self, node: NodeId, address: PeerAddress) -> Result<(), Error> {
-        let earlier = self.transfer_failures(node);
+        let nodes = [node].into();
+        let earlier = self.transfer_failures_of(&nodes);
         self.admit(node, &address).await?;
         tokio::select! {
             biased;
             promoted = self.promote(node) => promoted?,
-            error = self.next_transfer_failure(node, &earlier) => return Err(error),
+            error = self.next_transfer_failure(&nodes, &earlier) => return Err(error),
         }
         self.until_connected(node, &address).await
     }
 
     pub(crate) async fn add_learner(&self, node: NodeId, address: PeerAddress) -> Result<(), Error> {
         if self.membership().is_voter(node) {
-            let text = format!("member {node} is a voter: remove it, and add a learner with a new id");
+            let text = format!("member {node} is a voter: call `demote_member` to make it a learner");
             return Err(ErrorKind::Invalid.saying(text));
         }
         self.admit(node, &address).await?;
@@ -91,12 +94,18 @@ impl<A: App> Running<A> {
         self.change(&learner).await.map_err(change_error)
     }
 
-    async fn next_transfer_failure(&self, node: NodeId, earlier: &[(NodeId, Failure)]) -> Error {
+    pub(crate) fn transfer_failures_of(&self, nodes: &BTreeSet<NodeId>) -> Vec<(NodeId, Failure)> {
+        nodes.iter().flat_map(|node| self.transfer_failures(*node)).collect()
+    }
+
+    pub(crate) async fn next_transfer_failure(&self, nodes: &BTreeSet<NodeId>, earlier: &[(NodeId, Failure)]) -> Error {
         loop {
-            if let Some((at, failure)) = self.transfer_failures(node).iter().find(|found| !earlier.contains(found)) {
+            if let Some((at, failure)) = self.transfer_failures_of(nodes).iter().find(|found| !earlier.contains(found))
+            {
                 return ErrorKind::Unavailable.saying(format_args!(
-                    "{}; fix the cause and repeat the call, or remove member {node}",
-                    failure.describe(*at)
+                    "{}; fix the cause and repeat the call, or remove member {}",
+                    failure.describe(*at),
+                    failure.receiver
                 ));
             }
             sleep(RETRY_PAUSE).await;
@@ -104,6 +113,15 @@ impl<A: App> Running<A> {
     }
 
     async fn promote(&self, node: NodeId) -> Result<(), Error> {
+        timeout(self.request_timeout, self.catch_up()).await.map_err(|_| unavailable())?;
+        match self.change_voters(&Goal::Promote(node)).await {
+            Err(error) if error.kind() == ErrorKind::Unsupported => self.promote_at_earlier_release(node).await,
+            promoted => promoted,
+        }
+    }
+
+    /// Uses the request that every leader knows. It names no configuration, so a late copy could undo a demotion.
+    async fn promote_at_earlier_release(&self, node: NodeId) -> Result<(), Error> {
         let voter = MembershipChange::Reconfigure { promote: [node].into(), remove: BTreeSet::new() };
         // The time of a request may end just after the member has caught up, so another obstacle gets a second request.
         let mut was_behind = true;
@@ -119,7 +137,7 @@ impl<A: App> Running<A> {
         }
     }
 
-    fn is_connected(&self, node: NodeId) -> bool {
+    pub(crate) fn is_connected(&self, node: NodeId) -> bool {
         node == self.driver.node() || self.peers().iter().any(|peer| peer.id == node && peer.connected)
     }
 

@@ -26,3 +26,4 @@ mod slow_links;
 mod stalls;
 mod transfers;
 mod upgrades;
+mod voters;

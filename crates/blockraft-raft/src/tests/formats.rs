@@ -3,7 +3,7 @@
 use core::fmt::Write;
 use std::io;
 
-use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Sequence, Term};
+use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, NodeId, Sequence, Term};
 
 use crate::app::App;
 use crate::applied::Applied;
@@ -38,6 +38,8 @@ fn all_formats_have_their_golden_bytes() {
     let failures = vec![Failure { receiver: node, number: 6, text: "full".to_owned() }];
     let status = Status { applied: LogIndex(9), app_version: 4, group_version: 3, failures };
     let compared = |progress| Message::Compared { token: 5, progress }.encode();
+    let (index, voters) = (LogIndex(300), [node, NodeId(4)].into());
+    let voters_set = |refusal| Message::SetVotersResponse { token: 5, refusal }.encode();
     versions::store(files.as_ref(), 300).unwrap();
     for (name, version) in [("backup-0", 0), ("backup", 300)] {
         backup::encode(&|bytes| files.append(name, bytes), &applied, version, Snapshot::of_items([1_u64, 300]))
@@ -71,6 +73,9 @@ fn all_formats_have_their_golden_bytes() {
         ("repairing", Message::Repairing { token: 5 }.encode()),
         ("compare-fingerprints", Message::CompareFingerprints { token: 5 }.encode()),
         ("backup", files.read("backup").unwrap().into()),
+        ("set-voters", Message::SetVoters { token: 5, based_on: index, voters }.encode()),
+        ("set-voters-begun", voters_set(None)),
+        ("set-voters-outdated", voters_set(Some(ChangeRefusal::Outdated { index }))),
     ] {
         writeln!(text, "{name} {bytes:x}").unwrap();
     }

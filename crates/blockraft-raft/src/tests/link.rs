@@ -30,6 +30,8 @@ pub(super) struct Traffic {
     pub(super) doubles_requests: bool,
     /// All messages that fit are lost.
     pub(super) drops: Option<fn(&Message) -> bool>,
+    /// The wire version that all greetings state, if not the current one.
+    pub(super) wire_version: Option<u8>,
     pub(super) damages_next_chunk: bool,
     pub(super) damages_all_chunks: bool,
     /// Only for tests with `start_paused`.
@@ -60,6 +62,10 @@ impl Hooks for Link {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         SendError::check_size(&frame)?;
         let mut traffic = self.traffic.lock();
+        let frame = match (traffic.wire_version, frame.as_ref()) {
+            (Some(version), [b'b', b'S', kind, ..]) => vec![b'b', b'S', *kind, version, 0].into(),
+            _ => frame,
+        };
         let copies = match node::decode(frame.clone()) {
             Ok(message) if traffic.loses.take_if(|fits| fits(&message)).is_some() => 0,
             Ok(_) if traffic.doubles_requests => 2,

@@ -60,6 +60,8 @@ fn mutated_messages_round_trip() {
         "repair",
         "repairing",
         "compare-fingerprints",
+        "set-voters",
+        "set-voters-outdated",
     ];
     let frames = names.map(golden);
     check_parser(&frames.each_ref().map(|frame| &frame[12..]), |header| {
