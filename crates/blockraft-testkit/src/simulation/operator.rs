@@ -35,7 +35,13 @@ impl<'a> Operator<'a> {
                 return Ok(());
             }
             let size = operator.voters.len() as u64;
-            if size <= world.draw(1..5) { operator.add().await? } else { operator.remove(world.victim()).await? }
+            if 1 < size && world.one_in(3) {
+                operator.change_roles().await?;
+            } else if size <= world.draw(1..5) {
+                operator.add().await?;
+            } else {
+                operator.remove(world.victim()).await?;
+            }
         }
     }
 
@@ -86,6 +92,41 @@ impl<'a> Operator<'a> {
             world.processes.lock().remove(&id);
         }
         Ok(())
+    }
+
+    /// Demotes a member, perhaps chooses any other voters, and makes all members voters again.
+    async fn change_roles(&self) -> Result<(), Breach> {
+        let (world, id) = (self.world, self.world.victim());
+        self.insist(&format!("demoting member {id}"), async |node| node.demote_member(id).await).await?;
+        world.report().demoted_members += 1;
+        let others = &self.voters - &[id].into();
+        self.expect_voters(&others).await?;
+        if world.one_in(3) {
+            let promote = async |node: Node| node.add_member(id, placeholder(id)).await;
+            return self.insist(&format!("promoting member {id} again"), promote).await;
+        }
+        let chosen = others.iter().copied().filter(|_| world.one_in(2)).chain([id]).collect();
+        self.set_voters(&others, &chosen).await?;
+        self.expect_voters(&chosen).await?;
+        self.set_voters(&chosen, &self.voters).await
+    }
+
+    async fn set_voters(&self, old: &BTreeSet<NodeId>, new: &BTreeSet<NodeId>) -> Result<(), Breach> {
+        self.insist(&format!("setting the voters {new:?}"), async |node| node.set_voters(new.clone()).await).await?;
+        let mut report = self.world.report();
+        report.demoted_members += old.difference(new).count() as u64;
+        report.multi_voter_changes += u64::from(1 < old.symmetric_difference(new).count());
+        Ok(())
+    }
+
+    /// Checks after a while that no late request has undone a change, and that no member was removed.
+    async fn expect_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), Breach> {
+        self.world.outage().await;
+        let members = self.insist("listing the members", async |node| node.members().await).await?;
+        if members.voters.keys().eq(voters) && members.learners.keys().eq(self.voters.difference(voters)) {
+            return Ok(());
+        }
+        Err(Law::Runs.broken(format_args!("the voters aren't {voters:?}: {members:?}")))
     }
 
     /// Repeats a request after the errors that faults explain.

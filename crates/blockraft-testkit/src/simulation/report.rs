@@ -46,6 +46,10 @@ pub struct Report {
     pub added_learners: u64,
     /// Learners that became voters.
     pub promoted_learners: u64,
+    /// Voters that became learners.
+    pub demoted_members: u64,
+    /// Calls of `set_voters` that promoted or demoted several members.
+    pub multi_voter_changes: u64,
     /// Successful calls of `transfer_leadership` for a member that wasn't the leader.
     pub leadership_transfers: u64,
     /// Commands with a request id that were sent to another member after an unknown outcome.
