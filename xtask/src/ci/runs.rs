@@ -24,6 +24,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         "--bin=blockraft",
         "--bin=blockraft-load",
         "--bin=blockraft-sim",
+        "--example=block_fault_test",
         "--example=check_bucket",
         "--example=fault_test",
         "--example=key_value",
@@ -60,7 +61,10 @@ pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
         .into_iter()
         .try_for_each(|kind| trial(workspace, &format!("cluster --seed 1 {kind}")))?;
     trial(workspace, "cluster --key-value --seconds 5")?;
-    trial(workspace, "cluster --raft-program --seconds 1")?;
+    trial(workspace, "cluster --raft-program --partitions --seconds 1")?;
+    ["--transport quic --seconds 1", "--transport tcp --seconds 1", "--control skipped-flush"]
+        .into_iter()
+        .try_for_each(|kind| trial(workspace, &format!("cluster --block-program {kind}")))?;
     let mut over_tcp = command(workspace, "cluster --seed 1 --seconds 10 --faults kill")?;
     run_over_custom_transport(over_tcp.arg("--server-program").arg(build(workspace)?.join("examples/own_transport")))
 }

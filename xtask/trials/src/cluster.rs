@@ -7,7 +7,7 @@
 //!
 //! All runs share one stage, one nemesis and one outcome. The options choose the faults and one of three workloads
 //! (`plan.rs`): clients that race for blocks, clients that race for pins, or any set of features against a model. Only
-//! `--key-value`, `--raft-program`, and `--bucket` alone, have stages of their own.
+//! `--key-value`, `--raft-program`, `--block-program`, and `--bucket` alone, have stages of their own.
 //!
 //! A check that can't fail proves nothing, so there are controls: a run with a planted fault must fail because of that
 //! fault, not because of any other failure.
@@ -61,12 +61,13 @@ use crate::cluster::course::Course;
 use crate::cluster::faults::Fault;
 use crate::cluster::files::{COLLECTION, Files};
 use crate::cluster::key_value::KeyValueRun;
+use crate::cluster::key_value::protocol::Protocol;
 use crate::cluster::model::clients::Clients;
 use crate::cluster::model::world::World;
 use crate::cluster::nemesis::Nemesis;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::plan::{Load, Pattern, Plan, Selection, Setting};
-use crate::cluster::raft_program::RaftProgram;
+use crate::cluster::raft_program::{RaftProgram, Transport};
 use crate::cluster::schedule::Schedule;
 use crate::cluster::stage::{Equipment, Stage};
 use crate::cluster::upgrade::Upgrade;
@@ -119,11 +120,26 @@ pub(crate) struct Cluster {
     server_program: Option<PathBuf>,
 
     /// Instead of the block store, test your own `RaftNode` program under kills, pauses, restarts and member
-    /// replacement. Without PROGRAM, test the example `fault_test`. Works with --power-cut and --control
-    /// swallowed-syncs. docs/rust/fault-tests.md describes the protocol
+    /// replacement. Without PROGRAM, test the example `fault_test`. Works with --partitions, --power-cut and
+    /// --control swallowed-syncs. docs/rust/fault-tests.md describes the protocol
     #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with_all = NOT_FOR_RAFT_PROGRAMS)]
     #[expect(clippy::option_option, reason = "clap's type for an option whose value is optional")]
     raft_program: Option<Option<PathBuf>>,
+
+    /// With --raft-program: cause partitions too, through relays for TCP and UDP
+    #[arg(long, requires = "raft_program", conflicts_with_all = NOT_FOR_RAFT_PROGRAMS)]
+    partitions: bool,
+
+    /// Like --raft-program --partitions, for a program that replicates a block store with `CidBlocks`. Also deletes
+    /// members' stores. Without PROGRAM, test the example `block_fault_test`. Works with --power-cut, and with --control
+    /// swallowed-syncs or skipped-flush
+    #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with_all = NOT_FOR_RAFT_PROGRAMS, conflicts_with = "raft_program")]
+    #[expect(clippy::option_option, reason = "clap's type for an option whose value is optional")]
+    block_program: Option<Option<PathBuf>>,
+
+    /// With --block-program: the transport that the program must use. The example's default is quic
+    #[arg(long, value_enum, requires = "block_program", conflicts_with_all = NOT_FOR_RAFT_PROGRAMS, conflicts_with = "raft_program")]
+    transport: Option<Transport>,
 
     /// Use an optimised build instead of the test build
     #[arg(long)]
@@ -145,6 +161,8 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
+        let skips_flush = self.selection.control == Some(Control::SkippedFlush);
+        ensure!(!skips_flush || self.block_program.is_some(), "--control skipped-flush needs --block-program");
         if self.of_example.key_value {
             let program = key_value::program(workspace, &self.choice, "key_value")?;
             let scratch = Scratch::claim(self.dir.as_deref(), "key-value")?;
@@ -153,7 +171,10 @@ impl Cluster {
             });
         }
         if let Some(program) = &self.raft_program {
-            return self.run_raft_program(workspace, program.clone());
+            return self.run_raft_program(workspace, program.clone(), Protocol::Keys);
+        }
+        if let Some(program) = &self.block_program {
+            return self.run_raft_program(workspace, program.clone(), Protocol::Blocks);
         }
         self.with_bucket.check()?;
         let lacking = disk::lacking();
@@ -216,17 +237,27 @@ impl Cluster {
         verdict
     }
 
-    fn run_raft_program(&self, workspace: &Workspace, program: Option<PathBuf>) -> Result<()> {
-        let preload = self.preload()?;
+    fn run_raft_program(&self, workspace: &Workspace, program: Option<PathBuf>, protocol: Protocol) -> Result<()> {
+        let (control, preload) = (self.selection.control, self.preload()?);
+        let skips_flush = control == Some(Control::SkippedFlush);
         ensure!(
-            self.selection.control.is_none() || preload.is_some(),
-            "the only --control for --raft-program is swallowed-syncs"
+            control.is_none() || preload.is_some() || skips_flush,
+            "the only --control for a program is swallowed-syncs, or skipped-flush with --block-program"
         );
-        ensure!(preload.is_none() || self.seconds.is_none(), "this control cuts the power once: omit --seconds");
+        ensure!(control.is_none() || self.seconds.is_none(), "this control crashes the members once: omit --seconds");
         ensure!(program.is_none() || self.choice.programs.is_none(), "give either a PROGRAM or --programs");
-        let program = program.map_or_else(|| key_value::program(workspace, &self.choice, "fault_test"), Ok)?;
-        let run =
-            RaftProgram { program, seed: self.seed, time: self.time(), cuts_power: self.selection.power_cut, preload };
+        let example = if protocol == Protocol::Blocks { "block_fault_test" } else { "fault_test" };
+        let run = RaftProgram {
+            program: program.map_or_else(|| key_value::program(workspace, &self.choice, example), Ok)?,
+            protocol,
+            transport: self.transport,
+            seed: self.seed,
+            time: self.time(),
+            cuts_power: self.selection.power_cut,
+            cuts_links: self.partitions || protocol == Protocol::Blocks,
+            preload,
+            skips_flush,
+        };
         let scratch = Scratch::claim(self.dir.as_deref(), "raft-program")?;
         key_value::run(&run.program, scratch, self.seed, |folder| run.play(folder))
     }

@@ -16,6 +16,8 @@ Examples:
       Run the RaftNode example as real processes under faults.
   cargo xtask cluster --raft-program ../mine/target/debug/mine
       Test your own RaftNode program, with its transport and log (docs/rust/fault-tests.md).
+  cargo xtask cluster --block-program --transport tcp
+      Replicate a durable block store over the TCP example, under kills, partitions and deleted stores.
   cargo xtask cluster --bucket
       Store 10 GiB on three nodes with 1 GiB each, backed by Garage. Needs a large disk.
   cargo xtask cluster --control swallowed-syncs

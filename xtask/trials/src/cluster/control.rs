@@ -8,6 +8,8 @@ pub(crate) enum Control {
     /// libeatmydata disables every sync of the nodes, and then the power of all nodes is cut (as root, on Linux):
     /// acknowledged blocks are lost, and exit code 0 says that reads from the nodes found them missing
     SwallowedSyncs,
+    /// With --block-program: the stores' `flush` does nothing, and then all members crash
+    SkippedFlush,
     /// An acknowledged pin is removed
     LostPin,
     /// An MFS file is removed
@@ -36,7 +38,7 @@ impl Control {
     /// The feature that the control needs, and words of the violation that it must cause.
     pub(crate) const fn in_model(self) -> Option<(&'static str, &'static str)> {
         match self {
-            Self::SwallowedSyncs => None,
+            Self::SwallowedSyncs | Self::SkippedFlush => None,
             Self::LostPin => Some(("pins", "found {}, expected one of [{\"pin ")),
             Self::LostFile => Some(("folders", "found {}, expected one of [{\"file /a/oldest")),
             Self::KeptGarbage => Some(("blocks", "garbage stays: 1 blocks")),

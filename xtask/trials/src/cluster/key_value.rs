@@ -4,6 +4,8 @@ mod cases;
 pub(crate) mod group;
 mod judge;
 mod member;
+mod presence;
+pub(crate) mod protocol;
 pub(crate) mod races;
 
 use std::path::{Path, PathBuf};

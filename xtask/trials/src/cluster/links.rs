@@ -4,6 +4,7 @@
 
 #[path = "../../../../crates/blockraft-load/src/relay/nat.rs"]
 mod nat;
+pub(crate) mod pairs;
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,60 +1,119 @@
-//! `cargo xtask cluster --raft-program`: a user's `RaftNode` program under faults that work with any transport.
+//! `cargo xtask cluster --raft-program` and `--block-program`: a user's program under faults, with any transport.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use clap::ValueEnum;
 use xtask::live::disk::{self, Disk, Journal};
 
 use crate::cluster::key_value::group::{Group, Route};
-use crate::cluster::key_value::races::{self, Fault, LostWrite};
+use crate::cluster::key_value::protocol::{LostWrite, Protocol};
+use crate::cluster::key_value::races::{self, Fault};
 
 pub(crate) struct RaftProgram {
     pub(crate) program: PathBuf,
+    pub(crate) protocol: Protocol,
+    pub(crate) transport: Option<Transport>,
     pub(crate) seed: u64,
     pub(crate) time: Duration,
     pub(crate) cuts_power: bool,
+    pub(crate) cuts_links: bool,
     /// The library that disables syncs, in the negative control for power cuts.
     pub(crate) preload: Option<PathBuf>,
+    /// The negative control for a block store that loses its blocks.
+    pub(crate) skips_flush: bool,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum Transport {
+    Quic,
+    Tcp,
+}
+
+impl Transport {
+    /// The value of `TRANSPORT`, and the protocol that the relays must see.
+    const fn names(self) -> [&'static str; 2] {
+        match self {
+            Self::Quic => ["quic", "UDP"],
+            Self::Tcp => ["tcp", "TCP"],
+        }
+    }
 }
 
 impl RaftProgram {
     pub(crate) fn play(&self, folder: &Path) -> Result<()> {
-        let group = &mut Group::new(&self.program, folder.join("group"))?;
-        group.preload.clone_from(&self.preload);
+        let group = &mut self.group(folder.join("group"))?;
+        group.environment.extend(self.preload.clone().map(|library| ("LD_PRELOAD", library.into())));
+        group.environment.extend(self.skips_flush.then(|| ("SKIP_FLUSH", "1".into())));
         group.journal = self.preload.as_ref().map(|_| Journal::Lazy).or(self.cuts_power.then_some(Journal::Usual));
         if let Some(lacking) = group.journal.and_then(|_| disk::lacking()) {
             bail!("can't cut power here: {lacking}");
         }
-        group.start(&[1, 2, 3], &[1, 2, 3], Route::Direct)?;
-        check_protocol(group).context("the program must follow the protocol in docs/rust/fault-tests.md")?;
+        group.start(&IDS, &IDS, Route::Direct)?;
+        let checked = group.leader().and_then(|id| self.protocol.check_program(&group[id], group.members.values()));
+        checked.context("the program must follow the protocol in docs/rust/fault-tests.md")?;
         if self.preload.is_some() {
-            return self.lose_writes(group);
+            // The bootstrap must survive, so that the members restart and respond.
+            group.disks.values().try_for_each(Disk::sync)?;
+            let question = "does the program call fsync through the shared C library?";
+            return self.lose_writes(group, &[Fault::PowerCutAll], Route::Direct, question);
         }
-        println!("control: {}", races::control(Group::new(&self.program, folder.join("control"))?)?);
-        let faults = [FAULTS, if self.cuts_power { POWER_CUTS } else { &[] }].concat();
-        println!("faults: {}", races::under_faults(group, &faults, Route::Direct, self.seed, self.time)?);
+        let route = if self.cuts_links { Route::Paired } else { Route::Direct };
+        if self.cuts_links {
+            // The bootstrap needed the same list on all members.
+            group.start(&IDS, &IDS, route)?;
+        }
+        if self.skips_flush {
+            // The partition lasts until the log no longer has the first blocks.
+            let faults = [Fault::CutFollower, if self.cuts_power { Fault::PowerCutAll } else { Fault::KillAll }];
+            return self.lose_writes(group, &faults, route, "does the store lose unflushed writes with SKIP_FLUSH?");
+        }
+        println!("control: {}", races::control(self.group(folder.join("control"))?)?);
+        let has_blocks = self.protocol == Protocol::Blocks;
+        let kinds =
+            [(self.cuts_links, PARTITIONS), (true, FAULTS), (self.cuts_power, POWER_CUTS), (has_blocks, STORES)];
+        let faults: Vec<Fault> =
+            kinds.into_iter().filter(|(is_on, _)| *is_on).flat_map(|kind| kind.1).copied().collect();
+        println!("faults: {}", races::under_faults(group, &faults, route, self.seed, self.time)?);
+        if self.cuts_links {
+            let seen = group.pairs.protocols();
+            ensure!(self.transport.is_none_or(|chosen| chosen.names()[1] == seen), "the members used {seen}");
+            println!("partitions: the relays cut {seen}, and no isolated member completed a request");
+        }
+        if has_blocks {
+            let count = group.count_in_logs("installed_snapshot")?;
+            ensure!(
+                0 < count,
+                "no member logged `installed_snapshot`: use a short log, and print events from `info` on"
+            );
+            println!("snapshots: {count} installed");
+        }
         group.shut_down()
     }
 
-    fn lose_writes(&self, group: &mut Group) -> Result<()> {
-        // The bootstrap must survive, so that the members restart and respond.
-        group.disks.values().try_for_each(Disk::sync)?;
-        let run = races::under_faults(group, &[Fault::PowerCutAll], Route::Direct, self.seed, Duration::ZERO);
-        let error = run.err().context("nothing was lost: does the program call fsync through the shared C library?")?;
+    fn group(&self, folder: PathBuf) -> Result<Group> {
+        let mut group = Group::new(&self.program, folder)?;
+        group.protocol = self.protocol;
+        if self.protocol == Protocol::Blocks {
+            group.environment.push(("TRANSPORT", self.transport.unwrap_or(Transport::Quic).names()[0].into()));
+        }
+        Ok(group)
+    }
+
+    fn lose_writes(&self, group: &mut Group, faults: &[Fault], route: Route, question: &str) -> Result<()> {
+        group.repair_time = Duration::ZERO;
+        let run = races::under_faults(group, faults, route, self.seed, Duration::ZERO);
+        let error = run.err().with_context(|| format!("nothing was lost: {question}"))?;
         ensure!(error.is::<LostWrite>(), "the control failed for another reason than a lost write: {error:#}");
         println!("control: the checker detects that {error:#}");
         Ok(())
     }
 }
 
-fn check_protocol(group: &Group) -> Result<()> {
-    let leader = &group[group.leader()?];
-    leader.check("get protocol", "None")?;
-    leader.check("set protocol 1", "was None")?;
-    leader.check("set protocol 2", "was Some(\"1\")")?;
-    group.members.values().try_for_each(|member| member.check("get protocol", "Some(\"2\")"))
-}
+const IDS: [usize; 3] = [1, 2, 3];
+
+const PARTITIONS: &[Fault] = &[Fault::CutReadingLeader, Fault::CutFollower, Fault::CutAnswers, Fault::CutLeader];
 
 const FAULTS: &[Fault] = &[
     Fault::KillLeader,
@@ -69,3 +128,5 @@ const FAULTS: &[Fault] = &[
 ];
 
 const POWER_CUTS: &[Fault] = &[Fault::PowerCutLeader, Fault::PowerCutAll];
+
+const STORES: &[Fault] = &[Fault::EmptyLeader, Fault::EmptyFollower];

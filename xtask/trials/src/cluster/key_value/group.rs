@@ -1,11 +1,13 @@
 //! The members of a run, with their addresses, directories and relays.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::Read;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::ops::Index;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use xtask::live::disk::{Disk, Journal};
@@ -13,7 +15,9 @@ use xtask::live::ports::{free_address, free_addresses};
 use xtask::live::{signal, wait};
 
 use crate::cluster::key_value::member::{Member, PATIENCE};
+use crate::cluster::key_value::protocol::Protocol;
 use crate::cluster::links::Links;
+use crate::cluster::links::pairs::Pairs;
 
 pub(crate) struct Group {
     /// By id. A killed member stays until its next start.
@@ -22,9 +26,13 @@ pub(crate) struct Group {
     pub(crate) disks: BTreeMap<usize, Disk>,
     /// If set, each member gets its own disk.
     pub(crate) journal: Option<Journal>,
-    /// A library to load into each member.
-    pub(crate) preload: Option<PathBuf>,
+    /// Further variables for each member.
+    pub(crate) environment: Vec<(&'static str, OsString)>,
+    pub(crate) protocol: Protocol,
+    /// How long a member may take to repair its block store.
+    pub(crate) repair_time: Duration,
     pub(crate) links: Links,
+    pub(crate) pairs: Pairs,
     /// A member's own address, and that of its relay.
     addresses: BTreeMap<usize, [SocketAddr; 2]>,
     program: PathBuf,
@@ -33,10 +41,13 @@ pub(crate) struct Group {
 }
 
 /// How a member reaches the others. Only relayed links can be cut, and direct ones are faster.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Route {
     Direct,
+    /// One UDP relay per member, whose address a configuration can record.
     Relayed,
+    /// One relay per pair, for any transport. Only the lists name them, which override the configuration's addresses.
+    Paired,
 }
 
 impl Group {
@@ -54,8 +65,11 @@ impl Group {
             members: BTreeMap::new(),
             disks: BTreeMap::new(),
             journal: None,
-            preload: None,
+            environment: Vec::new(),
+            protocol: Protocol::Keys,
+            repair_time: PATIENCE,
             links,
+            pairs: Pairs::default(),
             addresses,
             program: program.to_owned(),
             folder,
@@ -70,13 +84,18 @@ impl Group {
             if let Some(journal) = self.journal.filter(|_| !self.disks.contains_key(&id)) {
                 self.disks.insert(id, Disk::in_place_of(&self.directory(id), self.image(id), journal)?);
             }
-            let address = |other| self.address(other, if other == id { Route::Direct } else { route });
-            let list: Vec<String> = listed.iter().map(|&other| format!("{other}={}", address(other))).collect();
+            let mut list = Vec::new();
+            for &other in listed {
+                let route = if other == id { Route::Direct } else { route };
+                let address = self.address(other, route);
+                let address = if route == Route::Paired { self.pairs.address([id, other], address)? } else { address };
+                list.push(format!("{other}={address}"));
+            }
             let mut command = signal::bound_to_parent(&self.program);
             command.arg(id.to_string()).arg(self.directory(id)).arg(list.join(","));
             command.env("SECRET", &self.secret).env("NO_COLOR", "1").env("RUST_LIB_BACKTRACE", "0");
-            command.envs(self.preload.iter().map(|library| ("LD_PRELOAD", library)));
-            self.members.insert(id, Member::start(&mut command, self.folder.join(format!("{id}.log")))?);
+            command.envs(self.environment.iter().cloned());
+            self.members.insert(id, Member::start(&mut command, self.log(id))?);
         }
         Ok(())
     }
@@ -92,10 +111,28 @@ impl Group {
     /// Kills a member, and deletes its data.
     pub(crate) fn discard(&mut self, id: usize) -> Result<()> {
         self.members.remove(&id);
+        self.pairs.remove(id);
         if self.disks.remove(&id).is_some() {
             fs::remove_file(self.image(id))?;
         }
         Ok(fs::remove_dir_all(self.directory(id))?)
+    }
+
+    /// Deletes the block store of a member that is down.
+    pub(crate) fn delete_store(&self, id: usize) -> Result<()> {
+        let store = self.directory(id).join("store");
+        let deleted = if store.is_dir() { fs::remove_dir_all(&store) } else { fs::remove_file(&store) };
+        deleted.with_context(|| format!("the program must keep its block store at {}", store.display()))
+    }
+
+    /// How often all present and former members have logged `event`.
+    pub(crate) fn count_in_logs(&self, event: &str) -> Result<usize> {
+        let logs = self.addresses.keys().map(|id| self.log(*id)).filter(|log| log.exists());
+        logs.map(|log| Ok(String::from_utf8_lossy(&fs::read(log)?).matches(event).count())).sum()
+    }
+
+    fn log(&self, id: usize) -> PathBuf {
+        self.folder.join(format!("{id}.log"))
     }
 
     pub(crate) fn ids(&self) -> Vec<usize> {
@@ -111,7 +148,7 @@ impl Group {
     }
 
     pub(crate) fn address(&self, id: usize, route: Route) -> SocketAddr {
-        self.addresses[&id][route as usize]
+        self.addresses[&id][usize::from(route == Route::Relayed)]
     }
 
     /// Waits until all members have started, and one of them leads.
@@ -131,10 +168,12 @@ impl Group {
 
     /// Does `work` while `directions` are cut.
     pub(crate) fn while_cut(&self, directions: &[[usize; 2]], work: impl FnOnce() -> Result<()>) -> Result<()> {
-        directions.iter().for_each(|direction| self.links.cut(*direction));
+        let is_paired = !self.pairs.is_empty();
+        directions.iter().for_each(|&way| if is_paired { self.pairs.cut(way) } else { self.links.cut(way) });
         let worked = work();
-        let dropped: u64 = directions.iter().map(|direction| self.links.mend(*direction)).sum();
-        ensure!(worked.is_err() || 0 < dropped, "the cut dropped no datagram");
+        let heal = |&way| if is_paired { self.pairs.heal(way) } else { self.links.mend(way) };
+        let stopped: u64 = directions.iter().map(heal).sum();
+        ensure!(worked.is_err() || 0 < stopped, "the cut stopped no traffic: the members bypass the relays");
         worked
     }
 

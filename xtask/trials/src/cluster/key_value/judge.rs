@@ -59,11 +59,11 @@ fn follow(head: Operation, finders: &mut BTreeMap<u64, Vec<Operation>>) -> Resul
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::{Operation, check};
     use crate::cluster::dice::Dice;
 
-    fn has_order(value: u64, left: &[Operation]) -> bool {
+    pub(crate) fn has_order(value: u64, left: &[Operation]) -> bool {
         let can_begin = |(at, first): (usize, &Operation)| {
             first.found.is_none_or(|found| found == value)
                 && left.iter().all(|other| first.invoked < other.returned)

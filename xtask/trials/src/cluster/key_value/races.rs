@@ -1,10 +1,10 @@
-//! One client at each member sets and gets the same key, and inserts new keys, during faults.
+//! One client at each member writes and reads the same key or block, and inserts new ones, during faults.
 
 use std::sync::atomic::Ordering::SeqCst;
-use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use std::{fmt, fs, thread};
+use std::{fs, thread};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use xtask::live::signal::{self, Signal};
@@ -12,8 +12,9 @@ use xtask::live::wait;
 
 use crate::cluster::dice::Dice;
 use crate::cluster::key_value::group::{Group, Route};
-use crate::cluster::key_value::judge::{self, Operation};
+use crate::cluster::key_value::judge::Operation;
 use crate::cluster::key_value::member::{Member, PATIENCE};
+use crate::cluster::key_value::protocol::{self, Contents, Protocol};
 
 /// Causes each of `faults` at least once in a running group of three, and continues for `time`.
 pub(crate) fn under_faults(
@@ -23,7 +24,7 @@ pub(crate) fn under_faults(
     seed: u64,
     time: Duration,
 ) -> Result<String> {
-    let (clients, mut dice, mut history) = (Clients::default(), Dice::new(seed), Vec::new());
+    let (clients, mut dice, mut history) = (Clients::of(group), Dice::new(seed), Vec::new());
     let (begun, mut count) = (Instant::now(), 0);
     while count < faults.len() || begun.elapsed() < time {
         let fault = faults[count % faults.len()];
@@ -34,19 +35,16 @@ pub(crate) fn under_faults(
     history.extend(clients.race(group, &mut dice, None, || Ok(()))?);
     let lines: Vec<String> = history.iter().map(|operation| format!("{operation:?}\n")).collect();
     fs::write(group.folder.join("history.txt"), lines.concat())?;
-    let inserted = clients.inserted.into_inner()?;
-    for (&id, member) in &group.members {
-        for &key in &inserted {
-            let answer = member.ask(&format!("get key-{key}"))?;
-            ensure!(!answer.starts_with("error: "), "a read failed without a fault: {answer}");
-            ensure!(answer == format!("Some(\"{key}\")"), LostWrite { id, key, answer });
-        }
-    }
-    judge::check(&history).context("not linearizable")?;
+    group.ids().into_iter().try_for_each(|id| clients.check_contents(group, id))?;
+    group.protocol.check_history(&history).context("not linearizable")?;
     let answered = history.iter().filter(|operation| operation.found.is_some()).count();
-    let (keys, errors) = (inserted.len(), clients.errors.load(SeqCst));
+    let (Contents { inserted, deleted }, errors) = (&*clients.contents(), clients.errors.load(SeqCst));
+    let contents = match group.protocol {
+        Protocol::Keys => format!("{} keys", inserted.len()),
+        Protocol::Blocks => format!("{} blocks in its store; {} stay deleted", inserted.len(), deleted.len()),
+    };
     Ok(format!(
-        "{answered} responses under {count} faults are linearizable; every member has all {keys} keys; {errors} requests failed"
+        "{answered} responses under {count} faults are linearizable; every member has all {contents}; {errors} requests failed"
     ))
 }
 
@@ -62,13 +60,23 @@ fn under_fault(
     let mut followers: Vec<usize> = ids.iter().copied().filter(|id| *id != leader).collect();
     followers.rotate_left(dice.below(2) as usize);
     let [follower, bystander] = followers[..] else { bail!("the group must have three members") };
-    let hits_follower =
-        matches!(fault, Fault::KillFollower | Fault::StopFollower | Fault::PauseFollower | Fault::ReplaceFollower);
+    let hits_follower = matches!(
+        fault,
+        Fault::KillFollower
+            | Fault::StopFollower
+            | Fault::PauseFollower
+            | Fault::ReplaceFollower
+            | Fault::CutFollower
+            | Fault::EmptyFollower
+    );
     let victim = if hits_follower { follower } else { leader };
     let reader = Some((victim, &[Request::Get][..]));
     let outage = || {
         wait::pause(OUTAGE_TIME_MIN);
         clients.progress()
+    };
+    let isolate = |group: &Group, outage: &dyn Fn() -> Result<()>| {
+        group.while_cut(&group.links_of(victim), || clients.while_isolated(victim, outage))
     };
     match fault {
         Fault::KillLeader | Fault::KillFollower | Fault::KillAll | Fault::PowerCutLeader | Fault::PowerCutAll => {
@@ -102,11 +110,30 @@ fn under_fault(
                 change_members(&group[bystander], &format!("remove {victim}"), "removed")
             })?;
             group.members.insert(id, member);
-            group.discard(victim).map(|()| history)
+            group.discard(victim)?;
+            if route == Route::Paired {
+                // Only a new list tells the members their relays.
+                group.start(&group.ids(), &group.ids(), route)?;
+            }
+            Ok(history)
         }
-        Fault::CutLeader => clients.race(group, dice, None, || group.while_cut(&group.links_of(leader), outage)),
-        Fault::CutReadingLeader => {
-            clients.race(group, dice, reader, || group.while_cut(&group.links_of(leader), outage))
+        Fault::EmptyLeader | Fault::EmptyFollower => {
+            let mut history = clients.race(group, dice, None, || {
+                group[victim].kill();
+                group.delete_store(victim)
+            })?;
+            group.start(&[victim], &ids, route)?;
+            group.leader()?;
+            // The member's own client pauses, because its reads would repair blocks too.
+            let refill = || protocol::wait_for_repair(&group[victim], group.repair_time).map(drop);
+            history.extend(clients.race(group, dice, Some((victim, &[])), refill)?);
+            clients.check_contents(group, victim).map(|()| history)
+        }
+        Fault::CutLeader => clients.race(group, dice, None, || isolate(group, &outage)),
+        Fault::CutReadingLeader => clients.race(group, dice, reader, || isolate(group, &outage)),
+        Fault::CutFollower => {
+            let long_outage = || outage().and_then(|()| (0..4).try_for_each(|_| clients.progress()));
+            clients.race(group, dice, None, || isolate(group, &long_outage))
         }
         Fault::CutAnswers => clients.race(group, dice, None, || group.while_cut(&[[leader, follower]], outage)),
     }
@@ -118,27 +145,24 @@ fn change_members(member: &Member, line: &str, expected: &str) -> Result<()> {
     wait::until(PATIENCE, attempt).unwrap_or_else(|| member.check(line, expected))
 }
 
-/// A member lacks a key whose write was acknowledged.
-#[derive(Debug)]
-pub(crate) struct LostWrite {
-    id: usize,
-    key: u64,
-    answer: String,
-}
-
-impl fmt::Display for LostWrite {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { id, key, answer } = self;
-        write!(f, "an acknowledged write is lost: `get key-{key}` returned `{answer}` at member {id}")
-    }
-}
-
-/// Two members that each found a group are two leaders that commit, which the judge has to notice.
+/// Two members that each bootstrap a group are two leaders that commit without a link. The checks have to notice both.
 pub(crate) fn control(mut group: Group) -> Result<String> {
     (1..=2).try_for_each(|id| group.start(&[id], &[id], Route::Direct))?;
-    let history = Clients::default().race(&group, &mut Dice::new(0), None, || Ok(()))?;
-    ensure!(judge::check(&history).is_err(), "two leaders went unnoticed: the check has no teeth");
-    Ok("the checker detects two leaders".to_owned())
+    let (clients, mut dice, mut history) = (Clients::of(&group), Dice::new(0), Vec::new());
+    let leak = || wait::until(PATIENCE, || (0 < clients.leaks.load(SeqCst)).then_some(())).context("no response");
+    let strike = || {
+        let is_noticed = clients.while_isolated(1, &|| leak().or(Ok(()))).is_err();
+        ensure!(is_noticed, "an isolated member's responses went unnoticed: the check has no teeth");
+        Ok(())
+    };
+    // A block has only two states, so a short history may be linearizable by chance.
+    for _ in 0..CONTROL_RACES_MAX {
+        history.extend(clients.race(&group, &mut dice, None, strike)?);
+        if group.protocol.check_history(&history).is_err() {
+            return Ok("the checker detects two leaders".to_owned());
+        }
+    }
+    bail!("two leaders went unnoticed: the check has no teeth")
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,7 +178,12 @@ pub(crate) enum Fault {
     ReplaceFollower,
     PowerCutLeader,
     PowerCutAll,
+    /// The member is killed, and restarts without its block store.
+    EmptyLeader,
+    EmptyFollower,
     CutLeader,
+    /// Lasts for 100 writes, so that a short log no longer has what the follower missed.
+    CutFollower,
     /// The leader's client only reads, since a waiting write would hide stale reads.
     CutReadingLeader,
     /// A follower's commands reach the leader, and nothing comes back.
@@ -163,16 +192,45 @@ pub(crate) enum Fault {
 
 #[derive(Default)]
 struct Clients {
+    protocol: Protocol,
     /// Orders all invocations and returns.
     clock: AtomicU64,
     acknowledged: AtomicU64,
     errors: AtomicU64,
-    /// The keys that were written once, and acknowledged. No later write can hide their loss.
-    inserted: Mutex<Vec<u64>>,
+    contents: Mutex<Contents>,
+    /// The member whose links are all cut, or 0.
+    isolated: AtomicUsize,
+    /// The requests that it both received and completed meanwhile.
+    leaks: AtomicU64,
     is_over: AtomicBool,
 }
 
 impl Clients {
+    fn of(group: &Group) -> Self {
+        Self { protocol: group.protocol, ..Self::default() }
+    }
+
+    fn contents(&self) -> MutexGuard<'_, Contents> {
+        self.contents.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn check_contents(&self, group: &Group, id: usize) -> Result<()> {
+        let is_repaired = self.protocol == Protocol::Keys || protocol::wait_for_repair(&group[id], group.repair_time)?;
+        self.protocol.check_contents(id, &group[id], &self.contents())?;
+        ensure!(is_repaired, "member {id} keeps reporting missing blocks");
+        Ok(())
+    }
+
+    /// Fails if the member completes a read or a write that began during `outage`.
+    fn while_isolated(&self, id: usize, outage: &dyn Fn() -> Result<()>) -> Result<()> {
+        self.isolated.store(id, SeqCst);
+        let result = outage();
+        self.isolated.store(0, SeqCst);
+        let leaks = self.leaks.swap(0, SeqCst);
+        ensure!(leaks == 0, "member {id} completed {leaks} requests while its links were cut");
+        result
+    }
+
     /// Runs the clients until the end of `strike`. First each member has to take a write.
     ///
     /// `limited` restricts the client at one member to certain requests, or to none.
@@ -184,8 +242,8 @@ impl Clients {
         strike: impl FnOnce() -> Result<()>,
     ) -> Result<Vec<Operation>> {
         let mut history = Vec::new();
-        for member in group.members.values() {
-            let (operation, answer) = self.request(member, Request::Set);
+        for (&id, member) in &group.members {
+            let (operation, answer) = self.request((id, member), Request::Set);
             ensure!(operation.found.is_some(), "a write failed without a fault: {}", answer?);
             history.push(operation);
         }
@@ -194,7 +252,7 @@ impl Clients {
             let spawn = |(&id, member)| {
                 let requests = limited.filter(|(at, _)| *at == id).map_or(&REQUESTS[..], |(_, requests)| requests);
                 let dice = Dice::new(dice.below(u64::MAX));
-                scope.spawn(move || self.work(member, requests, dice))
+                scope.spawn(move || self.work((id, member), requests, dice))
             };
             let clients: Vec<_> = group.members.iter().map(spawn).collect();
             let struck = self.progress().and_then(|()| strike());
@@ -207,7 +265,7 @@ impl Clients {
     }
 
     /// Ends early with its member. If that was no kill, the next race fails.
-    fn work(&self, member: &Member, requests: &[Request], mut dice: Dice) -> Vec<Operation> {
+    fn work(&self, member: (usize, &Member), requests: &[Request], mut dice: Dice) -> Vec<Operation> {
         let mut history = Vec::new();
         while let Some(&request) = requests.get(dice.below(requests.len() as u64) as usize) {
             if requests.contains(&Request::Set) && history.len() % INSERT_INTERVAL == 0 && self.insert(member).is_err()
@@ -226,31 +284,49 @@ impl Clients {
         history
     }
 
-    fn insert(&self, member: &Member) -> Result<()> {
-        let key = self.clock.fetch_add(1, SeqCst);
-        if member.ask(&format!("set key-{key} {key}"))?.starts_with("error: ") {
-            self.errors.fetch_add(1, SeqCst);
-        } else {
-            self.inserted.lock().unwrap_or_else(PoisonError::into_inner).push(key);
+    /// Inserts a new key. Sometimes it also deletes an earlier block.
+    fn insert(&self, member: (usize, &Member)) -> Result<()> {
+        let key = self.tick();
+        if !self.ask(member, &self.protocol.insert(key))?.starts_with("error: ") {
+            self.contents().inserted.push(key);
+        }
+        let (mut dice, mut contents) = (Dice::new(key), self.contents());
+        if self.protocol == Protocol::Blocks && dice.below(3) == 0 && !contents.inserted.is_empty() {
+            let at = dice.below(contents.inserted.len() as u64) as usize;
+            let key = contents.inserted.swap_remove(at);
+            drop(contents);
+            match self.ask(member, &protocol::delete(key))?.as_str() {
+                "true" => self.contents().deleted.push(key),
+                // The block was gone already, which the check of the contents reports.
+                "false" => self.contents().inserted.push(key),
+                _unknown_outcome => {}
+            }
         }
         Ok(())
     }
 
-    fn request(&self, member: &Member, request: Request) -> (Operation, Result<String>) {
-        let tick = || self.clock.fetch_add(1, SeqCst) + 1;
-        let invoked = tick();
-        let written = (request == Request::Set).then_some(invoked);
-        let answer = member.ask(&written.map_or("get race".to_owned(), |value| format!("set race {value}")));
-        let value = |answer: &str| match answer.trim_start_matches("was ") {
-            "None" => Some(0),
-            error if error.starts_with("error: ") => None,
-            // Nobody writes the largest number, so the judge flags a garbled answer.
-            some => Some(some.trim_start_matches("Some(\"").trim_end_matches("\")").parse().unwrap_or(u64::MAX)),
-        };
-        let found = answer.as_deref().ok().and_then(value);
+    fn ask(&self, (id, member): (usize, &Member), line: &str) -> Result<String> {
+        let is_isolated = || self.isolated.load(SeqCst) == id;
+        let (was_isolated, answer) = (is_isolated(), member.ask(line)?);
+        if answer.starts_with("error: ") {
+            self.errors.fetch_add(1, SeqCst);
+        } else if was_isolated && is_isolated() {
+            self.leaks.fetch_add(1, SeqCst);
+        }
+        Ok(answer)
+    }
+
+    fn tick(&self) -> u64 {
+        self.clock.fetch_add(1, SeqCst) + 1
+    }
+
+    fn request(&self, member: (usize, &Member), request: Request) -> (Operation, Result<String>) {
+        let invoked = self.tick();
+        let (line, written) = (request == Request::Set).then(|| self.protocol.write_shared(invoked)).unzip();
+        let answer = self.ask(member, &line.unwrap_or_else(|| self.protocol.read_shared()));
+        let found = answer.as_deref().ok().and_then(|answer| self.protocol.found(written, answer));
         self.acknowledged.fetch_add(written.and(found).is_some().into(), SeqCst);
-        self.errors.fetch_add((answer.is_ok() && found.is_none()).into(), SeqCst);
-        (Operation { invoked, returned: found.map_or(u64::MAX, |_| tick()), written, found }, answer)
+        (Operation { invoked, returned: found.map_or(u64::MAX, |_| self.tick()), written, found }, answer)
     }
 
     /// Waits for more writes than can have been under way.
@@ -270,6 +346,8 @@ const REQUESTS: [Request; 2] = [Request::Get, Request::Set];
 
 /// A client that writes inserts one new key per this many other requests.
 const INSERT_INTERVAL: usize = 8;
+
+const CONTROL_RACES_MAX: usize = 20;
 
 /// Longer than an election timeout.
 const OUTAGE_TIME_MIN: Duration = Duration::from_millis(500);
