@@ -9,6 +9,10 @@
 //! Every block is verified before it is stored and after it is read. A damaged or missing block is repaired from another
 //! member.
 //!
+//! # Guides
+//!
+//! [Replicate your own block store](manual::block_store) builds a durable member, and covers failures of the store.
+//!
 //! # Dependencies
 //!
 //! Layer 5, built on `blockraft-raft` and `blockraft-blocks`.
@@ -34,8 +38,8 @@ mod cid_store;
 mod command;
 mod index;
 mod key;
-#[cfg(doctest)]
-mod manual;
+#[cfg(any(doc, doctest))]
+pub mod manual;
 mod repair;
 mod replica;
 mod snapshot;

@@ -5,6 +5,12 @@
 //! forwards commands to the leader and retries them without applying them twice. A member whose data was wiped or
 //! rolled back doesn't vote.
 //!
+//! # Guides
+//!
+//! Start with [Replicate your own state machine](manual::state_machine), which builds a durable program. Then read how
+//! to [operate a group](manual::raft_groups), [back it up and recover it](manual::raft_recovery), and
+//! [deduplicate client retries](manual::request_ids). To replicate a block store, use `blockraft-raft-blocks`.
+//!
 //! # Dependencies
 //!
 //! Layer 4, built on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-redb` and
@@ -72,8 +78,8 @@ mod health;
 mod inbox;
 mod leadership;
 mod machine;
-#[cfg(doctest)]
-mod manual;
+#[cfg(any(doc, doctest))]
+pub mod manual;
 mod member;
 mod member_list;
 mod message;

@@ -1,5 +1,5 @@
-//! The examples of the manual, compiled as tests.
-#![doc = include_str!("../../../docs/rust/state-machine.md")]
-#![doc = include_str!("../../../docs/rust/raft-groups.md")]
-#![doc = include_str!("../../../docs/rust/raft-recovery.md")]
-#![doc = include_str!("../../../docs/rust/request-ids.md")]
+//! The guides to this crate.
+//!
+//! Paths such as `docs/reference/events.md` name files in the blockraft repository.
+
+include!(concat!(env!("OUT_DIR"), "/manual.rs"));

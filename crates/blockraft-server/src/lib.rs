@@ -4,6 +4,10 @@
 //! stored in RocksDB, blocks are stored in segment files, and members communicate over QUIC. You can replace each of
 //! these four components. The library installs no signal handlers and never exits the process.
 //!
+//! # Guides
+//!
+//! See [Embed a node](manual::embedding) and [Write a transport](manual::transports).
+//!
 //! # Dependencies
 //!
 //! Layer 6. It combines the node with its default adapters and network APIs. The `blockraft` binary adds signal
@@ -114,7 +118,7 @@ pub use formation::secret::{ClusterSecret, SecretError};
 pub use parts::custom::{PartError, StoreContext, TransportContext};
 pub use server::Server;
 
-#[cfg(doctest)]
-mod manual;
+#[cfg(any(doc, doctest))]
+pub mod manual;
 #[cfg(test)]
 mod tests;

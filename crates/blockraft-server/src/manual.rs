@@ -1,3 +1,5 @@
-//! The examples of the manual, compiled as tests.
-#![doc = include_str!("../../../docs/rust/embedding.md")]
-#![doc = include_str!("../../../docs/rust/transports.md")]
+//! The guides to this crate.
+//!
+//! Paths such as `docs/reference/events.md` name files in the blockraft repository.
+
+include!(concat!(env!("OUT_DIR"), "/manual.rs"));

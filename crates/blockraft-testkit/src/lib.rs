@@ -3,6 +3,10 @@
 //! A [`Simulation`] runs your application in virtual time and detects diverging replicas. [`cluster_suite!`] runs a
 //! group over your transport.
 //!
+//! # Guides
+//!
+//! See [Simulate your state machine](manual::simulation) and [Test your program with real faults](manual::fault_tests).
+//!
 //! # Dependencies
 //!
 //! Layer 5, built on `blockraft-raft`. Make it a dev-dependency, since it enables tokio's feature `test-util`.
@@ -29,8 +33,8 @@
 //! ```
 
 mod addresses;
-#[cfg(doctest)]
-mod manual;
+#[cfg(any(doc, doctest))]
+pub mod manual;
 mod simulation;
 #[doc(hidden)]
 pub mod suite;

@@ -1,0 +1,1 @@
+../blockraft-raft/build.rs
