@@ -1,4 +1,4 @@
-//! The commands of the README and of the manual for operators, run as they stand there.
+//! The commands of the manual for operators, run as they stand there.
 //!
 //! Only addresses are replaced by free ones, since tests run side by side.
 
@@ -41,8 +41,10 @@ fn run_at_home(folder: &Path, script: &str) {
 }
 
 #[test]
-fn the_single_node_of_the_readme_works() {
-    let fence = commands("README.md").into_iter().find(|fence| fence.starts_with("blockraft serve ")).unwrap();
+fn the_single_node_of_the_manual_works() {
+    let fences = fences("docs/setup/cluster.md", "console");
+    let fence = fences.iter().find(|fence| fence.starts_with("$ blockraft serve --data single ")).unwrap();
+    let fence = fence.lines().filter_map(|line| line.strip_prefix("$ ")).collect::<Vec<_>>().join("\n");
     let script = fence.replace("blockraft serve ", &format!("blockraft serve --listen {} ", free_addresses(1)[0]));
     run(&script);
 }
