@@ -6,8 +6,9 @@
 
 mod bare;
 mod deny;
-mod dependents;
+pub(crate) mod dependents;
 mod doc;
+mod package;
 mod rotation;
 mod runs;
 mod seeded;

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
+use crate::ci::dependents::readme;
 use crate::trials::Trial;
 use crate::workspace::Workspace;
 use crate::{api, arrows, ci, demo, dist, janitor, setup, sim, test, tidy};
@@ -56,6 +57,7 @@ commands! {
     S3(Trial),
     Ci(ci::Ci),
     Api(api::Api),
+    Readme(readme::Readme),
     Tidy(tidy::Tidy),
     Arrows(arrows::Arrows),
     #[command(hide = true)]

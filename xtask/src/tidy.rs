@@ -6,12 +6,14 @@ mod banned;
 mod determinism;
 mod finding;
 mod floors;
+mod guides;
 mod links;
 mod manifests;
 mod mistakes;
 mod pages;
 mod paths;
 mod proofs;
+mod publishing;
 mod shapes;
 mod tree;
 mod warnings;
@@ -44,8 +46,10 @@ impl Tidy {
 }
 
 fn findings(tree: &Tree) -> Vec<Finding> {
-    let checks: [fn(&Tree) -> Vec<Finding>; 12] = [
+    let checks: [fn(&Tree) -> Vec<Finding>; 14] = [
         manifests::check,
+        publishing::check,
+        guides::check,
         floors::check,
         shapes::check,
         words::check,

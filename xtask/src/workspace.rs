@@ -23,6 +23,8 @@ pub struct Member {
     /// Relative to the root of the workspace.
     pub folder: PathBuf,
     pub description: Option<String>,
+    /// Whether the manifest allows publishing.
+    pub published: bool,
     /// From `[package.metadata.blockraft]`.
     pub floor: Option<u8>,
     /// The crates of the workspace that this crate needs to build.
@@ -114,6 +116,7 @@ struct Package {
     name: String,
     manifest_path: PathBuf,
     description: Option<String>,
+    publish: Option<Vec<String>>,
     #[serde(default)]
     metadata: serde_json::Value,
     dependencies: Vec<Dependency>,
@@ -138,6 +141,7 @@ fn parse_members(text: &str) -> Result<Vec<Member>> {
                 name: package.name,
                 folder: folder.strip_prefix(&metadata.workspace_root).unwrap_or(folder).to_owned(),
                 description: package.description,
+                published: package.publish.is_none_or(|registries| !registries.is_empty()),
                 floor: package.metadata["blockraft"]["floor"].as_u64().and_then(|floor| u8::try_from(floor).ok()),
                 needs: BTreeSet::new(),
                 tests_need: BTreeSet::new(),

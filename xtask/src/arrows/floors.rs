@@ -96,6 +96,7 @@ mod tests {
             name: name.to_owned(),
             folder: format!("crates/{name}").into(),
             description: None,
+            published: true,
             floor,
             needs: needs.iter().map(ToString::to_string).collect(),
             tests_need: tests_need.iter().map(ToString::to_string).collect(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 
 use crate::api::Api;
-use crate::ci::{bare, deny, dependents, doc, runs, seeded};
+use crate::ci::{bare, deny, dependents, doc, package, runs, seeded};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 use crate::{kubo, process};
@@ -61,7 +61,12 @@ pub(crate) const STEPS: &[Step] = &[
         run: deny::check,
     },
     Step { name: "lock", about: "the lock file of tests/other-rafts fits our crates", when: When::Alone, run: lock },
-    Step { name: "package", about: "every crate can be packed for a registry", when: When::Alone, run: package },
+    Step {
+        name: "package",
+        about: "every published crate can be packed, with its licence texts and guides",
+        when: When::Alone,
+        run: package::check,
+    },
     Step { name: "test", about: "the README's test command: the fast suite", when: When::Alone, run: test },
     Step {
         name: "test-rest",
@@ -144,10 +149,18 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "dependents",
-        about: "from a git URL, the program installs, the README's example runs, and the guide builds without C++",
+        about: "outside the workspace, the program installs, and the programs of the README and the guides build",
         when: When::Rotating {
             percent: 20,
-            paths: &["Cargo.", "README.md", "state-machine.md", "/examples/", "ci/dependents"],
+            paths: &[
+                "Cargo.",
+                "README.md",
+                "state-machine.md",
+                "embedding.md",
+                "build.rs",
+                "/examples/",
+                "ci/dependents",
+            ],
         },
         run: dependents::check,
     },
@@ -202,15 +215,6 @@ fn test(workspace: &Workspace) -> Result<()> {
 
 fn test_rest(workspace: &Workspace) -> Result<()> {
     process::run_quoted(workspace.cargo().args(["xtask", "test", "--rest"]), Duration::MAX)
-}
-
-/// Packs without building, which would compile every crate once more.
-fn package(workspace: &Workspace) -> Result<()> {
-    let mut cargo = workspace.cargo();
-    cargo.args(["package", "--workspace", "--no-verify", "--locked", "--allow-dirty"]);
-    // Cargo can't pack a crate that depends on an unpublished one. These two are unpublished themselves.
-    cargo.args(["--exclude=xtask-trials", "--exclude=blockraft-load"]);
-    process::run(&mut cargo, minutes(5))
 }
 
 fn tutorial(workspace: &Workspace) -> Result<()> {

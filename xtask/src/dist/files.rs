@@ -59,7 +59,7 @@ impl Files {
 /// Whether a path of the checkout is part of a package's documentation.
 pub(crate) fn is_document(path: &Path) -> bool {
     let places = ["README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "docs", "deploy"];
-    places.iter().any(|place| path.starts_with(place))
+    places.iter().any(|place| path.starts_with(place)) || path == Path::new("crates/README.md")
 }
 
 fn make_folder(path: &Path) -> Result<()> {

@@ -31,7 +31,7 @@ fn of_table(tree: &Tree, member: &Member) -> Option<Finding> {
     }
 }
 
-const TABLE: &str = "docs/rust/crates.md";
+pub(crate) const TABLE: &str = "crates/README.md";
 
 const FIX: &str = "use the layer given by `floor` in the Cargo.toml of the crate";
 

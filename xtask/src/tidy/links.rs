@@ -7,7 +7,7 @@ use crate::tidy::tree::Tree;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for file in tree.files.iter().filter(|file| file.path.ends_with(".md")) {
+    for file in tree.files.iter().filter(|file| file.path.ends_with(".md") && !file.is_packed_guide()) {
         for (line, target) in links(&file.text) {
             if let Some(what) = broken(tree, &file.path, &target) {
                 findings.push(Finding::at_line(&file.path, line, what, "mend the link, or remove it"));
@@ -18,7 +18,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 }
 
 /// The targets of inline links outside code, with their lines.
-fn links(text: &str) -> Vec<(usize, String)> {
+pub(crate) fn links(text: &str) -> Vec<(usize, String)> {
     let mut links = Vec::new();
     // Inline code may span the lines of a paragraph.
     let mut in_code = false;

@@ -54,6 +54,7 @@ impl Tree {
             name: name.to_owned(),
             folder: format!("crates/{name}").into(),
             description: Some("What it is".to_owned()),
+            published: true,
             floor: Some(floor),
             needs: std::collections::BTreeSet::new(),
             tests_need: std::collections::BTreeSet::new(),
@@ -77,6 +78,11 @@ impl TextFile {
     pub(crate) fn is_test(&self) -> bool {
         let within = |name| self.path.split('/').any(|folder| folder == name);
         self.name() == "tests.rs" || (within("tests") && !within("examples"))
+    }
+
+    /// Whether the file is a crate's symbolic link to a page of `docs/rust`.
+    pub(crate) fn is_packed_guide(&self) -> bool {
+        self.path.starts_with("crates/") && self.path.split('/').nth(2) == Some("guides")
     }
 
     /// Lines with their numbers, from 1.

@@ -55,7 +55,9 @@ impl Drop for Builds {
 }
 
 fn ours(shared: &Path) -> BTreeSet<PathBuf> {
-    let folders = ["debug/deps", "debug/.fingerprint"].into_iter().flat_map(|name| fs::read_dir(shared.join(name)));
+    let folders = ["debug/deps", "debug/build", "debug/.fingerprint"]
+        .into_iter()
+        .flat_map(|name| fs::read_dir(shared.join(name)));
     let entries = folders.flatten().flatten().filter(|entry| entry.file_name().to_string_lossy().contains("blockraft"));
     entries.map(|entry| entry.path()).collect()
 }

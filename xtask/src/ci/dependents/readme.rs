@@ -1,81 +1,107 @@
-//! The first Rust example of the README, which stores a folder and reads the folder back.
+//! `cargo xtask readme`: builds and runs the README's program as a user would.
 
-use std::fs;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
+use clap::{Args, ValueEnum};
 
-use crate::mistakes::with_plain_line_ends;
+use crate::ci::dependents::example::{Example, GIT, build_without_cpp};
+use crate::ci::dependents::repository::Repository;
+use crate::ci::package;
+use crate::live::scratch::Scratch;
 use crate::process;
+use crate::workspace::{Member, Workspace};
 
-/// The first `rust` block and the first `toml` block.
-#[derive(Debug)]
-pub(crate) struct Example {
-    pub(crate) source: String,
-    /// The lines below `[dependencies]`.
-    pub(crate) dependencies: String,
+/// Build and run the README's program outside the workspace, without a C++ compiler
+///
+/// Uses the last commit. The CI step `dependents` includes this check.
+#[derive(Debug, Default, Args)]
+pub(crate) struct Readme {
+    /// Take the crates from this source only
+    #[arg(long, value_name = "SOURCE")]
+    from: Option<Source>,
 }
 
-impl Example {
-    /// Reads the example, with the repository at `url` in place of the path to a checkout.
-    pub(crate) fn of(readme: &str, url: &str) -> Result<Self> {
-        let readme = with_plain_line_ends(readme);
-        let (source, manifest) = (first_block(&readme, "rust")?, first_block(&readme, "toml")?);
-        let lines = source.lines().count();
-        ensure!(lines <= LINES_MAX, "the README's example has {lines} lines; shorten it to {LINES_MAX}");
-        ensure!(manifest.contains(ADDRESS), "the README's first `toml` block has to name {ADDRESS}");
-        let dependencies = manifest.replace("[dependencies]", "").replace(ADDRESS, &format!("git = '{url}'"));
-        Ok(Self { source: source.to_owned(), dependencies })
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Source {
+    /// A git URL
+    Git,
+    /// The `.crate` files of `cargo package`
+    Packages,
+}
+
+impl Readme {
+    pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
+        let scratch = Scratch::claim(None, "readme")?;
+        self.check(workspace, &Repository::clone_of(workspace, scratch.path())?, scratch.path())
+    }
+
+    pub(crate) fn check(&self, workspace: &Workspace, repository: &Repository, scratch: &Path) -> Result<()> {
+        let readme = repository.read("README.md")?;
+        for &source in Source::value_variants().iter().filter(|source| self.from.is_none_or(|from| from == **source)) {
+            let started = Instant::now();
+            let (name, example) = match source {
+                Source::Git => ("readme-from-git", Example::of(&readme, GIT, &repository.dependency())?),
+                Source::Packages => ("readme-from-packages", from_packages(workspace, repository, scratch, &readme)?),
+            };
+            example.write(workspace, scratch, name)?;
+            run(&mut Command::new(build_without_cpp(scratch, name)?))?;
+            println!("Built and ran {name}, without C++ or libclang, in {} s.", started.elapsed().as_secs());
+        }
+        Ok(())
     }
 }
 
-pub(crate) fn first_block<'a>(text: &'a str, language: &str) -> Result<&'a str> {
-    let find = || Some(text.split_once(&format!("```{language}"))?.1.split_once('\n')?.1.split_once("```")?.0);
-    find().with_context(|| format!("the page has no `{language}` block"))
+/// The program with dependencies by version, and with the unpacked `.crate` files in place of the registry's.
+fn from_packages(workspace: &Workspace, repository: &Repository, scratch: &Path, readme: &str) -> Result<Example> {
+    let mut example = Example::of(readme, GIT, concat!("version = '", env!("CARGO_PKG_VERSION"), "'"))?;
+    let members = workspace.members()?;
+    let needed = needed(&members, &example.dependencies);
+    example.dependencies += "\n[patch.crates-io]\n";
+    for (name, directory) in package::pack(workspace, &repository.checkout, scratch)? {
+        if needed.contains(name.as_str()) {
+            example.dependencies += &format!("{name}.path = '{}'\n", directory.display());
+        }
+    }
+    Ok(example)
 }
 
-/// Runs `program` in the new `folder`, beside `photos`, and expects an equal folder `photos-again`.
-pub(crate) fn run(program: &mut Command, folder: &Path) -> Result<()> {
-    let photos = folder.join("photos");
-    fs::create_dir_all(photos.join("summer"))?;
-    fs::write(photos.join("list.txt"), "a day at the sea\n")?;
-    // Several blocks, all different.
-    fs::write(photos.join("summer/sea.raw"), (0..400_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<_>>())?;
-    process::run(program.current_dir(folder), LIMIT)?;
-    process::run(Command::new("diff").current_dir(folder).args(["-rq", "photos", "photos-again"]), LIMIT)
-        .context("the README's example has to leave `photos-again`, equal to `photos`")
+/// Our crates that the dependencies need. Cargo would warn of a patch for any other.
+fn needed<'a>(members: &'a [Member], dependencies: &str) -> BTreeSet<&'a str> {
+    let is_named = |name: &&str| dependencies.lines().any(|line| line.split(' ').next() == Some(*name));
+    let mut open: Vec<&str> = members.iter().map(|member| member.name.as_str()).filter(is_named).collect();
+    let mut needed = BTreeSet::new();
+    while let Some(name) = open.pop() {
+        if needed.insert(name) {
+            let needs = members.iter().filter(|member| member.name == name).flat_map(|member| &member.needs);
+            open.extend(needs.map(String::as_str));
+        }
+    }
+    needed
 }
 
-const ADDRESS: &str = r#"path = "../blockraft/crates/blockraft-server""#;
-const LINES_MAX: usize = 20;
-const LIMIT: Duration = Duration::from_secs(2 * 60);
+fn run(program: &mut Command) -> Result<()> {
+    let (status, output, errors) = process::outcome(program, Duration::from_secs(2 * 60))?;
+    ensure!(status.success() && output.trim() == OUTPUT, "expected {OUTPUT}, but got {status}:\n{output}{errors}");
+    Ok(())
+}
+
+const OUTPUT: &str = r#"Some(b"hello world")"#;
 
 #[cfg(test)]
 mod tests {
     use std::process::Command;
 
-    use super::{ADDRESS, Example, run};
+    use super::{OUTPUT, run};
 
     #[test]
-    fn an_example_needs_the_address_and_at_most_twenty_lines() {
-        let readme = |address: &str, lines| {
-            let source = "line\r\n".repeat(lines);
-            format!("```toml\n[dependencies]\na.{address}\n```\n```rust,no_run\n{source}```\n```rust\nlater\n```")
-        };
-        let example = Example::of(&readme(ADDRESS, 20), "here").unwrap();
-        assert_eq!((example.source, example.dependencies.trim()), ("line\n".repeat(20), "a.git = 'here'"));
-        for wrong in [readme(ADDRESS, 21), readme("elsewhere", 20), String::new()] {
-            assert!(Example::of(&wrong, "here").is_err());
-        }
-    }
-
-    #[test]
-    fn only_an_equal_folder_passes() {
-        let passes = |script| run(Command::new("sh").args(["-c", script]), tempfile::tempdir().unwrap().path()).is_ok();
-        assert!(passes("cp -R photos photos-again"));
-        assert!(!passes("cp -R photos photos-again; echo >> photos-again/summer/sea.raw"));
-        assert!(!passes("true"));
+    fn only_a_program_that_prints_the_block_and_succeeds_passes() {
+        let passes = |script| run(Command::new("sh").args(["-c", script, OUTPUT])).is_ok();
+        assert!(passes("echo $0"));
+        assert!(!passes("echo None"));
+        assert!(!passes("echo $0; false"));
     }
 }
