@@ -19,7 +19,8 @@
 //! # Example
 //!
 //! ```
-//! use blockraft_raft::{App, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
+//! use blockraft_raft::{App, Snapshot, SnapshotReader};
+//! use blockraft_raft::{MemoryStorage, Network, NodeId, RaftNode};
 //!
 //! struct Sum(u64);
 //!
@@ -46,8 +47,10 @@
 //! # async fn main() -> Result<(), blockraft_raft::Error> {
 //! let (network, mut nodes) = (Network::new(), Vec::new());
 //! for id in 1..=3 {
-//!     let builder = RaftNode::builder(NodeId(id), Sum(0)).members("1=a:7000,2=b:7000,3=c:7000");
-//!     nodes.push(builder.in_memory(&MemoryStorage::new()).transport(network.clone()).start().await?);
+//!     let builder = RaftNode::builder(NodeId(id), Sum(0))
+//!         .members("1=a:7000,2=b:7000,3=c:7000")
+//!         .transport(network.clone());
+//!     nodes.push(builder.in_memory(&MemoryStorage::new()).start().await?);
 //! }
 //! assert_eq!(nodes[0].append_entry(2).await?, 2);
 //! assert_eq!(nodes[1].append_entry(3).await?, 5);
