@@ -3,6 +3,7 @@
 //! `docs/rust/fault-tests.md` describes the protocol on standard input and output.
 #![expect(clippy::print_stdout, reason = "the responses are the output")]
 
+#[path = "stores/redb_store.rs"]
 mod redb_store;
 #[path = "../../blockraft-transport/examples/tcp_transport.rs"]
 #[allow(unfulfilled_lint_expectations, unreachable_pub, reason = "the file is a library in its own crate")]

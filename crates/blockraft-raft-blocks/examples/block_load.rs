@@ -7,6 +7,7 @@
 //! The data is in a temporary directory below `DIRECTORY`. Peak memory needs Linux, and includes the store's cache.
 #![expect(clippy::print_stdout, reason = "the measurements are the output")]
 
+#[path = "stores/redb_store.rs"]
 mod redb_store;
 
 use std::io::{self, BufRead, BufReader, Write};

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::app::App;
 use crate::snapshot::Snapshot;
 use crate::storage::files::{Files, with_files};
 
@@ -19,15 +18,6 @@ use crate::storage::files::{Files, with_files};
 pub(crate) enum Subject {
     Snapshot,
     Fingerprint,
-}
-
-impl Subject {
-    pub(crate) fn of(self, app: &impl App) -> Snapshot {
-        match self {
-            Self::Snapshot => app.snapshot(),
-            Self::Fingerprint => app.fingerprint(),
-        }
-    }
 }
 
 /// How far a member is with a comparison.

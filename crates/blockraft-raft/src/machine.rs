@@ -12,7 +12,7 @@ use tracing::warn;
 use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
 use crate::batch;
-use crate::digest::Digests;
+use crate::digest::{Digests, Subject};
 use crate::flusher::Flusher;
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::{Replica, State};
@@ -149,7 +149,11 @@ impl<A: App> StateMachine for Machine<A> {
             {
                 let Flusher { state, files, .. } = self.flusher.as_ref();
                 self.digests.marked(asker, token, |subject| {
-                    let frozen = state.freeze_as(|app| subject.of(app)).map(|(_, snapshot)| snapshot);
+                    let take = match subject {
+                        Subject::Snapshot => A::snapshot,
+                        Subject::Fingerprint => A::fingerprint,
+                    };
+                    let frozen = state.freeze_as(take).map(|(_, snapshot)| snapshot);
                     (last.head.position.index, Arc::clone(files), frozen)
                 });
             }

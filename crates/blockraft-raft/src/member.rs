@@ -251,7 +251,7 @@ impl<A: App> Member<A> {
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, repairs));
-        (receiving, Peers::new(running, files(), self.own.boot.0, responses))
+        (receiving, Peers::new(Arc::<Running<A>>::clone(running), files(), self.own.boot.0, responses))
     }
 
     /// Writes the marks of the peers whenever they have changed. The result writes them once more.

@@ -15,19 +15,18 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 
-use crate::app::App;
 use crate::message::Message;
-use crate::running::Running;
 use crate::storage::files::{Files, with_files};
 
-/// The background task that repairs a member's block store from the other members. See [`App::repairer`].
+/// The background task that repairs a member's block store from the other members. See
+/// [`App::repairer`](crate::App::repairer).
 pub struct Repairer {
     pub(crate) respond: Respond,
     pub(crate) run: Box<dyn FnOnce(Peers) -> Boxed<'static, io::Error> + Send>,
 }
 
 type Respond = Arc<dyn Fn(&[u8]) -> Bytes + Send + Sync>;
-type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 impl Repairer {
     /// For `blockraft-raft-blocks`. `respond` may block. `run` must not, and stops the member if it returns.
@@ -44,9 +43,7 @@ impl Repairer {
 #[doc(hidden)]
 pub struct Peers {
     group: Arc<dyn Group>,
-    transport: Arc<dyn Transport>,
     files: Arc<dyn Files>,
-    timeout: Duration,
     /// The token of the last request, and the responses.
     exchange: tokio::sync::Mutex<(u64, mpsc::Receiver<Response>)>,
 }
@@ -60,26 +57,21 @@ pub(crate) struct Response {
 
 impl Peers {
     /// The tokens of the requests follow the random number `token`.
-    pub(crate) fn new<A: App>(
-        running: &Arc<Running<A>>,
+    pub(crate) fn new(
+        group: Arc<dyn Group>,
         files: Arc<dyn Files>,
         token: u64,
         responses: mpsc::Receiver<Response>,
     ) -> Self {
-        let (transport, timeout) = (Arc::clone(&running.transport), running.request_timeout);
-        Self {
-            group: Arc::<Running<A>>::clone(running),
-            transport,
-            files,
-            timeout,
-            exchange: (token, responses).into(),
-        }
+        Self { group, files, exchange: (token, responses).into() }
     }
 
     /// The members that can take a request now.
     #[must_use]
     pub fn connected(&self) -> Vec<NodeId> {
-        self.group.connected()
+        let mut peers = self.group.connected();
+        peers.retain(|peer| REPAIR_SINCE <= self.group.transport().wire_version(*peer));
+        peers
     }
 
     /// Waits until this member has applied all entries that were committed before the call.
@@ -111,8 +103,8 @@ impl Peers {
         let (token, responses) = &mut *self.exchange.lock().await;
         *token = token.wrapping_add(1);
         let (message, mut heard) = (Message::Repair { token: *token, request }, Instant::now());
-        while heard.elapsed() < self.timeout && self.connected().contains(&peer) {
-            message.send(peer, self.transport.as_ref());
+        while heard.elapsed() < self.group.request_timeout() && self.connected().contains(&peer) {
+            message.send(peer, self.group.transport());
             let receive = async {
                 loop {
                     match responses.recv().await? {
@@ -131,20 +123,11 @@ impl Peers {
 }
 
 /// A running member without the type of its application.
-trait Group: Send + Sync {
+pub(crate) trait Group: Send + Sync {
+    fn transport(&self) -> &dyn Transport;
+    fn request_timeout(&self) -> Duration;
     fn connected(&self) -> Vec<NodeId>;
     fn caught_up(&self) -> Boxed<'_, ()>;
-}
-
-impl<A: App> Group for Running<A> {
-    fn connected(&self) -> Vec<NodeId> {
-        let connected = self.peers().into_iter().filter(|peer| peer.connected).map(|peer| peer.id);
-        connected.filter(|peer| REPAIR_SINCE <= self.transport.wire_version(*peer)).collect()
-    }
-
-    fn caught_up(&self) -> Boxed<'_, ()> {
-        Box::pin(self.catch_up())
-    }
 }
 
 /// Serves the requests of the other members, one at a time for each.

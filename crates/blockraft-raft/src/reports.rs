@@ -7,7 +7,7 @@ use core::convert::Infallible;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_transport::Peer;
+use blockraft_transport::{Peer, Transport};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
@@ -16,7 +16,26 @@ use crate::app::App;
 use crate::error::Error;
 use crate::health::{Contact, PeerHealth, Report};
 use crate::message::{Failure, Message, Status};
+use crate::repair::{Boxed, Group};
 use crate::running::Running;
+
+impl<A: App> Group for Running<A> {
+    fn transport(&self) -> &dyn Transport {
+        self.transport.as_ref()
+    }
+
+    fn request_timeout(&self) -> Duration {
+        self.request_timeout
+    }
+
+    fn connected(&self) -> Vec<NodeId> {
+        self.peers().into_iter().filter(|peer| peer.connected).map(|peer| peer.id).collect()
+    }
+
+    fn caught_up(&self) -> Boxed<'_, ()> {
+        Box::pin(self.catch_up())
+    }
+}
 
 impl<A: App> Running<A> {
     /// Exchanges statuses and maintains the group version. Returns if this program is too old for the group.
