@@ -1,0 +1,3 @@
+mod group;
+mod guide;
+mod replication;
