@@ -250,7 +250,7 @@ mod tests {
         assert_eq!(
             without(true),
             "deny package test-rest tutorial programs s3 cluster drill clients doc seeds seeded api dependents bucket \
-             drills"
+             drills ipfrs"
         );
     }
 

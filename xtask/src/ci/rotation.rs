@@ -116,11 +116,12 @@ mod tests {
         assert_eq!((shallow.turn, shallow.changed.as_str()), (full.turn, ""));
     }
 
-    const AFFECTED: [(&str, &str); 5] = [
+    const AFFECTED: [(&str, &str); 6] = [
         ("crates/blockraft-core/src/member.rs", "seeded"),
         ("crates/blockraft-client/src/lib.rs", "api"),
         ("Cargo.lock", "dependents"),
         ("crates/blockraft-packs/src/layout.rs", "bucket"),
         ("crates/blockraft-server/src/recover.rs", "drills"),
+        ("crates/blockraft-raft-blocks/src/replica.rs", "ipfrs"),
     ];
 }

@@ -60,7 +60,7 @@ pub(crate) const STEPS: &[Step] = &[
         when: When::Alone,
         run: deny::check,
     },
-    Step { name: "lock", about: "the lock file of tests/other-rafts fits our crates", when: When::Alone, run: lock },
+    Step { name: "lock", about: "the lock files outside the workspace fit our crates", when: When::Alone, run: lock },
     Step {
         name: "package",
         about: "every published crate can be packed, with its licence texts and guides",
@@ -176,6 +176,12 @@ pub(crate) const STEPS: &[Step] = &[
         when: When::Rotating { percent: 25, paths: &["drill", "recover", "restore", "takeover"] },
         run: runs::drills,
     },
+    Step {
+        name: "ipfrs",
+        about: "three members replicate the SledBlockStore of the crate ipfrs-storage",
+        when: When::Rotating { percent: 15, paths: &["tests/ipfrs/", "-raft-blocks/src/"] },
+        run: ipfrs,
+    },
 ];
 
 /// The steps that `--quick` runs.
@@ -193,11 +199,12 @@ fn arrows(workspace: &Workspace) -> Result<()> {
     crate::arrows::Arrows::default().run(workspace)
 }
 
-/// No other step builds that workspace, whose lock file also lists the dependencies of our crates.
+/// The first tier doesn't build these workspaces, whose lock files also list the dependencies of our crates.
 fn lock(workspace: &Workspace) -> Result<()> {
-    let mut cargo = workspace.cargo();
-    cargo.args(["update", "--workspace", "--locked", "--manifest-path", "tests/other-rafts/Cargo.toml"]);
-    process::run(&mut cargo, minutes(5))
+    [IPFRS_MANIFEST, "tests/other-rafts/Cargo.toml"].into_iter().try_for_each(|manifest| {
+        let mut cargo = workspace.cargo();
+        process::run(cargo.args(["update", "--workspace", "--locked", "--manifest-path", manifest]), minutes(5))
+    })
 }
 
 fn clippy(workspace: &Workspace) -> Result<()> {
@@ -227,6 +234,14 @@ fn tutorial(workspace: &Workspace) -> Result<()> {
     ensure!(output.contains(&format!("{NAME} ...")), "the test `{NAME}` did not run");
     Ok(())
 }
+
+/// Checks the format too, because a test counts the adapter's lines.
+fn ipfrs(workspace: &Workspace) -> Result<()> {
+    process::run(workspace.cargo().args(["fmt", "--check", "--manifest-path", IPFRS_MANIFEST]), minutes(2))?;
+    process::run_quoted(workspace.cargo().args(["test", "--locked", "--manifest-path", IPFRS_MANIFEST]), minutes(45))
+}
+
+const IPFRS_MANIFEST: &str = "tests/ipfrs/Cargo.toml";
 
 const fn minutes(minutes: u64) -> Duration {
     Duration::from_secs(minutes * 60)

@@ -31,7 +31,7 @@ fn of_readme(tree: &Tree) -> Option<Finding> {
 const EXAMPLE: &str = "crates/blockraft-raft-blocks/examples/block_store.rs";
 
 /// Pages whose Rust blocks are excerpts of a tested program.
-const EXCERPTS: &[&str] = &["job-queue.md"];
+const EXCERPTS: &[&str] = &["ipfrs.md", "job-queue.md"];
 
 #[cfg(test)]
 #[expect(dead_code, reason = "cargo runs no tests of a build script, so its conversion of links is tested here")]
