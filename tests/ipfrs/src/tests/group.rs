@@ -12,6 +12,7 @@ use blockraft_raft_blocks::{Bytes, Cid, CidBlocks, CidCommand, CidStore, StoreRe
 use ipfrs_core::Block;
 use ipfrs_storage::{BlockStoreConfig, BlockStoreTrait, SledBlockStore};
 use tempfile::TempDir;
+use tokio::sync::{Mutex, MutexGuard};
 
 use crate::adapter::Ipfrs;
 
@@ -23,6 +24,7 @@ pub(super) struct Group {
     /// The blocks that members have written to their stores.
     puts: Arc<AtomicUsize>,
     directory: TempDir,
+    _turn: MutexGuard<'static, ()>,
 }
 
 struct Member {
@@ -35,8 +37,9 @@ pub(super) type Node = RaftNode<CidBlocks<Arc<Counted>>>;
 
 impl Group {
     pub(super) async fn new() -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let mut group = Self { members: BTreeMap::new(), network: Network::new(), puts: Arc::default(), directory };
+        let (_turn, directory) = (TURN.lock().await, tempfile::tempdir().unwrap());
+        let mut group =
+            Self { members: BTreeMap::new(), network: Network::new(), puts: Arc::default(), directory, _turn };
         for id in IDS {
             group.start(id).await;
         }
@@ -161,5 +164,8 @@ impl CidStore for Counted {
         Ipfrs::digest(code, bytes)
     }
 }
+
+/// One group runs at a time: all sled databases of a process share seven threads, which concurrent flushes can all block.
+static TURN: Mutex<()> = Mutex::const_new(());
 
 const TIMEOUT: Duration = Duration::from_secs(120);
