@@ -28,8 +28,8 @@ use crate::workspace::Workspace;
 
 /// Run the checks of the main branch
 ///
-/// The first tier always runs. Of the second tier, `seeds` and at least one rotating step always run. Further steps
-/// run if they are expected to finish within 60 minutes of the start.
+/// The first tier and `seeds` always run. So does the first rotating step that is expected to finish within 85 minutes
+/// of the start. Further steps run if they are expected to finish within 60 minutes.
 ///
 /// Rotating steps whose paths changed in the last 50 commits go first. The commit hash breaks ties, and for half of
 /// all commits it alone picks the first step, so that no step is skipped for ever.
@@ -101,7 +101,8 @@ impl Ci {
         for step in rotation.order(steps) {
             let When::Rotating { percent, .. } = step.when else { continue };
             let end = first + started.elapsed() + first * percent / 100;
-            let row = if !one_has_run || self.full || !self.only.is_empty() || end <= TIME_MAX {
+            let limit = if one_has_run { TIME_MAX } else { FIRST_STEP_TIME_MAX };
+            let row = if self.full || !self.only.is_empty() || end <= limit {
                 Row::of(step, workspace)
             } else {
                 let reason = format!("would end at about {}; `cargo xtask ci --full` runs everything", clock(end));
@@ -190,6 +191,9 @@ fn clock(time: Duration) -> String {
 
 const TIME_MAX: Duration = Duration::from_secs(60 * 60);
 
+/// CI is aborted after 90 minutes, so even the first rotating step passes its turn if it would end later than this.
+const FIRST_STEP_TIME_MAX: Duration = Duration::from_secs(85 * 60);
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
@@ -224,7 +228,8 @@ mod tests {
     fn a_slow_machine_runs_seeds_and_the_first_rotating_step_that_can_run() {
         let seeds = passing("seeds", STEPS.iter().find(|step| step.name == "seeds").unwrap().when);
         let unable = Step { run: |_| bail!(Skipped("no tool".to_owned())), ..rotating("unable", 10) };
-        let rows = second_tier(&Ci::default(), &[&seeds, &unable, &rotating("next", 10), &rotating("last", 10)], 70);
+        let steps = [&seeds, &unable, &rotating("too long", 25), &rotating("next", 10), &rotating("last", 10)];
+        let rows = second_tier(&Ci::default(), &steps, 70);
         assert!(rows.iter().filter(|row| row.result.is_ok()).map(|row| row.name).eq(["seeds", "next"]));
     }
 

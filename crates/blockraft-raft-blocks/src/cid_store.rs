@@ -15,7 +15,10 @@ pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 /// store needn't verify hashes, and a batch needn't be atomic. Reads and a flush may run beside a write.
 #[doc(alias = "BlockStore")]
 pub trait CidStore: Send + Sync + 'static {
-    /// Stores verified blocks, some of which may be present already. An error stops the member.
+    /// Stores verified blocks, some of which may be present already.
+    ///
+    /// The blocks are committed, so an error stops the member. If your store has limits of its own, check them before
+    /// you call `append_entry`.
     fn put_many(&self, blocks: &[(Cid, Bytes)]) -> impl Future<Output = StoreResult<()>> + Send;
 
     /// Reads a block. After an error, wrong bytes or `None`, a replicated block is repaired from another member.

@@ -123,7 +123,7 @@ pub(crate) const STEPS: &[Step] = &[
         name: "seeded",
         about: "tests and simulated clusters detect every injected bug",
         when: When::Rotating {
-            percent: 25,
+            percent: 38,
             paths: &[
                 "mistakes",
                 "seeded",
@@ -136,6 +136,8 @@ pub(crate) const STEPS: &[Step] = &[
                 "-cold/",
                 "-node/",
                 "-peers/",
+                "-raft/src/",
+                "-raft-blocks/src/",
                 "-sim/",
             ],
         },
@@ -144,14 +146,14 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "api",
         about: "the published crates offer all that the last release did",
-        when: When::Rotating { percent: 25, paths: &["/src/lib.rs", "xtask/src/api"] },
+        when: When::Rotating { percent: 45, paths: &["/src/lib.rs", "xtask/src/api"] },
         run: |workspace| Api::whole().run(workspace),
     },
     Step {
         name: "dependents",
         about: "outside the workspace, the program installs, and the programs of the README and the guides build",
         when: When::Rotating {
-            percent: 20,
+            percent: 30,
             paths: &[
                 "Cargo.",
                 "README.md",
