@@ -1,7 +1,7 @@
 //! The two kinds of snapshot. Both begin with a format number and a count, followed by the sorted keys.
 //!
-//! A full snapshot continues with a put for each key. A local snapshot continues with the keys of deleted blocks that
-//! are still in the store. All parts are items of [`Snapshot::of_items`].
+//! A full snapshot continues with a put for each key. A local snapshot continues with a count and the keys of deleted
+//! blocks that are still in the store. All parts are items of [`Snapshot::of_items`].
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -33,7 +33,9 @@ impl<B: Backend> Replica<B> {
             // The log is compacted after this snapshot, and can then no longer replace a lost write.
             replica.flush()?;
             Snapshot::of_items([(B::SNAPSHOT_FORMAT + 1, keys.len() as u64)]).write_to(out)?;
-            Snapshot::of_items(keys.into_iter().chain(postponed)).write_to(out)
+            Snapshot::of_items(keys).write_to(out)?;
+            Snapshot::of_items([postponed.len() as u64]).write_to(out)?;
+            Snapshot::of_items(postponed).write_to(out)
         }))
     }
 
@@ -72,7 +74,7 @@ impl<B: Backend> Replica<B> {
         if !is_local {
             return self.restore_blocks(&mut writes, keys, snapshot);
         }
-        let leftovers = snapshot.items().map(valid).collect::<io::Result<_>>()?;
+        let leftovers = (0..snapshot.item::<u64>()?).map(|_| valid(snapshot.item())).collect::<io::Result<_>>()?;
         self.remove(&mut writes, leftovers)?;
         let mut index = self.index.lock();
         (index.replicated, index.is_unchecked) = (keys, true);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
-use blockraft_raft::App;
+use blockraft_raft::{App, Snapshot, SnapshotReader};
 
 use crate::blocks::Blocks;
 use crate::command::Command::{Delete, Put};
@@ -29,7 +29,7 @@ fn snapshots_by_cid_keep_their_bytes() {
     let _holds_the_deleted_block = blocks.snapshot();
     blocks.apply(delete(8));
     let full = [&[2, 0, 0, 0, 3, 1, 37, 0, 0, 0][..], &key(7), &[41, 0, 0, 0, 64], &key(7), &[1, 1, b'7']].concat();
-    let local = [&[2, 0, 0, 0, 4, 1, 37, 0, 0, 0][..], &key(7), &[37, 0, 0, 0], &key(8)].concat();
+    let local = [&[2, 0, 0, 0, 4, 1, 37, 0, 0, 0][..], &key(7), &[1, 0, 0, 0, 1, 37, 0, 0, 0], &key(8)].concat();
     assert_eq!((&bytes(blocks.snapshot()), &bytes(blocks.local_snapshot().unwrap())), (&full, &local));
     store.assert_holds([7, 8]);
     for golden in [full, local] {
@@ -46,12 +46,31 @@ fn local_snapshots_by_multihash_keep_their_bytes() {
     assert!(blocks.apply(Put(block(7))) && blocks.apply(Put(block(8))));
     let _holds_the_deleted_block = blocks.snapshot();
     blocks.apply(Delete(hash(8)));
-    let golden =
-        [&[2, 0, 0, 0, 2, 1, 35, 0, 0, 0, 34], hash(7).as_bytes(), &[35, 0, 0, 0, 34], hash(8).as_bytes()].concat();
+    let golden = [
+        &[2, 0, 0, 0, 2, 1, 35, 0, 0, 0, 34],
+        hash(7).as_bytes(),
+        &[1, 0, 0, 0, 1, 35, 0, 0, 0, 34],
+        hash(8).as_bytes(),
+    ]
+    .concat();
     assert_eq!(bytes(blocks.local_snapshot().unwrap()), golden);
     restore(&mut restored, &golden).unwrap();
     assert!(restored.list(None).eq([hash(7)]));
     assert_says(&restore(&mut with([]).0, &golden).unwrap_err(), "don't switch");
+}
+
+#[test]
+fn a_restore_leaves_the_rest_of_a_larger_snapshot_unread() {
+    let (mut blocks, store) = with([7]);
+    // An application that contains the blocks appends its own state, such as a root.
+    let root = bytes(Snapshot::of_items([cid(7).to_bytes()]));
+    for snapshot in [blocks.snapshot(), blocks.local_snapshot().unwrap()].map(bytes) {
+        let whole = [snapshot, root.clone()].concat();
+        let mut rest = whole.as_slice();
+        blocks.restore(SnapshotReader::new(&mut rest)).unwrap();
+        store.assert_holds([7]);
+        assert_eq!(rest, root);
+    }
 }
 
 #[tokio::test(start_paused = true)]
