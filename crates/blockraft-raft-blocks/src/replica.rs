@@ -115,7 +115,7 @@ impl<B: Backend> Replica<B> {
     }
 
     /// During the replay after a start, the blocks that the store has with the wrong bytes.
-    fn torn(&self, keys: Vec<Key>) -> io::Result<Vec<Key>> {
+    pub(crate) fn torn(&self, keys: Vec<Key>) -> io::Result<Vec<Key>> {
         if keys.is_empty() || !self.index.lock().is_replaying {
             return Ok(Vec::new());
         }

@@ -113,7 +113,9 @@ impl<B: Backend> Replica<B> {
         let known: Vec<Key> = batch.iter().map(|(key, _)| key).filter(is_known).cloned().collect();
         if !known.is_empty() {
             let stored = known.iter().zip(self.stored(&known)?).filter(|(_, is_stored)| *is_stored);
-            let stored: BTreeSet<&Key> = stored.map(|(key, _)| key).collect();
+            let mut stored: BTreeSet<&Key> = stored.map(|(key, _)| key).collect();
+            // The snapshot may replace the replay of a delete and a put, which a power cut has torn.
+            self.torn(known.clone())?.iter().for_each(|key| _ = stored.remove(key));
             batch.retain(|(key, _)| !stored.contains(key));
         }
         Ok(())

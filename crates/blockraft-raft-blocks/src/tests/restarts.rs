@@ -32,6 +32,21 @@ pub(super) async fn a_power_cut_of_the_only_member_loses_no_put() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_snapshot_that_replaces_the_replay_also_replaces_torn_blocks() {
+    let mut group = Group::of(3, 3).await;
+    group.compact().await;
+    group[3].append_entry(delete(1)).await.unwrap();
+    group.put(3, [1]).await;
+    group.crash(3).await;
+    group.store(3).cut_power(|| Fate::Torn);
+    group.put(1, [3]).await;
+    group.compact().await;
+    group.start(3).await;
+    group.until_missing(3, 0).await;
+    group.store(3).assert_holds(0..4);
+}
+
+#[tokio::test(start_paused = true)]
 pub(super) async fn a_failed_flush_is_never_retried_and_the_log_is_kept() {
     let mut group = Group::of(1, 20).await;
     // The statistics lag behind the reply.
