@@ -31,6 +31,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// `None` without an intact copy.
     fn get(&self, id: Self::Id) -> impl Future<Output = io::Result<Option<Self::Block>>> + Send;
     fn has_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<Vec<bool>>>;
+    /// Also replaces damaged copies.
     fn put_many(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<()>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;

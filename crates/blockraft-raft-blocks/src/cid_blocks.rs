@@ -1,6 +1,7 @@
 //! The state machine for a [`CidStore`].
 
 use core::fmt;
+use core::future::ready;
 use core::marker::PhantomData;
 use std::io;
 use std::sync::Arc;
@@ -8,6 +9,7 @@ use std::sync::Arc;
 use blockraft_raft::{App, LogIndex, Repairer, Snapshot, SnapshotReader};
 use bytes::Bytes;
 use cid::Cid;
+use futures::stream::{self, StreamExt, TryStreamExt};
 
 use crate::backend::{Backend, store_failed};
 use crate::cid_command::{CidCommand, parse_cid, verify};
@@ -41,7 +43,8 @@ impl<S: CidStore> CidBlocks<S> {
 
     /// Replicates a store that may lose its blocks, such as one in memory.
     ///
-    /// The member's directory holds a copy of all blocks, which each start writes to the store.
+    /// The member's directory holds a copy of all blocks, which each start writes to the store. A member that was
+    /// [`durable`](Self::durable) can't become volatile.
     #[must_use]
     pub fn volatile(store: S) -> Self {
         Self(Replica::new(CidBackend(store), false))
@@ -78,8 +81,8 @@ impl<S: CidStore> CidBlocks<S> {
 
     /// The number of replicated blocks that this member knows to be missing or damaged in its store, and is repairing.
     ///
-    /// `None` until a durable store has been checked after the start. The member is a full copy only at `Some(0)`, so
-    /// wait for that before you remove another member.
+    /// `None` until a durable store has been checked after the start. That check reads no block, so it finds no
+    /// damaged bytes. `RaftNode::compare_replicas` reads and repairs all blocks on every member.
     #[must_use]
     pub fn missing_blocks(&self) -> Option<usize> {
         self.0.missing_blocks()
@@ -169,14 +172,19 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 
     async fn has_many(&self, cids: &[Cid]) -> io::Result<Vec<bool>> {
-        let mut found = Vec::with_capacity(cids.len());
-        for cid in cids {
-            found.push(self.0.has(cid).await.map_err(|error| store_failed(&*error))?);
-        }
-        Ok(found)
+        let calls = stream::iter(cids).map(|cid| self.0.has(cid)).buffered(CALLS_MAX);
+        calls.try_collect().await.map_err(|error| store_failed(&*error))
     }
 
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+        // Many stores skip the put of a key that they have, even if a power cut has torn its bytes.
+        let is_damaged =
+            async |cid: Cid| self.0.has(&cid).await.unwrap_or(true) && !matches!(self.get(cid).await, Ok(Some(_)));
+        let checks = stream::iter(blocks).map(async |(cid, _)| is_damaged(*cid).await.then_some(*cid));
+        let damaged: Vec<Cid> = checks.buffered(CALLS_MAX).filter_map(ready).collect().await;
+        if !damaged.is_empty() {
+            self.delete_many(&damaged).await?;
+        }
         self.0.put_many(blocks).await.map_err(|error| store_failed(&*error))
     }
 
@@ -188,3 +196,6 @@ impl<S: CidStore> Backend for CidBackend<S> {
         self.0.flush().await.map_err(|error| store_failed(&*error))
     }
 }
+
+/// Concurrent calls of `has`, for a store that is remote.
+const CALLS_MAX: usize = 16;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cid::Cid;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use tracing::error;
 
 use crate::cid_store::CidStore;
 use crate::key::Raw;
@@ -94,7 +95,10 @@ impl<'de, S: CidStore> Deserialize<'de> for CidCommand<S> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (format, cid, bytes) = <(u8, &[u8], Option<&[u8]>)>::deserialize(deserializer)?;
         let cid = parse_cid(cid).filter(|_| format == FORMAT).ok_or_else(|| D::Error::custom("not a CID command"))?;
-        bytes.map_or(Ok(Self::delete(cid)), |bytes| Self::put(cid, bytes.to_vec()).map_err(D::Error::custom))
+        let Some(bytes) = bytes else { return Ok(Self::delete(cid)) };
+        // postcard drops the text of a custom error.
+        let put = Self::put(cid, bytes.to_vec()).inspect_err(|error| error!(%cid, %error, "block_not_verified"));
+        put.map_err(D::Error::custom)
     }
 }
 

@@ -24,7 +24,7 @@ pub trait CidStore: Send + Sync + 'static {
     /// Reads a block. After an error, wrong bytes or `None`, a replicated block is repaired from another member.
     fn get(&self, cid: &Cid) -> impl Future<Output = StoreResult<Option<Bytes>>> + Send;
 
-    /// Whether a block is present. A durable store is asked about every block after each start, in the background.
+    /// Whether a block is present. Asked before each put, and in the background for all blocks after a durable start.
     fn has(&self, cid: &Cid) -> impl Future<Output = StoreResult<bool>> + Send;
 
     /// Deletes blocks, some of which may be absent. An error stops the member.

@@ -19,8 +19,6 @@ pub(crate) struct Index {
     pub(crate) has_threads: bool,
     /// Whether the store may lack blocks that nobody has looked for since the start.
     pub(crate) is_unchecked: bool,
-    /// Whether puts may still repeat writes from before the start, which a power cut may have torn.
-    pub(crate) is_replaying: bool,
 }
 
 /// The sender of a channel. Dropping it tells a read that the repair has ended.

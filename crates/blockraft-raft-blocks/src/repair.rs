@@ -11,11 +11,11 @@ use blockraft_raft::{NodeId, Peers, Repairer};
 use bytes::Bytes;
 use futures::future::try_join;
 use tokio::time::{Instant, timeout_at};
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use crate::backend::Backend;
 use crate::key::{Key, Raw};
-use crate::replica::{Replica, needs_restart};
+use crate::replica::{REPAIR_KEYS_MAX, Replica, needs_restart};
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn repairer(self: &Arc<Self>) -> Repairer {
@@ -25,7 +25,7 @@ impl<B: Backend> Replica<B> {
 
     pub(crate) fn respond(&self, request: &[u8]) -> Bytes {
         let (mut blocks, mut bytes, start) = (Vec::new(), 0, Instant::now());
-        for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(KEYS_MAX) {
+        for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
             let block = self.wait(self.read(key)).ok();
             bytes += block.as_ref().map_or(0, |block| B::bytes(block).len());
             blocks.push(block);
@@ -38,26 +38,26 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Looks for a page of blocks in the store without reading them. Returns the last key, or `None` at the end.
-    fn check_page(&self, after: Option<&Key>) -> io::Result<Option<Key>> {
-        let mut keys: Vec<Key> = self.index.lock().after(after).take(KEYS_MAX).cloned().collect();
-        // If the store can't tell, the repair reads each block.
-        let stored = self.stored(&keys).unwrap_or_else(|_| vec![false; keys.len()]);
-        for (key, _) in keys.iter().zip(stored).filter(|(_, is_stored)| !is_stored) {
-            self.index.lock().mark_missing(key);
-            self.repair_wanted.notify_one();
-        }
-        Ok(keys.pop())
+    fn check_page(&self, after: Option<&Key>) -> Option<Key> {
+        let mut keys: Vec<Key> = self.index.lock().after(after).take(REPAIR_KEYS_MAX).cloned().collect();
+        self.find_missing(&keys);
+        keys.pop()
     }
 
     /// Keeps the keys that really need a repair: a read may have raced with a delete and a put, or failed only once.
-    fn confirm_missing(&self, mut keys: Vec<Key>) -> Vec<Key> {
+    /// Also returns the first error.
+    fn confirm_missing(&self, mut keys: Vec<Key>) -> (Vec<Key>, Option<io::Error>) {
+        let mut first_error = None;
         keys.retain(|key| {
-            if self.index.lock().is_missing(key) && self.wait(self.read(key)).is_ok() {
-                self.index.lock().clear_missing(key);
+            let read = if self.index.lock().is_missing(key) { self.wait(self.read(key)).map(drop) } else { Ok(()) };
+            let mut index = self.index.lock();
+            match read {
+                Err(error) if index.is_missing(key) => _ = first_error.get_or_insert(error),
+                Ok(()) | Err(_) => index.clear_missing(key),
             }
-            self.index.lock().is_missing(key)
+            index.is_missing(key)
         });
-        keys
+        (keys, first_error)
     }
 
     /// Stores the intact blocks of a response. Returns how many of the keys it covers, and how many it repaired.
@@ -96,19 +96,19 @@ impl<B: Backend> Repair<B> {
     /// Returns only if the store refuses a write.
     async fn run(self) -> io::Error {
         let Err(error) = try_join(self.check_store(), self.repair_all()).await;
+        error!(%error, "block_store_repair_failed");
         needs_restart(error)
     }
 
     /// Detects a store that was emptied or rolled back while the member was down.
     async fn check_store(&self) -> io::Result<()> {
-        // After a crash, the index still has blocks whose deletes are about to be replayed.
-        self.peers.caught_up().await;
-        self.replica.index.lock().is_replaying = false;
         if !self.replica.index.lock().is_unchecked {
             return Ok(());
         }
+        // After a crash, the index still has blocks whose deletes are about to be replayed.
+        self.peers.caught_up().await;
         let mut after = None;
-        while let Some(last) = self.blocking(move |replica| replica.check_page(after.as_ref())).await? {
+        while let Some(last) = self.blocking(move |replica| Ok(replica.check_page(after.as_ref()))).await? {
             after = Some(last);
         }
         self.replica.index.lock().is_unchecked = false;
@@ -117,20 +117,21 @@ impl<B: Backend> Repair<B> {
     }
 
     async fn repair_all(&self) -> io::Result<Infallible> {
-        let (mut pause, mut retry_at, mut repaired, mut preferred) = (PAUSE_MIN, None, 0, None);
+        // `repaired` counts from the first missing block until none is left.
+        let (mut pause, mut retry_at, mut repaired, mut preferred) = (PAUSE_MIN, None, None, None);
         loop {
-            let (keys, waiters) = self.replica.index.lock().next_repairs(KEYS_MAX);
+            let (keys, waiters) = self.replica.index.lock().next_repairs(REPAIR_KEYS_MAX);
             if !keys.is_empty() {
-                let keys = self.blocking(|replica| Ok(replica.confirm_missing(keys))).await?;
-                let before = repaired;
-                repaired += self.repair(keys, &mut preferred).await?;
-                if before == 0 && 0 < repaired {
-                    warn!("repairing_block_store");
+                if let (keys, Some(error)) = self.blocking(|replica| Ok(replica.confirm_missing(keys))).await? {
+                    if repaired.is_none() {
+                        warn!(%error, "repairing_block_store");
+                    }
+                    *repaired.get_or_insert(0) += self.repair(keys, &mut preferred).await?;
                 }
                 drop(waiters);
             } else if self.replica.index.lock().missing_count() == 0 {
-                if 0 < repaired && self.replica.missing_blocks().is_some() {
-                    info!(blocks = core::mem::take(&mut repaired), "repaired_block_store");
+                if let Some(blocks) = repaired.take_if(|_| self.replica.missing_blocks().is_some()) {
+                    info!(blocks, "repaired_block_store");
                 }
                 (pause, retry_at) = (PAUSE_MIN, None);
                 self.replica.repair_wanted.notified().await;
@@ -184,9 +185,6 @@ impl<B: Backend> Drop for Repair<B> {
         self.replica.index.lock().waiters = None;
     }
 }
-
-/// The keys in one request, and in one page of the check.
-const KEYS_MAX: usize = 256;
 
 /// A response ends after the block that reaches either limit.
 const RESPONSE_BYTES: usize = 2 << 20;

@@ -46,8 +46,7 @@ pub(crate) struct Writes {
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn new(store: B, is_durable: bool) -> Arc<Self> {
-        let (mut index, repair_wanted, writes, flushing, failure): (Mutex<Index>, _, _, _, _) = Default::default();
-        index.get_mut().is_replaying = is_durable;
+        let (index, repair_wanted, writes, flushing, failure) = Default::default();
         let runtime = Handle::try_current().ok();
         Arc::new(Self { store, is_durable, runtime, index, repair_wanted, writes, flushing, failure })
     }
@@ -97,11 +96,6 @@ impl<B: Backend> Replica<B> {
     /// Stores blocks, and adds them to the index.
     pub(crate) fn put(&self, writes: &mut Writes, blocks: Vec<(Key, B::Block)>) -> io::Result<()> {
         let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
-        // Many stores skip the put of a key that they have, so a damaged copy is deleted first.
-        let (mut damaged, others): (Vec<Key>, _) =
-            keys.iter().cloned().partition(|key| self.index.lock().is_missing(key));
-        damaged.extend(self.torn(others)?);
-        self.delete_now(&damaged)?;
         if !blocks.is_empty() {
             self.write(self.store.put_many(&blocks))?;
         }
@@ -114,20 +108,6 @@ impl<B: Backend> Replica<B> {
         Ok(())
     }
 
-    /// During the replay after a start, the blocks that the store has with the wrong bytes.
-    pub(crate) fn torn(&self, keys: Vec<Key>) -> io::Result<Vec<Key>> {
-        if keys.is_empty() || !self.index.lock().is_replaying {
-            return Ok(Vec::new());
-        }
-        let (stored, mut torn) = (self.stored(&keys).unwrap_or_else(|_| vec![true; keys.len()]), Vec::new());
-        for (key, is_stored) in keys.into_iter().zip(stored) {
-            if is_stored && !matches!(self.wait(self.store.get(B::parse(&key)?)), Ok(Some(_))) {
-                torn.push(key);
-            }
-        }
-        Ok(torn)
-    }
-
     /// Removes blocks from the index, and deletes them once no snapshot needs them. Also finishes earlier removals.
     pub(crate) fn remove(&self, Writes { snapshots, postponed }: &mut Writes, mut keys: Vec<Key>) -> io::Result<()> {
         keys.iter().for_each(|key| self.index.lock().remove(key));
@@ -137,7 +117,7 @@ impl<B: Backend> Replica<B> {
             keys.extend(core::mem::take(postponed));
         }
         postponed.extend(keys.extract_if(.., |key| live.iter().any(|held| held.binary_search(key).is_ok())));
-        self.delete_now(&keys)
+        keys.chunks(LIST_LIMIT_MAX).try_for_each(|part| self.write(self.store.delete_many(&parse_all::<B>(part)?)))
     }
 
     pub(crate) fn delete_untracked(&self, keys: impl Iterator<Item = Key>) -> io::Result<()> {
@@ -145,10 +125,6 @@ impl<B: Backend> Replica<B> {
         let mut writes = self.writes.lock();
         keys.retain(|key| !self.has(key));
         self.remove(&mut writes, keys)
-    }
-
-    fn delete_now(&self, keys: &[Key]) -> io::Result<()> {
-        keys.chunks(LIST_LIMIT_MAX).try_for_each(|part| self.write(self.store.delete_many(&parse_all::<B>(part)?)))
     }
 
     /// Makes all earlier writes durable.
@@ -169,9 +145,16 @@ impl<B: Backend> Replica<B> {
         self.failure.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())))
     }
 
-    /// Whether the store has each block. Reads none.
-    pub(crate) fn stored(&self, keys: &[Key]) -> io::Result<Vec<bool>> {
-        self.wait(self.store.has_many(&parse_all::<B>(keys)?))
+    /// Queues the blocks for repair that the store lacks. Reads none.
+    pub(crate) fn find_missing(&self, keys: &[Key]) {
+        let stored = parse_all::<B>(keys).and_then(|ids| self.wait(self.store.has_many(&ids)));
+        // If the store can't tell, the repair reads each block.
+        let stored = stored.unwrap_or_else(|_| vec![false; keys.len()]);
+        let mut index = self.index.lock();
+        for (key, _) in keys.iter().zip(stored).filter(|(_, is_stored)| !is_stored) {
+            index.mark_missing(key);
+            self.repair_wanted.notify_one();
+        }
     }
 
     /// Reads and verifies this member's copy. A replicated block without an intact copy is queued for repair.
@@ -206,12 +189,14 @@ impl<B: Backend> Replica<B> {
         }
     }
 
-    /// Reads a block for a snapshot, and blocks until it is repaired if necessary and possible.
-    pub(crate) fn read_for_snapshot(&self, key: &Key) -> io::Result<B::Block> {
+    /// Reads a block for a snapshot, and blocks until it is repaired if necessary and possible. Missing blocks among the
+    /// `later` ones share that repair.
+    pub(crate) fn read_for_snapshot(&self, key: &Key, later: &[Key]) -> io::Result<B::Block> {
         self.wait(self.read(key)).or_else(|error| {
             if !self.index.lock().has_threads {
                 return Err(error);
             }
+            self.find_missing(later.chunks(REPAIR_KEYS_MAX - 1).next().unwrap_or_default());
             let (waiter, ended) = mpsc::channel::<()>();
             self.request_repair(key, Box::new(waiter));
             let _dropped_or_late = ended.recv_timeout(REPAIR_TIMEOUT);
@@ -250,10 +235,13 @@ fn parse_all<B: Backend>(keys: &[Key]) -> io::Result<Vec<B::Id>> {
 }
 
 fn damaged<B: Backend>(key: &Key) -> io::Error {
-    let advice = "start a member that has an intact copy, put the block again, or delete it";
+    let advice = "read it at another member; only if none has it, put it again or delete it";
     let text = B::parse(key).map(|id| format!("block {id} is damaged or missing here: {advice}"));
     text.map_or_else(|error| error, |text| io::Error::new(io::ErrorKind::InvalidData, text))
 }
+
+/// The keys in one repair request.
+pub(crate) const REPAIR_KEYS_MAX: usize = 256;
 
 const READS_MAX: usize = 4;
 

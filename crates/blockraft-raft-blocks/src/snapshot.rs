@@ -49,8 +49,8 @@ impl<B: Backend> Replica<B> {
         let mut unread = keys.iter();
         while let Some(key) = unread.next() {
             // After a failure, all other damaged blocks are queued for repair too, so that the next attempt succeeds.
-            let find_damage = |_: &io::Error| unread.by_ref().for_each(|key| drop(self.wait(self.read(key))));
-            let block = self.read_for_snapshot(key).inspect_err(find_damage)?;
+            let find_damage = |_: &io::Error| unread.clone().for_each(|key| drop(self.wait(self.read(key))));
+            let block = self.read_for_snapshot(key, unread.as_slice()).inspect_err(find_damage)?;
             Snapshot::of_items([B::put_command(block)]).write_to(out)?;
         }
         Ok(())
@@ -63,6 +63,11 @@ impl<B: Backend> Replica<B> {
             return Err(io::Error::other(
                 "the snapshot has an unknown format: run a later version of the program, and don't switch between \
                  `Blocks` and `CidBlocks`",
+            ));
+        }
+        if is_local && !self.is_durable {
+            return Err(io::Error::other(
+                "this member's blocks are only in its durable store: start it with `durable`, or replace the member",
             ));
         }
         let valid = |key: io::Result<Key>| key.and_then(|key| B::parse(&key).map(|_| key));
@@ -96,27 +101,14 @@ impl<B: Backend> Replica<B> {
                     format!("the snapshot lacks {}", B::parse(&key)?),
                 ));
             };
-            bytes += B::bytes(&block).len();
-            batch.push((key, block));
+            if !self.has(&key) || self.wait(self.read(&key)).is_err() {
+                bytes += B::bytes(&block).len();
+                batch.push((key, block));
+            }
             if BATCH_BYTES <= bytes || batch.len() == LIST_LIMIT_MAX || keys.len() == 0 {
-                self.skip_stored(&mut batch)?;
                 self.put(writes, core::mem::take(&mut batch))?;
                 bytes = 0;
             }
-        }
-        Ok(())
-    }
-
-    /// A block that isn't in the index yet is always put, since a crash may have left a part of it in the store.
-    fn skip_stored(&self, batch: &mut Vec<(Key, B::Block)>) -> io::Result<()> {
-        let is_known = |key: &&Key| self.is_durable && self.has(key) && !self.index.lock().is_missing(key);
-        let known: Vec<Key> = batch.iter().map(|(key, _)| key).filter(is_known).cloned().collect();
-        if !known.is_empty() {
-            let stored = known.iter().zip(self.stored(&known)?).filter(|(_, is_stored)| *is_stored);
-            let mut stored: BTreeSet<&Key> = stored.map(|(key, _)| key).collect();
-            // The snapshot may replace the replay of a delete and a put, which a power cut has torn.
-            self.torn(known.clone())?.iter().for_each(|key| _ = stored.remove(key));
-            batch.retain(|(key, _)| !stored.contains(key));
         }
         Ok(())
     }

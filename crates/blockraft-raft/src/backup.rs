@@ -28,13 +28,18 @@ impl<A: App> RaftNode<A> {
     /// written. An existing file is replaced only by a complete and synced backup. The directory must exist.
     ///
     /// # Errors
-    /// As [`read`](Self::read), or [`ErrorKind::Failed`] if the file can't be written. The member keeps running.
+    /// As [`read`](Self::read), [`ErrorKind::Invalid`] if `path` names one of the member's own files, or
+    /// [`ErrorKind::Failed`] if the file can't be written. The member keeps running.
     #[doc(alias = "export_snapshot", alias = "snapshot_save")]
     pub async fn backup(&self, path: impl Into<PathBuf>) -> Result<LogIndex, Error> {
         static CALLS: AtomicU64 = AtomicU64::new(0);
         let path = path.into();
         let running = self.in_time(self.caught_up()).await?;
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
+        if flusher.files.owns(&path) {
+            let text = format!("{} belongs to this member's data: choose a path outside its directory", path.display());
+            return Err(ErrorKind::Invalid.saying(text));
+        }
         let what = format!("writing the backup {}", path.display());
         // Concurrent backups to one path, even by different members, must not share a temporary file.
         let (boot, call) = (self.shared().writes.own.boot.0, CALLS.fetch_add(1, Ordering::Relaxed));

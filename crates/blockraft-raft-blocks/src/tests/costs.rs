@@ -60,9 +60,6 @@ async fn a_crash_repeats_only_the_puts_since_the_last_snapshot() {
     group.until_missing(2, 0).await;
     let calls = group.store(2).take_calls();
     assert_eq!((calls.put_blocks, calls.gets), (7, 7));
-    // After the replay, a put reads nothing, even if the store has the block.
-    group.put(1, 100..110).await;
-    assert_eq!(group.store(2).take_calls().gets, 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -58,6 +58,10 @@ async fn directories_hold_no_blocks_and_damage_fails_no_transfer_or_backup() {
         soon(group[id].backup(&backup)).await.unwrap();
         assert!(store.blocks() == blocks);
     }
+    stores[1].replace([].into());
+    stores[1].take_calls();
+    soon(group[2].backup(&backup)).await.unwrap();
+    assert!(stores[1].take_calls().writes <= 2, "the missing blocks share their repairs");
     until(async || is_small(&group, 1) && is_small(&group, 2)).await;
     for id in 1..=3 {
         group.shut_down(id).await;

@@ -22,7 +22,8 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("RepairUndoesDelete", repairs::a_repair_does_not_bring_back_a_block_that_was_deleted_meanwhile),
         ("CidCommandDecodedUnverified", cids::wrong_bytes_are_refused_by_the_constructor_and_at_decoding),
         ("StoredBytesServedUnverified", cids::a_damaged_copy_is_never_served_and_a_put_replaces_it),
-        ("DamagedCopyKeptAtPut", cids::a_damaged_copy_is_never_served_and_a_put_replaces_it),
+        ("TornPutKept", cids::a_damaged_copy_is_never_served_and_a_put_replaces_it),
+        ("DurableMemberBecomesVolatile", restarts::a_volatile_member_can_become_durable_but_not_the_reverse),
         ("SnapshotHoldsNoBlocks", cids::a_snapshot_holds_deleted_blocks_until_it_is_written),
         ("PostponedDeleteUndoesPut", cids::a_snapshot_holds_deleted_blocks_until_it_is_written),
     ];

@@ -98,12 +98,11 @@ async fn nothing_holds_the_store_after_a_shutdown_during_a_repair() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_switches_between_durable_and_volatile() {
-    let mut group = Group::of(1, 20).await;
+pub(super) async fn a_volatile_member_can_become_durable_but_not_the_reverse() {
+    let mut group = Group::planned(1);
     let store = group.store(1);
-    group.shut_down(1).await;
     group.start_app(1, Cids::volatile(store.clone())).await.unwrap();
-    group.put(1, [20]).await;
+    group.put(1, 0..21).await;
     group.compact().await;
     // The member's files now have every block.
     for app in [Cids::volatile, Cids::durable] {
@@ -120,6 +119,37 @@ async fn a_member_switches_between_durable_and_volatile() {
     group.until_missing(1, 0).await;
     assert_eq!(store.take_calls().put_blocks, 0);
     store.assert_holds(0..21);
+    group.shut_down(1).await;
+    assert_says(&group.start_app(1, Cids::volatile(store)).await.unwrap_err(), "start it with `durable`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_replaces_a_torn_copy_that_is_no_longer_replicated() {
+    let mut group = Group::of(3, 3).await;
+    group.compact().await;
+    group.put(3, [3]).await;
+    group.crash(3).await;
+    group.store(3).cut_power(|| Fate::Torn);
+    group.put(1, [4]).await;
+    group[1].append_entry(delete(3)).await.unwrap();
+    group.catch_up().await;
+    group.compact().await;
+    group.start(3).await;
+    group.put(3, [3]).await;
+    group.store(3).assert_holds(0..5);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_replaces_the_torn_blocks_of_a_volatile_store() {
+    let mut group = Group::planned(1);
+    let store = group.store(1);
+    group.start_app(1, Cids::volatile(store.clone())).await.unwrap();
+    group.put(1, 0..3).await;
+    group.crash(1).await;
+    store.cut_power(|| Fate::Torn);
+    group.start_app(1, Cids::volatile(store.clone())).await.unwrap();
+    group.catch_up().await;
+    store.assert_holds(0..3);
 }
 
 #[tokio::test(start_paused = true)]

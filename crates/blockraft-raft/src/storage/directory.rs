@@ -8,7 +8,7 @@ use std::path::{self, Path, PathBuf};
 use blockraft_peers::durable_file;
 use tokio::sync::oneshot;
 
-use crate::storage::files::{Files, TEMPORARY};
+use crate::storage::files::{FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, WITNESS};
 
 pub(crate) struct Directory {
     path: PathBuf,
@@ -71,7 +71,19 @@ impl Files for Directory {
     fn remove(&self, name: &str) -> io::Result<()> {
         durable_file::remove(&self.path.join(name))
     }
+
+    fn owns(&self, path: &Path) -> bool {
+        let first_name = || {
+            let path = path::absolute(path).ok()?;
+            let path = path.parent()?.canonicalize().ok()?.join(path.file_name()?);
+            Some(path.strip_prefix(self.path.canonicalize().ok()?).ok()?.iter().next()?.to_str()?.to_owned())
+        };
+        first_name().is_some_and(|name| name.ends_with(TEMPORARY) || OWN_NAMES.contains(&name.as_str()))
+    }
 }
+
+const OWN_NAMES: [&str; 10] =
+    ["committed", "group-version", "identity", "lock", "log", FROM_BACKUP, RESTORING, ROLLED_BACK, SNAPSHOT, WITNESS];
 
 impl fmt::Display for Directory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

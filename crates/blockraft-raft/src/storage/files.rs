@@ -2,6 +2,7 @@
 
 use core::fmt::Display;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 /// Named files. Every change is durable on return. A missing file is [`io::ErrorKind::NotFound`].
@@ -21,6 +22,11 @@ pub(crate) trait Files: Display + Send + Sync {
 
     /// Succeeds also for a missing file.
     fn remove(&self, name: &str) -> io::Result<()>;
+
+    /// Whether writing to `path` would replace one of the member's files, or a part of its log.
+    fn owns(&self, _path: &Path) -> bool {
+        false
+    }
 
     /// Reads a small file.
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {

@@ -50,6 +50,11 @@ async fn members_on_disk_send_a_snapshot_and_start_again_at_once() {
     })
     .await;
     group[1].add_member(NodeId(2), "host:2").await.unwrap();
+    let data = disks[0].1.folder.path().join("new/../new/data");
+    for name in fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).chain(["log".into()]) {
+        assert_error(&group[1].backup(data.join(name)).await.unwrap_err(), ErrorKind::Invalid, "outside its directory");
+    }
+    group[1].backup(data.join("state.backup")).await.unwrap();
     for (id, disk) in &disks {
         group.write(*id, 1).await;
         group.shut_down(*id).await;
