@@ -13,9 +13,7 @@ use crate::key::Key;
 /// A user's store, with the types and formats of its API.
 pub(crate) trait Backend: Send + Sync + 'static {
     type Id: Display + Send + Sync;
-    /// A block whose hash was verified.
     type Block: Send + Sync;
-    /// Decoding a put verifies its block.
     type Command: Serialize + DeserializeOwned + Send + 'static;
 
     /// The first byte of a full snapshot. A local snapshot has the next number.
@@ -24,14 +22,15 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn parse(key: &Key) -> io::Result<Self::Id>;
     fn verify(id: Self::Id, bytes: Bytes) -> Option<Self::Block>;
     fn bytes(block: &Self::Block) -> &Bytes;
+    /// `block` was read with [`get`](Self::get).
     fn put_command(block: Self::Block) -> Self::Command;
     /// The key of a command, and its block if it is a put.
     fn split(command: Self::Command) -> (Key, Option<Self::Block>);
 
-    /// `None` without an intact copy.
+    /// Verifies the block. `None` without an intact copy.
     fn get(&self, id: Self::Id) -> impl Future<Output = io::Result<Option<Self::Block>>> + Send;
     fn has_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<Vec<bool>>>;
-    /// Also replaces damaged copies.
+    /// Never stores an unverified block, and replaces damaged copies.
     fn put_many(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<()>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;

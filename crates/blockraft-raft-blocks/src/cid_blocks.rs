@@ -2,7 +2,6 @@
 
 use core::fmt;
 use core::future::ready;
-use core::marker::PhantomData;
 use std::io;
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ use cid::Cid;
 use futures::stream::{self, StreamExt, TryStreamExt};
 
 use crate::backend::{Backend, store_failed};
-use crate::cid_command::{CidCommand, parse_cid, verify};
+use crate::cid_command::{CidCommand, parse_cid, verify, verify_all};
 use crate::cid_store::CidStore;
 use crate::key::Key;
 use crate::replica::{Replica, apply_one, needs_restart};
@@ -159,7 +158,7 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 
     fn put_command((cid, bytes): (Cid, Bytes)) -> CidCommand<S> {
-        CidCommand { cid, bytes: Some(bytes), store: PhantomData }
+        CidCommand::verified_put(cid, bytes)
     }
 
     fn split(CidCommand { cid, bytes, .. }: CidCommand<S>) -> (Key, Option<(Cid, Bytes)>) {
@@ -177,6 +176,7 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+        verify_all::<S>(blocks)?;
         // Many stores skip the put of a key that they have, even if a power cut has torn its bytes.
         let is_damaged =
             async |cid: Cid| self.0.has(&cid).await.unwrap_or(true) && !matches!(self.get(cid).await, Ok(Some(_)));

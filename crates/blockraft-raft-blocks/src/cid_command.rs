@@ -2,25 +2,27 @@
 
 use core::fmt;
 use core::marker::PhantomData;
+use std::io;
 
-use blockraft_blocks::Multihash;
+use blockraft_blocks::{HashCode, Multihash};
 use bytes::Bytes;
 use cid::Cid;
 use serde::de::Error;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use tracing::error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 
 use crate::cid_store::CidStore;
 use crate::key::Raw;
 
 /// A put or a delete for the store `S`. The reply is `true` if the command added or removed a block.
 ///
-/// A put always holds a verified block, also after deserialisation. The serde form is meant for binary formats that lend
-/// their bytes, such as the log's postcard.
+/// Only a put with the right bytes can be constructed, serialised or applied. Deserialising one doesn't verify it, since
+/// members verify many blocks at once. The serde form is meant for binary formats that lend their bytes, such as the
+/// log's postcard.
 pub struct CidCommand<S> {
     pub(crate) cid: Cid,
     pub(crate) bytes: Option<Bytes>,
-    pub(crate) store: PhantomData<fn() -> S>,
+    is_verified: bool,
+    store: PhantomData<fn() -> S>,
 }
 
 /// Why [`CidCommand::put`] refused a block.
@@ -47,13 +49,17 @@ impl<S: CidStore> CidCommand<S> {
     /// The bytes can't be verified against the CID.
     pub fn put(cid: Cid, bytes: impl Into<Bytes>) -> Result<Self, InvalidBlock> {
         let bytes = bytes.into();
-        verify::<S>(&cid, &bytes).map(|()| Self { cid, bytes: Some(bytes), store: PhantomData })
+        verify::<S>(&cid, &bytes).map(|()| Self::verified_put(cid, bytes))
+    }
+
+    pub(crate) const fn verified_put(cid: Cid, bytes: Bytes) -> Self {
+        Self { cid, bytes: Some(bytes), is_verified: true, store: PhantomData }
     }
 
     /// Deletes a replicated block on every member.
     #[must_use]
     pub const fn delete(cid: Cid) -> Self {
-        Self { cid, bytes: None, store: PhantomData }
+        Self { cid, bytes: None, is_verified: true, store: PhantomData }
     }
 
     /// The block that the command puts or deletes.
@@ -80,13 +86,29 @@ pub(crate) fn verify<S: CidStore>(cid: &Cid, bytes: &[u8]) -> Result<(), Invalid
     if is_intact { Ok(()) } else { Err(InvalidBlock::Mismatch) }
 }
 
+/// Verifies many blocks. Those with SHA2-256 are hashed together, which is much faster.
+pub(crate) fn verify_all<S: CidStore>(blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+    let usual = |cid: &Cid| Multihash::try_from(cid.hash()).ok().filter(|hash| hash.hash_code() == HashCode::Sha2_256);
+    let messages = Vec::from_iter(blocks.iter().filter(|(cid, _)| usual(cid).is_some()).map(|(_, bytes)| &**bytes));
+    let mut found = Multihash::of_many(HashCode::Sha2_256, &messages).into_iter();
+    blocks.iter().try_for_each(|(cid, bytes)| {
+        let verified =
+            if usual(cid).is_some_and(|hash| found.next() == Some(hash)) { Ok(()) } else { verify::<S>(cid, bytes) };
+        verified.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("block {cid}: {error}")))
+    })
+}
+
 /// Reads a CID that fills `bytes` and has its shortest encoding, so that each CID has one key.
 pub(crate) fn parse_cid(bytes: &[u8]) -> Option<Cid> {
     Cid::read_bytes(bytes).ok().filter(|cid| cid.encoded_len() == bytes.len())
 }
 
-impl<S> Serialize for CidCommand<S> {
+impl<S: CidStore> Serialize for CidCommand<S> {
     fn serialize<T: Serializer>(&self, serializer: T) -> Result<T::Ok, T::Error> {
+        // A wrong block in the log would stop every member.
+        if let Some(bytes) = self.bytes.as_ref().filter(|_| !self.is_verified) {
+            verify::<S>(&self.cid, bytes).map_err(ser::Error::custom)?;
+        }
         (FORMAT, Raw(&self.cid.to_bytes()), self.bytes.as_deref().map(Raw)).serialize(serializer)
     }
 }
@@ -95,16 +117,13 @@ impl<'de, S: CidStore> Deserialize<'de> for CidCommand<S> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (format, cid, bytes) = <(u8, &[u8], Option<&[u8]>)>::deserialize(deserializer)?;
         let cid = parse_cid(cid).filter(|_| format == FORMAT).ok_or_else(|| D::Error::custom("not a CID command"))?;
-        let Some(bytes) = bytes else { return Ok(Self::delete(cid)) };
-        // postcard drops the text of a custom error.
-        let put = Self::put(cid, bytes.to_vec()).inspect_err(|error| error!(%cid, %error, "block_not_verified"));
-        put.map_err(D::Error::custom)
+        Ok(Self { cid, bytes: bytes.map(Bytes::copy_from_slice), is_verified: false, store: PhantomData })
     }
 }
 
 impl<S> Clone for CidCommand<S> {
     fn clone(&self) -> Self {
-        Self { cid: self.cid, bytes: self.bytes.clone(), store: PhantomData }
+        Self { bytes: self.bytes.clone(), ..*self }
     }
 }
 

@@ -107,6 +107,7 @@ mod tests;
 mod transfer;
 mod upgrade;
 mod versions;
+mod voter_requests;
 mod voters;
 mod writes;
 

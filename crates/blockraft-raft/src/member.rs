@@ -41,7 +41,7 @@ use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
 use crate::transfer::gate::{Gate, Transfers};
 use crate::transfer::import::Import;
-use crate::voters::VoterRequests;
+use crate::voter_requests::VoterRequests;
 use crate::{bulk_lane, committed};
 
 pub(crate) struct Member<A: App> {

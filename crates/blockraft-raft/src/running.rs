@@ -19,7 +19,7 @@ use crate::message::Failure;
 use crate::outbox::SparingOutbox;
 use crate::state::State;
 use crate::transfer::gate::{Gate, Transfers};
-use crate::voters::{Goal, VoterRequests};
+use crate::voter_requests::{Goal, VoterRequests};
 
 pub(crate) struct Running<A: App> {
     pub(crate) driver: DriverHandle<Machine<A>, Gate>,

@@ -3,7 +3,7 @@
 //! These changes can undo each other, so they aren't simply repeated. A request names the configuration that it is based
 //! on, and the leader refuses it in any other. The caller learns the outcome from its own log.
 
-use core::sync::atomic::{AtomicU64, Ordering};
+use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +12,6 @@ use blockraft_driver::change::ChangeError;
 use blockraft_driver::{InForce, Standing};
 use blockraft_peers::{MembersError, MembersObstacle};
 use blockraft_types::{ChangeRefusal, LogIndex, Membership, NodeId};
-use tokio::sync::{Semaphore, broadcast};
 use tokio::time::{Instant, timeout};
 
 use crate::app::App;
@@ -20,6 +19,7 @@ use crate::error::{Error, ErrorKind};
 use crate::message::Message;
 use crate::node::RaftNode;
 use crate::running::Running;
+use crate::voter_requests::{Goal, Response, refused};
 
 impl<A: App> RaftNode<A> {
     /// Makes exactly the members `ids` the voters, in one joint-consensus step. Works on every member.
@@ -57,28 +57,6 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "demote_voter", alias = "DemoteVoter")]
     pub async fn demote_member(&self, id: NodeId) -> Result<(), Error> {
         self.until_stopped(self.in_time(self.caught_up()).await?.change_voters(&Goal::Demote(id))).await
-    }
-}
-
-pub(crate) enum Goal {
-    Exactly(BTreeSet<NodeId>),
-    Promote(NodeId),
-    Demote(NodeId),
-}
-
-impl Goal {
-    /// The voters that shall follow `current`. They are members, which limits the size of a request.
-    fn voters(&self, current: &Membership) -> Result<BTreeSet<NodeId>, Error> {
-        let member = |node: NodeId| match current.incarnation(node) {
-            Some(_) => Ok(node),
-            None => Err(refused(ChangeRefusal::NotAMember { node })),
-        };
-        let voters = current.voters.keys().copied();
-        match self {
-            Self::Exactly(ids) => ids.iter().copied().map(member).collect(),
-            Self::Promote(id) => member(*id).map(|id| voters.chain([id]).collect()),
-            Self::Demote(id) => member(*id).map(|id| voters.filter(|voter| *voter != id).collect()),
-        }
     }
 }
 
@@ -191,32 +169,10 @@ impl<A: App> Running<A> {
     }
 }
 
-/// The open requests between this member and its peers.
-pub(crate) struct VoterRequests {
-    next_token: AtomicU64,
-    pub(crate) responses: broadcast::Sender<(u64, Response)>,
-    serving: Arc<Semaphore>,
-}
-
-impl VoterRequests {
-    /// `first_token` must be random, so that a response to an earlier process matches no request.
-    pub(crate) fn new(first_token: u64) -> Self {
-        let (responses, serving) = (broadcast::Sender::new(REQUESTS_MAX), Arc::new(Semaphore::new(REQUESTS_MAX)));
-        Self { next_token: AtomicU64::new(first_token), responses, serving }
-    }
-}
-
-/// Why the leader refused, if it did.
-type Response = Option<ChangeRefusal>;
-
 enum Attempt {
     NoLeader,
     MaybeBegun,
     Refused(ChangeRefusal),
-}
-
-fn refused(refusal: ChangeRefusal) -> Error {
-    ErrorKind::Invalid.saying(MembersError::Refused(refusal))
 }
 
 fn conflict(current: &Membership) -> Error {
@@ -234,6 +190,3 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The time before a request is repeated, unless the configuration changes.
 const PAUSE: Duration = Duration::from_millis(100);
-
-/// Further requests and responses are dropped.
-const REQUESTS_MAX: usize = 64;

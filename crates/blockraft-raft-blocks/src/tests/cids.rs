@@ -34,6 +34,16 @@ pub(super) fn encode(command: Change) -> Vec<u8> {
     bytes(Snapshot::of_items([command])).split_off(4)
 }
 
+/// The decoded put can't enter a log. If it is in one, the member stops before it stores any block of the batch.
+fn assert_refused(command: &[u8], refusal: InvalidBlock) {
+    let (wrong, (mut blocks, store)) = (decode(command).unwrap(), with([]));
+    assert!(Snapshot::of_items([wrong.clone()]).write_to(&mut Vec::new()).is_err());
+    let mut batch =
+        (0..20).map(put).filter(|put| put.cid() != wrong.cid()).chain([wrong.clone()]).map(|put| (LogIndex(1), put));
+    assert_says(&blocks.apply_batch(&mut batch).unwrap_err(), &format!("block {}: {refusal}", wrong.cid()));
+    store.assert_holds([]);
+}
+
 /// CIDs of every kind for the block 12.
 pub(super) fn kinds() -> [Cid; 7] {
     [
@@ -65,12 +75,12 @@ fn each_version_codec_and_hash_function_names_a_block_of_its_own() {
 }
 
 #[test]
-pub(super) fn wrong_bytes_are_refused_by_the_constructor_and_at_decoding() {
+pub(super) fn wrong_bytes_are_never_proposed_or_stored() {
     for cid in kinds() {
         assert_eq!(Change::put(cid, data(13)).unwrap_err(), InvalidBlock::Mismatch);
         let mut command = encode(Change::put(cid, data(12)).unwrap());
         *command.last_mut().unwrap() ^= 1;
-        assert!(decode(&command).is_none());
+        assert_refused(&command, InvalidBlock::Mismatch);
     }
     let (mut snapshot, (mut blocks, store)) = (bytes(with([12]).0.snapshot()), with([]));
     *snapshot.last_mut().unwrap() ^= 1;
@@ -90,7 +100,7 @@ fn truncated_digests_and_unknown_hash_functions_are_refused() {
         let cid = cid_with(RAW, multihash);
         assert_eq!(Change::put(cid, data(12)).unwrap_err(), refusal);
         let delete = encode(Change::delete(cid));
-        assert!(decode(&[&delete[..delete.len() - 1], b"\x01\x0212"].concat()).is_none());
+        assert_refused(&[&delete[..delete.len() - 1], b"\x01\x0212"].concat(), refusal);
     }
 }
 

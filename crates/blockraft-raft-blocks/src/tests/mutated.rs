@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
-use blockraft_raft::{App, Snapshot, SnapshotReader};
+use blockraft_raft::{App, LogIndex, Snapshot, SnapshotReader};
 use blockraft_test_inputs::check_parser;
 
 use crate::command::Command;
@@ -37,8 +37,12 @@ fn mutated_cid_commands_put_only_intact_blocks() {
     let puts = kinds().map(|cid| Change::put(cid, data(12)).unwrap());
     check_parser(&Vec::from_iter(puts.into_iter().chain([delete(1)]).map(encode)), |bytes| {
         let (Some(command), (mut blocks, store)) = (decode(bytes), with([])) else { return false };
+        let Ok(replies) = blocks.apply_batch(&mut [(LogIndex(1), command.clone())].into_iter()) else {
+            assert!(store.blocks().is_empty());
+            return false;
+        };
         assert_eq!(decode(&encode(command.clone())).unwrap().cid(), command.cid());
-        assert_eq!(usize::from(blocks.apply(command)), store.blocks().len());
+        assert_eq!(replies, [!store.blocks().is_empty()]);
         true
     });
 }
