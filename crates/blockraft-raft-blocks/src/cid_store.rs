@@ -12,7 +12,7 @@ pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 /// Your block store on one machine, which [`CidBlocks`](crate::CidBlocks) replicates. Implement it with `async fn`.
 ///
 /// The key is the whole CID: two CIDs with the same multihash are two blocks, and deleting one must keep the other. The
-/// store needn't verify hashes, and a batch needn't be atomic. Reads and a flush may run beside a write.
+/// store needn't verify hashes, and a batch needn't be atomic. Reads and flushes may run beside any other call.
 #[doc(alias = "BlockStore")]
 pub trait CidStore: Send + Sync + 'static {
     /// Stores verified blocks, some of which may be present already.
@@ -31,6 +31,8 @@ pub trait CidStore: Send + Sync + 'static {
     fn delete_many(&self, cids: &[Cid]) -> impl Future<Output = StoreResult<()>> + Send;
 
     /// Makes all earlier writes survive a power cut. Until then the log protects them, so they need no sync of their own.
+    ///
+    /// A durable store is flushed before the log is compacted, and after every 8 MiB of puts.
     fn flush(&self) -> impl Future<Output = StoreResult<()>> + Send;
 
     /// Adds hash functions: returns the digest of `bytes`, or `None` if you don't know the multihash `code` either.

@@ -42,6 +42,7 @@ pub(crate) struct Writes {
     pub(crate) snapshots: Vec<Weak<Vec<Key>>>,
     /// Deleted blocks that stay in the store for these snapshots.
     pub(crate) postponed: BTreeSet<Key>,
+    unflushed_bytes: usize,
 }
 
 impl<B: Backend> Replica<B> {
@@ -99,6 +100,12 @@ impl<B: Backend> Replica<B> {
         if !blocks.is_empty() {
             self.write(self.store.put_many(&blocks))?;
         }
+        let bytes = blocks.iter().map(|block| B::bytes(block).len()).sum();
+        writes.unflushed_bytes = writes.unflushed_bytes.saturating_add(bytes);
+        if self.is_durable && UNFLUSHED_BYTES_MAX <= writes.unflushed_bytes {
+            writes.unflushed_bytes = 0;
+            self.write(self.store.flush())?;
+        }
         let mut index = self.index.lock();
         for key in keys {
             writes.postponed.remove(&key);
@@ -109,7 +116,11 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Removes blocks from the index, and deletes them once no snapshot needs them. Also finishes earlier removals.
-    pub(crate) fn remove(&self, Writes { snapshots, postponed }: &mut Writes, mut keys: Vec<Key>) -> io::Result<()> {
+    pub(crate) fn remove(
+        &self,
+        Writes { snapshots, postponed, .. }: &mut Writes,
+        mut keys: Vec<Key>,
+    ) -> io::Result<()> {
         keys.iter().for_each(|key| self.index.lock().remove(key));
         let live: Vec<_> = snapshots.iter().filter_map(Weak::upgrade).collect();
         if live.len() < snapshots.len() {
@@ -242,6 +253,9 @@ fn damaged<B: Backend>(key: &Key) -> io::Error {
 
 /// The keys in one repair request.
 pub(crate) const REPAIR_KEYS_MAX: usize = 256;
+
+/// A single large flush before a snapshot would hold up the syncs of the log, and so cause elections.
+const UNFLUSHED_BYTES_MAX: usize = 8 << 20;
 
 const READS_MAX: usize = 4;
 

@@ -1,10 +1,14 @@
 //! Counts the work that a store has to do.
 
+use blockraft_blocks::{HashCode, Multihash};
+use blockraft_raft::App;
 use blockraft_test_inputs::sized;
+use bytes::Bytes;
 use futures::future::join_all;
 
+use crate::tests::cids::with;
 use crate::tests::group::Group;
-use crate::tests::store::{Calls, Fate, put};
+use crate::tests::store::{Calls, Change, Fate, RAW, cid_with, put};
 
 /// The fewest puts per write of any member's store, when each caller awaits one put after the other.
 async fn puts_per_write(callers: u32, member_of: impl Fn(u32) -> u64) -> usize {
@@ -33,6 +37,15 @@ async fn sixty_four_callers_on_one_member_share_a_store_write_among_16_puts() {
 #[tokio::test(start_paused = true)]
 async fn sixty_four_callers_on_three_members_share_a_store_write_among_16_puts() {
     assert!(16 <= puts_per_write(64, |caller| u64::from(caller % 3 + 1)).await);
+}
+
+#[test]
+fn a_durable_store_is_flushed_after_every_8_mib() {
+    let (mut blocks, store) = with([]);
+    let bytes = Bytes::from(vec![0; 3 << 20]);
+    let put = Change::put(cid_with(RAW, Multihash::of(HashCode::Blake3, &bytes).as_bytes()), bytes).unwrap();
+    let flushes = [(); 4].map(|()| (blocks.apply(put.clone()), store.take_calls().flushes).1);
+    assert_eq!(flushes, [0, 0, 1, 0]);
 }
 
 #[tokio::test(start_paused = true)]
