@@ -29,12 +29,7 @@ impl Directory {
             TryLockError::WouldBlock => io::Error::other("a running member uses this directory"),
             TryLockError::Error(error) => error,
         })?;
-        for entry in fs::read_dir(&path)? {
-            let entry = entry?;
-            if entry.file_name().to_string_lossy().ends_with(TEMPORARY) {
-                fs::remove_file(entry.path())?;
-            }
-        }
+        remove_temporary_files(&path)?;
         // A killed process may have left a rename or a removal that a power cut would still undo.
         File::open(&path)?.sync_all()?;
         Ok(Self { path, _lock: lock, _in_use: in_use })
@@ -84,6 +79,23 @@ impl Files for Directory {
 
 const OWN_NAMES: [&str; 10] =
     ["committed", "group-version", "identity", "lock", "log", FROM_BACKUP, RESTORING, ROLLED_BACK, SNAPSHOT, WITNESS];
+
+/// A stop may interrupt a transfer, whose file can be as large as the state.
+impl Drop for Directory {
+    fn drop(&mut self) {
+        let _repeated_at_the_next_start = remove_temporary_files(&self.path);
+    }
+}
+
+fn remove_temporary_files(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().ends_with(TEMPORARY) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
 
 impl fmt::Display for Directory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -14,7 +14,7 @@ use crate::applied::Applied;
 use crate::error::{Error, ErrorKind};
 use crate::state::{Replica, State};
 use crate::storage::identity::GROUP;
-use crate::tests::group::{Group, assert_error, pass, soon};
+use crate::tests::group::{Group, assert_error, pass, soon, until};
 use crate::tests::list::{Command, List};
 
 struct Disk {
@@ -65,6 +65,36 @@ async fn members_on_disk_send_a_snapshot_and_start_again_at_once() {
     group.check().await;
     group.shut_down(1).await;
     group.shut_down(2).await;
+}
+
+#[tokio::test]
+async fn a_snapshot_that_nobody_needs_is_cancelled_and_leaves_no_file() {
+    let (mut group, disk) = (Group::planned(3), Disk::new());
+    // With a database, only transfers need snapshots.
+    group.host(1).lock().has_database = true;
+    disk.start(&mut group, 1).await.unwrap();
+    group.start(2).await.unwrap();
+    group.start(3).await.unwrap();
+    group.write(1, 1).await;
+    group.shut_down(3).await;
+    group[1].demote_member(NodeId(3)).await.unwrap();
+    group[1].demote_member(NodeId(2)).await.unwrap();
+    group.shut_down(2).await;
+    group.write(1, 1).await;
+    group[1].snapshot().await.unwrap();
+    until(|| group[1].stats().log_size == 0).await;
+    group.host(1).lock().endless_snapshots = Some(0);
+    // A restarted member begins a new transfer.
+    for count in 1..=2 {
+        group.start(3).await.unwrap();
+        let host = Arc::clone(group.host(1));
+        until(|| host.lock().endless_snapshots == Some(count)).await;
+        group.shut_down(3).await;
+    }
+    let file = disk.folder.path().join("new/data/for-2.raft-tmp");
+    fs::write(&file, "a finished snapshot").unwrap();
+    soon(group.shut_down(1)).await;
+    assert!(!file.exists());
 }
 
 #[tokio::test(start_paused = true)]

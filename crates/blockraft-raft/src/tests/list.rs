@@ -23,6 +23,8 @@ pub(super) struct Host {
     pub(super) synced: Rows,
     pub(super) app_version: u32,
     pub(super) restores: u32,
+    /// If set, a snapshot is written until its output fails. Counts those that have begun.
+    pub(super) endless_snapshots: Option<u32>,
     /// The method whose next call fails.
     pub(super) failing: Option<&'static str>,
 }
@@ -66,6 +68,14 @@ impl App for List {
     }
 
     fn snapshot(&self) -> Snapshot {
+        if let Some(count) = &mut self.host.lock().endless_snapshots {
+            *count += 1;
+            return Snapshot::of_bytes(|out| {
+                loop {
+                    out.write(&[]).map(|_| std::thread::yield_now())?
+                }
+            });
+        }
         match self.host.lock().call("snapshot") {
             Ok(()) => Snapshot::of_items(self.numbers.clone()),
             Err(error) => Snapshot::of_bytes(|_| Err(error)),

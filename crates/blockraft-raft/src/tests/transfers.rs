@@ -2,6 +2,9 @@
 
 use core::time::Duration;
 
+use blockraft_types::NodeId;
+
+use crate::storage::files::RECEIVED;
 use crate::tests::group::{COMPACTION, Group, MANY, pass, until};
 
 /// A group with a stopped follower that needs a snapshot, and the roles with that follower last.
@@ -52,6 +55,28 @@ async fn a_transfer_survives_the_loss_of_its_leader() {
     group.write(follower, 1).await;
     group.check().await;
     assert_eq!(group.traffic.lock().transfers.len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transfer_ends_when_another_leader_supplies_the_entries() {
+    let mut group = Group::of(3).await;
+    let [leader, follower, lagging] = group.roles();
+    group.crash(lagging).await;
+    group.crash(follower).await;
+    group.config.max_log_entries = 10 * MANY;
+    group.start(follower).await.unwrap();
+    group.write(follower, 1).await;
+    group[leader].transfer_leadership(NodeId(leader)).await.unwrap();
+    group.write(leader, MANY).await;
+    pass(COMPACTION).await;
+    group.traffic.lock().chunk_time = Duration::from_secs(1);
+    group.start(lagging).await.unwrap();
+    until(|| !group.traffic.lock().transfers.is_empty()).await;
+    group[leader].transfer_leadership(NodeId(follower)).await.unwrap();
+    group.check().await;
+    pass(1_000).await;
+    let files = group.storages[&lagging].copy().open().0;
+    assert!(files.length(RECEIVED).is_err() && group.host(lagging).lock().restores == 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,18 +1,20 @@
 //! Sends snapshots to one member.
 
+use core::pin::pin;
 use core::time::Duration;
-use std::io;
+use std::io::{self, Write};
 use std::sync::Arc;
 
 use blockraft_transport::Bulk;
 use blockraft_types::{LogIndex, NodeId};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::app::App;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
+use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, temporary, with_files};
 
@@ -43,7 +45,7 @@ impl<A: App> Export<A> {
             self.send(first, 0, Vec::new()).await;
             return Ok(());
         }
-        let (index, total) = self.write().await?;
+        let Some((index, total)) = self.write(first).await? else { return Ok(()) };
         self.running.health.transfer_succeeded(self.peer);
         info!(peer = self.peer.0, index = index.0, bytes = total, "sending_snapshot");
         let (mut matched, mut goal, mut heard) = (index.previous(), None, Instant::now());
@@ -72,16 +74,26 @@ impl<A: App> Export<A> {
         Ok(())
     }
 
-    /// Writes the present state to a file. Returns its last entry and its length.
-    async fn write(&self) -> io::Result<(LogIndex, u64)> {
+    /// Writes the present state to a file. Returns its last entry and its length, unless the peer gives up meanwhile.
+    async fn write(&mut self, first: Fetch) -> io::Result<Option<(LogIndex, u64)>> {
         self.running.transfers.holds.lock().insert(self.peer, self.running.driver.applied_index());
-        let (state, name) = (Arc::clone(&self.running.state), self.name());
+        let (state, name, (cancelled, wanted)) = (Arc::clone(&self.running.state), self.name(), oneshot::channel());
         let write = move |files: &dyn Files| {
             let (mut header, snapshot) = state.freeze()?;
             header.is_installed = true;
-            Ok((header.position.index, checked_file::write(files, &name, &header, snapshot)?))
+            let body = Snapshot::of_bytes(move |out| snapshot.write_to(&mut Cancellable { out, cancelled }));
+            Ok((header.position.index, checked_file::write(files, &name, &header, body)?))
         };
-        with_files(&self.files, write).await
+        let files = Arc::clone(&self.files);
+        let mut written = pin!(with_files(&files, write));
+        tokio::select! {
+            biased;
+            written = &mut written => return written.map(Some),
+            () = until_unwanted(&mut self.requests, first) => drop(wanted),
+        }
+        // The next export must not find this one still writing the file.
+        let _cancelled = written.await;
+        Ok(None)
     }
 
     async fn read(&self, offset: u64, total: u64) -> io::Result<Vec<u8>> {
@@ -94,22 +106,44 @@ impl<A: App> Export<A> {
     /// Sends a chunk for as long as the peer asks for it, however slow the link is.
     async fn send(&mut self, fetch: Fetch, total: u64, chunk: Vec<u8>) {
         let transfer = Bulk { header: Message::Chunk { fetch, total }.encode(), body: chunk.into() };
-        let unwanted = async {
-            while let Ok(Ok(())) = timeout(SILENCE_MAX, self.requests.changed()).await {
-                if *self.requests.borrow() != fetch {
-                    return self.requests.mark_changed();
-                }
-            }
-        };
         tokio::select! {
             biased;
             _repeated_if_lost = self.running.transport.bulk(self.peer, transfer) => {}
-            () = unwanted => {}
+            () = until_unwanted(&mut self.requests, fetch) => {}
         }
     }
 
     fn name(&self) -> String {
         temporary(format_args!("for-{}", self.peer))
+    }
+}
+
+/// Waits until the peer asks for something else, or falls silent.
+async fn until_unwanted(requests: &mut watch::Receiver<Fetch>, fetch: Fetch) {
+    while let Ok(Ok(())) = timeout(SILENCE_MAX, requests.changed()).await {
+        if *requests.borrow() != fetch {
+            return requests.mark_changed();
+        }
+    }
+}
+
+/// Fails once the receiver of `cancelled` is dropped, so that a large snapshot isn't finished in vain.
+struct Cancellable<'a> {
+    out: &'a mut dyn Write,
+    cancelled: oneshot::Sender<()>,
+}
+
+impl Write for Cancellable<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.cancelled.is_closed() {
+            Err(io::Error::other("the transfer was cancelled"))
+        } else {
+            self.out.write(bytes)
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_core::LogPoint;
 use blockraft_driver::{Snapshot, SnapshotOffer};
-use blockraft_types::NodeId;
+use blockraft_types::{NodeId, Position};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -65,9 +65,9 @@ impl<A: App> Import<A> {
     /// Also succeeds if the transfer is given up for another one.
     async fn import(&mut self, source: NodeId, transfer: u64) -> io::Result<()> {
         self.clear().await?;
-        let mut fetch = Fetch { transfer, offset: 0 };
+        let (mut fetch, last) = (Fetch { transfer, offset: 0 }, self.running.driver.status().last());
         loop {
-            let Some((total, chunk)) = self.fetch(source, fetch).await else { return Ok(()) };
+            let Some((total, chunk)) = self.fetch(source, fetch, last).await else { return Ok(()) };
             fetch.offset += chunk.len() as u64;
             with_files(&self.files, move |files| files.append(RECEIVED, &chunk)).await?;
             if total <= fetch.offset {
@@ -84,9 +84,14 @@ impl<A: App> Import<A> {
     }
 
     /// The length of the snapshot and a chunk. `None` if the source has dropped the snapshot, or is silent and deposed.
-    async fn fetch(&mut self, source: NodeId, wanted: Fetch) -> Option<(u64, Bytes)> {
+    ///
+    /// Also `None` once the log has grown beyond `last`: another leader had the entries, so no snapshot is needed.
+    async fn fetch(&mut self, source: NodeId, wanted: Fetch, last: Position) -> Option<(u64, Bytes)> {
         let mut silences = 0;
         while silences < SILENCES_MAX || self.running.role().leader.is_none_or(|leader| leader == source) {
+            if last < self.running.driver.status().last() {
+                return None;
+            }
             Message::Fetch(wanted).send(source, self.running.transport.as_ref());
             let answer = async {
                 loop {
