@@ -84,7 +84,7 @@ impl<A: App> Inbox<A> {
                 }
             }
             Message::Repairing { token } => {
-                drop(self.repairs.try_send(Response { from: from.node, token, body: None }))
+                drop(self.repairs.try_send(Response { from: from.node, token, body: None }));
             }
             Message::SetVoters { token, based_on, voters } => {
                 if let Some(work) = self.running.serve_voters(from.node, token, voters, based_on) {

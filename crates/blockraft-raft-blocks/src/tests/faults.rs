@@ -194,7 +194,7 @@ impl Nemesis<'_> {
                 }
             }
             Fault::DamagedStore => {
-                store.blocks().keys().filter(|_| self.chance.random()).for_each(|cid| store.damage(cid))
+                store.blocks().keys().filter(|_| self.chance.random()).for_each(|cid| store.damage(cid));
             }
         }
         self.pause().await;

@@ -72,7 +72,7 @@ impl App for List {
             *count += 1;
             return Snapshot::of_bytes(|out| {
                 loop {
-                    out.write(&[]).map(|_| std::thread::yield_now())?
+                    out.write(&[]).map(|_| std::thread::yield_now())?;
                 }
             });
         }
