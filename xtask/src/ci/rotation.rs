@@ -122,6 +122,6 @@ mod tests {
         ("Cargo.lock", "dependents"),
         ("crates/blockraft-packs/src/layout.rs", "bucket"),
         ("crates/blockraft-server/src/recover.rs", "drills"),
-        ("crates/blockraft-raft-blocks/src/replica.rs", "ipfrs"),
+        ("tests/ipfrs/src/adapter.rs", "ipfrs"),
     ];
 }
