@@ -40,7 +40,7 @@ async fn sixty_four_callers_on_three_members_share_a_store_write_among_16_puts()
 }
 
 #[test]
-fn a_durable_store_is_flushed_after_every_8_mib() {
+pub(super) fn a_durable_store_is_flushed_after_every_8_mib() {
     let (mut blocks, store) = with([]);
     let bytes = Bytes::from(vec![0; 3 << 20]);
     let put = Change::put(cid_with(RAW, Multihash::of(HashCode::Blake3, &bytes).as_bytes()), bytes).unwrap();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::panic::catch_unwind;
 
 use crate::planted;
-use crate::tests::{cids, faults, repairs, restarts};
+use crate::tests::{cids, costs, faults, repairs, restarts};
 
 #[test]
 fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
@@ -19,6 +19,7 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("StoreUncheckedAtStart", simulation),
         ("RepairUnverified", repairs::wrong_bytes_from_a_peer_are_dropped_and_the_repair_is_retried),
         ("RepairUnflushed", repairs::a_damaged_block_is_served_and_repaired_durably),
+        ("StoreFlushedOnlyForSnapshots", costs::a_durable_store_is_flushed_after_every_8_mib),
         ("RepairUndoesDelete", repairs::a_repair_does_not_bring_back_a_block_that_was_deleted_meanwhile),
         ("CidBlockStoredUnverified", cids::wrong_bytes_are_never_proposed_or_stored),
         ("CidCommandEncodedUnverified", cids::wrong_bytes_are_never_proposed_or_stored),
