@@ -112,7 +112,8 @@ impl Cluster {
             own_term_committed,
         };
         self.oracle.configurations.judge_step(id, &step, next);
-        for node in next.voters.keys().filter(|node| before.learners.contains_key(node)) {
+        // A reverted demotion is no promotion.
+        for node in next.voters.keys().filter(|node| before.learners.contains_key(node) && !before.is_voter(**node)) {
             let Node { disk, forgotten, .. } = self.node(*node);
             let caught_up = forgotten.iter().chain([disk]).any(|image| at.term <= image.last().position.term);
             assert!(caught_up, "{id:?} promoted {node:?}, which hasn't caught up");

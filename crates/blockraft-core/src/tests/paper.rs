@@ -255,7 +255,7 @@ fn append_to(to: NodeId, said: &[(NodeId, Message)]) -> Option<AppendEntries> {
 // Section 5.4: safety.
 
 #[test]
-fn s5_4_1_a_vote_goes_only_to_a_log_that_is_at_least_as_up_to_date() {
+pub(super) fn s5_4_1_a_vote_goes_only_to_a_log_that_is_at_least_as_up_to_date() {
     for (last, verdict) in
         [((2, 3), GRANTED), ((2, 4), GRANTED), ((3, 1), GRANTED), ((2, 2), REFUSED), ((1, 9), REFUSED)]
     {
@@ -365,6 +365,22 @@ fn s8_a_leader_begins_its_term_with_a_no_op() {
     leader.lead();
     let first = leader.log.heads.last().expect("an entry");
     assert_eq!((first.position.term, &first.kind), (Term(4), &EntryKind::Blank));
+}
+
+#[test]
+pub(super) fn s8_only_a_reply_to_a_later_heartbeat_confirms_a_read() {
+    let mut leader = Solo::new(0, &[]);
+    leader.lead();
+    leader.acknowledge(PEER, 1, 1);
+    leader.tick(5);
+    leader.hear(PEER, heartbeat_reply(1, 2, 1));
+    let mut confirmed_after = |input| {
+        leader.raft.step(input);
+        leader.raft.take_ready().reads.len()
+    };
+    let reply = |round| Input::Message { from: PEER, message: heartbeat_reply(1, round, 1) };
+    let inputs = [Input::Read { ticket: crate::ReadTicket(1) }, reply(2), reply(3)];
+    assert_eq!(inputs.map(&mut confirmed_after), [0, 0, 1]);
 }
 
 #[test]

@@ -39,6 +39,8 @@ fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
         liveness::who_is_told_to_campaign_lacks_nothing_that_is_appended_later();
         liveness::a_leader_that_is_removed_hands_over_to_the_one_that_was_asked_for();
         liveness::a_member_is_reached_where_it_moved_to();
+        paper::s5_4_1_a_vote_goes_only_to_a_log_that_is_at_least_as_up_to_date();
+        paper::s8_only_a_reply_to_a_later_heartbeat_confirms_a_read();
         paper::t6_4_a_follower_confirms_no_read_unless_it_forms_a_quorum_with_the_leader();
         snapshots::a_snapshot_replaces_a_longer_log_that_contradicts_it();
     }));
