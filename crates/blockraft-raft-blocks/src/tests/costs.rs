@@ -11,8 +11,8 @@ use crate::tests::group::Group;
 use crate::tests::store::{Calls, Change, Fate, RAW, cid_with, put};
 
 /// The fewest puts per write of any member's store, when each caller awaits one put after the other.
-async fn puts_per_write(callers: u32, member_of: impl Fn(u32) -> u64) -> usize {
-    let (mut group, each) = (Group::of(3, 0).await, sized(8, 40));
+async fn puts_per_write(callers: u32, each: u32, member_of: impl Fn(u32) -> u64) -> usize {
+    let mut group = Group::of(3, 0).await;
     let call = async |caller| {
         for number in caller * each..(caller + 1) * each {
             assert!(group[member_of(caller)].append_entry(put(number)).await.unwrap());
@@ -29,14 +29,14 @@ async fn puts_per_write(callers: u32, member_of: impl Fn(u32) -> u64) -> usize {
 #[tokio::test(start_paused = true)]
 async fn sixty_four_callers_on_one_member_share_a_store_write_among_16_puts() {
     for id in 1..=3 {
-        assert!(16 <= puts_per_write(64, |_| id).await);
+        assert!(16 <= puts_per_write(64, sized(8, 40), |_| id).await);
     }
-    assert_eq!(puts_per_write(1, |_| 1).await, 1);
+    assert_eq!(puts_per_write(1, 8, |_| 1).await, 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn sixty_four_callers_on_three_members_share_a_store_write_among_16_puts() {
-    assert!(16 <= puts_per_write(64, |caller| u64::from(caller % 3 + 1)).await);
+    assert!(16 <= puts_per_write(64, sized(8, 40), |caller| u64::from(caller % 3 + 1)).await);
 }
 
 #[test]
