@@ -1,7 +1,7 @@
 //! `cargo xtask ci`: the checks of the main branch, in two tiers, with their times.
 //!
-//! The first tier always runs, and so do `seeds` and one rotating step of the second tier. The first tier's duration
-//! predicts which further steps fit into the hour. A failed step doesn't hide later failures: the table at the end
+//! The first tier always runs, and so does `seeds` of the second tier. The first tier's duration predicts which
+//! rotating steps fit the time limits. A failed step doesn't hide later failures: the table at the end
 //! names them all.
 
 mod bare;
