@@ -8,6 +8,7 @@ mod bucket_space;
 mod catch_up;
 mod collections;
 mod deletes;
+mod fencing;
 mod folders;
 mod leadership;
 mod members;

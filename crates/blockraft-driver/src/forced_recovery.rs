@@ -34,10 +34,10 @@
 //! # If the operator is wrong
 //!
 //! Lost members that come back one by one do no harm: their terms are too low for the survivor to accept, their ids are
-//! removed, and they learn of the removal in the handshake. But a majority of the old voters, running and connected, is
-//! still a whole cluster: it elects a leader without the survivor, and acknowledges entries that the survivor never
-//! sees. No entry in the survivor's log can prevent that. Destroy the disks of the lost members, or keep their machines
-//! off.
+//! removed, and they learn of the removal in the handshake. A node that has learnt of it acknowledges nothing. But a
+//! majority of the old voters that can't reach the survivor is still a whole cluster: it elects a leader, and
+//! acknowledges entries that the survivor never sees. No entry in the survivor's log can prevent that. Destroy the disks
+//! of the lost members, or keep their machines off.
 //!
 //! Other members that survived are removed too, learners included. Their logs may hold committed entries that the
 //! survivor lacks, and an applied entry can't be taken back: such members have to join as new nodes, without their old

@@ -63,7 +63,7 @@ impl From<ForeignOutcome> for WriteError {
 
 /// The time limit in words, except for obstacles that are reported before the limit.
 fn time_limit(within: Duration, reason: Obstacle) -> String {
-    if matches!(reason, Obstacle::DiskFull | Obstacle::Replaced) {
+    if matches!(reason, Obstacle::DiskFull | Obstacle::Replaced | Obstacle::Superseded { .. }) {
         String::new()
     } else {
         format!(" within {within:?}")
@@ -102,4 +102,13 @@ pub enum Obstacle {
     /// Another cluster has taken over the bucket, or the bucket holds a newer history than this cluster's.
     #[error("this cluster was replaced, and accepts no writes: see `blockraft bucket status`")]
     Replaced,
+    /// A voter reports this node as removed, usually after a forced recovery.
+    #[error(
+        "node {by} reports that this node was removed from the cluster: use node {by}, or stop it if it was recovered by \
+         mistake"
+    )]
+    Superseded {
+        /// The voter.
+        by: NodeId,
+    },
 }

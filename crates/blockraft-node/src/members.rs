@@ -2,9 +2,11 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use blockraft_catalog::cold::Phase;
 use blockraft_driver::InForce;
+use blockraft_peers::RemovalFence;
 pub use blockraft_peers::{MembersError, MembersObstacle, MembersOutcome};
 use blockraft_transport::PeerAddress;
 use blockraft_types::{Incarnation, MembershipChange, NodeId};
@@ -31,6 +33,22 @@ impl Node {
     #[must_use]
     pub fn memberships(&self) -> watch::Receiver<InForce> {
         self.shared.driver.memberships()
+    }
+
+    /// The voter that reports this node as removed, usually after a forced recovery.
+    ///
+    /// While there is one, this node takes no part in consensus, and refuses writes and linearizable reads. It keeps its
+    /// data, and resumes 30 seconds after the last report.
+    #[must_use]
+    pub fn superseded_by(&self) -> Option<NodeId> {
+        self.removal_fence().superseded_by()
+    }
+
+    /// Takes the reports of this node's removal. Only for the server and the simulator.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn removal_fence(&self) -> &Arc<RemovalFence> {
+        self.shared.requests.removal_fence()
     }
 
     /// Adds a node as a learner: it receives the log, but isn't counted.

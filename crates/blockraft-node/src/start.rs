@@ -308,7 +308,10 @@ impl Wiring {
             Arc::clone(&put_timer),
             Arc::clone(&self.transport),
             distance.clone(),
-            Fence::new(Arc::clone(&self.bucket.gauge), Arc::downgrade(&releases), self.replays_attachment),
+            (
+                Fence::new(Arc::clone(&self.bucket.gauge), Arc::downgrade(&releases), self.replays_attachment),
+                Arc::clone(self.rollback_guard.removal_fence()),
+            ),
         );
         let (rounds, askers) = mpsc::channel(READ_ASKERS_MAX);
         let (renewals, renewed) = mpsc::channel(RENEWALS_MAX);
@@ -360,6 +363,8 @@ impl Wiring {
         tasks.spawn("renewals", renew_blocks(renewed, writer.clone()));
         let (memberships, transport) = (driver.memberships(), Arc::clone(&self.transport));
         tasks.spawn("addresses", keep_addresses(self.identity.node, memberships, transport, BTreeSet::new()));
+        let (fence, memberships) = (Arc::clone(self.rollback_guard.removal_fence()), driver.memberships());
+        tasks.spawn("removal fence", async move { fence.maintain(memberships).await });
         tasks.spawn("put times", trace_times(Arc::clone(&put_timer), driver.clone()));
 
         let dumps = OpenDumps::new(work_token.clone(), self.rows.clone(), self.log_holds.clone(), exchange.clone());
@@ -432,6 +437,7 @@ impl Wiring {
             cache: Arc::default(),
             verifier: self.verifier.clone(),
             rounds,
+            removal_fence: Arc::clone(self.rollback_guard.removal_fence()),
             renewals,
             collection,
             scrub: watch::Sender::new(ScrubState::new()),

@@ -26,12 +26,15 @@ pub async fn keep_addresses(
         let InForce { membership, standing, .. } = memberships.borrow_and_update().clone();
         set_addresses(ourselves, &membership, transport.as_ref(), &fixed);
         known.extend(membership.members().map(|(node, _)| node));
-        known.extend(transport.peers().into_iter().map(|peer| peer.node));
         if standing == Standing::Committed {
-            let removed: BTreeSet<NodeId> = known.iter().copied().filter(|node| membership.is_removed(*node)).collect();
-            known.retain(|node| !removed.contains(node));
+            let peers = transport.peers().into_iter().map(|peer| peer.node).chain(known.iter().copied());
+            let removed: BTreeSet<NodeId> = peers.filter(|node| membership.is_removed(*node)).collect();
             for node in removed {
                 info!(peer = node.0, "peer_removed");
+                // Removed before this start, perhaps by a forced recovery: only a refused dial tells the node.
+                if !known.remove(&node) && !farewells.contains_key(&node) {
+                    transport.set_peer(node, None);
+                }
                 // A leader may still be telling the node of its removal.
                 farewells.entry(node).or_insert_with(|| Instant::now() + FAREWELL);
             }

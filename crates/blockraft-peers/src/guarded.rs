@@ -7,7 +7,7 @@
 //! Without a policy, only versions are exchanged. The node then sees every peer at once, with version 1 until it greets.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -27,6 +27,8 @@ pub struct Guarded {
     policy: Option<Arc<dyn IdentityPolicy>>,
     newest_version: u16,
     links: Mutex<BTreeMap<NodeId, Link>>,
+    /// The peers whose next connection may come from a dial of this node.
+    dialled: Mutex<BTreeSet<NodeId>>,
 }
 
 /// A connection of the inner transport.
@@ -50,7 +52,7 @@ impl Guarded {
     /// Shows the peers that `policy` admits, once they have greeted. Notices are handled only while somebody receives.
     #[must_use]
     pub fn new(inner: Arc<dyn Transport>, policy: Arc<dyn IdentityPolicy>, newest_version: u16) -> Self {
-        Self { inner, policy: Some(policy), newest_version, links: Mutex::default() }
+        Self { inner, policy: Some(policy), newest_version, links: Mutex::default(), dialled: Mutex::default() }
     }
 
     /// Adds only the exchange of versions, and returns `inner` itself if it has one.
@@ -59,7 +61,7 @@ impl Guarded {
         if inner.exchanges_versions() {
             return inner;
         }
-        Arc::new(Self { inner, policy: None, newest_version, links: Mutex::default() })
+        Arc::new(Self { inner, policy: None, newest_version, links: Mutex::default(), dialled: Mutex::default() })
     }
 
     /// As [`Transport::receive`], without a second boxed future. No timer runs once all peers have greeted.
@@ -99,6 +101,12 @@ impl Guarded {
     /// Sends a greeting of the given kind or a refusal, and returns whether the peer is admitted.
     fn notify(&self, peer: Peer, greeting: u8) -> bool {
         let verdict = self.admit(peer);
+        // A removal is reported only to a peer that has dialled, and so has found this node at its configured address.
+        // Otherwise a recovered copy of a data directory would fence the real cluster from anywhere.
+        if verdict == Err(IdentityRefusal::Removed) && self.dialled.lock().remove(&peer.node) {
+            self.inner.set_peer(peer.node, None);
+            return false;
+        }
         let kind = match verdict {
             Ok(()) => greeting,
             Err(IdentityRefusal::OtherIncarnation) => OTHER_INCARNATION,
@@ -150,7 +158,9 @@ impl Guarded {
     fn hear(&self, from: Peer, notice: &[u8]) -> Option<Incoming> {
         let [kind, low, high] = *notice.first_chunk()?;
         let refused = |reason| {
-            if let Some(policy) = &self.policy {
+            if let Some(policy) = &self.policy
+                && (reason != IdentityRefusal::Removed || policy.heeds_removal_by(from.node, from.incarnation))
+            {
                 policy.refused_by(from.node, reason);
             }
             false
@@ -194,6 +204,9 @@ impl Transport for Guarded {
     }
 
     fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        if address.is_some() {
+            self.dialled.lock().insert(node);
+        }
         // The node repeats addresses with every configuration, and a simple transport starts a dialler for each call.
         let is_known = || self.inner.peers().iter().any(|peer| peer.node == node && peer.address == address);
         if self.policy.is_none() || address.is_none() || !is_known() {

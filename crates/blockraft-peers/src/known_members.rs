@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use blockraft_driver::{InForce, RoleStatus, Standing};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
-use blockraft_types::{Membership, NodeId};
+use blockraft_types::{Incarnation, Membership, NodeId};
 use parking_lot::RwLock;
 use thiserror::Error;
 use tokio::sync::watch;
@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use crate::heard_starts::HeardStarts;
+use crate::removal_fence::{REPORT_LIFETIME, RemovalFence};
 
 /// Judges peers by the membership in force and by the committed removals.
 ///
@@ -26,6 +27,7 @@ use crate::heard_starts::HeardStarts;
 pub struct KnownMembers {
     known: RwLock<Known>,
     starts: OnceLock<Arc<HeardStarts>>,
+    fence: OnceLock<Arc<RemovalFence>>,
     /// The refusals of this node by other nodes.
     judgements: watch::Sender<Judgements>,
 }
@@ -45,33 +47,37 @@ impl KnownMembers {
     #[must_use]
     pub fn new(membership: Membership) -> Self {
         let known = Known { in_force: membership.clone(), committed: membership };
-        Self { known: RwLock::new(known), starts: OnceLock::new(), judgements: watch::Sender::default() }
+        Self {
+            known: RwLock::new(known),
+            starts: OnceLock::new(),
+            fence: OnceLock::new(),
+            judgements: watch::Sender::default(),
+        }
     }
 
     /// Waits until this process must end because other nodes refuse its identity.
     ///
-    /// Of two processes of one node at most one may run, so a single report of a later process is enough. Reports of a
-    /// removal count only while this node neither leads nor hears a leader: after a forced recovery, the survivor takes
-    /// all other members for removed, although they may be a running majority.
+    /// Of two processes of one node at most one may run, so a single report of a later process is enough. A report of a
+    /// removal [fences](RemovalFence) the node, and ends it only if it has no leader and the voters that don't report the
+    /// removal can't elect one. A majority that a mistaken recovery has removed therefore keeps running.
     pub async fn disowned(&self, mut roles: watch::Receiver<RoleStatus>) -> Disowned {
         let mut judgements = self.judgements.subscribe();
-        let mut leaderless_since = None;
+        let mut stranded_since = None;
         loop {
-            let now = Instant::now();
-            let is_led = roles.borrow_and_update().leader.is_some();
-            leaderless_since = if is_led { None } else { leaderless_since.or(Some(now)) };
-            let leaderless = leaderless_since.map(|since| now.duration_since(since));
-            if let Some(said) = self.believed(&judgements.borrow_and_update(), leaderless, now) {
-                return said;
+            let latest = judgements.borrow_and_update().clone();
+            if let Some((by, _)) = latest.keys().copied().find(|(_, why)| *why == IdentityRefusal::Superseded) {
+                return Disowned::Superseded { by };
             }
-            let patience =
-                leaderless.and_then(|leaderless| LEADERLESS.checked_sub(leaderless)).filter(|left| !left.is_zero());
-            let patience_ends = async {
-                match patience {
-                    Some(left) => sleep(left).await,
-                    None => pending().await,
-                }
-            };
+            let removed_by = removal_reporters(&latest);
+            let is_led = roles.borrow_and_update().leader.is_some();
+            let verdict = if is_led { None } else { self.judge_removal(&removed_by) };
+            stranded_since = verdict.map(|_| stranded_since.unwrap_or_else(Instant::now));
+            let has_waited = stranded_since.is_some_and(|since| LEADERLESS <= since.elapsed());
+            if let Some(verdict) = verdict.filter(|verdict| has_waited || matches!(verdict, Disowned::Removed { .. })) {
+                return verdict;
+            }
+            let next_check =
+                async { if removed_by.is_empty() { pending().await } else { sleep(CHECK_INTERVAL).await } };
             tokio::select! {
                 biased;
                 changed = roles.changed() => if changed.is_err() {
@@ -80,7 +86,7 @@ impl KnownMembers {
                 },
                 // `self` owns the sender.
                 _never_closed = judgements.changed() => {}
-                () = patience_ends => {}
+                () = next_check => {}
             }
         }
     }
@@ -102,23 +108,24 @@ impl KnownMembers {
         }
     }
 
-    fn believed(&self, judgements: &Judgements, leaderless: Option<Duration>, now: Instant) -> Option<Disowned> {
-        let by = |reason| judgements.iter().filter(move |((_, why), _)| *why == reason).map(|((by, _), at)| (*by, *at));
-        if let Some((by, _)) = by(IdentityRefusal::Superseded).next() {
-            return Some(Disowned::Superseded { by });
-        }
-        let leaderless = leaderless?;
-        // Older reports may be from before the last leader. Peers repeat a refusal at each attempt to connect.
-        let lately = by(IdentityRefusal::Removed).filter(|(_, at)| now.duration_since(*at) <= LEADERLESS);
-        let removed_by: BTreeSet<NodeId> = lately.map(|(by, _)| by).collect();
-        let known = self.known.read();
-        let voters = &known.committed.voters;
+    /// What the reports of a removal mean for a node without a leader; `None` if it could be part of a quorum without them.
+    fn judge_removal(&self, removed_by: &BTreeSet<NodeId>) -> Option<Disowned> {
         let by = *removed_by.first()?;
-        let others = voters.keys().filter(|voter| !removed_by.contains(voter)).count();
-        if !voters.is_empty() && !known.committed.is_joint() && others <= voters.len() / 2 {
+        // Before the lock: a transport may call the policy while it holds its own.
+        let reachable = self.fence.get().map(|fence| fence.reachable()).unwrap_or_default();
+        let in_force = &self.known.read().in_force;
+        if !in_force.voters.is_empty() && !is_quorum(in_force, |voter| !removed_by.contains(voter)) {
             return Some(Disowned::Removed { by });
         }
-        (LEADERLESS <= leaderless).then_some(Disowned::PerhapsRemoved { by })
+        let is_available = |voter: &NodeId| reachable.contains(voter) && !removed_by.contains(voter);
+        (!is_quorum(in_force, is_available)).then_some(Disowned::PerhapsRemoved { by })
+    }
+
+    /// Passes the reports of this node's removal to its fence, including those that arrived during the start.
+    pub fn report_removals_to(&self, fence: &Arc<RemovalFence>) {
+        // A node is assembled once.
+        let _first = self.fence.set(Arc::clone(fence));
+        removal_reporters(&self.judgements.borrow()).into_iter().for_each(|by| fence.report(by));
     }
 
     /// From now on, refuses a process if a later process of the same node has taken part in consensus.
@@ -162,7 +169,27 @@ impl IdentityPolicy for KnownMembers {
             IdentityRefusal::Removed if is_new => warn!(peer = node.0, "refused_by_peer_as_removed"),
             IdentityRefusal::OtherIncarnation | IdentityRefusal::Removed | IdentityRefusal::Superseded => {}
         }
+        if let Some(fence) = self.fence.get().filter(|_| reason == IdentityRefusal::Removed) {
+            fence.report(node);
+        }
     }
+
+    fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
+        self.known.read().in_force.incarnation(node).is_none_or(|known| known == incarnation)
+    }
+}
+
+/// The nodes whose report of this node's removal hasn't expired.
+fn removal_reporters(judgements: &Judgements) -> BTreeSet<NodeId> {
+    let reports = judgements.iter().filter(|((_, why), _)| *why == IdentityRefusal::Removed);
+    reports.filter(|(_, at)| at.elapsed() < REPORT_LIFETIME).map(|((by, _), _)| *by).collect()
+}
+
+/// Whether the voters for which `counts` holds are a majority, in both halves of a joint configuration.
+fn is_quorum(membership: &Membership, counts: impl Fn(&NodeId) -> bool) -> bool {
+    let has_majority =
+        |half: &BTreeMap<NodeId, Incarnation>| half.len() / 2 < half.keys().filter(|id| counts(id)).count();
+    has_majority(&membership.voters) && (!membership.is_joint() || has_majority(&membership.outgoing))
 }
 
 /// Why this process must end, as reported by other nodes.
@@ -177,7 +204,7 @@ pub enum Disowned {
         /// A node reporting the removal.
         by: NodeId,
     },
-    /// Some nodes report a removal. The others could elect a leader, but haven't for a while.
+    /// Some nodes report a removal. The others would be a majority, but too few of them have been reachable for a while.
     #[error(
         "node {by} says that this node was removed from the cluster, and this node hears no leader; keep its data \
          directory, and start it again if the leader still lists it as a member"
@@ -197,9 +224,11 @@ pub enum Disowned {
     },
 }
 
-/// How long a node waits for a leader after a report of its removal. A running majority elects a leader earlier, even
-/// on slow disks.
+/// How long a node waits for a leader, or for connections to a quorum, after a report of its removal.
 const LEADERLESS: Duration = Duration::from_secs(15);
+
+/// How often a node that is reported as removed checks its connections.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests;

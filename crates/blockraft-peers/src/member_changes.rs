@@ -64,6 +64,12 @@ pub enum MembersObstacle {
     /// The change is in the log and not finished.
     #[error("the change is under way")]
     UnderWay,
+    /// A voter reports this node as removed.
+    #[error("node {by} reports that this node was removed from the cluster, so this node accepts no changes")]
+    Superseded {
+        /// The voter.
+        by: NodeId,
+    },
 }
 
 impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
@@ -87,7 +93,12 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             if self.left_after(change) {
                 return Ok(MembersOutcome::Changed);
             }
-            match self.ask_for_change(question).await {
+            let fence = self.removal_fence();
+            let answer = if fence.is_up() { None } else { self.ask_for_change(question).await };
+            if let Some(by) = fence.superseded_by() {
+                reason = MembersObstacle::Superseded { by };
+            }
+            match answer.filter(|_| !fence.is_up()) {
                 Some(ChangeMembersResult::AlreadySo) => return Ok(outcome),
                 Some(ChangeMembersResult::Begun { .. }) => {
                     (outcome, reason) = (MembersOutcome::Changed, MembersObstacle::UnderWay);

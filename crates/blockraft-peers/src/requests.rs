@@ -29,6 +29,7 @@ use tracing::debug;
 use crate::answer_time::AnswerTime;
 use crate::desk::Desk;
 use crate::parts::PartKind;
+use crate::removal_fence::RemovalFence;
 use crate::rollback_guard::RollbackGuard;
 
 /// Sends requests to the leader, and [answers](Self::take) those of other nodes.
@@ -92,6 +93,12 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         &self.shared.driver
     }
 
+    /// While this fence is up, no request is sent to the leader, and none is confirmed to another node.
+    #[must_use]
+    pub fn removal_fence(&self) -> &Arc<RemovalFence> {
+        &self.shared.rollback_guard.fence
+    }
+
     /// Accepts no further requests from other nodes, which then try elsewhere.
     ///
     /// Waits for the answers to accepted ones, for `patience` at most.
@@ -121,6 +128,9 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         repeat: Repeat,
         place: impl Send,
     ) -> Result<ForwardResult, &'static str> {
+        if self.removal_fence().is_up() {
+            return Ok(FENCED);
+        }
         let shared = &self.shared;
         let ticket = self.ticket();
         let mut asked = shared.forwards.wait((ticket.counter, leader));
@@ -169,6 +179,11 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// # Errors
     /// See [`ReadIndexFailure`].
     pub async fn read_index(&self) -> Result<LogIndex, ReadIndexFailure> {
+        let index = self.take_read_index().await?;
+        if self.removal_fence().is_up() { Err(ReadIndexFailure::NotConfirmed) } else { Ok(index) }
+    }
+
+    async fn take_read_index(&self) -> Result<LogIndex, ReadIndexFailure> {
         let shared = &self.shared;
         let RoleStatus { role, term, leader, .. } = *shared.driver.roles().borrow();
         let leader = match (role, leader) {
@@ -228,6 +243,10 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
 
     /// The answer of `leader`, whether or not it leads; `None` if the node can't be asked.
     async fn ask_for_read_index(&self, leader: NodeId) -> Option<ReadIndexResult> {
+        // The leader would count the question towards its quorum.
+        if self.removal_fence().is_up() {
+            return None;
+        }
         let shared = &self.shared;
         let ticket = self.ticket();
         let mut place = shared.read_indexes.wait((ticket.counter, leader));
@@ -354,6 +373,9 @@ pub(crate) async fn begin_change<SM: StateMachine, G: AppendGate>(
         Err(ChangeError::Stopped) => ChangeMembersResult::Unknown,
     }
 }
+
+/// The fate of a forward from or to a fenced node.
+pub(crate) const FENCED: ForwardResult = ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None };
 
 /// How long a deposed leader may be silent before it counts as dead; longer where answers are measured to take longer.
 /// After a leader was killed, callers without a session wait for the election and for this time. A living leader

@@ -26,6 +26,7 @@ use tracing::debug;
 
 use crate::heard_starts::HeardStarts;
 use crate::parts::{PART_BYTES, PartKind, Parts};
+use crate::removal_fence::RemovalFence;
 
 /// Asks other members for their marks of this node, and answers their questions.
 #[derive(Debug)]
@@ -34,6 +35,7 @@ pub struct RollbackGuard {
     pub(crate) own: Peer,
     pub(crate) group: GroupId,
     pub(crate) parts: Parts,
+    pub(crate) fence: Arc<RemovalFence>,
     check: Mutex<RollbackCheck>,
     marks: Mutex<HighWaterMarks>,
     starts: Arc<HeardStarts>,
@@ -55,7 +57,8 @@ impl RollbackGuard {
         let others = in_force.members().map(|(node, _)| node).filter(|node| *node != own.node).collect();
         let check = Mutex::new(RollbackCheck::new(own.node, HighWaterMark::of_log(log), others));
         let parts = Parts::new(Arc::clone(&transport), group);
-        Self { transport, own, group, parts, check, marks: Mutex::new(marks), starts: Arc::default() }
+        let fence = Arc::new(RemovalFence::new(own.node, in_force.clone(), &transport));
+        Self { transport, own, group, parts, fence, check, marks: Mutex::new(marks), starts: Arc::default() }
     }
 
     /// Sends large appends and forwards in parts to peers with at least this wire version, so that they cause no
@@ -119,13 +122,14 @@ impl RollbackGuard {
         self.send(peer, &NodeMessage::Recall(Recall { group: self.group, ticket: self.ticket() }));
     }
 
-    /// Whether consensus messages may pass between this node and `peer`. Asks the peer if its answer is missing.
+    /// Whether consensus messages may pass between this node and `peer`: it has answered, and this node isn't fenced.
+    /// Asks the peer if its answer is missing.
     pub(crate) fn may_talk(&self, peer: NodeId) -> bool {
         let has_answered = self.check().has_answered(peer);
         if !has_answered {
             self.ask(peer);
         }
-        has_answered
+        has_answered && !self.fence.is_up()
     }
 
     /// Takes an answer, and ignores answers to other questions.
@@ -174,6 +178,12 @@ impl RollbackGuard {
     #[must_use]
     pub fn starts(&self) -> Arc<HeardStarts> {
         Arc::clone(&self.starts)
+    }
+
+    /// The fence that keeps this node out of consensus while it is reported as removed.
+    #[must_use]
+    pub const fn removal_fence(&self) -> &Arc<RemovalFence> {
+        &self.fence
     }
 
     fn check(&self) -> MutexGuard<'_, RollbackCheck> {

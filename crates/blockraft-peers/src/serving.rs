@@ -10,12 +10,13 @@ use blockraft_frames::node::{
     NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
 };
 use blockraft_transport::{Peer, Transport};
-use blockraft_types::{GroupId, NodeId, Position, RemoteTicket, Term};
+use blockraft_types::{ChangeRefusal, GroupId, NodeId, Position, RemoteTicket, Term};
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 
-use crate::requests::{READ_INDEX_TIMEOUT, Requests, begin_change, send_frame};
+use crate::removal_fence::RemovalFence;
+use crate::requests::{FENCED, READ_INDEX_TIMEOUT, Requests, begin_change, send_frame};
 
 /// What a peer's message leaves to the caller of [`Requests::take`].
 pub enum Work {
@@ -53,12 +54,15 @@ pub struct Forwarded {
     group: GroupId,
     ticket: RemoteTicket,
     transport: Arc<dyn Transport>,
+    fence: Arc<RemovalFence>,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Forwarded {
-    /// Sends the answer, which may be lost.
+    /// Sends the answer, which may be lost. A node that was fenced meanwhile doesn't confirm a commit.
     pub fn answer(self, result: ForwardResult) {
+        let is_withheld = matches!(result, ForwardResult::Committed { .. }) && self.fence.is_up();
+        let result = if is_withheld { ForwardResult::Unknown } else { result };
         let reply = NodeMessage::ForwardReply(ForwardReply { group: self.group, ticket: self.ticket, result });
         send_frame(self.transport.as_ref(), self.from, node::encode(&reply));
     }
@@ -67,10 +71,15 @@ impl Forwarded {
 impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     pub(crate) fn serve_forward(&self, from: NodeId, forward: Forward) -> Option<Work> {
         let Forward { group, ticket, term, commands } = forward;
+        let fence = Arc::clone(self.removal_fence());
+        if fence.is_up() {
+            self.send(from, &NodeMessage::ForwardReply(ForwardReply { group, ticket, result: FENCED }));
+            return None;
+        }
         let result = ForwardResult::NotProposed { reason: NotProposed::Overloaded, leader: None };
         let permit = self.admit(from, &NodeMessage::ForwardReply(ForwardReply { group, ticket, result }))?;
         let transport = Arc::clone(&self.shared.transport);
-        Some(Work::Forward(Forwarded { term, commands, from, group, ticket, transport, _permit: permit }))
+        Some(Work::Forward(Forwarded { term, commands, from, group, ticket, transport, fence, _permit: permit }))
     }
 
     pub(crate) fn serve_read_index(
@@ -91,7 +100,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
                 // The quorum may be far away, and the read may have to wait for an earlier round of heartbeats.
                 confirmed = timeout(3 * requests.longest_round_trip(), confirmation).await.ok();
             }
-            let result = match confirmed {
+            let result = match confirmed.filter(|_| !requests.removal_fence().is_up()) {
                 Some(Ok(index)) => {
                     let term = requests.driver().roles().borrow().term;
                     ReadIndexResult::Index { position: Position { term, index } }
@@ -111,7 +120,11 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let permit = self.admit(from, &reply(ChangeMembersResult::Unknown))?;
         let requests = self.clone();
         Some(Work::Serve(Box::pin(async move {
-            let result = begin_change(requests.driver(), change).await;
+            let result = if requests.removal_fence().is_up() {
+                ChangeMembersResult::Refused(ChangeRefusal::NotLeader { leader: None })
+            } else {
+                begin_change(requests.driver(), change).await
+            };
             requests.send(from, &reply(result));
             drop(permit);
         })))

@@ -24,6 +24,16 @@ impl<A: App> RaftNode<A> {
         self.if_running().map(|running| running.peers()).unwrap_or_default()
     }
 
+    /// The voter that reports this member as removed, usually after a [forced recovery](crate::Builder::force_recovery).
+    ///
+    /// While there is one, this member takes no part in consensus, and commands and linearizable reads fail with
+    /// [`ErrorKind::Unavailable`]. The member keeps its data, and resumes 30 seconds after the last report.
+    #[must_use]
+    #[doc(alias = "fenced")]
+    pub fn superseded_by(&self) -> Option<NodeId> {
+        self.shared().superseded_by()
+    }
+
     /// The term and index of the last entry in this member's log, committed or not, or else in its snapshot.
     ///
     /// The member with the greatest position is the best survivor for a

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use blockraft_driver::RestoreFailure;
 use blockraft_log::ReadError;
+use blockraft_types::NodeId;
 
 /// Why a request failed, or a member stopped. The text includes all causes.
 ///
@@ -19,7 +20,7 @@ pub struct Error {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// No majority answered in time. Repeat the request, here or at another member.
+    /// No majority answered in time, or the member is [superseded](crate::RaftNode::superseded_by). Repeat the request, here or at another member.
     Unavailable,
     /// The command may have taken effect, or may still do so, once. A repetition would be a second command.
     Unknown,
@@ -89,6 +90,15 @@ pub(crate) fn unavailable() -> Error {
         "no answer in time: a majority of the members must be up and connected (all, for a new group), and this member must \
          have joined and caught up",
     )
+}
+
+/// The error of a fenced member, of the kind [`ErrorKind::Unavailable`] or [`ErrorKind::Unknown`].
+pub(crate) fn superseded(kind: ErrorKind, by: NodeId) -> Error {
+    let outcome = if kind == ErrorKind::Unknown { "the command may have taken effect, but " } else { "" };
+    kind.saying(format_args!(
+        "{outcome}member {by} reports that this member was removed from the group: use member {by}, or stop it if it was \
+         recovered by mistake"
+    ))
 }
 
 pub(crate) fn removed() -> Error {

@@ -90,6 +90,7 @@ impl<A: App> Member<A> {
         let guard = RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &in_force, marks);
         let guard = Arc::new(guard.with_parts_since(PARTS_SINCE));
         self.known.judge_starts_by(guard.starts());
+        self.known.report_removals_to(guard.removal_fence());
         let state = Arc::new(State::new(self.files.blocks()));
         let reason = self.take_part(replica, &state, log.clone(), guard, genesis).await;
         self.blocking(move || (log.join(), state.set(None))).await?;
@@ -249,6 +250,8 @@ impl<A: App> Member<A> {
             .for_each(|_| tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(&self.shared.writes))));
         tasks.spawn(Import { running: Arc::clone(running), files: files(), chunks }.run(self.own.boot.0));
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
+        let (fence, memberships) = (Arc::clone(running.requests.removal_fence()), running.driver.memberships());
+        tasks.spawn(async move { fence.maintain(memberships).await });
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, repairs));
         (receiving, Peers::new(Arc::<Running<A>>::clone(running), files(), self.own.boot.0, responses))

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::app::App;
 use crate::batch::{COMMAND_BYTES_MAX, Call};
-use crate::error::{Error, ErrorKind, failed, unavailable};
+use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
 use crate::leadership::Leadership;
 use crate::running::Running;
 use crate::shared::Shared;
@@ -244,12 +244,15 @@ impl<A: App> RaftNode<A> {
 
     async fn write(&self, (call, version): (Call, u32)) -> Result<Replies<A::Reply>, Error> {
         let shared = self.shared();
+        let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
+        unless_fenced(ErrorKind::Unavailable)?;
         let deadline = Instant::now() + shared.request_timeout;
         if 0 < version {
             // Boxed, to keep the future of every other command small.
             Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
         }
-        shared.writes.write(call, deadline).await.map_err(|error| shared.explain(error))
+        let replies = shared.writes.write(call, deadline).await.map_err(|error| shared.explain(error))?;
+        unless_fenced(ErrorKind::Unknown).map(|()| replies)
     }
 
     async fn write_all(&self, call: Option<Result<(Call, u32), Error>>) -> Result<Vec<A::Reply>, Error> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_peers::known_members::KnownMembers;
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
-use blockraft_types::NodeId;
+use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -58,6 +58,10 @@ impl IdentityPolicy for Policy {
             self.known.refused_by(node, reason);
         }
     }
+
+    fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
+        self.known.heeds_removal_by(node, incarnation)
+    }
 }
 
 /// Lets a process with a member's id and other data connect for a while, so that the greeting can refuse it.
@@ -92,6 +96,10 @@ impl IdentityPolicy for LatePolicy {
 
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
         self.policy.refused_by(node, reason);
+    }
+
+    fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
+        self.policy.heeds_removal_by(node, incarnation)
     }
 }
 

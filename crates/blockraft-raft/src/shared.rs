@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use blockraft_driver::RaftStats;
 use blockraft_transport::Peer;
-use blockraft_types::Role;
+use blockraft_types::{NodeId, Role};
 use tokio::sync::{Notify, watch};
 
 use crate::app::App;
-use crate::error::{Error, ErrorKind};
+use crate::error::{Error, ErrorKind, superseded};
 use crate::leadership::Leadership;
 use crate::running::Running;
 use crate::writes::Writes;
@@ -38,8 +38,16 @@ impl<A: App> Shared<A> {
         self.leadership.send_if_modified(|now| core::mem::take(&mut now.is_leader) | now.leader.take().is_some());
     }
 
-    /// Names the state machine instead of the majority as the cause of a timeout, if it is stuck.
+    pub(crate) fn superseded_by(&self) -> Option<NodeId> {
+        let Phase::Running(running) = &*self.phase.borrow() else { return None };
+        running.requests.removal_fence().superseded_by()
+    }
+
+    /// Names the fence or a stuck state machine, instead of the majority, as the cause of a timeout.
     pub(crate) fn explain(&self, error: Error) -> Error {
+        if let (Some(by), ErrorKind::Unavailable | ErrorKind::Unknown) = (self.superseded_by(), error.kind()) {
+            return superseded(error.kind(), by);
+        }
         let Phase::Running(running) = &*self.phase.borrow() else { return error };
         let Some(busy) = running.state.busy_for().filter(|busy| self.request_timeout / 2 <= *busy) else {
             return error;

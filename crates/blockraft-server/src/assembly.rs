@@ -122,6 +122,7 @@ pub(crate) async fn assemble(
             // A node that can't run can't wait for its turn.
             catalog_health.iter().filter(|health| health.is_damaged()).for_each(|health| demand_rebuild(health));
         })?;
+        policy.report_removals_to(node.removal_fence());
         // At once, since the chores for a bucket have begun.
         node.set_cold_policy(cold);
         node.set_bucket_opener(opener);

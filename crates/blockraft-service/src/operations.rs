@@ -280,7 +280,9 @@ pub(crate) fn unwritten(served: &Served, error: &WriteError) -> Refusal {
             Obstacle::NoQuorum => Refusal::RetryLater { reason: RetryLaterReason::NotEnoughCopies },
             Obstacle::DiskFull => Refusal::RetryLater { reason: RetryLaterReason::DiskFull },
             Obstacle::LeaderChanging => Refusal::RetryLater { reason: RetryLaterReason::NoLeader },
-            Obstacle::StoreFailed | Obstacle::Replaced => elsewhere(served, RetryElsewhereReason::Stopping),
+            Obstacle::StoreFailed | Obstacle::Replaced | Obstacle::Superseded { .. } => {
+                elsewhere(served, RetryElsewhereReason::Stopping)
+            }
             // Obstacles added by later releases of the node.
             _ => Refusal::RetryLater { reason: RetryLaterReason::Overloaded },
         },

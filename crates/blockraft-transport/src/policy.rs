@@ -2,7 +2,7 @@
 
 use core::fmt::Debug;
 
-use blockraft_types::NodeId;
+use blockraft_types::{Incarnation, NodeId};
 
 use crate::peer::Peer;
 
@@ -24,8 +24,17 @@ pub trait IdentityPolicy: Debug + Send + Sync + 'static {
     /// Reports that `node` has refused this node's identity after a dial.
     ///
     /// The identity of `node` is proved. The transport dials `node` again until the address is taken back.
+    ///
+    /// A report of a removal stops this node's writes. Report it only if this node has dialled `node` at the address that
+    /// it was given, and again after every such dial.
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
         let _nothing_to_do = (node, reason);
+    }
+
+    /// Whether to report a refusal as [`Removed`](IdentityRefusal::Removed) by this incarnation of `node`. A process with a
+    /// member's id and another data directory belongs to another group, whose removals don't count.
+    fn heeds_removal_by(&self, _node: NodeId, _incarnation: Incarnation) -> bool {
+        true
     }
 }
 

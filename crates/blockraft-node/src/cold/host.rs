@@ -47,14 +47,18 @@ impl ColdHost {
     /// Runs until the node stops.
     pub(crate) async fn do_chores(self) {
         let (mut roles, bucket) = (runtime::task_roles(self.reader.driver.roles()), Arc::clone(&self.reader.bucket));
+        let fence = Arc::clone(&self.reader.removal_fence);
         let (writer, chores) = (self.writer.clone(), Chores::new(Arc::new(self), Arc::clone(&bucket.gauge)));
         let lead = async {
             while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
                 tokio::select! {
                     biased;
                     _ = roles.wait_for(|status| status.role != Role::Leader) => {}
+                    // A fenced leader steps down only after an election timeout.
+                    () = fence.until(true) => {}
                     () = chores.lead() => {}
                 }
+                fence.until(false).await;
             }
         };
         tokio::select! {

@@ -25,6 +25,9 @@ impl Node {
         if !has_points || self.attached_tier().is_none() {
             return true;
         }
+        if self.superseded_by().is_some() {
+            return false;
+        }
         let saving = async {
             if self.is_replaced().await {
                 return false;

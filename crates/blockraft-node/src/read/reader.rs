@@ -21,7 +21,7 @@ use blockraft_member::freshness::{Freshness, Moment};
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::read_course::{Found, ReadCourse, Sight, Step, Want};
 use blockraft_member::write_course::Copy;
-use blockraft_peers::{ReadIndexAsker, ReadIndexFailure};
+use blockraft_peers::{ReadIndexAsker, ReadIndexFailure, RemovalFence};
 use blockraft_types::{LogIndex, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
@@ -61,6 +61,7 @@ pub(crate) struct Reader {
     pub(crate) verifier: Verifier,
     pub(crate) waiting: Arc<Waiting>,
     pub(crate) rounds: mpsc::Sender<ReadIndexAsker>,
+    pub(crate) removal_fence: Arc<RemovalFence>,
     pub(crate) renewals: mpsc::Sender<Renewal>,
     pub(crate) collection: Arc<Collection>,
     pub(crate) scrub: watch::Sender<ScrubState>,
@@ -545,6 +546,7 @@ impl Reader {
 
     pub(crate) fn not_confirmed(&self, reason: &'static str) -> ReadError {
         let leader = self.driver.roles().borrow().leader;
+        let reason = if self.removal_fence.is_up() { "a voter reports that this node was removed" } else { reason };
         ReadError::NotConfirmed { within: self.limits.request_timeout, reason, leader }
     }
 }

@@ -1,6 +1,7 @@
 //! Writes of the node's clients: follows their [courses](WriteCourse), and puts waiting commands into one entry.
 
 mod command_group;
+mod fencing;
 pub(crate) mod put_group;
 mod put_lead;
 pub(crate) mod recent_leaves;
@@ -25,7 +26,7 @@ use blockraft_member::pacing::rounds::{SMALL_BYTES_MAX, writes_of};
 use blockraft_member::write_batch::{self, Filled};
 use blockraft_member::write_course::{CommandFate, Confirmed, Copy, Done, Step, View, WriteCourse};
 use blockraft_member::write_error::WriteError;
-use blockraft_peers::{Place, Repeat};
+use blockraft_peers::{Place, RemovalFence, Repeat};
 use blockraft_transport::{PeerStatus, Transport};
 use blockraft_types::{SessionId, Turn};
 use blockraft_wire::node::NotProposed;
@@ -95,6 +96,7 @@ pub(crate) struct Writer {
     pub(crate) late_puts: Arc<LatePuts>,
     transport: Arc<dyn Transport>,
     pub(crate) fence: Arc<Fence>,
+    pub(crate) removal_fence: Arc<RemovalFence>,
     pub(crate) recent_leaves: Arc<RecentLeaves>,
 }
 
@@ -122,7 +124,7 @@ impl Writer {
         put_timer: Arc<PutTimer>,
         transport: Arc<dyn Transport>,
         distance: Distance,
-        fence: Fence,
+        (fence, removal_fence): (Fence, Arc<RemovalFence>),
     ) -> (Self, mpsc::Receiver<Submission>) {
         let (commands, queue) = mpsc::channel(limits.puts_max.max(1));
         let writer = Self {
@@ -141,6 +143,7 @@ impl Writer {
             late_puts: Arc::default(),
             transport,
             fence: Arc::new(fence),
+            removal_fence,
             recent_leaves: Arc::default(),
         };
         (writer, queue)
@@ -181,7 +184,7 @@ impl Writer {
     }
 
     async fn perform(&self, turn: Option<Turn>, put: Put<'_>) -> Result<Written, WriteError> {
-        self.fence.pass().await?;
+        self.pass_fences().await?;
         let (Put { block, reader, .. }, begun) = (put, Instant::now());
         let (mut course, step) = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &self.limits);
         course.divert_above(self.inline_bytes_max_beside(0, 0));
@@ -214,7 +217,7 @@ impl Writer {
 
     /// Carries out any command without payload.
     pub(crate) async fn run_in(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
-        self.fence.pass().await?;
+        self.pass_fences().await?;
         self.follow(WriteCourse::command(turn, command, &self.limits), None).await
     }
 
@@ -318,7 +321,7 @@ impl Writer {
                         Box::pin(self.wait_for_news(self.instant(until))).await;
                         course.resumed(self.view())
                     }
-                    Step::Answer(answer) => return answer,
+                    Step::Answer(answer) => return self.unless_superseded(answer),
                 };
             }
         })

@@ -12,13 +12,13 @@ use super::{FAREWELL, keep_addresses};
 async fn fixed_addresses_stay_and_a_removed_node_goes_after_its_farewell() {
     let incarnation = Incarnation::from_bytes([1; 16]);
     let transport = Arc::new(Network::new().endpoint(Peer { node: NodeId(1), incarnation, boot: BootNonce(1) }));
-    for node in [2, 3, 4] {
+    for node in [2, 3, 4, 5] {
         transport.set_peer(NodeId(node), Some("owner:1".parse().unwrap()));
     }
     let addresses = || -> Vec<String> {
         transport.peers().into_iter().map(|peer| peer.address.unwrap().as_str().to_owned()).collect()
     };
-    let members = [1, 2, 3].map(NodeId);
+    let members = [1, 2, 3, 5].map(NodeId);
     let membership = Membership {
         addresses: members.map(|node| (node, "log:1".to_owned())).into(),
         removed_through: Some(NodeId(4)),
@@ -28,8 +28,16 @@ async fn fixed_addresses_stay_and_a_removed_node_goes_after_its_farewell() {
         watch::channel(InForce { membership, index: LogIndex(1), standing: Standing::Committed });
     let mut keeping = Box::pin(keep_addresses(NodeId(1), memberships, Arc::clone(&transport) as _, [NodeId(2)].into()));
 
+    timeout(FAREWELL / 10, &mut keeping).await.unwrap_err();
+    assert_eq!(addresses(), ["owner:1", "log:1", "log:1"], "node 4 was removed before the start");
+
+    driver.send_modify(|InForce { membership, .. }| {
+        membership.voters.remove(&NodeId(5));
+        membership.addresses.remove(&NodeId(5));
+        membership.removed_through = Some(NodeId(5));
+    });
     timeout(FAREWELL * 2 / 3, &mut keeping).await.unwrap_err();
-    assert_eq!(addresses(), ["owner:1", "log:1", "owner:1"]);
+    assert_eq!(addresses(), ["owner:1", "log:1", "log:1"]);
 
     // A later configuration doesn't prolong the farewell.
     driver.send_modify(|in_force| in_force.index = LogIndex(2));

@@ -110,5 +110,21 @@ async fn a_transport_that_knows_the_version_carries_no_greeting() {
     assert_eq!(ours.wire_version(NodeId(2)), 3);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_removal_is_reported_only_to_a_peer_that_dials() {
+    let network = Network::new();
+    let mut alone = Membership::of_voters([(NodeId(1), peer(1).incarnation)]);
+    alone.removed_through = Some(NodeId(2));
+    let ours = Guarded::new(Arc::new(network.endpoint(peer(1))), Arc::new(KnownMembers::new(alone)), 7);
+    let theirs = network.endpoint(peer(2));
+    ours.set_peer(NodeId(2), Some(network.address()));
+    assert_eq!(events(&ours, 1_000).await, []);
+    assert_eq!(events(&theirs, 1).await, [Incoming::Connected(peer(1)), Incoming::Disconnected(NodeId(1))]);
+
+    theirs.set_peer(NodeId(1), Some(network.address()));
+    assert_eq!(events(&ours, 300).await, []);
+    assert_eq!(events(&theirs, 1).await[1..], [frame(1, "bS\x04\x07\0"), frame(1, "bS\x04\x07\0")]);
+}
+
 /// The released bytes of a greeting with version 7.
 const GREETING: &str = "bS\x01\x07\0";

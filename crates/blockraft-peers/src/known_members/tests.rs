@@ -4,13 +4,14 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::{InForce, RoleStatus, Standing};
-use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
+use blockraft_transport::{IdentityPolicy, IdentityRefusal, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Role, Term};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Disowned, KnownMembers};
 use crate::heard_starts::HeardStarts;
+use crate::removal_fence::RemovalFence;
 
 fn peer(node: u64, incarnation: u8) -> Peer {
     Peer { node: NodeId(node), incarnation: Incarnation::from_bytes([incarnation; 16]), boot: BootNonce(7) }
@@ -63,7 +64,7 @@ async fn ended_by(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_hears_a_leader_believes_nobody_that_it_was_removed() {
+async fn a_node_that_hears_a_leader_does_not_end_as_removed() {
     let (known, roles) = third(Some(2));
     assert_eq!(ended_by(&known, &roles, &[(1, IdentityRefusal::Removed)]).await, None);
     // An election is no reason to end either, and refusals from before the election are old.
@@ -150,4 +151,28 @@ fn a_removed_member_is_refused_once_its_removal_is_committed_and_not_before() {
     known.learn(&told(Standing::Committed));
     assert_eq!(known.admit(peer(3, 3)), Err(IdentityRefusal::Removed));
     assert_eq!(known.admit(peer(4, 9)), Ok(()), "nobody heard of it yet");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fenced_node_keeps_running_only_while_it_reaches_a_quorum() {
+    let ((known, roles), network) = (third(None), Network::new());
+    let second = network.endpoint(peer(2, 2));
+    let transport: Arc<dyn Transport> = Arc::new(network.endpoint(peer(3, 3)));
+    transport.set_peer(NodeId(2), Some(network.address()));
+    let fence = Arc::new(RemovalFence::new(NodeId(3), known.known.read().in_force.clone(), &transport));
+    known.refused_by(NodeId(1), IdentityRefusal::Removed);
+    known.report_removals_to(&fence);
+    assert_eq!(fence.superseded_by(), Some(NodeId(1)), "a report during the start counts");
+
+    let refusers = [(1, IdentityRefusal::Removed)];
+    assert_eq!(ended_by(&known, &roles, &refusers).await, None);
+    drop(second);
+    assert_eq!(ended_by(&known, &roles, &refusers).await, Some((Disowned::PerhapsRemoved { by: NodeId(1) }, 15)));
+}
+
+#[test]
+fn another_data_directory_with_the_id_of_a_voter_reports_no_removal() {
+    let (known, _) = third(None);
+    assert!(known.heeds_removal_by(NodeId(1), peer(1, 1).incarnation));
+    assert!(!known.heeds_removal_by(NodeId(1), peer(1, 9).incarnation));
 }

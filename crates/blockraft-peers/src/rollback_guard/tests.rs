@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{GuardedOutbox, RollbackGuard};
 use crate::parts::Parts;
+use crate::removal_fence::RemovalFence;
 
 fn peer(node: u64) -> Peer {
     Peer { node: NodeId(node), incarnation: Incarnation::from_bytes([node as u8; 16]), boot: BootNonce(node) }
@@ -31,7 +32,8 @@ fn starting<const N: usize>(transport: Arc<dyn Transport>, node: u64, others: [u
     let check = Mutex::new(RollbackCheck::new(own.node, past(5, 50), others.map(NodeId).into()));
     let marks = Mutex::new(HighWaterMarks::default());
     let parts = Parts::new(Arc::clone(&transport), GroupId(0));
-    RollbackGuard { transport, own, group: GroupId(0), parts, check, marks, starts: Arc::default() }
+    let fence = Arc::new(RemovalFence::new(own.node, Membership::default(), &transport));
+    RollbackGuard { transport, own, group: GroupId(0), parts, fence, check, marks, starts: Arc::default() }
 }
 
 /// Node 2 answers with `remembered`, but loses the first question.

@@ -114,15 +114,66 @@ async fn lost_members_that_return_do_not_harm_the_survivor() {
             group.start(*id).await.unwrap();
         }
         recover(&mut group, 1, &[2, 3]).await.unwrap();
-        // An old majority is a group of its own, and even removes the survivor.
-        assert_eq!(group[2].append_entry(Command::Push(0)).await.is_ok(), returning.len() == 2);
-        assert_eq!(group[2].remove_member(NodeId(1)).await.is_ok(), returning.len() == 2);
+        assert_eq!(group[2].superseded_by(), Some(NodeId(1)));
         let _still_running: Vec<_> = returning.iter().map(|id| group.nodes.remove(id)).collect();
         group.crash(1).await;
         group.start(1).await.unwrap();
         pass(20_000).await;
         group.write(1, 1).await;
         group.check().await;
+    }
+}
+
+/// A running group in which member 2 leads, and member 1 was recovered by mistake and reaches nobody.
+async fn split() -> Group {
+    let mut group = Group::of(3).await;
+    group[2].transfer_leadership(NodeId(2)).await.unwrap();
+    group.isolate(1);
+    group.crash(1).await;
+    recover(&mut group, 1, &[2, 3]).await.unwrap();
+    group
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_majority_acknowledges_nothing_until_the_survivor_stops() {
+    for reached in [&[2][..], &[3], &[2, 3]] {
+        let mut group = split().await;
+        group.write(3, 1).await;
+        for id in reached {
+            group.network.reconnect(NodeId(1), NodeId(*id));
+        }
+        // Several times as long as a report counts.
+        for _ in 0..3 {
+            for id in [2, 3] {
+                assert_eq!(group[id].superseded_by(), reached.contains(&id).then_some(NodeId(1)));
+                let errors = [
+                    group[id].read(|_| ()).await.unwrap_err(),
+                    group[id].append_entry(Command::Push(0)).await.unwrap_err(),
+                    group[id].remove_member(NodeId(1)).await.unwrap_err(),
+                ];
+                let words = if reached.contains(&id) { "1 reports that this" } else { "" };
+                errors.iter().for_each(|error| assert_error(error, ErrorKind::Unavailable, words));
+            }
+        }
+        group.crash(1).await;
+        until(|| group.nodes.values().all(|node| node.superseded_by().is_none())).await;
+        group.write(3, 1).await;
+        group.check().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_command_in_flight_is_not_acknowledged_after_the_report() {
+    for (at, reached) in [(2, 2), (2, 3), (3, 2), (3, 3)] {
+        let group = split().await;
+        group.write(at, 1).await;
+        // Frames take a millisecond, so the command is under way when the report arrives.
+        let report = async {
+            tokio::task::yield_now().await;
+            group.network.reconnect(NodeId(1), NodeId(reached));
+        };
+        let (result, ()) = tokio::join!(group[at].append_entry(Command::Push(0)), report);
+        assert!(result.is_err(), "at {at}, with a report to {reached}");
     }
 }
 

@@ -7,7 +7,7 @@ use core::fmt;
 use core::ops::RangeInclusive;
 use std::sync::Arc;
 
-use blockraft_transport::Peer;
+use blockraft_transport::{IdentityRefusal, Peer};
 use blockraft_types::{ClusterId, NodeId};
 use quinn::{ConnectError, Connection, ConnectionError, RecvStream, SendStream, WriteError};
 use rustls_pki_types::CertificateDer;
@@ -143,8 +143,9 @@ impl Ourselves {
     /// Tells the policy how the peer judged our identity. The peer's own identity was proved during the TLS handshake.
     fn hear_judgement(&self, connection: &Connection, refusal: Option<Refusal>) {
         if let Some(reason) = refusal.and_then(Refusal::identity)
-            && let Ok(Subject::Node { cluster, node, .. }) = subject(connection)
+            && let Ok(Subject::Node { cluster, node, incarnation }) = subject(connection)
             && cluster == self.cluster
+            && (reason != IdentityRefusal::Removed || self.policy.heeds_removal_by(node, incarnation))
         {
             self.policy.refused_by(node, reason);
         }

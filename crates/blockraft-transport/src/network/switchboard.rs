@@ -13,7 +13,7 @@ use crate::address::PeerAddress;
 use crate::bulk_inbox::{BulkBudget, BulkInbox};
 use crate::inbox::{FrameSender, Inbox, OfferError};
 use crate::peer::Peer;
-use crate::policy::IdentityPolicy;
+use crate::policy::{IdentityPolicy, IdentityRefusal};
 use crate::send::SendError;
 use crate::status::PeerStatus;
 
@@ -60,6 +60,8 @@ struct Plug {
     receivers: Arc<Receivers>,
     policy: Option<Arc<dyn IdentityPolicy>>,
     ports: BTreeMap<NodeId, Port>,
+    /// The peers that refused the last dial as removed. The network has no clock, so each send dials them again.
+    removed_by: BTreeSet<NodeId>,
 }
 
 /// The state of an endpoint for a single peer.
@@ -101,7 +103,10 @@ impl Switchboard {
         }
         self.plugged += 1;
         let number = PlugNumber(self.plugged);
-        self.plugs.insert(peer.node, Plug { number, peer, receivers, policy, ports: BTreeMap::new() });
+        self.plugs.insert(
+            peer.node,
+            Plug { number, peer, receivers, policy, ports: BTreeMap::new(), removed_by: BTreeSet::new() },
+        );
         let others: Vec<NodeId> = self.plugs.keys().copied().collect();
         for other in others {
             self.connect(peer.node, other);
@@ -136,11 +141,11 @@ impl Switchboard {
         let Some(plug) = self.plugs.get_mut(&node) else { return };
         let wanted = address.is_some();
         plug.ports.entry(target).or_default().address = address;
-        if wanted {
-            self.connect(node, target);
-        } else {
+        if !wanted {
             self.hang_up(node, target);
         }
+        // After a hang-up, the other end dials again if it has an address.
+        self.connect(node, target);
     }
 
     pub(crate) fn send(
@@ -150,6 +155,10 @@ impl Switchboard {
         target: NodeId,
         frame: Bytes,
     ) -> Result<(), SendError> {
+        for refuser in self.plug_of(node, number).map(|plug| core::mem::take(&mut plug.removed_by)).unwrap_or_default()
+        {
+            self.connect(node, refuser);
+        }
         let cut = self.cut.contains(&(node, target));
         let plug = self.plug_of(node, number).ok_or(SendError::Closed)?;
         let port = plug.ports.get_mut(&target).ok_or(SendError::NotConnected { peer: target })?;
@@ -250,17 +259,25 @@ impl Switchboard {
             return;
         }
         let (Some(first), Some(second)) = (self.plugs.get(&one), self.plugs.get(&other)) else { return };
-        let mut admitted = true;
+        let (mut admitted, mut removals) = (true, Vec::new());
         for (judge, judged) in [(first, second), (second, first)] {
             let Some(Err(reason)) = judge.policy.as_ref().map(|policy| policy.admit(judged.peer)) else { continue };
             admitted = false;
             if let Some(policy) = &judged.policy
                 && wants(judged.peer.node, judge.peer.node)
             {
-                policy.refused_by(judge.peer.node, reason);
+                if reason != IdentityRefusal::Removed {
+                    policy.refused_by(judge.peer.node, reason);
+                } else if policy.heeds_removal_by(judge.peer.node, judge.peer.incarnation) {
+                    policy.refused_by(judge.peer.node, reason);
+                    removals.push((judged.peer.node, judge.peer.node));
+                }
             }
         }
         if !admitted {
+            for (removed, by) in removals {
+                self.plugs.entry(removed).and_modify(|plug| _ = plug.removed_by.insert(by));
+            }
             return;
         }
         let ended = CancellationToken::new();

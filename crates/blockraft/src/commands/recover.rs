@@ -263,9 +263,10 @@ Consequences:
 - Acknowledged writes that had not reached the recovered node are lost.
 - Its whole log is kept, including uncommitted entries, so a put or rm that
   appeared to fail may take effect.
-- All other members are removed permanently, and exit when they learn of it.
-- Wipe the removed nodes' disks. If a majority of the old voters ever runs
-  again, it forms a separate cluster that accepts writes (split brain).
+- All other members are removed permanently. They refuse writes while they can
+  reach the recovered node at its configured address.
+- Wipe the removed nodes' disks. A majority of the old voters that cannot reach
+  it forms a separate cluster that accepts writes (split brain).
 - Restart running clients, which may be waiting for lost log entries.
 
 Damaged nodes:

@@ -4,7 +4,7 @@ use std::process::Command;
 use serde_json::json;
 
 use crate::harness::{LoneNode, run_in};
-use crate::trio::Trio;
+use crate::trio::{Trio, free_addresses};
 
 /// Two of three nodes are lost for ever. The third goes on with every acknowledged block, two new nodes join, and a
 /// lost node that comes back is told of its removal.
@@ -227,24 +227,33 @@ fn a_lone_node_with_a_flipped_byte_beside_the_record_of_its_log_keeps_its_blocks
 }
 
 #[test]
-fn a_recovery_by_mistake_does_not_end_the_running_majority() {
+fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
     let mut trio = Trio::start();
+    let recover =
+        |trio: &Trio, data: &str| trio.done(&["recover", "--data", data, "--lost", "2,3", "--accept-data-loss"]);
+
+    // A rehearsal on a copy, which dials the real members when it starts.
+    trio.back_up(1);
+    recover(&trio, "copy-of-node-1");
+    trio.serve_with(9, 1, &["--listen", &free_addresses(1).remove(0)]);
+    trio.line_with(9, "peer_removed");
+    trio.put(b"during the rehearsal");
+    trio.stop(9);
+    for node in 1..=3 {
+        assert!(!trio.traces(node).contains("as_removed"), "{}", trio.traces(node));
+    }
+
     trio.stop(1);
-    trio.done(&["recover", "--data", "blockraft-data/node-1", "--lost", "2,3", "--accept-data-loss"]);
+    recover(&trio, "blockraft-data/node-1");
     trio.serve(1);
     for node in [2, 3] {
-        trio.line_with(node, "refused_by_peer_as_removed");
+        trio.line_with(node, "fenced_as_removed");
+        assert_eq!(trio.http(node).request("GET /ready", None).status, 503);
     }
-    for (writer, reader) in [("2", "3"), ("3", "2")] {
-        // A client whose first member is slow asks another, and node 1 takes puts as a cluster of its own.
-        trio.wait_until("writing to the majority", |trio| {
-            let put =
-                run_in(trio.folder(), &["put", "--quiet", "--node", writer, "--timeout", "60"], writer.as_bytes());
-            assert_eq!(put.code, 0, "{}", put.stderr);
-            let got = trio.run(&["get", put.text().trim(), "--node", reader, "--consistency", "linearizable"]);
-            got.code == 0 && got.text() == writer
-        });
-    }
+    // The fence outlasts the recovered node for a while, and the client can't turn to that node now.
+    trio.stop(1);
+    let put = trio.run_with(&["put", "--node", "2", "--timeout", "1"], b"never acknowledged");
+    assert_ne!(put.code, 0, "{}", put.stderr);
     // Both still run, and end without an error.
     (2..=3).for_each(|node| trio.stop(node));
 }

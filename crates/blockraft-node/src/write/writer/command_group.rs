@@ -22,7 +22,7 @@ impl Writer {
     }
 
     async fn run_group(&self, commands: &[Command]) -> Result<Vec<Done>, WriteError> {
-        self.fence.pass().await?;
+        self.pass_fences().await?;
         let _places = self.puts.acquire_many(commands.len() as u32).await.map_err(|_| WriteError::Stopping)?;
         let now = self.now();
         // If the queue is too full, each command waits for its own slot.

@@ -90,7 +90,7 @@ impl Writer {
         let mut replies = Vec::with_capacity(items.len());
         let mut items = items.into_iter();
         while !items.as_slice().is_empty() {
-            if let Err(error) = self.fence.pass().await {
+            if let Err(error) = self.pass_fences().await {
                 replies.extend(refused(items.as_slice(), &error));
                 break;
             }
@@ -158,7 +158,7 @@ impl Writer {
         }
         let answers: Vec<_> = if courses.iter().all(|(_, step)| matches!(step, Step::Answer(_))) {
             let answer = |(_, step)| if let Step::Answer(answer) = step { Some(answer) } else { None };
-            courses.into_iter().filter_map(answer).collect()
+            courses.into_iter().filter_map(answer).map(|answer| self.unless_superseded(answer)).collect()
         } else {
             let mut open = open.iter_mut();
             let rest = courses.into_iter().zip(&items);

@@ -1,0 +1,34 @@
+//! Refuses writes, and withholds the acknowledgements of those in flight, while the node is fenced.
+
+use core::time::Duration;
+
+use blockraft_member::write_course::Done;
+use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_types::NodeId;
+
+use crate::write::writer::Writer;
+
+impl Writer {
+    /// Fails if this node is superseded, or if its cluster was replaced.
+    pub(super) async fn pass_fences(&self) -> Result<(), WriteError> {
+        match self.removal_fence.superseded_by() {
+            Some(by) => Err(superseded(by)),
+            None => self.fence.pass().await,
+        }
+    }
+
+    /// The result of a write as its caller may see it.
+    pub(super) fn unless_superseded(&self, result: Result<Done, WriteError>) -> Result<Done, WriteError> {
+        match (self.removal_fence.superseded_by(), result) {
+            (Some(_), Ok(_) | Err(WriteError::Unknown { .. })) => {
+                Err(WriteError::Unknown { reason: "a voter reports that this node was removed from the cluster" })
+            }
+            (Some(by), Err(WriteError::NotProposed { .. })) => Err(superseded(by)),
+            (_, result) => result,
+        }
+    }
+}
+
+const fn superseded(by: NodeId) -> WriteError {
+    WriteError::NotProposed { within: Duration::ZERO, reason: Obstacle::Superseded { by }, leader: None }
+}
