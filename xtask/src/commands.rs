@@ -46,7 +46,7 @@ commands! {
     Sim(sim::Sim),
     /// Measure speed and memory against baselines
     Bench(Trial),
-    /// Measure backups, scrubs and joins
+    /// Measure backups, scrubs, joins and restarts
     Upkeep(Trial),
     /// Put and get blocks over slow and lossy links
     Lines(Trial),

@@ -2,9 +2,9 @@
 
 mod runs;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use blockraft_blocks::{Block, Listed, Lookup, Multihash, Page, ReadError, VouchedBlock};
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use tracing::warn;
 use crate::disk::are_too_many_open;
 use crate::files::SegmentFiles;
 use crate::format::{Mark, RecordHeader, RecordKind};
-use crate::index::{Index, Location};
+use crate::index::{Index, Location, Place};
 
 /// The reading half of a store.
 #[derive(Debug)]
@@ -23,6 +23,8 @@ pub struct Reader {
     index: Index,
     files: SegmentFiles,
     damaged: Mutex<HashMap<Multihash, Location>>,
+    /// The stretches without records that the opening found: their beginnings, and their end offsets.
+    lost: OnceLock<BTreeMap<Place, u64>>,
     /// How many damaged blocks reads have found in each segment.
     findings: Mutex<HashMap<u64, u64>>,
 }
@@ -37,7 +39,7 @@ struct Record {
 
 impl Reader {
     pub(crate) fn new(index: Index, files: SegmentFiles) -> Self {
-        Self { index, files, damaged: Mutex::default(), findings: Mutex::default() }
+        Self { index, files, damaged: Mutex::default(), lost: OnceLock::new(), findings: Mutex::default() }
     }
 
     pub(crate) fn files(&self) -> &SegmentFiles {
@@ -158,9 +160,22 @@ impl Reader {
         Ok(Page::cut(listed, limit))
     }
 
-    /// Whether the index's entry for a block is known to be useless: the copy is damaged, or its segment is lost.
+    /// Whether the index's entry for a block is known to be useless: the copy is damaged, or its bytes are lost.
     pub(crate) fn is_damaged(&self, multihash: &Multihash, location: &Location) -> bool {
-        self.damaged.lock().get(multihash) == Some(location) || !self.files.contains(location.segment)
+        self.damaged.lock().get(multihash) == Some(location)
+            || !self.files.contains(location.segment)
+            || self.is_lost(multihash, location)
+    }
+
+    fn is_lost(&self, multihash: &Multihash, &Location { segment, offset, length }: &Location) -> bool {
+        let end = offset.saturating_add(RecordKind::Block(*multihash).header_bytes() + u64::from(length));
+        let nearest = self.lost.get().and_then(|lost| lost.range(..Place { segment, offset: end }).next_back());
+        nearest.is_some_and(|(from, to)| from.segment == segment && offset < *to)
+    }
+
+    /// Sets the stretches without records, once, at the end of the opening.
+    pub(crate) fn set_lost(&self, lost: BTreeMap<Place, u64>) {
+        self.lost.get_or_init(|| lost);
     }
 
     /// How many blocks were found damaged and not repaired since.

@@ -11,7 +11,7 @@ pub struct Recovered {
     /// Blocks with damaged records, among the records that had to be read. Fetch the blocks elsewhere and put them
     /// again.
     pub damaged: Vec<DamagedBlock>,
-    /// Stretches without readable headers, where acknowledged records may be lost.
+    /// Stretches without readable headers, and synced data beyond the end of a file, where acknowledged records may be lost.
     pub gaps: Vec<Gap>,
     /// Segments without a readable header, and missing segments that the index points into.
     pub lost_segments: Vec<u64>,

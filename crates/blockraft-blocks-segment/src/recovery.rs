@@ -8,6 +8,9 @@
 //! - Behind the synced end, data was never acknowledged, or only by the very last sync. Intact records stay; the rest
 //!   becomes void or is cut off.
 //!
+//! A file that ends before its synced end takes no more records, so that every later opening sees where it ends. Blocks
+//! that the index places in a gap or beyond the end of a file count as damaged without a read.
+//!
 //! Intact records behind the synced end are written once more before the next sync. After a failed sync, the system
 //! takes the unwritten pages for clean: it returns them to readers, but never writes them.
 //!
@@ -18,6 +21,7 @@
 //! A read error proves no torn tail. If it stays after retries, the segment is neither cut nor compacted, and the first
 //! opening that can read the segment adds its blocks to the index. Blocks that it deleted may stay present.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -139,6 +143,8 @@ struct Opening {
     backfilled: Vec<(u64, Tracking)>,
     /// The segments in which read errors hide records, in order.
     failing: Vec<u64>,
+    /// The file ends of the segments that have no footer and take no more records.
+    ends: Vec<Place>,
 }
 
 /// An open segment file with a readable header.
@@ -171,6 +177,7 @@ impl Opening {
             recovered,
             backfilled: Vec::new(),
             failing: Vec::new(),
+            ends: Vec::new(),
         })
     }
 
@@ -212,9 +219,18 @@ impl Opening {
         };
         self.end_backfill(active.tail())?;
         self.hold_unread();
+        self.reader.set_lost(self.lost_stretches(active.tail()));
         let Self { disk, index, reader, options, covered, space, recovered, .. } = self;
         let blocks = covered.blocks;
         Ok(Segments::from_parts(Parts { disk, index, reader, options, active, space, blocks, recovered }))
+    }
+
+    /// The gaps, and all that lies beyond the ends of files. New records will be written from `tail` on.
+    fn lost_stretches(&self, tail: Place) -> BTreeMap<Place, u64> {
+        let gaps = self.recovered.gaps.iter().map(|&Gap { segment, offset, bytes }| {
+            (Place { segment, offset }, Place { segment, offset: offset + bytes }.min(tail).offset)
+        });
+        gaps.chain(self.ends.iter().map(|end| (*end, u64::MAX))).collect()
     }
 
     /// Whether a [replay](Self::replay) of the segment's table would add nothing to the index.
@@ -334,16 +350,19 @@ impl Opening {
         let bodies_from = self.bodies_from(segment.number);
         let scanned =
             scan(&segment.file, segment.mark, bodies_from).map_err(Failure::to(|| reading(segment.number)))?;
-        self.replay_scanned(segment, scanned)
+        self.replay_scanned(segment, scanned, RECORDS_FROM)
     }
 
-    /// Replays a segment that takes no more records, and leaves its file as it is.
-    fn replay_scanned(&mut self, segment: &Segment, scanned: Scanned) -> Result<(), OpenError> {
+    /// Replays a segment that takes no more records, and leaves its file as it is. It was synced up to `covered` at least.
+    fn replay_scanned(&mut self, segment: &Segment, mut scanned: Scanned, covered: u64) -> Result<(), OpenError> {
         let synced = scanned.synced();
         if let Some(offset) = hidden_end(&segment.file, &scanned, synced) {
             self.failing.push(segment.number);
             self.note_unread(Place { segment: segment.number, offset })?;
         }
+        let file_bytes = segment.file.length().map_err(Failure::to(|| reading(segment.number)))?;
+        scanned.found.extend(scanned.lost_end(file_bytes, covered).map(Found::Gap));
+        self.ends.push(Place { segment: segment.number, offset: file_bytes });
         let mut entries = Vec::new();
         for found in scanned.found {
             self.note_damage(segment.number, &found);
@@ -362,12 +381,11 @@ impl Opening {
             }
         }
         let tail = entries.last().map_or(RECORDS_FROM, |entry| entry.offset + entry.kind.record_bytes(entry.length));
-        let file_bytes = segment.file.length().map_err(Failure::to(|| reading(segment.number)))?;
         self.space.seal(segment.number, tail - RECORDS_FROM, file_bytes);
         self.replay(segment.number, &entries, tail)
     }
 
-    /// Recovers the last segment: finds and repairs its tail, and resumes appending. `None` if read errors hide records.
+    /// Recovers the last segment: finds and repairs its tail, and resumes appending. `None` if records are hidden or cut off.
     fn resume(&mut self, segment: Segment, synced: Place) -> Result<Option<Active>, OpenError> {
         let Segment { number, mark, file } = segment;
         let resume = || format!("recover segment {number}");
@@ -375,14 +393,14 @@ impl Opening {
         let scanned = scan(&file, mark, self.bodies_from(number)).map_err(Failure::to(resume))?;
         let covered = if synced.segment == number { synced.offset } else { RECORDS_FROM };
         let synced = scanned.synced().max(covered);
-        if hidden_end(&file, &scanned, synced).is_some() {
+        if hidden_end(&file, &scanned, synced).is_some() || scanned.lost_end(file_bytes, synced).is_some() {
             for found in scanned.found.iter().filter(|found| found.is_intact() && synced <= found.range().start) {
                 if let Found::Record { entry, .. } = found {
                     rewrite(&file, entry).map_err(Failure::to(resume))?;
                 }
             }
             file.sync_data().map_err(Failure::to(resume))?;
-            self.replay_scanned(&Segment { number, mark, file }, scanned)?;
+            self.replay_scanned(&Segment { number, mark, file }, scanned, synced)?;
             return Ok(None);
         }
         let intact_end = scanned.found.iter().filter(|found| found.is_intact()).map(|found| found.range().end).max();

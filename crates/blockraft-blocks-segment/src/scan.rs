@@ -57,6 +57,21 @@ impl Scanned {
         });
         claims.max().unwrap_or(RECORDS_FROM)
     }
+
+    /// The stretch that a file of `file_bytes` has lost at its end, if it was synced up to `synced`. A record whose
+    /// body wasn't read counts as synced. A torn write may leave the last record without its padding, which is no loss.
+    pub(crate) fn lost_end(&self, file_bytes: u64, mut synced: u64) -> Option<Range<u64>> {
+        let mut end = file_bytes.max(RECORDS_FROM);
+        if let Some(last @ Found::Record { entry, body, .. }) = self.found.last() {
+            let body_end = entry.offset + entry.kind.header_bytes() + u64::from(entry.length);
+            if entry.kind == RecordKind::Void || body_end <= file_bytes {
+                end = end.max(last.range().end);
+            } else if *body == Body::Unread {
+                synced = synced.max(last.range().end);
+            }
+        }
+        (end < synced).then_some(end..synced)
+    }
 }
 
 /// Scans the records of a segment. Bodies are read from `bodies_from` on.

@@ -14,6 +14,7 @@ mod stale;
 mod store;
 mod suite;
 mod tombstones;
+mod truncation;
 mod unread;
 mod upgrade;
 

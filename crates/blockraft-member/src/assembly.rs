@@ -85,7 +85,7 @@ pub struct Assembly<P = BlockPayload> {
     /// repaired by name.
     pub named: Vec<Spoken>,
     /// Whether blocks of the catalog may lack their copy: the lost tail of the log may have held the only copy of
-    /// inlined blocks.
+    /// inlined blocks. A node ignores this, since it searches for missing blocks at every start.
     pub is_in_doubt: bool,
 }
 

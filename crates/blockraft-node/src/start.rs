@@ -242,7 +242,6 @@ struct DataPlane {
     gauges: Arc<Gauges>,
     status: watch::Receiver<Status>,
     named: Vec<Spoken>,
-    is_in_doubt: bool,
 }
 
 impl Wiring {
@@ -264,7 +263,6 @@ impl Wiring {
             gauges: Arc::clone(&gate.gauges),
             status: assembly.exchange_status,
             named: assembly.named,
-            is_in_doubt: assembly.is_in_doubt,
         };
         let log = Box::new(TimedLog { log, timer: Arc::clone(&self.put_timer) });
         let parts = DriverParts {
@@ -319,9 +317,6 @@ impl Wiring {
         let reader = self.reader(&driver, config, Arc::clone(&collection), (rounds, renewals));
         let (exchange, gauges) = (data_plane.status.clone(), Arc::clone(&data_plane.gauges));
         let copies = Arc::new(Copies::new(reader.clone()));
-        if data_plane.is_in_doubt {
-            reader.scrub.send_modify(|state| state.kept.note_damage());
-        }
 
         let tasks = Tasks::new(driver.clone(), &writer.closing);
         let work_token = tasks.tracker.token();
@@ -486,7 +481,7 @@ impl Wiring {
             exports: Arc::new(Exports::new(work_token.clone(), self.rows.clone(), genesis)),
             put_timer: Arc::clone(&self.put_timer),
             gauge: Arc::clone(&self.bucket.gauge),
-            scrub,
+            scrub: scrub.clone(),
             imports,
         };
         let teller = driver.clone();
@@ -507,7 +502,10 @@ impl Wiring {
         tasks.spawn("data plane", plane.run(effects));
         tasks.spawn("snapshot import", import_all(work_token.clone(), importer, import_jobs, driver.clone(), gauges));
         tasks.spawn("applied entries", tell);
-        tasks.spawn_finite("log repair", log_repair.run(named));
+        tasks.spawn_finite("log repair", async move {
+            log_repair.run(named).await;
+            scrub.send_modify(|state| state.is_repairing_log = false);
+        });
     }
 }
 

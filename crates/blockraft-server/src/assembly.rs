@@ -71,6 +71,7 @@ pub(crate) async fn assemble(
     let Stores { log, blocks, table, file_watch, record, damage, catalog_health } =
         Stores::open(directory, custom.stores, &config, room).await?;
     let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
+    // The node finds missing blocks by itself, but only hashing finds wrong bytes near the damage.
     checkpoint.note_report(damage.as_deref());
     if damage.is_some() {
         // The store may not report the damage again, and this start may still fail.

@@ -1,6 +1,6 @@
 //! Keeps the scrub's checkpoint over restarts, in the file `scrub` of the data directory.
 //!
-//! A crash repeats the last seconds of a pass. An unreadable file begins a new pass, with a warning.
+//! A crash repeats the last seconds of a pass. An unreadable file counts as missing, with a warning.
 
 use core::time::Duration;
 use std::fs::File;
@@ -31,21 +31,11 @@ impl ScrubFile {
             Ok(_) => ScrubCheckpoint::decode(&bytes),
             Err(error) => (error.kind() == io::ErrorKind::NotFound).then(ScrubCheckpoint::default),
         };
-        let mut checkpoint = read.clone().unwrap_or_default();
-        let written = Arc::new(Mutex::new(checkpoint.clone()));
         if read.is_none() {
             warn!(path = %path.display(), "scrub_position_lost");
-            // The file may have told of damage.
-            checkpoint.note_damage();
         }
-        (Self { path, written }, checkpoint)
-    }
-
-    /// Asks durably for a pass at the start of the node.
-    pub(crate) fn note_damage(directory: &Path) -> io::Result<()> {
-        let (file, mut checkpoint) = Self::open(directory);
-        checkpoint.note_damage();
-        durable_file::replace(&file.path, &checkpoint.encode())
+        let checkpoint = read.unwrap_or_default();
+        (Self { path, written: Arc::new(Mutex::new(checkpoint.clone())) }, checkpoint)
     }
 
     /// Writes the checkpoints of `node`. Never returns.

@@ -146,7 +146,7 @@ impl Plane {
                 if self.rows.state().position.index < position.index {
                     error!(%name, %position, "snapshot_lacks_block");
                 } else {
-                    self.scrub.send_modify(|state| state.kept.note_damage());
+                    self.scrub.send_modify(|state| state.is_search_due = true);
                 }
             }
             // The gate keeps these for the driver.

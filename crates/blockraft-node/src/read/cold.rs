@@ -2,11 +2,12 @@
 
 use core::ops::Range;
 use core::time::Duration;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash};
-use blockraft_catalog::cold::Pack;
+use blockraft_catalog::cold::{Pack, Place};
 use blockraft_cold::{Attempt, ColdError, PackSource};
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -54,7 +55,18 @@ impl Reader {
             return Vec::new();
         }
         let cold = self.read_aside(move |rows| {
-            names.iter().map(|name| Ok(rows.located(name)?.is_some_and(|at| !at.pack.is_damaged))).collect()
+            // Every start asks for all evicted blocks, so each intact pack is looked up only once.
+            let mut intact = BTreeSet::new();
+            let is_cold = |(name, place)| match place {
+                Some(Place::Packed { pack, .. }) if intact.contains(&pack) => Ok(true),
+                Some(Place::Packed { .. }) => {
+                    let pack = rows.located(name)?.filter(|at| !at.pack.is_damaged).map(|at| at.pack.id);
+                    intact.extend(pack);
+                    Ok(pack.is_some())
+                }
+                _ => Ok(false),
+            };
+            names.iter().zip(rows.places(&names)?).map(is_cold).collect()
         });
         cold.await.unwrap_or_default()
     }

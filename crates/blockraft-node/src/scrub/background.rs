@@ -1,4 +1,4 @@
-//! The task of the scrub. Passes, first repairs and retries run side by side, so that a lost block stops no pass.
+//! The task of the scrub. Searches, passes, repairs and retries run side by side, so that a lost block stops none.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -11,8 +11,8 @@ use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use crate::read::read_error::ReadError;
-use crate::scrub::checkpoint::{Pass, PassKind};
-use crate::scrub::copies::{Copies, Depth};
+use crate::scrub::checkpoint::Pass;
+use crate::scrub::copies::{Copies, Depth, first_batch, hash_cost};
 use crate::scrub::state::{State, Verdict, now};
 
 /// Runs until the node stops.
@@ -22,6 +22,7 @@ pub(crate) async fn scrub(copies: Arc<Copies>) {
         () = repeat(|| forget_healed(&copies)) => {}
         () = repeat(|| retry(&copies)) => {}
         () = repair_queued(&copies) => {}
+        () = repeat(|| search(&copies)) => {}
         () = repeat(|| walk(&copies)) => {}
     }
 }
@@ -39,12 +40,39 @@ async fn repeat<F: Future<Output = Result<(), ReadError>>>(work: impl Fn() -> F)
     }
 }
 
+/// Waits until a search for missing blocks is due, and looks up every block of the catalog in the store's index.
+///
+/// The search reads no intact block, so the policy's rate doesn't apply. Its lookups are in key order, and other tasks
+/// run while the next page of the catalog is read.
+async fn search(copies: &Copies) -> Result<(), ReadError> {
+    until(copies, |state| !state.has_searched()).await;
+    copies.reader.scrub.send_modify(|state| (state.is_search_due, state.is_searching) = (false, true));
+    let (mut after, mut missing) = (None, 0_usize);
+    loop {
+        let page = copies.reader.read_aside(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
+        let bad = copies.check(&page.rows, Depth::Presence).await?;
+        let before = missing;
+        missing += bad.len();
+        // Warns whenever the number has doubled: a lost disk has thousands of pages.
+        if before.checked_ilog2() < missing.checked_ilog2() {
+            warn!(blocks = missing, "blocks_without_copy");
+        }
+        queue(copies, bad).await;
+        after = page.next;
+        if after.is_none() {
+            copies.reader.scrub.send_modify(|state| state.is_searching = false);
+            return Ok(());
+        }
+    }
+}
+
 /// Takes a step of the pass, or waits a while for a pass.
 async fn walk(copies: &Copies) -> Result<(), ReadError> {
+    until(copies, State::has_searched).await;
     let (mut changes, mut pass) = (copies.reader.scrub.subscribe(), None);
     copies.reader.scrub.send_if_modified(|state| {
         pass = state.pass(now());
-        false
+        state.is_search_due
     });
     if let Some(pass) = pass {
         return step(copies, pass).await;
@@ -54,24 +82,25 @@ async fn walk(copies: &Copies) -> Result<(), ReadError> {
 }
 
 async fn step(copies: &Copies, pass: Pass) -> Result<(), ReadError> {
-    let (depth, limit) = match pass.kind {
-        PassKind::Presence => (Depth::Presence, LIST_LIMIT_MAX),
-        PassKind::Urgent | PassKind::Periodic => (Depth::Hash, STEP_BLOCKS_MAX),
-    };
-    let page = copies.reader.read_aside(move |rows| rows.list(pass.after, limit)).await?.value;
-    let (batch, rest) = depth.batch(&page.rows);
-    let bad = copies.check(batch, depth).await?;
+    let page = copies.reader.read_aside(move |rows| rows.list(pass.after, STEP_BLOCKS_MAX)).await?.value;
+    let (batch, rest) = first_batch(&page.rows);
+    let bad = copies.check(batch, Depth::Hash).await?;
     if !bad.is_empty() {
         warn!(blocks = bad.len(), "blocks_without_copy");
     }
+    queue(copies, bad).await;
+    let next = if rest.is_empty() { page.next } else { batch.last().map(|(name, _)| *name) };
+    copies.reader.scrub.send_modify(|state| state.advance(pass, batch.len(), next, now()));
+    pace(copies, batch.iter().map(|(_, row)| hash_cost(row)).sum()).await;
+    Ok(())
+}
+
+/// Queues bad copies for repair, and waits while the queue is full.
+async fn queue(copies: &Copies, bad: Vec<Multihash>) {
     for name in bad {
         until(copies, State::has_room).await;
         copies.reader.scrub.send_modify(|state| state.found(name));
     }
-    let next = if rest.is_empty() { page.next } else { batch.last().map(|(name, _)| *name) };
-    copies.reader.scrub.send_modify(|state| state.advance(pass, batch.len(), next, now()));
-    pace(copies, batch.iter().map(|(_, row)| depth.cost(row)).sum()).await;
-    Ok(())
 }
 
 /// Gives each queued block its first repair.
@@ -122,7 +151,7 @@ async fn forget_healed(copies: &Copies) -> Result<(), ReadError> {
     for ((name, row), is_stored) in names.into_iter().zip(rows).zip(stored) {
         if row.is_none() || is_stored {
             match copies.judge(name).await? {
-                Verdict::Bad => pace(copies, row.map_or(0, |row| Depth::Hash.cost(&row))).await,
+                Verdict::Bad => pace(copies, row.map_or(0, |row| hash_cost(&row))).await,
                 verdict @ (Verdict::Whole | Verdict::Deleted) => {
                     copies.reader.scrub.send_modify(|state| state.settle(name, verdict));
                 }

@@ -34,9 +34,7 @@ pub(crate) struct Pass {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PassKind {
-    /// The first pass after damage reads no bytes, and so finds missing copies early.
-    Presence,
-    /// The second pass after damage.
+    /// Follows known damage, whatever the policy.
     Urgent,
     /// Rests while the policy has no period.
     Periodic,
@@ -49,9 +47,9 @@ impl Pass {
 }
 
 impl ScrubCheckpoint {
-    /// Notes that the block store has lost unknown blocks: a scrub that resumes from here begins a pass at once.
+    /// Notes that the block store may have damaged blocks: a scrub that resumes from here begins a pass at once.
     pub const fn note_damage(&mut self) {
-        self.pass = Some(Pass::new(PassKind::Presence));
+        self.pass = Some(Pass::new(PassKind::Urgent));
     }
 
     /// Notes the damage that the block store reports at a start, in any wording that tells one damage from another.
@@ -72,7 +70,6 @@ impl ScrubCheckpoint {
         let mut lines = vec![VERSION.to_owned()];
         if let Some(Pass { kind, begun, checked, after }) = self.pass {
             let kind = match kind {
-                PassKind::Presence => "presence",
                 PassKind::Urgent => "urgent",
                 PassKind::Periodic => "periodic",
             };
@@ -96,12 +93,17 @@ impl ScrubCheckpoint {
         if sum != checksum(text) || lines.next() != Some(VERSION) {
             return None;
         }
-        let mut read = Self::default();
+        let (mut read, mut was_searching) = (Self::default(), false);
         for line in lines {
             match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
+                // Releases up to 0.4.0 saved the search for missing blocks as a pass, which a full pass followed.
+                ["pass", "presence", _, _] => {
+                    read.note_damage();
+                    was_searching = true;
+                }
+                ["after", _] if was_searching => {}
                 ["pass", kind, begun, checked] => {
                     let kind = match kind {
-                        "presence" => PassKind::Presence,
                         "urgent" => PassKind::Urgent,
                         "periodic" => PassKind::Periodic,
                         _ => return None,

@@ -12,7 +12,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 use crate::scrub::checkpoint::ScrubCheckpoint;
-use crate::scrub::copies::Depth;
+use crate::scrub::copies::{Depth, first_batch, hash_cost};
 use crate::scrub::file_check::FileCheck;
 use crate::scrub::state::{ScrubPolicy, ScrubStatus, Verdict, now};
 
@@ -27,9 +27,13 @@ impl Node {
         self.shared.reader.scrub.send_modify(|state| state.files = Some(files));
     }
 
-    /// Begins a background pass at once, since the block store has lost unknown blocks.
+    /// Searches for missing blocks, as every start does, and then begins a background pass. Call this method if the
+    /// block store loses unknown blocks while the node runs.
     pub fn note_lost_copies(&self) {
-        self.shared.reader.scrub.send_modify(|state| state.kept.note_damage());
+        self.shared.reader.scrub.send_modify(|state| {
+            state.is_search_due = true;
+            state.kept.note_damage();
+        });
     }
 
     /// The progress and the findings of the scrub.
@@ -125,9 +129,9 @@ impl ScrubRun {
         }
         let (mut rest, mut checks, mut bytes) = (page.entries.as_slice(), Vec::new(), 0);
         while !rest.is_empty() && bytes < STEP_BYTES {
-            let (batch, behind) = Depth::Hash.batch(rest);
+            let (batch, behind) = first_batch(rest);
             checks.push(async move { copies.check(batch, Depth::Hash).await.map(|bad| (batch.len(), bad)) });
-            bytes += batch.iter().map(|(_, row)| Depth::Hash.cost(row)).sum::<u64>();
+            bytes += batch.iter().map(|(_, row)| hash_cost(row)).sum::<u64>();
             rest = behind;
         }
         let (mut checks, mut checked, mut bad) = (stream::iter(checks).buffered(SIDE_BY_SIDE), 0, Vec::new());

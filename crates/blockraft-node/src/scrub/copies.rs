@@ -30,25 +30,20 @@ pub(crate) enum Depth {
     Hash,
 }
 
-impl Depth {
-    /// The bytes that the check of a block counts as.
-    pub(crate) fn cost(self, row: &Row) -> u64 {
-        match self {
-            Self::Presence => 64,
-            Self::Hash => u64::from(row.length).max(16 << 10),
-        }
-    }
+/// The bytes that hashing a block counts as.
+pub(crate) fn hash_cost(row: &Row) -> u64 {
+    u64::from(row.length).max(16 << 10)
+}
 
-    /// Splits `rows` behind the first batch, which is empty only if `rows` is.
-    pub(crate) fn batch(self, rows: &Rows) -> (&Rows, &Rows) {
-        let mut bytes = 0;
-        let fitting = rows.iter().take_while(|(_, row)| {
-            let fits = bytes < BATCH_BYTES;
-            bytes += self.cost(row);
-            fits
-        });
-        rows.split_at(fitting.count())
-    }
+/// Splits `rows` behind the first batch to hash, which is empty only if `rows` is.
+pub(crate) fn first_batch(rows: &Rows) -> (&Rows, &Rows) {
+    let mut bytes = 0;
+    let fitting = rows.iter().take_while(|(_, row)| {
+        let fits = bytes < BATCH_BYTES;
+        bytes += hash_cost(row);
+        fits
+    });
+    rows.split_at(fitting.count())
 }
 
 type Rows = [(Multihash, Row)];
@@ -63,7 +58,7 @@ impl Copies {
         let state = &self.reader.scrub;
         let passed = match self.probe(batch.iter().map(|(name, _)| *name).collect(), depth).await {
             // One unreadable copy fails the whole batch.
-            Err(ReadError::Storage { .. }) => vec![false; batch.len()],
+            Err(ReadError::Storage { .. }) if depth == Depth::Hash => vec![false; batch.len()],
             passed => passed?,
         };
         let mut bad = Vec::new();
@@ -72,7 +67,9 @@ impl Copies {
                 bad.push(name);
             }
         }
-        state.send_modify(|state| state.checked += batch.len() as u64);
+        if depth == Depth::Hash {
+            state.send_modify(|state| state.checked += batch.len() as u64);
+        }
         Ok(bad)
     }
 

@@ -64,6 +64,11 @@ pub(crate) enum Verdict {
 pub(crate) struct State {
     pub(crate) policy: ScrubPolicy,
     pub(crate) kept: ScrubCheckpoint,
+    /// Whether the next search for missing blocks has yet to begin.
+    pub(crate) is_search_due: bool,
+    pub(crate) is_searching: bool,
+    /// Whether the blocks that the log named at the start are still being checked or repaired.
+    pub(crate) is_repairing_log: bool,
     pub(crate) files: Option<Arc<dyn FileCheck>>,
     pub(crate) checked: u64,
     damaged: u64,
@@ -90,11 +95,15 @@ impl WarningLimit {
 }
 
 impl State {
+    /// The state at a start. The store may have lost any block while the node was down.
     pub(crate) fn new() -> Self {
         let policy = ScrubPolicy { period: None, ..ScrubPolicy::default() };
         Self {
             policy,
             kept: ScrubCheckpoint::default(),
+            is_search_due: true,
+            is_searching: false,
+            is_repairing_log: true,
             files: None,
             checked: 0,
             damaged: 0,
@@ -121,11 +130,16 @@ impl State {
         let kept = &self.kept;
         (health.damaged, health.repaired) = (self.damaged, self.repaired);
         health.unrepairable = kept.unrepairable.len() as u64;
-        let is_searching = kept.has_overflowed || kept.pass.is_some_and(|pass| pass.kind == PassKind::Presence);
+        let is_searching = kept.has_overflowed || self.is_repairing_log || !self.has_searched();
         health.lacks_copies = is_searching || !kept.queued.is_empty() || !kept.unrepairable.is_empty();
         health.lacks_copies |= self.files.as_ref().is_some_and(|files| files.lacks_files());
         health.last_scrub = kept.last.map(|(_, ended)| ended);
         health.scrub_blocks = kept.pass.map(|pass| pass.checked);
+    }
+
+    /// Whether the search for missing blocks has ended, and no other is due.
+    pub(crate) const fn has_searched(&self) -> bool {
+        !self.is_search_due && !self.is_searching
     }
 
     /// Adds the state of an earlier process. A pass for damage at this start takes precedence.
@@ -153,6 +167,7 @@ impl State {
         if kept.has_overflowed && kept.unrepairable.len() < LISTED_MAX && !kept.pass.as_ref().is_some_and(is_urgent) {
             kept.has_overflowed = false;
             kept.note_damage();
+            self.is_search_due = true;
         } else if kept.pass.is_none() && period.is_some_and(|period| period.as_secs().max(1) <= age) {
             kept.pass = Some(Pass::new(PassKind::Periodic));
         }
@@ -166,14 +181,10 @@ impl State {
         }
         let begun = if pass.begun == 0 { now } else { pass.begun };
         let checked = pass.checked.saturating_add(blocks as u64);
-        self.kept.pass = match (next, pass.kind) {
-            (Some(_), kind) => Some(Pass { kind, begun, checked, after: next }),
-            (None, PassKind::Presence) => Some(Pass::new(PassKind::Urgent)),
-            (None, PassKind::Urgent | PassKind::Periodic) => {
-                self.note_full_pass((begun, now), checked);
-                None
-            }
-        };
+        self.kept.pass = next.map(|_| Pass { begun, checked, after: next, ..pass });
+        if next.is_none() {
+            self.note_full_pass((begun, now), checked);
+        }
     }
 
     pub(crate) fn note_full_pass(&mut self, times: (u64, u64), blocks: u64) {

@@ -213,13 +213,21 @@ fn a_pass_is_due_after_the_period_or_when_the_clock_went_back() {
 #[test]
 fn blocks_beyond_the_list_get_another_pass_once_a_repair_works() {
     let mut state = State::new();
+    state.is_search_due = false;
     for name in (0..=LISTED_MAX).map(name) {
         state.found(name);
         state.settle(name, Verdict::Bad);
     }
     assert_eq!((state.status().unrepairable, state.pass(1)), (LISTED_MAX, None));
     state.settle(name(0), Verdict::Whole);
-    assert_eq!(state.pass(1), Some(Pass::new(PassKind::Presence)));
+    assert_eq!((state.pass(1), state.is_search_due), (Some(Pass::new(PassKind::Urgent)), true));
+}
+
+#[test]
+fn a_search_saved_by_an_earlier_release_becomes_a_full_pass() {
+    let text = format!("blockraft scrub 1\npass presence 3 4\nafter {}", name(1));
+    let file = format!("{text}\n{:08x}\n", crc32c::crc32c(text.as_bytes()));
+    assert_eq!(ScrubCheckpoint::decode(file.as_bytes()).expect("intact").pass, Some(Pass::new(PassKind::Urgent)));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Starting: parts of different nodes or clusters are refused by name.
 
+mod lost_blocks;
 mod versions;
 
 use core::time::Duration;

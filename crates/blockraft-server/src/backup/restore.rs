@@ -34,7 +34,6 @@ use crate::expiry_pause;
 use crate::init::{form_with, lone_data_dir};
 use crate::location::{LONE_ADDRESS, free_port};
 use crate::open_files::OpenFiles;
-use crate::scrub_file::ScrubFile;
 
 /// The options of [`restore`].
 #[derive(Clone, Debug, Default)]
@@ -149,9 +148,6 @@ async fn write_node(
     let abandoned_folder = last_folder.filter(|last| bucket_folder.as_ref() != Some(last));
     flusher.flush().context("writing the catalog")?;
     write_log(&dir.join("log"), rows.state()).context("creating the log")?;
-    if 0 < lack.blocks {
-        ScrubFile::note_damage(&dir).context("asking for a scrub")?;
-    }
     let is_pin_expiry_paused = rows.is_expiry_paused()?.value;
     unfinished::forget(&dir)?;
     rename(&dir, UNFINISHED_RESTORE, "node.toml")?;

@@ -25,7 +25,6 @@ use crate::parts::file_watch::FileWatch;
 use crate::parts::record::Record;
 use crate::rebuild::{kept, membership_file, replacement};
 use crate::recover;
-use crate::scrub_file::ScrubFile;
 
 /// The opened stores.
 pub(crate) struct Stores {
@@ -237,8 +236,6 @@ fn open_blocks(
         // The index shows that the disk is mounted.
         Err(BlocksError::Missing { path }) if directory.blocks().join("index").is_dir() && has_peers(directory) => {
             warn!(path, "all_segments_lost");
-            // The next start would find a sound store.
-            ScrubFile::note_damage(directory.path()).context("asking for a scrub")?;
             SegmentStore::open_bounded(directory.blocks(), options, files)
         }
         opened => opened,

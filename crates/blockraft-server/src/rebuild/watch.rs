@@ -25,10 +25,8 @@ pub(crate) async fn follow(node: Node, directory: PathBuf) {
             }
         }
         turn::release(&node).await;
-        // A pass during the rebuild has seen few rows.
-        let mut checkpoint = node.scrub_checkpoint();
-        checkpoint.note_damage();
-        node.resume_scrub(checkpoint);
+        // The search at the start has seen few rows.
+        node.note_lost_copies();
         let _repeated_after_the_next_start = spawn_blocking(move || fs::remove_dir_all(aside)).await;
         info!("catalog_rebuilt");
     }

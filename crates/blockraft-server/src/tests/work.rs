@@ -27,6 +27,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{interval, timeout};
 
 use super::counting::{Counters, KINDS, Work};
+use super::settle;
 use super::stored_cluster::until;
 use crate::backup::{RestoreOptions, Takeover, restore_through};
 use crate::bucket::opener::DefaultOpener;
@@ -38,7 +39,7 @@ const BUDGETS: [(&str, PerBlock); 7] = [
     ("gc", [7.0, 60.0, 4.0, 0.01, 0.05]),
     ("import", [13.0, 160.0, 6.0, 0.01, 0.1]),
     ("pin", [13.0, 220.0, 5.0, 1.1, 0.05]),
-    ("startup", [0.5, 20.0, 0.1, 1.1, 0.01]),
+    ("startup", [1.5, 60.0, 0.1, 1.1, 0.01]),
     ("takeover", [5.0, 20.0, 7.0, 0.0, 0.0]),
 ];
 
@@ -198,6 +199,7 @@ impl Stores {
         let mut scrub = ScrubPolicy::default();
         scrub.period = None;
         node.set_scrub_policy(scrub);
+        settle::until(async || !node.health().await.lacks_copies).await;
         until(|| node.is_leader() && node.status().exchange.sweep == SweepStatus::Done).await;
         node.finish_upgrade().await.unwrap();
         let mut http = HttpConfig::new("1.2.3");

@@ -75,6 +75,41 @@ fn a_scrub_repairs_a_copy_and_fails_for_a_member_that_is_away() {
 }
 
 #[test]
+fn a_start_repairs_a_truncated_segment_and_an_older_copy_of_the_blocks() {
+    let mut trio = Trio::start();
+    let (blocks, older) = (trio.folder().join("blockraft-data/node-3/blocks"), trio.folder().join("older"));
+    let settings = "log_seconds_max = 1\nscrub_period_seconds = 0\ndisk_reserve_bytes = 0\n\
+                    election_min_ms = 600\nelection_max_ms = 1200\n";
+    fs::write(trio.folder().join("short-log.toml"), [settings, HTTP_API].concat()).unwrap();
+    let serve = |trio: &mut Trio| trio.serve_with(3, 3, &["--config", "short-log.toml"]);
+    let assert_repairs = |trio: &mut Trio, count: u64| {
+        serve(trio);
+        trio.done(&["members", "can-stop", "1", "--wait", "60"]);
+        assert_eq!(health(trio, 3)["repaired"], count);
+        assert_says(&trio.run(&["scrub", "--node", "3"]), 0, "3 checked, 0 repaired");
+        trio.stop(3);
+    };
+    trio.stop(3);
+    trio.copy("blockraft-data/node-3/blocks", "older");
+    serve(&mut trio);
+    for byte in 1..=3 {
+        trio.put(&[byte; LENGTH]);
+    }
+    trio.wait_until("an empty log", |trio| {
+        let status = &trio.done(&["status"])[2];
+        status["blocks"] == 3 && status["log_last"].as_u64() < status["log_first"].as_u64()
+    });
+    trio.stop(3);
+
+    let segment = fs::File::options().write(true).open(blocks.join("0000000000000001.segment")).unwrap();
+    segment.set_len(LENGTH as u64 * 3 / 2).unwrap();
+    assert_repairs(&mut trio, 2);
+    fs::remove_dir_all(&blocks).unwrap();
+    fs::rename(older, &blocks).unwrap();
+    assert_repairs(&mut trio, 3);
+}
+
+#[test]
 fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_again() {
     let node = LoneNode::start();
     for (name, byte) in [("hit", 7), ("sound", 8)] {

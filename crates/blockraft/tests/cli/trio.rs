@@ -81,7 +81,7 @@ impl Trio {
         self.copy(&copy_of(node), &data);
     }
 
-    fn copy(&self, from: &str, to: &str) {
+    pub(crate) fn copy(&self, from: &str, to: &str) {
         let copied = Command::new("cp").current_dir(self.folder()).args(["-a", from, to]).status().unwrap();
         assert!(copied.success());
     }

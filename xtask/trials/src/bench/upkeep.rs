@@ -1,9 +1,10 @@
-//! `cargo xtask upkeep`: measures backup, scrub and join, each beside a control from the same run.
+//! `cargo xtask upkeep`: measures backup, scrub, join and restart, each beside a control from the same run.
 //!
 //! A figure is printed as soon as it is known. A missed bound is marked; only a failed measurement fails the command.
 
 mod backup;
 mod join;
+mod restart;
 mod scrub;
 
 use std::path::PathBuf;
@@ -18,7 +19,7 @@ use crate::bench::stage::Stage;
 use crate::bench::upkeep::backup::Graph;
 use crate::bench::upkeep::scrub::Scrub;
 
-/// Measure backup and restore, the cost of the scrub, and a join under writes
+/// Measure backup and restore, the cost of the scrub, a join under writes, and a restart
 #[derive(Debug, Args)]
 pub(crate) struct Upkeep {
     /// Measure only these parts
@@ -29,13 +30,17 @@ pub(crate) struct Upkeep {
     #[arg(long, default_value_t = 2_048, value_parser = value_parser!(u64).range(25..=1 << 20))]
     large_mib: u64,
 
-    /// How many blocks of 1 KiB are stored before the other backup, and before the join
+    /// How many small blocks are stored before the other backup, the join and the restarts
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(5_000..=10_000_000))]
     small_blocks: u64,
 
     /// How long the join may take, in seconds
     #[arg(long, default_value_t = 900, value_parser = value_parser!(u64).range(1..=86_400))]
     join_seconds: u64,
+
+    /// The `blockraft` program to compare restarts with, such as an older release's; by default, the same program
+    #[arg(long, value_name = "FILE")]
+    control: Option<PathBuf>,
 
     #[command(flatten)]
     scrub: Scrub,
@@ -57,6 +62,8 @@ enum Part {
     Scrub,
     /// A fourth node joins while a client writes at half of the full rate
     Join,
+    /// The time until a restarted member is ready, and until the next one may stop
+    Restart,
 }
 
 impl Upkeep {
@@ -77,6 +84,7 @@ impl Upkeep {
         measure(Part::Backup, &|stage| backup::measure(stage, Graph::Small(self.small_blocks)))?;
         measure(Part::Scrub, &|stage| self.scrub.measure(stage))?;
         measure(Part::Join, &|stage| join::measure(stage, self.small_blocks, self.join_seconds))?;
+        measure(Part::Restart, &|stage| restart::measure(stage, self.small_blocks, self.control.as_deref()))?;
         ensure!(failed.is_empty(), "not measured: {}", failed.join("; "));
         Ok(())
     }
