@@ -2,12 +2,13 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::Catalog;
-use blockraft_node::{BucketError, BucketOperation, Node};
+use blockraft_catalog::{Catalog, Label, Reserved};
+use blockraft_node::{BucketError, BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{Fault, attach, block, put_all, read_all, until};
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::{ChainDigest, GroupId, NodeId};
+use tokio::time::{sleep, timeout};
 
 use crate::bucket::cold;
 use crate::bucket_space::{checkpoint, delete_all};
@@ -38,6 +39,72 @@ async fn assert_refuses_writes(node: &Node) {
         assert!(result.expect_err("the write is refused").to_string().contains("was replaced"));
     }
     assert!(node.is_replaced().await);
+}
+
+/// Waits until the node reads the cluster's record as `is_set`.
+async fn until_recorded(node: &Node, is_set: bool) {
+    let name = Label::new(Reserved::REPLACED).expect("the name is short");
+    let read = || node.reference(name.clone(), Consistency::Linearizable);
+    let recorded = async {
+        while !read().await.is_ok_and(|found| found.value.is_some() == is_set) {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(PATIENCE, recorded).await.expect("the record changes");
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_replaced_cluster_refuses_writes_after_restarts_without_the_bucket_until_one_check_succeeds() {
+    for fault in [Fault::ExpiredKey, Fault::Silence, Fault::OtherServer] {
+        let mut cluster = cold(Cluster::start(3).await, 8).await;
+        let [first, absent] = [1, 3].map(NodeId);
+        // This member never sees the takeover itself, and its log lacks the record.
+        cluster.crash(absent).await;
+        let rival = plant(&cluster, "holders/other").await;
+        cluster.bucket.objects.delete(&key(&cluster, "cluster")).await.unwrap();
+        until_recorded(cluster.node(first), true).await;
+
+        cluster.bucket.set(cluster.ids(), Some(fault));
+        for id in cluster.ids() {
+            cluster.crash(id).await;
+        }
+        for id in cluster.ids() {
+            cluster.restart(id).await;
+        }
+        for id in cluster.ids().into_iter().rev() {
+            assert_refuses_writes(cluster.node(id)).await;
+        }
+        if fault == Fault::ExpiredKey {
+            until_reported(cluster.node(absent), "this cluster was replaced").await;
+        }
+
+        cluster.bucket.objects.delete(&rival).await.unwrap();
+        plant(&cluster, "cluster").await;
+        cluster.bucket.set([first], None);
+        for node in cluster.running() {
+            until_recorded(node, false).await;
+            assert!(!node.is_replaced().await);
+            put_all(node, [8]).await;
+        }
+        cluster.bucket.set(cluster.ids(), None);
+        cluster.stop().await;
+    }
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_forced_recovery_does_not_inherit_the_record_of_a_replacement() {
+    let (mut cluster, id) = (cold(Cluster::start(3).await, 8).await, NodeId(1));
+    plant(&cluster, "holders/other").await;
+    cluster.bucket.objects.delete(&key(&cluster, "cluster")).await.unwrap();
+    until_recorded(cluster.node(id), true).await;
+    for id in cluster.ids() {
+        cluster.crash(id).await;
+    }
+    cluster.bucket.set([id], Some(Fault::ExpiredKey));
+    cluster.recover_alone(id).await;
+    cluster.restart(id).await;
+    put_all(cluster.node(id), [8]).await;
+    cluster.stop().await;
 }
 
 #[tokio::test(crate = "virtual_time")]

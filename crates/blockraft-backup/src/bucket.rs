@@ -72,8 +72,10 @@ impl Repository {
         let Some((last, address)) = notice.and_then(|text| text.strip_suffix('\n')?.split_once('\n')) else {
             return Ok(None);
         };
+        let histories = self.histories().await?;
+        let is_later = |id: &String| last < id.as_str() && !histories.is_discarded(id);
         for folder in [MANIFESTS, POINTS] {
-            if list(&*self.store, folder, manifest::parse_id).await?.keys().any(|id| last < id.as_str()) {
+            if list(&*self.store, folder, manifest::parse_id).await?.keys().any(is_later) {
                 return Ok(None);
             }
         }

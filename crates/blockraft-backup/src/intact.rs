@@ -58,7 +58,8 @@ struct Findings {
 }
 
 impl Repository {
-    /// The newest checkpoint or restore point that can be restored. Ignores ordinary backups, and writes nothing.
+    /// The newest checkpoint or restore point that can be restored. Ignores ordinary backups, and
+    /// [discarded](crate::Histories::is_discarded) states other than [`Search::up_to`]. Writes nothing.
     ///
     /// # Errors
     /// The store failed, or a newer release wrote a state. Damage is a result, not an error.
@@ -69,9 +70,12 @@ impl Repository {
     /// As [`newest_intact`](Self::newest_intact), for a caller that may already know the good `copies`.
     pub(crate) async fn search(&self, search: &Search, mut copies: Option<Entries>) -> Result<Intact, BackupError> {
         // Manifests are listed first, because they are written last. Most checkpoints have one in each directory.
-        let mut manifests = BTreeMap::new();
+        let (histories, mut manifests) = (self.histories().await?, BTreeMap::new());
         for directory in [MANIFESTS, POINTS] {
-            let is_wanted = |id: &String| search.up_to.as_ref().is_none_or(|last| id <= last);
+            let is_wanted = |id: &String| match &search.up_to {
+                Some(last) if last <= id => last == id,
+                _ => !histories.is_discarded(id),
+            };
             let name = |name: &str| Some((manifest::parse_id(name).filter(is_wanted)?, directory));
             manifests.extend(list(&*self.store, directory, name).await?);
         }

@@ -11,12 +11,12 @@ pub(crate) async fn ids(store: &dyn ObjectStore) -> Result<Vec<String>, BackupEr
     Ok(list(store, POINTS, manifest::parse_id).await?.into_keys().collect())
 }
 
-/// The id and the manifest of the point `id`, or of the newest point.
+/// The id and the manifest of the newest point that `is_wanted`.
 pub(crate) async fn find(
     store: &dyn ObjectStore,
-    id: Option<&str>,
+    is_wanted: impl Fn(&str) -> bool,
 ) -> Result<Option<(String, Result<Backup, BackupError>)>, BackupError> {
-    let wanted = |name: &str| manifest::parse_id(name).filter(|name| id.is_none_or(|id| id == name));
+    let wanted = |name: &str| manifest::parse_id(name).filter(|name| is_wanted(name));
     let Some((id, length)) = list(store, POINTS, wanted).await?.pop_last() else { return Ok(None) };
     Ok(read_manifest(store, POINTS, &id, length).await?.map(|backup| (id, backup)))
 }

@@ -14,6 +14,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::dry_import::DryImport;
 use crate::error::BackupError;
+use crate::histories::Histories;
 use crate::patience::Patience;
 use crate::{catalog_chunks, formation, lock, points};
 
@@ -107,13 +108,33 @@ impl Repository {
         points::ids(&*self.store).await
     }
 
-    /// The backups, and behind them the restore point `id` or the newest, unless that point is among the backups.
-    pub(crate) async fn list_with_point(&self, id: Option<&str>) -> Result<Listing, BackupError> {
+    /// Tells which states a forced recovery or a takeover has left behind. [`list`](Self::list) and
+    /// [`points`](Self::points) include those states.
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn histories(&self) -> Result<Histories, BackupError> {
+        Histories::read(&*self.store).await
+    }
+
+    /// The backups that `is_wanted`.
+    async fn list_wanted(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Listing, BackupError> {
         let mut listing = self.list().await?;
+        listing.backups.retain(|backup| is_wanted(&backup.id));
+        listing.unreadable.retain(|(id, _)| is_wanted(id));
+        Ok(listing)
+    }
+
+    /// The backup or restore point `id`. Without an id: the backups that aren't discarded, and behind them the newest such
+    /// point, unless it is among the backups.
+    pub(crate) async fn list_with_point(&self, id: Option<&str>) -> Result<Listing, BackupError> {
+        let histories = if id.is_some() { Histories::default() } else { self.histories().await? };
+        let is_wanted = |other: &str| id.map_or_else(|| !histories.is_discarded(other), |id| id == other);
+        let mut listing = self.list_wanted(is_wanted).await?;
         let ids = || listing.backups.iter().map(|it| &it.id).chain(listing.unreadable.iter().map(|(id, _)| id));
-        let newest = ids().max().filter(|_| id.is_none()).cloned();
-        let point = points::find(&*self.store, id).await?;
-        match point.filter(|(id, _)| newest.as_ref() < Some(id) && ids().all(|other| other != id)) {
+        let newest = ids().max().cloned();
+        let point = points::find(&*self.store, is_wanted).await?;
+        match point.filter(|(id, _)| newest.as_ref() < Some(id)) {
             Some((_, Ok(backup))) => listing.backups.push(backup),
             Some((id, Err(error))) => listing.unreadable.push((id, error)),
             None => {}
@@ -121,13 +142,16 @@ impl Repository {
         Ok(listing)
     }
 
-    /// The last backup or restore point up to `time`, in seconds since 1970.
+    /// The last backup or restore point up to `time`, in seconds since 1970. Skips
+    /// [discarded](Histories::is_discarded) states.
     ///
     /// # Errors
     /// There is none, or its manifest can't be read, or the backups up to that time are of several clusters.
     pub async fn find_at(&self, time: u64) -> Result<Backup, BackupError> {
-        let Listing { mut backups, unreadable } = self.list().await?;
+        let histories = self.histories().await?;
+        let Listing { mut backups, unreadable } = self.list_wanted(|id| !histories.is_discarded(id)).await?;
         let mut ids = self.points().await?;
+        ids.retain(|id| !histories.is_discarded(id));
         ids.extend(backups.iter().map(|it| it.id.clone()).chain(unreadable.into_iter().map(|(id, _)| id)));
         backups.retain(|backup| backup.time <= time);
         // The checkpoints of one folder follow each other.
@@ -141,16 +165,15 @@ impl Repository {
         }
     }
 
-    /// The backup or restore point `id`, or the newest.
+    /// The backup or restore point `id`, or the newest that isn't [discarded](Histories::is_discarded).
     ///
     /// # Errors
     /// There is no such backup. Without an id: a manifest can't be read, or the newest backup can't be told.
     pub async fn find(&self, id: Option<&str>) -> Result<Backup, BackupError> {
         let Listing { mut backups, unreadable } = self.list_with_point(id).await?;
-        if let Some((_, error)) = unreadable.into_iter().find(|(other, _)| id.is_none_or(|id| id == other)) {
+        if let Some((_, error)) = unreadable.into_iter().next() {
             return Err(error);
         }
-        backups.retain(|backup| id.is_none_or(|id| id == backup.id));
         // The checkpoints after a takeover have later times than those of the original, whatever the clocks say.
         if let Some(newest) = backups.last().filter(|newest| newest.is_checkpoint).cloned() {
             backups.retain(|backup| !backup.is_checkpoint || backup.cluster == newest.cluster);

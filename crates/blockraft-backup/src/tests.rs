@@ -4,6 +4,7 @@ mod buckets;
 mod cluster;
 mod damage;
 mod format;
+mod histories;
 mod intact;
 mod interruptions;
 mod losses;

@@ -4,7 +4,7 @@ use core::fmt;
 use std::sync::Arc;
 
 use blockraft_catalog::cold::Phase;
-use futures::future::{BoxFuture, FutureExt, join_all, join4, ready};
+use futures::future::{BoxFuture, FutureExt, join_all, join5, ready};
 use parking_lot::Mutex;
 use tracing::{info, warn};
 
@@ -15,7 +15,9 @@ use crate::eviction::Evictor;
 use crate::expiry::Expirer;
 use crate::fetch_back::Fetcher;
 use crate::gauge::Gauge;
+use crate::guard::Watcher;
 use crate::host::Member;
+use crate::ownership::KnownOwnership;
 use crate::queue::Packer;
 use crate::refill::Refiller;
 use crate::report::{self, Reporter};
@@ -25,7 +27,7 @@ use crate::sweep::Sweeper;
 use crate::tidy::Tidier;
 use crate::upload::Uploader;
 use crate::work::{IDLE, Pause, Round, Work};
-use crate::{checkpoint, guard, purge};
+use crate::{checkpoint, purge};
 
 /// The work of one member on the cluster's bucket. Without a bucket, the chores only look at the catalog now and then.
 pub struct Chores(Work);
@@ -65,7 +67,7 @@ impl Chores {
             self.0.gauge.ownership.started().await;
             copies.await;
         };
-        join4(self.watch_prefix(), reports, copies, store_offers(&self.0)).await;
+        join5(self.watch_prefix(), self.follow_replacement(), reports, copies, store_offers(&self.0)).await;
     }
 
     async fn watch_prefix(&self) {
@@ -78,7 +80,21 @@ impl Chores {
         if !has_bucket() {
             self.0.gauge.ownership.end_startup();
         }
-        self.repeat("checking the prefix", phases, |seen, round| guard::watch(seen, round).boxed()).await;
+        self.repeat("checking the prefix", phases, |state: &mut Watcher, round| state.round(round).boxed()).await;
+    }
+
+    /// Tells the member what the cluster has recorded, however long its own checks take or fail.
+    async fn follow_replacement(&self) {
+        let (member, known) = (&self.0.member, &self.0.gauge.ownership);
+        let _release = InformOnDrop(known);
+        loop {
+            // After a crash or an absence, the catalog may lack the record.
+            let is_current = known.is_informed() || member.catch_up().await.is_ok();
+            if is_current && known.read_record(member.rows()).is_ok() {
+                known.mark_informed();
+            }
+            member.sleep(member.policy().beat * if is_current { IDLE } else { 1 }).await;
+        }
     }
 
     /// The chores of the leader. Never ends.
@@ -135,6 +151,15 @@ impl Chores {
 impl fmt::Debug for Chores {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Chores").finish_non_exhaustive()
+    }
+}
+
+/// Ends the wait of writes when the member stops, so that they fail at once.
+struct InformOnDrop<'a>(&'a KnownOwnership);
+
+impl Drop for InformOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.mark_informed();
     }
 }
 

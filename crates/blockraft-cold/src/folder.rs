@@ -7,7 +7,7 @@ use blockraft_catalog::Label;
 use blockraft_catalog::cold::{Checkpoint, Epoch, Pack, Stamp, Tier};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_packs::layout::{self, CATALOGS, CLUSTER_MARKER, HOLDERS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
-use blockraft_packs::manifest;
+use blockraft_packs::{forks, manifest};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
 use futures::TryFutureExt;
@@ -266,7 +266,7 @@ pub(crate) const fn origin_of(PackId(name): PackId) -> (Epoch, Stamp) {
 
 /// The epoch in the id of a checkpoint or restore point.
 pub(crate) fn epoch_of(id: &str) -> Option<Epoch> {
-    u32::from_str_radix(id.rsplit('-').next()?, 16).ok().map(Epoch)
+    forks::epoch_of(id).map(Epoch)
 }
 
 /// Deleting an absent object is no error.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::cold::{Epoch, Tier};
 use blockraft_packs::chunk;
+use blockraft_packs::forks::{FORKS, adoption_key, fork_key, origins, parse_fork};
 use blockraft_packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use blockraft_packs::manifest::{self, Backup};
 use bytes::Bytes;
@@ -44,7 +45,7 @@ impl Folder {
 
     /// Records that `epoch` continues the state `id`.
     pub(crate) async fn note_fork(&self, id: &str, epoch: Epoch) -> Result<(), ColdError> {
-        self.put(&format!("{FORKS}/{id}-{:08x}", epoch.0), Bytes::from_static(NOTICE)).await
+        self.put(&fork_key(id, epoch.0), Bytes::from_static(NOTICE)).await
     }
 
     /// Records a forced recovery or an adoption that `tier` has applied.
@@ -53,25 +54,22 @@ impl Folder {
             self.note_fork(&id, tier.epoch).await?;
         }
         if !tier.adopted.is_empty() && !self.has_adopted(tier.epoch).await? {
-            self.put(&adoption_key(tier.epoch), Bytes::from_static(NOTICE)).await?;
+            self.put(&adoption_key(tier.epoch.0), Bytes::from_static(NOTICE)).await?;
         }
         Ok(())
     }
 
     pub(crate) async fn has_adopted(&self, epoch: Epoch) -> Result<bool, ColdError> {
-        Ok(self.read(&adoption_key(epoch), 0..1).await?.is_some())
+        Ok(self.read(&adoption_key(epoch.0), 0..1).await?.is_some())
     }
 
     /// The state that the current epoch continues, then the one that its predecessor continued, and so on back to the
     /// last adoption.
     async fn forks(&self, tier: &Tier) -> Result<Vec<String>, ColdError> {
-        let parse = |name: &str| Some((epoch_of(name)?, manifest::parse_id(name.rsplit_once('-')?.0)?));
-        // A move before the adoption adds a second notice. The earliest one counts.
-        let mut notices = BTreeMap::new();
-        notices.extend(self.list(FORKS, parse).await?.into_keys().rev());
-        let mut forks = Vec::from_iter(notices.remove(&tier.epoch).or_else(|| recovered_state(tier)));
+        let mut notices = origins(self.list(FORKS, parse_fork).await?.into_keys());
+        let mut forks = Vec::from_iter(notices.remove(&tier.epoch.0).or_else(|| recovered_state(tier)));
         while let Some(epoch) = forks.last().map(String::as_str).and_then(epoch_of)
-            && let Some(earlier) = notices.remove(&epoch)
+            && let Some(earlier) = notices.remove(&epoch.0)
             && !self.has_adopted(epoch).await?
         {
             forks.push(earlier);
@@ -84,12 +82,6 @@ impl Folder {
 fn recovered_state(tier: &Tier) -> Option<String> {
     Some(manifest::id(tier.checkpoint_time, tier.former.last()?.0))
 }
-
-fn adoption_key(epoch: Epoch) -> String {
-    format!("adoptions/{:08x}", epoch.0)
-}
-
-const FORKS: &str = "forks";
 
 /// The key of a notice says everything.
 const NOTICE: &[u8] = b"\n";

@@ -5,11 +5,13 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::{Block, Multihash};
+use blockraft_catalog::RowError;
 use blockraft_catalog::cold::Stamp;
 use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 
 use crate::heat::Heat;
+use crate::host::Rows;
 use crate::offers::Offers;
 use crate::ownership::KnownOwnership;
 use crate::policy::{ColdPolicy, room_for};
@@ -117,6 +119,23 @@ impl Gauge {
     #[must_use]
     pub fn first_check(&self) -> Option<impl Future<Output = ()>> {
         (!self.ownership.has_started()).then(|| Box::pin(self.ownership.started()))
+    }
+
+    /// Waits until [`replaced_in`](Self::replaced_in) is reliable: a check has succeeded, or the member has caught up with
+    /// what the cluster recorded. `None` afterwards.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn first_result(&self) -> Option<impl Future<Output = ()>> {
+        (!self.ownership.is_informed()).then(|| Box::pin(self.ownership.informed()))
+    }
+
+    /// Brings [`replaced_in`](Self::replaced_in) up to date with the catalog. The chores do so every ten beats.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    #[doc(hidden)]
+    pub fn read_replacement(&self, rows: &Rows) -> Result<(), RowError> {
+        self.ownership.read_record(rows)
     }
 
     /// The failure of a chore that hasn't succeeded since.

@@ -14,6 +14,7 @@ use futures::future::try_join4;
 use crate::error::ColdError;
 use crate::folder::{Folder, epoch_of, unless_absent};
 use crate::ownership::Ownership;
+use crate::replacement::Replacement;
 use crate::work::{IDLE, Pause, Round};
 
 /// Proof that this cluster is the only owner of its prefix, that the prefix holds no newer history, and that no catalog
@@ -76,19 +77,51 @@ impl Round<'_> {
     }
 }
 
-/// Every member checks the prefix for itself: at startup, when the members' failures differ from those `seen` at the last
-/// check, and otherwise rarely. So the others soon learn what one member has found.
-pub(crate) async fn watch(seen: &mut Vec<Label>, round: &Round<'_>) -> Result<Pause, ColdError> {
-    let failures: Vec<Label> = round.tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
-    let ownership = round.ownership(if failures == *seen { WATCH_BEATS } else { 0 }).await;
-    match ownership {
+/// Every member checks the prefix for itself: at startup, when the members' failures have changed, when its result differs
+/// from the cluster's [`Replacement`], and otherwise rarely. It then updates that record.
+#[derive(Debug, Default)]
+pub(crate) struct Watcher {
+    /// The members' failures at the last check.
+    failures: Vec<Label>,
+    /// Whether the cluster was marked as replaced in the last round.
+    saw_record: bool,
+}
+
+impl Watcher {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let (tier, known) = (&round.tier, &round.work.gauge.ownership);
+        let failures: Vec<Label> = tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
+        // The record is read first: only a check that began later may clear it.
+        let record = Replacement::read(round.host.rows())?.value;
+        let is_recorded = record.applies_to(tier);
+        let found_replaced = || known.found_replaced_in() == Some(tier.id);
+        let is_settled = failures == self.failures && is_recorded == found_replaced();
+        let ownership = round.ownership(if is_settled { WATCH_BEATS } else { 0 }).await;
+        if ownership.is_err() && self.saw_record && !is_recorded {
+            // Another member's check has cleared the record, and is newer than this member's result.
+            known.forget_result();
+        }
+        self.saw_record = is_recorded;
         // The check has found an unknown state, and needs a leader to tell whose it is.
-        Err(ColdError::Cluster(_) | ColdError::Outdated) => return Ok(1),
-        Ok(_) | Err(_) => round.work.gauge.ownership.end_startup(),
+        if matches!(ownership, Err(ColdError::Cluster(_) | ColdError::Outdated)) {
+            return Ok(1);
+        }
+        let updated = match (is_recorded, found_replaced()) {
+            (false, true) => {
+                // The member refuses writes already, and the commit may have to wait for a quorum.
+                known.end_startup();
+                round.member.change_reference(record.set(tier)).await
+            }
+            (true, false) if ownership.is_ok() => round.member.change_reference(record.clear()).await,
+            _ => Ok(()),
+        };
+        known.read_record(round.host.rows())?;
+        known.end_startup();
+        self.saw_record |= Replacement::read(round.host.rows())?.value.applies_to(tier);
+        let ownership = ownership?;
+        self.failures = failures;
+        ownership.require_sole().and(updated).map(|()| IDLE)
     }
-    let ownership = ownership?;
-    *seen = failures;
-    ownership.require_sole().map(|()| IDLE)
 }
 
 async fn check(round: &Round<'_>) -> Result<Ownership, ColdError> {

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, Page};
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Placed, Stamp, Tier};
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::{CatalogReader, Export, RowError, Table};
+use blockraft_catalog::{CatalogReader, Export, ReferenceChange, RowError, Table};
 use blockraft_types::{ClusterId, LogIndex, NodeId};
 use futures::stream::{self, BoxStream};
 use tokio::sync::oneshot;
@@ -68,6 +68,12 @@ pub trait Member: Host {
 
     /// Waits until the local catalog has every committed entry.
     async fn catch_up(&self) -> Result<(), ColdError>;
+
+    /// Commits a change of a reference even in a replaced cluster, and waits for the local catalog. It is no error if the
+    /// reference isn't as expected. The default commits nothing, so a restart forgets that the cluster was replaced.
+    async fn change_reference(&self, _change: ReferenceChange) -> Result<(), ColdError> {
+        Ok(())
+    }
 
     /// Waits.
     async fn sleep(&self, time: Duration);

@@ -48,6 +48,7 @@ mod purge;
 mod queue;
 mod read;
 mod refill;
+mod replacement;
 mod report;
 mod returning;
 mod scrub;

@@ -44,7 +44,8 @@ impl Reporter {
             _ => self.proved == Some(tier.since) || tier.is_ready(node),
         };
         let report = Report { node, is_ready, trouble: failure.or_else(|| gauge.trouble()).map(shortened) };
-        let gist = |report: &Report| (report.is_ready, report.trouble.is_some());
+        let gist =
+            |report: &Report| (report.is_ready, report.trouble.as_ref().map(|it| it.as_str().starts_with(REPLACED)));
         let may_reword = round.has_passed(self.reported_at, round.policy.beat * REWORD_BEATS);
         if reported.is_none_or(|old| gist(old) != gist(&report) || *old != report && may_reword) {
             round.change(ColdChange::Report(tier.since, report)).await?;
@@ -88,7 +89,11 @@ impl Reporter {
         if let Some(error @ ColdError::TakenOver { .. }) = &failure {
             round.work.gauge.ownership.set(round.tier.id, round.host.now(), Ownership::Replaced(error.clone()));
         }
-        let failure = failure.map(|error| error.to_string());
+        let is_replaced = round.work.gauge.replaced_in() == Some(round.tier.id);
+        let failure = failure.map(|error| match error {
+            error if is_replaced && !matches!(error, ColdError::TakenOver { .. }) => format!("{REPLACED}: {error}"),
+            error => error.to_string(),
+        });
         match failure {
             Some(_) => round.work.gauge.failed(),
             None => self.proved = Some(round.tier.since),
@@ -115,6 +120,8 @@ fn shortened(text: String) -> Label {
         Label::new(format!("{head}…{tail}")).unwrap_or_default()
     })
 }
+
+const REPLACED: &str = "this cluster was replaced, and refuses writes. A new check of the bucket failed";
 
 const MOVING: &str = "uploads pause until `blockraft bucket move` succeeds, or `bucket attach` cancels it";
 

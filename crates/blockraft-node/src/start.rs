@@ -307,7 +307,12 @@ impl Wiring {
             Arc::clone(&self.transport),
             distance.clone(),
             (
-                Fence::new(Arc::clone(&self.bucket.gauge), Arc::downgrade(&releases), self.replays_attachment),
+                Fence::new(
+                    Arc::clone(&self.bucket.gauge),
+                    Arc::downgrade(&releases),
+                    self.replays_attachment,
+                    limits.request_timeout,
+                ),
                 Arc::clone(self.rollback_guard.removal_fence()),
             ),
         );

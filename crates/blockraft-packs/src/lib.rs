@@ -3,6 +3,8 @@
 //! Layer 2. `docs/design/backups.md` describes the formats, which every later release reads.
 
 pub mod chunk;
+#[doc(hidden)]
+pub mod forks;
 pub mod index;
 pub mod layout;
 pub mod manifest;

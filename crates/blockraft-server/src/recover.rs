@@ -26,6 +26,7 @@ use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Posit
 
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
+use crate::formation::volume::Volume;
 use crate::rebuild::kept;
 use crate::{durable_file, expiry_pause, location, rollback_verdict};
 
@@ -54,6 +55,14 @@ pub struct Recovered {
 /// The folder holds several members, or an unfinished restore.
 pub fn data_dir_in(folder: &Path) -> Result<PathBuf, anyhow::Error> {
     Ok(location::find(folder)?.unwrap_or_else(|| folder.to_owned()))
+}
+
+/// Whether a data directory is on the volume of a member that starts with a secret.
+#[doc(hidden)]
+#[must_use]
+pub fn starts_with_secret(data_dir: &Path) -> bool {
+    // Only such a volume has a member list, readable or not.
+    !Volume::listed_around(data_dir).is_ok_and(|listed| listed.is_empty())
 }
 
 /// Examines the data directory of a stopped node.

@@ -7,7 +7,7 @@ use crate::tests::cluster::{Cluster, objects, repository};
 use crate::{Backup, BackupError, Depth, OnLack, Retention, Search, Source, SourcePage};
 
 /// Stores the cluster's catalog without checking it, and returns the manifest: `like`, with another id.
-async fn store_catalog(store: &MemoryObjects, cluster: &mut Cluster, like: &Backup, id: String) -> Backup {
+pub(super) async fn store_catalog(store: &MemoryObjects, cluster: &mut Cluster, like: &Backup, id: String) -> Backup {
     let mut state = like.clone();
     (state.id, state.chunks) = (id, Vec::new());
     while let SourcePage::Next(page) = cluster.page(state.chunks.len() as u64).await.unwrap() {

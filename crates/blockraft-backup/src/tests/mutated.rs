@@ -5,6 +5,7 @@ use std::time::Duration;
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_packs::chunk;
+use blockraft_packs::forks::{adoption_key, fork_key, parse_fork};
 use blockraft_packs::index::Index;
 use blockraft_packs::layout::PackId;
 use blockraft_packs::manifest::{self, Backup};
@@ -78,6 +79,18 @@ fn mutated_ids_of_packs_and_backups_name_one_object() {
         let pack = PackId::parse(&name).inspect(|id| assert_eq!(id.index_key(), format!("indexes/{name}")));
         let backup = manifest::parse_id(&name).inspect(|id| assert!(id.len() == ID.len() && !id.contains(['/', '.'])));
         pack.is_some() || backup.is_some()
+    });
+}
+
+#[test]
+fn mutated_names_of_fork_notices_name_a_state() {
+    assert_eq!(
+        [fork_key(ID, 0xbeef), adoption_key(0xbeef)],
+        [format!("forks/{ID}-0000beef"), "adoptions/0000beef".to_owned()]
+    );
+    check_parser(&[format!("{ID}-0000beef")], |bytes| {
+        let name = String::from_utf8_lossy(bytes);
+        parse_fork(&name).inspect(|(_, id)| assert!(id.len() == ID.len() && name.starts_with(id))).is_some()
     });
 }
 

@@ -79,6 +79,11 @@ impl Reserved {
     /// The prefix of all reserved names.
     pub const NAMESPACE: &str = "blockraft/";
 
+    /// The reference that marks a cluster as replaced in its bucket. A restore drops it. It isn't a variant, because
+    /// this enum is exhaustive.
+    #[doc(hidden)]
+    pub const REPLACED: &str = "blockraft/replaced";
+
     /// Whether a name is reserved, possibly for a kind of a later release.
     #[must_use]
     pub fn covers(name: &str) -> bool {
@@ -89,7 +94,8 @@ impl Reserved {
 impl OnRestore {
     /// The prefixes of the kinds that are treated this way.
     pub fn prefixes(self) -> impl Iterator<Item = &'static str> {
-        Reserved::ALL.iter().filter(move |(_, on_restore)| *on_restore == self).map(|(kind, _)| kind.prefix())
+        let kinds = Reserved::ALL.iter().filter(move |(_, on_restore)| *on_restore == self);
+        kinds.map(|(kind, _)| kind.prefix()).chain((self == Self::Dropped).then_some(Reserved::REPLACED))
     }
 }
 
@@ -99,9 +105,13 @@ mod tests {
 
     #[test]
     fn dropping_one_kind_removes_no_other() {
+        let all = || {
+            [OnRestore::Kept, OnRestore::KeptWithTokens, OnRestore::Dropped].into_iter().flat_map(OnRestore::prefixes)
+        };
+        assert!(OnRestore::Dropped.prefixes().any(|prefix| prefix == Reserved::REPLACED));
         for prefix in OnRestore::Dropped.prefixes().chain(OnRestore::KeptWithTokens.prefixes()) {
             assert!(Reserved::covers(prefix));
-            assert_eq!(Reserved::ALL.iter().filter(|(kind, _)| kind.prefix().starts_with(prefix)).count(), 1);
+            assert_eq!(all().filter(|other| other.starts_with(prefix)).count(), 1);
         }
     }
 }

@@ -9,7 +9,7 @@ use blockraft_cold::{Gauge, Rows};
 use blockraft_log::LogReader;
 use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::{GroupId, LogIndex};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::peers::releases::Releases;
 use crate::runtime;
@@ -23,27 +23,63 @@ pub(crate) struct Fence {
     replays_attachment: bool,
     /// The end of the wait for the first check of the bucket.
     deadline: OnceLock<Instant>,
+    /// How long a write waits for a node that can neither check the bucket nor catch up.
+    request_timeout: Duration,
 }
 
 impl Fence {
-    pub(crate) const fn new(gauge: Arc<Gauge>, releases: Weak<Releases>, replays_attachment: bool) -> Self {
-        Self { gauge, releases, replays_attachment, deadline: OnceLock::new() }
+    pub(crate) const fn new(
+        gauge: Arc<Gauge>,
+        releases: Weak<Releases>,
+        replays_attachment: bool,
+        request_timeout: Duration,
+    ) -> Self {
+        Self { gauge, releases, replays_attachment, deadline: OnceLock::new(), request_timeout }
     }
 
-    /// Fails if the cluster was replaced. Right after a start, this waits briefly until the bucket has been checked.
+    /// Fails if the cluster was replaced. Right after a start, this waits briefly until the bucket has been checked. If
+    /// that check fails, it waits until the node has caught up: the cluster may have recorded an earlier result.
     pub(crate) async fn pass(&self) -> Result<(), WriteError> {
-        let attachment =
-            || self.releases.upgrade()?.rows.tier().ok()?.value.filter(Tier::is_in_use).map(|tier| tier.id);
+        let refusal = |within, reason| WriteError::NotProposed { within, reason, leader: None };
+        self.await_first_check().await;
+        if let Some(informed) = self.gauge.first_result()
+            && self.may_have_bucket()
+        {
+            let waited = Box::pin(timeout(self.request_timeout, runtime::ordered(informed))).await;
+            waited.map_err(|_| refusal(self.request_timeout, Obstacle::NoLeader))?;
+        }
+        if self.knows_replaced() { Err(refusal(Duration::ZERO, Obstacle::Replaced)) } else { Ok(()) }
+    }
+
+    /// See [`Node::is_replaced`](crate::Node::is_replaced). Waits for no quorum.
+    pub(crate) async fn is_replaced(&self) -> bool {
+        self.await_first_check().await;
+        if let Some(releases) = self.releases.upgrade() {
+            // The last result stays if the catalog can't be read.
+            drop(self.gauge.read_replacement(&releases.rows));
+        }
+        self.knows_replaced()
+    }
+
+    async fn await_first_check(&self) {
         if let Some(checked) = self.gauge.first_check()
-            && (self.replays_attachment || attachment().is_some())
+            && self.may_have_bucket()
         {
             let deadline = *self.deadline.get_or_init(|| Instant::now() + FIRST_CHECK_TIMEOUT);
             drop(Box::pin(timeout_at(deadline, runtime::ordered(checked))).await);
         }
-        if self.gauge.replaced_in().is_some_and(|id| Some(id) == attachment()) {
-            return Err(WriteError::NotProposed { within: Duration::ZERO, reason: Obstacle::Replaced, leader: None });
-        }
-        Ok(())
+    }
+
+    fn knows_replaced(&self) -> bool {
+        self.gauge.replaced_in().is_some_and(|id| Some(id) == self.attachment())
+    }
+
+    fn may_have_bucket(&self) -> bool {
+        self.replays_attachment || self.attachment().is_some()
+    }
+
+    fn attachment(&self) -> Option<u64> {
+        self.releases.upgrade()?.rows.tier().ok()?.value.filter(Tier::is_in_use).map(|tier| tier.id)
     }
 }
 

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
 use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
-use blockraft_catalog::{GraphCommand, GraphOutcome, RowError};
+use blockraft_catalog::{GraphCommand, GraphOutcome, ReferenceChange, RowError};
 use blockraft_cold::{
     CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts,
     increment_parts,
@@ -162,6 +162,16 @@ impl Member for ColdHost {
 
     async fn catch_up(&self) -> Result<(), ColdError> {
         self.reader.catch_up().await
+    }
+
+    async fn change_reference(&self, change: ReferenceChange) -> Result<(), ColdError> {
+        let command = GraphCommand::MoveReference(change).into();
+        let done = self.writer.run_without_room(None, command).await.map_err(of_cluster)?;
+        self.reader
+            .apply_through(done.settled.position.index, self.reader.deadline())
+            .await
+            .map(drop)
+            .map_err(of_cluster)
     }
 
     async fn sleep(&self, time: Duration) {

@@ -29,9 +29,10 @@ impl Node {
     }
 
     /// Whether another cluster has taken over the bucket, or the bucket holds a newer history than this cluster's. The
-    /// node then refuses writes. Right after a start, this waits up to three seconds for the bucket to respond.
+    /// node then refuses writes. The cluster records this finding, so it holds on every member and after restarts, until a
+    /// check of the bucket refutes it. Right after a start, this waits up to three seconds for the bucket to respond.
     pub async fn is_replaced(&self) -> bool {
-        self.shared.writer.fence.pass().await.is_err()
+        self.shared.writer.fence.is_replaced().await
     }
 
     /// Whether this node needs the bucket for reads and can't open it, while at least half of the voters report no trouble.

@@ -7,7 +7,7 @@ use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, 
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
 use blockraft_server::MemberNames;
 use blockraft_server::data_dir::NodeFile;
-use blockraft_server::recover::data_dir_in;
+use blockraft_server::recover::{data_dir_in, starts_with_secret};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
@@ -193,12 +193,18 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
         ));
     }
     name_later_state(path, remnant.reach(), output).await;
-    output.remark(format_args!(
-        "next: blockraft serve --data {}; then invite new nodes. Never start the removed ones again, and \
-         restart running clients",
-        path.display()
-    ));
-    output.remark("a member with a secret starts with its usual command; `blockraft members admit` adds the others");
+    if starts_with_secret(path) {
+        output.remark(
+            "next: start this member with its usual command. Start the others on empty volumes, and add each with \
+             `blockraft members admit NAME`. Restart running clients",
+        );
+    } else {
+        output.remark(format_args!(
+            "next: blockraft serve --data {}; then add new nodes with `blockraft members invite`. Never start the \
+             removed ones again, and restart running clients",
+            path.display()
+        ));
+    }
     Ok(Exit::Done)
 }
 
@@ -247,16 +253,17 @@ fn shown(ids: &[u64]) -> String {
 
 const AFTER_HELP: &str = "\
 Use this only after permanent quorum loss. If the cluster still has a quorum,
-use `blockraft members replace` instead.
+replace the lost members instead (see `blockraft members --help`).
 
   1. Stop all surviving nodes. Find the one whose log or catalog is the most
      up to date (marked `furthest`):
        blockraft recover --data node-1 --data node-4
   2. Make that node the only voter, and list the nodes whose disks are lost:
        blockraft recover --data node-1 --lost 2,3,5 --accept-data-loss
-       blockraft serve --data node-1
-  3. Invite new nodes (see `blockraft members --help`). Replace the other
-     survivors too, because their data directories can no longer be used.
+       blockraft serve --data node-1     (with a secret: its usual command)
+  3. Add new members: with `blockraft members admit` if the cluster has a secret,
+     and otherwise with `blockraft members invite`. Replace the other survivors
+     too, because their data directories can no longer be used.
   4. Run `blockraft members save` to update the client directory.
 
 Consequences:

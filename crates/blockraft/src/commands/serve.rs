@@ -143,19 +143,26 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
                 REPLACE
             });
         }
+        let cure = cure_for(&error).map(|cure| fitted(cure, has_plan));
         if serve::is_missing(&error) {
-            return failure.hint(cure_for(&error).unwrap_or(FORM));
+            return failure.hint(cure.unwrap_or_else(|| FORM.to_owned()));
         }
         if serve::is_irrecoverable(&error) {
             return failure.hint(FORCED_RECOVERY);
         }
-        match cure_for(&error) {
+        match cure {
             Some(cure) => failure.hint(cure),
             None => failure,
         }
     };
     served.map_err(failed)?;
     Ok(Exit::Done)
+}
+
+/// The advice for this kind of member: one that starts with a secret is replaced by an admission.
+fn fitted(cure: &str, has_plan: bool) -> String {
+    let admit = "empty the volume, start the member and run `blockraft members admit`";
+    if has_plan { cure.replace("use `blockraft members replace`", admit) } else { cure.to_owned() }
 }
 
 /// Runs the node, and starts it again after it has stopped for a rebuild of its catalog.

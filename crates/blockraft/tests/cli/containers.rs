@@ -1,7 +1,7 @@
 //! Clusters from one secret, with the commands and variables of the shipped compose file and StatefulSet.
 
-use std::fs;
 use std::sync::Arc;
+use std::{fs, thread};
 
 use blockraft::data_dir::{DataDir, NodeFile};
 use blockraft_server::recover::data_dir_in;
@@ -11,6 +11,7 @@ use signal_hook::flag::register_conditional_default;
 use xtask::live::signal::Signal;
 
 use crate::deployment::Deployment;
+use crate::harness::Run;
 
 /// Starts the containers in an order, and puts a block.
 fn formed(mut deployment: Deployment, order: [u64; 3]) -> (Deployment, String) {
@@ -96,6 +97,43 @@ fn each_wiped_member_is_replaced_by_the_command_that_it_names() {
 }
 
 #[test]
+fn the_manual_replaces_a_lost_host_without_stopping_writes() {
+    let (mut deployment, cid) = formed(Deployment::hosts(), [0, 1, 2]);
+    let write = |deployment: &Deployment, number, text: &str| {
+        let put = deployment.put(number, text, 30);
+        assert_eq!(put.code, 0, "{text}: {}", put.stderr);
+    };
+    let address = deployment.lose_host(2);
+    deployment.start(2);
+    let advice = deployment.line_with(2, "waiting_for_admission");
+    assert!(advice.contains("members remove 3") && advice.contains(&format!("members admit {address}")), "{advice}");
+
+    let page = include_str!("../../../../docs/setup/hosts.md");
+    let section = page.split("\n## ").find(|section| section.starts_with("Replace a lost host")).unwrap();
+    let commands = section.lines().filter_map(|line| line.trim().strip_prefix("$ blockraft "));
+    thread::scope(|scope| {
+        let steps = scope.spawn(|| {
+            for command in commands {
+                deployment.done(0, &command.replace("db-4.example:4001", &address));
+            }
+        });
+        for count in 0.. {
+            write(&deployment, 1, &format!("during the change {count}"));
+            if steps.is_finished() {
+                break;
+            }
+        }
+    });
+    for number in 0..2 {
+        deployment.done(2, &format!("members can-stop {} --wait 60", number + 1));
+        deployment.kill(number);
+        write(&deployment, 2, &format!("during restart {number}"));
+        deployment.start(number);
+    }
+    is_one_cluster(&deployment, [1, 2, 4], &cid);
+}
+
+#[test]
 fn two_wiped_members_of_three_acknowledge_no_write_until_a_forced_recovery() {
     let (mut deployment, cid) = formed(Deployment::compose(), [0, 1, 2]);
     is_one_cluster(&deployment, [1, 2, 3], &cid);
@@ -112,7 +150,8 @@ fn two_wiped_members_of_three_acknowledge_no_write_until_a_forced_recovery() {
     assert!(!is_formatted(&deployment, 0) && !is_formatted(&deployment, 1));
 
     deployment.kill(2);
-    deployment.done(2, "recover --data volume-2/node --lost 1,2 --accept-data-loss");
+    let Run { code, stderr, .. } = deployment.exec(2, "recover --data volume-2/node --lost 1,2 --accept-data-loss");
+    assert!(code == 0 && stderr.contains("members admit") && !stderr.contains("invite"), "{stderr}");
     deployment.start(2);
     for number in 0..2 {
         deployment.done(number, &named_command(&deployment, number));

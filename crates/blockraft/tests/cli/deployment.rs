@@ -223,6 +223,14 @@ impl Deployment {
         fs::remove_dir_all(self.volume(number)).unwrap();
     }
 
+    /// Wipes a container and gives it another address, which is in the member list of every later start. Returns the address.
+    pub(crate) fn lose_host(&mut self, number: u64) -> String {
+        self.wipe(number);
+        let address = free_addresses(1).remove(0);
+        self.addresses[number as usize].clone_from(&address);
+        address
+    }
+
     /// Waits until all containers pass their health checks.
     pub(crate) fn until_healthy(&self) {
         for (number, container) in (0..).zip(&self.containers) {

@@ -91,6 +91,10 @@ fn a_takeover_names_the_intact_state_and_an_adoption_the_later_one_even_after_a_
     let refused = node.run(&adopt);
     assert!(refused.code == 1 && refused.stderr.contains(&newest), "{}", refused.stderr);
     assert_eq!(node.done(&[&adopt[..], &["--discard-later-state"]].concat())[0]["outcome"], "adopted");
+    wait_until("the adoption notice", PATIENCE, || {
+        let points = node.run(&["backup", "ls", prefix, "--points", "--json"]).objects();
+        points.iter().any(|point| point["id"] == newest.as_str() && point["discarded"] == true)
+    });
 }
 
 #[test]
@@ -121,6 +125,7 @@ fn a_recovery_and_its_adoption_name_a_later_restore_point() {
 
     let told = trio.run(&["recover", "--data", "blockraft-data/node-3", "--lost", "1,2", "--accept-data-loss"]);
     assert!(told.code == 0 && told.stderr.contains(&hint), "{}", told.stderr);
+    assert!(told.stderr.contains("members invite") && !told.stderr.contains("admit"), "{}", told.stderr);
     trio.serve(3);
     trio.run(&["status", "--wait", "60"]);
     trio.done(&["bucket", "checkpoint"]);

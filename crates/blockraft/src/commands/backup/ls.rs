@@ -61,12 +61,21 @@ pub(super) async fn run(
         }
         return Ok(Exit::Done);
     }
-    let ids = repository.points().await.map_err(failed)?;
+    let (mut ids, histories) =
+        (repository.points().await.map_err(failed)?, repository.histories().await.map_err(failed)?);
+    // Only these states have the mark and the field.
+    let line = |output: &mut Output, id: &str, text: &str, mut object: Value| {
+        if !histories.is_discarded(id) {
+            return output.line(text, || object);
+        }
+        object["discarded"] = json!(true);
+        output.line(format_args!("{text}  discarded"), || object)
+    };
     if points {
         if ids.is_empty() {
             output.remark("There is no restore point. Without --points, the command lists backups and checkpoints.");
         }
-        ids.iter().try_for_each(|id| output.line(id, || json!({ "id": id })))?;
+        ids.iter().try_for_each(|id| line(output, id, id, json!({ "id": id })))?;
         return Ok(Exit::Done);
     }
     let listing = repository.list().await.map_err(failed)?;
@@ -79,11 +88,10 @@ pub(super) async fn run(
         let formation =
             formation.filter(|_| has_twin).map(|number| format!("  formation {number}")).unwrap_or_default();
         let lost = if backup.lost_blocks == 0 { String::new() } else { format!("  {} lost", backup.lost_blocks) };
-        output
-            .line(format_args!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}{formation}{lost}"), || {
-                object(backup)
-            })?;
+        let text = format!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}{formation}{lost}");
+        line(output, id, &text, object(backup))?;
     }
+    ids.retain(|id| !histories.is_discarded(id));
     if let [oldest, .., newest] = &ids[..] {
         output.remark(format_args!("Restore points reach from {oldest} to {newest}; --points lists them."));
     }
@@ -145,6 +153,8 @@ async fn entries(
 
 const AFTER_HELP: &str = "\
 Prints one line per backup, oldest first. Each id begins with the time in UTC.
+A state that `bucket adopt` gave up is marked `discarded`, or has \"discarded\":
+true in JSON. It is restored only with --id.
 JSON: {\"id\", \"cluster\", \"formation\", \"time\": Unix time in seconds, \"index\": the
   last log entry, \"blocks\", \"bytes\", \"lost_blocks\"}
 JSON with --points: {\"id\"}

@@ -138,6 +138,13 @@ impl TargetArgument {
         }
         let id = repository.find_at(time).await.map_err(|error| self.failure(&error))?.id;
         output.remark(format_args!("The last state up to that time is {id}."));
+        if repository.histories().await.map_err(|error| self.failure(&error))?.is_disputed(&id) {
+            output.warn(
+                "the old cluster saved that state after a forced recovery or takeover had continued from an earlier one. \
+                 For the new cluster's data, list the states with `blockraft backup ls TARGET --points`, and select one \
+                 with --id: the last eight digits tell the clusters apart",
+            );
+        }
         Ok(id)
     }
 
