@@ -406,6 +406,12 @@ impl Node {
         self.shared.blocks.free_bytes().await
     }
 
+    /// Why this node can't connect to `peer`, as a short phrase. `None` while connected, and if the cause isn't known.
+    #[must_use]
+    pub fn connect_failure(&self, peer: NodeId) -> Option<String> {
+        self.shared.transport.connect_failure(peer)
+    }
+
     /// The last moments of the certificates by which the other members know this node, if the transport has any.
     #[must_use]
     pub fn certificate_ends(&self) -> Option<CertificateEnds> {

@@ -22,7 +22,7 @@ use blockraft_member::start_error::StartError;
 use blockraft_member::write_batch;
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::{
-    GuardedOutbox, ReadIndexAsker, Requests, RollbackGuard, confirm_rounds, keep_addresses, set_addresses,
+    GuardedOutbox, ReadIndexAsker, Requests, RollbackGuard, confirm_rounds, keep_addresses, log_outages, set_addresses,
 };
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, Membership};
@@ -365,6 +365,7 @@ impl Wiring {
         tasks.spawn("addresses", keep_addresses(self.identity.node, memberships, transport, BTreeSet::new()));
         let (fence, memberships) = (Arc::clone(self.rollback_guard.removal_fence()), driver.memberships());
         tasks.spawn("removal fence", async move { fence.maintain(memberships).await });
+        tasks.spawn("outages", log_outages(self.identity.node, driver.memberships(), Arc::clone(&self.transport)));
         tasks.spawn("put times", trace_times(Arc::clone(&put_timer), driver.clone()));
 
         let dumps = OpenDumps::new(work_token.clone(), self.rows.clone(), self.log_holds.clone(), exchange.clone());

@@ -4,6 +4,9 @@
 //! a refusal. The node sees a peer only once both ends have greeted. Notices are repeated until then, as frames may be
 //! lost.
 //!
+//! A process that displaces a connected process of its node is greeted a second later. If the displaced process reconnects
+//! meanwhile, the newcomer is no restart but a copy, and the policy can refuse it before it takes part.
+//!
 //! Without a policy, only versions are exchanged. The node then sees every peer at once, with version 1 until it greets.
 
 use core::time::Duration;
@@ -29,6 +32,15 @@ pub struct Guarded {
     links: Mutex<BTreeMap<NodeId, Link>>,
     /// The peers whose next connection may come from a dial of this node.
     dialled: Mutex<BTreeSet<NodeId>>,
+    takeovers: Mutex<BTreeMap<NodeId, Takeover>>,
+}
+
+/// A process has taken the connection of another process of its node.
+#[derive(Clone, Copy, Debug)]
+struct Takeover {
+    displaced: Peer,
+    newcomer: Peer,
+    at: Instant,
 }
 
 /// A connection of the inner transport.
@@ -40,6 +52,8 @@ struct Link {
     notified: Instant,
     /// The time from the last notice to the next.
     pause: Duration,
+    /// The kind of the last notice from the peer.
+    heard: Option<u8>,
 }
 
 impl Link {
@@ -52,7 +66,7 @@ impl Guarded {
     /// Shows the peers that `policy` admits, once they have greeted. Notices are handled only while somebody receives.
     #[must_use]
     pub fn new(inner: Arc<dyn Transport>, policy: Arc<dyn IdentityPolicy>, newest_version: u16) -> Self {
-        Self { inner, policy: Some(policy), newest_version, links: Mutex::default(), dialled: Mutex::default() }
+        Self { inner, policy: Some(policy), newest_version, links: Mutex::default(), dialled: Mutex::default(), takeovers: Mutex::default() }
     }
 
     /// Adds only the exchange of versions, and returns `inner` itself if it has one.
@@ -61,7 +75,7 @@ impl Guarded {
         if inner.exchanges_versions() {
             return inner;
         }
-        Arc::new(Self { inner, policy: None, newest_version, links: Mutex::default(), dialled: Mutex::default() })
+        Arc::new(Self { inner, policy: None, newest_version, links: Mutex::default(), dialled: Mutex::default(), takeovers: Mutex::default() })
     }
 
     /// As [`Transport::receive`], without a second boxed future. No timer runs once all peers have greeted.
@@ -107,6 +121,9 @@ impl Guarded {
             self.inner.set_peer(peer.node, None);
             return false;
         }
+        if verdict.is_ok() && self.takeover(peer.node).is_some_and(|takeover| takeover.newcomer == peer) {
+            return false;
+        }
         let kind = match verdict {
             Ok(()) => greeting,
             Err(IdentityRefusal::OtherIncarnation) => OTHER_INCARNATION,
@@ -116,6 +133,21 @@ impl Guarded {
         let notice = [MAGIC, &[kind], &self.newest_version.to_le_bytes()].concat();
         let _repeated_if_lost = self.inner.send(peer.node, notice.into());
         verdict.is_ok()
+    }
+
+    /// The takeover of the connection to `node`, while the displaced process has time to reconnect.
+    fn takeover(&self, node: NodeId) -> Option<Takeover> {
+        self.takeovers.lock().get(&node).copied().filter(|takeover| takeover.at.elapsed() < RECONNECT_TIME)
+    }
+
+    /// Records a takeover if the connection to `displaced` ended because another process of its node connected.
+    fn note_takeover(&self, displaced: Peer) {
+        let mut connected = self.inner.peers().into_iter().filter_map(|status| status.connected);
+        if let Some(newcomer) =
+            connected.find(|peer| *peer != displaced && Peer { boot: displaced.boot, ..*peer } == displaced)
+        {
+            self.takeovers.lock().insert(displaced.node, Takeover { displaced, newcomer, at: Instant::now() });
+        }
     }
 
     fn repeat_notices(&self) {
@@ -136,8 +168,19 @@ impl Guarded {
     fn filter(&self, incoming: Incoming) -> Option<Incoming> {
         match &incoming {
             Incoming::Connected(peer) => {
+                if let Some(policy) = &self.policy
+                    && let Some(takeover) = self.takeover(peer.node).filter(|takeover| takeover.displaced == *peer)
+                {
+                    let _repeated_by_admit = policy.admit_beside(takeover.newcomer, *peer);
+                }
                 if self.policy.is_some() || self.inner.wire_version(peer.node) == 1 {
-                    let link = Link { peer: *peer, version: None, notified: Instant::now(), pause: REPEAT_INTERVAL };
+                    let link = Link {
+                        peer: *peer,
+                        version: None,
+                        notified: Instant::now(),
+                        pause: REPEAT_INTERVAL,
+                        heard: None,
+                    };
                     self.links.lock().insert(peer.node, link);
                     self.notify(*peer, GREETING);
                 }
@@ -145,7 +188,10 @@ impl Guarded {
             }
             Incoming::Disconnected(node) => {
                 let was_shown = self.shows(*node);
-                self.links.lock().remove(node);
+                let link = self.links.lock().remove(node);
+                if let Some(link) = link.filter(|_| was_shown && self.policy.is_some()) {
+                    self.note_takeover(link.peer);
+                }
                 was_shown.then_some(incoming)
             }
             Incoming::Message { from, frame } => match frame.strip_prefix(MAGIC) {
@@ -174,6 +220,7 @@ impl Guarded {
             _ => false,
         };
         let mut links = self.links.lock();
+        links.get_mut(&from.node)?.heard = Some(kind);
         let link = links.get_mut(&from.node).filter(|link| is_admitted && link.version.is_none())?;
         link.version = Some(u16::from_le_bytes([low, high]).min(self.newest_version));
         self.policy.is_some().then_some(Incoming::Connected(from))
@@ -234,6 +281,19 @@ impl Transport for Guarded {
         self.inner.bulk_bytes_delivered(peer)
     }
 
+    fn connect_failure(&self, peer: NodeId) -> Option<String> {
+        let link = self.links.lock().get(&peer).copied();
+        let Some(link) = link.filter(|_| !self.shows(peer)) else { return self.inner.connect_failure(peer) };
+        let cause = match link.heard {
+            Some(OTHER_INCARNATION) => IdentityRefusal::OtherIncarnation.connect_failure(),
+            Some(REMOVED) => IdentityRefusal::Removed.connect_failure(),
+            Some(SUPERSEDED) => IdentityRefusal::Superseded.connect_failure(),
+            Some(_) => "this node doesn't accept its process as that member",
+            None => "it is connected, but sends no greeting",
+        };
+        Some(cause.to_owned())
+    }
+
     fn certificate_ends(&self) -> Option<CertificateEnds> {
         self.inner.certificate_ends()
     }
@@ -254,6 +314,9 @@ const REMOVED: u8 = 4;
 const SUPERSEDED: u8 = 5;
 
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How long a process that still runs takes to reconnect after it has lost its connection.
+const RECONNECT_TIME: Duration = Duration::from_secs(1);
 
 /// The growth of the pause without a policy: a node of an earlier release never answers, and warns of each greeting.
 const BACKOFF: u32 = 4;

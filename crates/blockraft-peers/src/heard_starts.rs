@@ -1,4 +1,4 @@
-//! The processes of every member heard in consensus: if two run as one node, the earlier must end.
+//! The processes of every member heard in consensus: if two run as one node, one must exit.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,12 +14,16 @@ use parking_lot::{Mutex, MutexGuard};
 ///
 /// A process that has only asked for its mark is superseded as soon as another process raises the mark: the answer was
 /// too low then, and a later vote could rest on a short log.
+///
+/// A clone doesn't get that far: it is superseded when it connects while the member [still responds](Self::met_beside).
 #[derive(Debug, Default)]
 pub struct HeardStarts {
     /// The newest first.
     starts: Mutex<BTreeMap<NodeId, VecDeque<BootNonce>>>,
     /// Processes that have asked for their marks and not yet taken part, the newest first.
     askers: Mutex<VecDeque<Peer>>,
+    /// Processes that connected beside a running process of their node, the newest first.
+    copies: Mutex<VecDeque<Peer>>,
 }
 
 impl HeardStarts {
@@ -37,10 +41,16 @@ impl HeardStarts {
 
     /// Records that `peer` was told its high-water mark.
     pub(crate) fn asked(&self, peer: Peer) {
-        let mut askers = self.askers.lock();
-        if !askers.contains(&peer) {
-            askers.truncate(ASKERS_REMEMBERED - 1);
-            askers.push_front(peer);
+        remember(&mut self.askers.lock(), peer);
+    }
+
+    /// Records that `newcomer` connected while `running`, another process of its node, was connected and still responded.
+    ///
+    /// The newcomer is superseded for good, unless it is the one that takes part, or `running` was superseded before.
+    pub(crate) fn met_beside(&self, newcomer: Peer, running: Peer) {
+        let takes_part = self.lock().get(&newcomer.node).is_some_and(|starts| starts.front() == Some(&newcomer.boot));
+        if !takes_part && !self.is_superseded(running) {
+            remember(&mut self.copies.lock(), newcomer);
         }
     }
 
@@ -64,7 +74,12 @@ impl HeardStarts {
     /// Whether another process of the same node has taken the place of `peer`.
     #[must_use]
     pub fn is_superseded(&self, peer: Peer) -> bool {
-        self.lock().get(&peer.node).is_some_and(|starts| starts.iter().skip(1).any(|earlier| *earlier == peer.boot))
+        let is_copy = self.copies.lock().contains(&peer);
+        is_copy
+            || self
+                .lock()
+                .get(&peer.node)
+                .is_some_and(|starts| starts.iter().skip(1).any(|earlier| *earlier == peer.boot))
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, VecDeque<BootNonce>>> {
@@ -72,11 +87,18 @@ impl HeardStarts {
     }
 }
 
+fn remember(processes: &mut VecDeque<Peer>, peer: Peer) {
+    if !processes.contains(&peer) {
+        processes.truncate(PROCESSES_REMEMBERED - 1);
+        processes.push_front(peer);
+    }
+}
+
 /// Processes remembered per member. A process with as many successors counts as new.
 const STARTS_REMEMBERED: usize = 16;
 
-/// Processes remembered with a question, of all nodes together.
-const ASKERS_REMEMBERED: usize = 256;
+/// Askers remembered, and copies remembered, of all nodes together.
+const PROCESSES_REMEMBERED: usize = 256;
 
 #[cfg(test)]
 mod tests {
@@ -100,6 +122,22 @@ mod tests {
         assert!(!starts.is_superseded(start(3)), "nobody heard it yet");
         (10..100).for_each(|boot| starts.heard(start(boot)));
         assert_eq!((80..100).filter(|boot| starts.is_superseded(start(*boot))).count(), 15);
+    }
+
+    #[test]
+    fn a_newcomer_beside_a_running_process_is_superseded_unless_it_takes_part() {
+        for (heard, superseded) in [
+            (&[][..], [false, true]),
+            (&[1], [false, true]),
+            (&[2], [false, false]),
+            (&[1, 2], [true, false]),
+            (&[1, 3], [true, false]),
+        ] {
+            let starts = HeardStarts::default();
+            heard.iter().for_each(|boot| starts.heard(start(*boot)));
+            starts.met_beside(start(2), start(1));
+            assert_eq!([1, 2].map(|boot| starts.is_superseded(start(boot))), superseded, "{heard:?}");
+        }
     }
 
     #[test]

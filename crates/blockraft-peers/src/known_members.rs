@@ -1,6 +1,6 @@
 //! Refuses peers that must not take part, and notices refusals of this node.
 //!
-//! Refused despite a valid certificate are a member under another incarnation, a removed member, and the earlier of two
+//! Refused despite a valid certificate are a member under another incarnation, a removed member, and one of two
 //! processes that run as the same node.
 
 use core::future::pending;
@@ -158,6 +158,13 @@ impl IdentityPolicy for KnownMembers {
         }
     }
 
+    fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
+        // A node that is still starting has heard neither process.
+        let starts = self.starts.get().ok_or(IdentityRefusal::Superseded)?;
+        starts.met_beside(newcomer, running);
+        if starts.is_superseded(newcomer) { Err(IdentityRefusal::Superseded) } else { Ok(()) }
+    }
+
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
         let mut is_new = false;
         self.judgements.send_modify(|judgements| is_new = judgements.insert((node, reason), Instant::now()).is_none());
@@ -215,8 +222,8 @@ pub enum Disowned {
     },
     /// Another process serves as this node.
     #[error(
-        "node {by} says that another process runs as this node; one of the two data directories is a copy of the \
-         other: delete the copy"
+        "node {by} says that another process runs as this node, so this data directory is a copy: check that the \
+         other process works, then delete the copy"
     )]
     Superseded {
         /// A node reporting the other process.

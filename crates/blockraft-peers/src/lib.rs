@@ -7,7 +7,8 @@
 //! 1. Call [`set_addresses`] and [`RollbackGuard::ask_all`] before the driver starts, and give the driver a
 //!    [`GuardedOutbox`].
 //! 2. Pass everything from the transport's control lane to [`Requests::take`], and perform the returned [`Work`].
-//! 3. Run [`keep_addresses`] and [`RemovalFence::maintain`] alongside the driver.
+//! 3. Run [`keep_addresses`] and [`RemovalFence::maintain`] alongside the driver, and [`log_outages`] or your own loop
+//!    around [`Outages`].
 //! 4. Store the [marks](RollbackGuard::marks) when they change, and pass them to the next start.
 //!
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
@@ -25,6 +26,7 @@ mod desk;
 mod inbox;
 mod index_rounds;
 mod member_changes;
+mod outages;
 mod parts;
 mod removal_fence;
 mod requests;
@@ -36,6 +38,7 @@ pub use desk::{Desk, Place};
 pub use heard_starts::HeardStarts;
 pub use index_rounds::{ReadIndexAsker, confirm_rounds};
 pub use member_changes::{MembersError, MembersObstacle, MembersOutcome};
+pub use outages::{Outages, log_outages};
 pub use removal_fence::RemovalFence;
 pub use requests::{ReadIndexFailure, Repeat, Requests};
 pub use rollback_guard::{GuardedOutbox, RollbackGuard};

@@ -119,10 +119,11 @@ impl<A: App> Running<A> {
     fn ready_to_transfer(&self, to: NodeId, goal: LogIndex) -> Result<(NodeId, Term), Error> {
         let (role, peers) = (self.role(), self.peers());
         let leader = role.leader.ok_or_else(unavailable)?;
-        let not_yet =
-            |what| ErrorKind::Unavailable.saying(format_args!("member {to} {what}: wait, or choose another voter"));
+        let not_yet = |what: &str| {
+            ErrorKind::Unavailable.saying(format_args!("member {to} {what}: wait, or choose another voter"))
+        };
         match peers.iter().find(|peer| peer.id == to) {
-            Some(peer) if !peer.connected => Err(not_yet("is unreachable")),
+            Some(peer) if !peer.connected => Err(not_yet(&peer.unreachable_phrase())),
             Some(peer) if peer.match_index.or(peer.last_applied).is_some_and(|index| index < goal) => {
                 Err(not_yet("hasn't caught up"))
             }

@@ -29,6 +29,8 @@ pub struct PeerHealth {
     pub is_voter: bool,
     /// Whether the peer has a connection to this member, and has responded within the last three seconds.
     pub connected: bool,
+    /// Why this member can't connect to the peer, if the transport knows.
+    pub connect_failure: Option<String>,
     /// The time since the peer's last message; `None` if this member has received none since its own start.
     pub last_contact: Option<Duration>,
     /// The last log entry that the peer has reported as applied.
@@ -41,6 +43,14 @@ pub struct PeerHealth {
     pub app_version: Option<u32>,
     /// Why the last snapshot transfer to the peer failed, until one succeeds or five minutes pass.
     pub snapshot_error: Option<String>,
+}
+
+impl PeerHealth {
+    /// The words "is unreachable", with the cause if it is known.
+    pub(crate) fn unreachable_phrase(&self) -> String {
+        let cause = self.connect_failure.as_ref().map(|cause| format!(" ({cause})"));
+        format!("is unreachable{}", cause.unwrap_or_default())
+    }
 }
 
 pub(crate) struct Health {

@@ -122,7 +122,13 @@ impl<A: App> Member<A> {
     ) -> Result<Error, Error> {
         let health = Health::open(replica.app.app_version(), &self.files).await?;
         let election = self.config.tick * self.config.replica.core.options().election_ticks_max;
-        if let Err(found) = guard.ask_all(election).await {
+        let asked = tokio::select! {
+            biased;
+            // A copy must not take part, not even with a member that hasn't refused it.
+            by = self.known.refused_as(IdentityRefusal::Superseded) => return Err(of_disowned(Disowned::Superseded { by })),
+            asked = guard.ask_all(election) => asked,
+        };
+        if let Err(found) = asked {
             return Err(self.rolled_back(&found).await);
         }
         let (transfers, repairer) = (Arc::<Transfers>::default(), replica.app.repairer());

@@ -50,6 +50,10 @@ impl IdentityPolicy for Policy {
         verdict
     }
 
+    fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
+        self.known.admit_beside(newcomer, running)
+    }
+
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
         if reason == IdentityRefusal::OtherIncarnation {
             self.objectors.send_if_modified(|objectors| objectors.len() < IDS_MAX && objectors.insert(node));
@@ -92,6 +96,10 @@ impl IdentityPolicy for LatePolicy {
             met.get(&peer.node).filter(|(last, _)| *last == peer).map_or_else(Instant::now, |(_, since)| *since);
         met.insert(peer.node, (peer, since));
         if since.elapsed() < REDIAL_TIME { Ok(()) } else { verdict }
+    }
+
+    fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
+        self.policy.admit_beside(newcomer, running)
     }
 
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {

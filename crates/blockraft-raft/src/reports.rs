@@ -5,12 +5,11 @@
 
 use core::convert::Infallible;
 use core::time::Duration;
-use std::collections::BTreeMap;
 
+use blockraft_peers::Outages;
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, timeout};
-use tracing::{info, warn};
 
 use crate::app::App;
 use crate::error::Error;
@@ -54,6 +53,7 @@ impl<A: App> Running<A> {
             let snapshot_error = self.transfer_failures(id).first().map(|(at, failure)| failure.describe(*at));
             let link = links.iter().find(|link| link.node == id);
             let process = link.and_then(|link| link.connected);
+            let connect_failure = self.transport.connect_failure(id);
             let table = self.health.table.lock();
             let contact = table.contacts.get(&id);
             let last_contact = contact.and_then(|contact| Some(contact.heard?.elapsed()));
@@ -68,6 +68,7 @@ impl<A: App> Running<A> {
                 address: link.and_then(|link| link.address.as_ref()).map(ToString::to_string),
                 is_voter: membership.is_voter(id),
                 connected,
+                connect_failure,
                 last_contact,
                 last_applied,
                 lag: last_applied.map(|applied| goal.0.saturating_sub(applied.0)),
@@ -110,14 +111,14 @@ impl<A: App> Running<A> {
     }
 
     async fn keep_reporting(&self) -> Infallible {
-        let mut outages = BTreeMap::new();
+        let mut outages = Outages::default();
         loop {
             // Not only to members: a new member may not know the current membership yet.
             let status = Message::Status(self.own_status());
             for peer in self.transport.peers().into_iter().filter_map(|link| link.connected) {
                 status.send(peer.node, self.transport.as_ref());
             }
-            outages = self.peers().iter().filter_map(|peer| log_outage(peer, outages.remove(&peer.id))).collect();
+            outages.update(self.peers().iter().map(|peer| (peer.id, peer.connected)), self.transport.as_ref());
             let _news_or_due = timeout(STATUS_INTERVAL, self.health.news.notified()).await;
         }
     }
@@ -134,36 +135,10 @@ impl<A: App> Running<A> {
     }
 }
 
-struct Outage {
-    since: Instant,
-    next_warning: Duration,
-}
-
-/// Logs a long outage and its end. Returns the outage while it lasts.
-fn log_outage(peer: &PeerHealth, outage: Option<Outage>) -> Option<(NodeId, Outage)> {
-    let mut outage = outage.unwrap_or_else(|| Outage { since: Instant::now(), next_warning: FIRST_WARNING });
-    let elapsed = outage.since.elapsed();
-    if peer.connected {
-        if outage.next_warning != FIRST_WARNING {
-            info!(peer = peer.id.0, seconds = elapsed.as_secs(), "member_reachable_again");
-        }
-        return None;
-    }
-    if outage.next_warning <= elapsed {
-        warn!(peer = peer.id.0, address = peer.address.as_deref(), seconds = elapsed.as_secs(), "member_unreachable");
-        outage.next_warning = elapsed + WARNING_INTERVAL;
-    }
-    Some((peer.id, outage))
-}
-
 const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A transport may take much longer to close the connection of a dead or frozen process.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-
-/// An ordinary restart takes less time.
-const FIRST_WARNING: Duration = Duration::from_secs(10);
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A failed transfer is never repeated if another leader takes over.
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(300);

@@ -95,7 +95,7 @@ fn obstacle(peer: &PeerHealth) -> String {
     if peer.connected {
         format!("member {} runs version {}", peer.id, peer.app_version.unwrap_or(0))
     } else {
-        format!("member {} is unreachable", peer.id)
+        format!("member {} {}", peer.id, peer.unreachable_phrase())
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::table::Table;
 use blockraft_driver::RaftConfig;
@@ -13,7 +13,7 @@ use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::KnownMembers;
 use blockraft_peers::witness_file;
 use blockraft_table_rocksdb::Health;
-use blockraft_transport::{Peer, Transport};
+use blockraft_transport::{IdentityRefusal, Peer, Transport};
 use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
 use blockraft_types::{BootNonce, NodeId};
 use rand::random;
@@ -119,7 +119,13 @@ pub(crate) async fn assemble(
         }
         let parts =
             Parts { log, transport: Arc::clone(&transport), blocks: Arc::clone(&blocks), table: Arc::clone(&table) };
-        let node = start_node(config, parts).await.inspect_err(|_| {
+        let started = tokio::select! {
+            biased;
+            // A copy must not take part, not even with a member that hasn't refused it.
+            by = policy.refused_as(IdentityRefusal::Superseded) => return Err(refused_as_copy(node, by)),
+            started = start_node(config, parts) => started,
+        };
+        let node = started.inspect_err(|_| {
             // A node that can't run can't wait for its turn.
             catalog_health.iter().filter(|health| health.is_damaged()).for_each(|health| demand_rebuild(health));
         })?;
@@ -187,6 +193,14 @@ fn listen_address(settings: &Settings, expected: SocketAddr) -> SocketAddr {
         warn!(%listen, %expected, "listening_elsewhere_than_members_and_clients_were_told");
     }
     listen
+}
+
+/// The error with which a process exits when member `by` knows another process as `node`.
+pub(crate) fn refused_as_copy(node: NodeId, by: NodeId) -> ServerError {
+    ErrorKind::Superseded.because(anyhow!(
+        "node {by} refuses this process: another process already runs as node {node}, so this data directory is a copy. \
+         Check that `blockraft status` reaches node {node}, then delete the copy and never serve it"
+    ))
 }
 
 /// Starts the node, with the form of the consensus loop that suits the runtime.

@@ -19,7 +19,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::assembly::Assembled;
+use crate::assembly::{Assembled, refused_as_copy};
 use crate::data_dir::DataDir;
 use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
 use crate::formation::{inquiry, newcomer};
@@ -195,10 +195,7 @@ fn ended_by_others(node: NodeId, why: Disowned) -> ServerError {
              If `blockraft recover` was run by mistake while a majority was alive, start node {node} again. Before you delete \
              its data directory, check that `blockraft members list` no longer names the node and that the cluster has your data"
         )),
-        Disowned::Superseded { by } => ErrorKind::Superseded.because(anyhow!(
-            "node {by} refuses node {node}: another process already runs as node {node}. One of the two data directories is a \
-             copy of the other: delete the copy and never serve it"
-        )),
+        Disowned::Superseded { by } => refused_as_copy(node, by),
     }
 }
 

@@ -162,9 +162,11 @@ fn dial<'a>(
 ) {
     let peers = transport.peers();
     let is_connected = |node| peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
+    let turn =
+        round.checked_sub(2 * ROUNDS_PER_TURN).map_or(round / ROUNDS_PER_TURN, |later| later / ROUNDS_PER_LATER_TURN);
     for (node, address) in told.filter(|(node, _)| !is_connected(**node)) {
         let said = known.addresses.get(node).and_then(|said| said.parse().ok());
-        let address = said.filter(|_| round / ROUNDS_PER_TURN % 2 == 1).unwrap_or_else(|| address.clone());
+        let address = said.filter(|_| turn % 2 == 1).unwrap_or_else(|| address.clone());
         transport.set_peer(*node, Some(address));
     }
 }
@@ -188,6 +190,9 @@ const ROUND: Duration = Duration::from_secs(1);
 
 /// How many rounds an address is tried before the other one: a dial over a long distance takes a while.
 const ROUNDS_PER_TURN: u32 = 4;
+
+/// The same once both addresses have failed: a lookup takes five seconds for each name server that is down.
+const ROUNDS_PER_LATER_TURN: u32 = 12;
 
 #[cfg(test)]
 mod tests;

@@ -63,6 +63,11 @@ impl Handshakes {
         self.state.lock().members.insert(node, addresses.iter().copied().map(canonical).collect());
     }
 
+    /// Whether `remote` was an address of `node` at the last lookup.
+    pub(crate) fn is_address_of(&self, node: NodeId, remote: SocketAddr) -> bool {
+        self.state.lock().members.get(&node).is_some_and(|addresses| addresses.contains(&canonical(remote)))
+    }
+
     /// Decides about a connection from `remote`.
     pub(crate) fn admit(&self, remote: SocketAddr, address: Address) -> Admission {
         let QuicLimits { handshakes_max, handshakes_per_address_max, handshakes_of_members, .. } = self.limits;

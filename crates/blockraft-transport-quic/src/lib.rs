@@ -71,9 +71,12 @@
 //!    and their logging is rate-limited. All TLS failures count as `Handshake`.
 //! 4. *Two connections per pair of nodes*, so that unread bulk data can't exhaust the flow control window for frames. A
 //!    node dials any peer whose address it knows. If both dial at once, both keep the connection from the lower id, and
-//!    a superseded dial is abandoned before its Hello. A restarted node's connection immediately replaces the old one.
+//!    a superseded dial is abandoned before its Hello. A restarted node's connection replaces the old one: at once if
+//!    it comes from the node's address, and otherwise when the old process has been silent for three seconds. If that
+//!    process responds, [`IdentityPolicy::admit_beside`] decides.
 //! 5. *Automatic reconnection*, with exponential backoff from 50 ms to 2 s and jitter. A node that restarts on the same
-//!    address with its [`ResetKey`] resets its peers' stale connections on their next datagram.
+//!    address with its [`ResetKey`] resets its peers' stale connections on their next datagram. The addresses of a host
+//!    name are tried concurrently, 250 ms apart.
 //! 6. *Acknowledged transfers.* A transfer completes when the receiver has read all of it and acknowledged it. It is
 //!    rejected if the receiver has no capacity for it within a second.
 //!
@@ -90,6 +93,7 @@
 //! connections. Clients don't have the revocation list, so the holder of a revoked node key can still impersonate that
 //! node to a client that dials the holder's address.
 
+mod address_race;
 mod buffers;
 pub mod client;
 mod endpoint;

@@ -42,7 +42,7 @@ pub enum Refusal {
     TooMany,
     /// Bytes on a stream that violate every version of the protocol.
     ProtocolViolation,
-    /// A later start of the same node has taken over.
+    /// Another process takes part as the same node.
     Superseded,
     /// The key was reported as lost: only a certificate with a new key is accepted.
     LostKey,

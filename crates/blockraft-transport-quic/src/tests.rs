@@ -1,6 +1,8 @@
 mod authentication;
 mod clients;
+mod clones;
 mod conformance;
+mod connect_failures;
 mod distance;
 mod faults;
 mod harness;

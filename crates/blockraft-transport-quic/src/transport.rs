@@ -31,6 +31,7 @@ use crate::peer::dialling::{DialConfigs, Dialling};
 use crate::peer::handshake;
 use crate::peer::handshake::Ourselves;
 use crate::peer::link::{self, Route};
+use crate::peer::liveness::responds;
 use crate::peer::pairing::{Pair, Pairing};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::IdentityPolicy;
@@ -154,6 +155,7 @@ impl QuicTransport {
             admissions,
             refusals: Refusals::new(),
             dialers: Mutex::default(),
+            failures: Mutex::default(),
             tasks: Tasks::default(),
             runtime: Handle::current(),
             is_deaf: watch::Sender::new(false),
@@ -269,6 +271,7 @@ impl Transport for QuicTransport {
         if let Some(old) = dialers.remove(&node) {
             old.abort();
         }
+        shared.failures.lock().remove(&node);
         if let Some(address) = address {
             let dialling = Arc::clone(shared);
             let dialer = shared.tasks.spawn(async move {
@@ -299,6 +302,11 @@ impl Transport for QuicTransport {
             let stats = route.bulk.connection.stats();
             stats.udp_tx.bytes.saturating_sub(stats.path.lost_bytes)
         })
+    }
+
+    fn connect_failure(&self, peer: NodeId) -> Option<String> {
+        let cause = self.shared.failures.lock().get(&peer).cloned();
+        cause.filter(|_| self.shared.connections.connected(peer).is_none())
     }
 
     fn certificate_ends(&self) -> Option<CertificateEnds> {
@@ -348,6 +356,7 @@ struct Shared {
     admissions: Admissions,
     refusals: Refusals,
     dialers: Mutex<BTreeMap<NodeId, AbortHandle>>,
+    failures: Mutex<BTreeMap<NodeId, String>>,
     tasks: Tasks,
     /// Whether the endpoint has ended by itself.
     is_deaf: watch::Sender<bool>,
@@ -425,8 +434,9 @@ impl Shared {
         let half = timeout(patience, self.ourselves.accept(connection.clone()));
         let half = half.await.map_err(|_elapsed| Refusal::MalformedHello)??;
         let Some(mut pair) = self.pairing.meet(half, patience).await? else { return Ok(()) };
-        drop(place);
         let peer = pair.control.hello.peer();
+        self.refuse_copy(peer, connection.remote_address()).await.inspect_err(|refusal| pair.close(*refusal))?;
+        drop(place);
         let opened = self.connections.open(peer, peer.node, pair.route()).map_err(Refusal::from);
         let answered = match opened {
             Ok(link) => self.answer(&mut pair).await.map(|()| link),
@@ -438,6 +448,23 @@ impl Shared {
                 pair.close(refusal);
                 return Err(refusal);
             }
+        }
+        Ok(())
+    }
+
+    /// Lets the policy refuse a process that dials from `remote` while another process of its node is connected and responds.
+    ///
+    /// A process at the node's address, or at the connected process's address, replaces that process without a test.
+    async fn refuse_copy(&self, newcomer: Peer, remote: SocketAddr) -> Result<(), Refusal> {
+        let node = newcomer.node;
+        if let Some((running, route)) = self.connections.connected(node).zip(self.connections.route(node))
+            && running.incarnation == newcomer.incarnation
+            && running.boot != newcomer.boot
+            && route.control.remote_address() != remote
+            && !self.handshakes.is_address_of(node, remote)
+            && responds(&route.control).await
+        {
+            return self.ourselves.policy.admit_beside(newcomer, running).map_err(Refusal::of_identity);
         }
         Ok(())
     }
@@ -458,6 +485,7 @@ impl Shared {
             connections: &self.connections,
             handshakes: &self.handshakes,
             refusals: &self.refusals,
+            failures: &self.failures,
             limits: &self.limits,
             trust: self.trust,
         }
@@ -465,6 +493,7 @@ impl Shared {
 
     fn carry(self: &Arc<Self>, link: blockraft_transport::connections::Connection<Route>, pair: Pair) {
         let peer = link.peer();
+        self.failures.lock().remove(&peer.node);
         let remote = pair.control.connection.remote_address();
         tracing::info!(node = %peer.node, boot = %peer.boot, %remote, "peer_connected");
         let budget = self.bulks.budget(peer);

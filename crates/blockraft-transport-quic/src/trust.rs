@@ -1,7 +1,6 @@
 //! The origin of a node's certificate, and what it means for a failed handshake.
 
 use quinn::{ConnectionError, TransportErrorCode};
-use rustls::AlertDescription;
 
 /// Where the certificates of a cluster come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,13 +14,41 @@ pub(crate) enum Trust {
 impl Trust {
     /// The warning for a handshake that failed, at either end, because the secrets differ.
     pub(crate) fn other_secret(self, error: &ConnectionError) -> Option<&'static str> {
+        let differs = self == Self::SharedSecret && HandshakeFailure::of(error) == Some(HandshakeFailure::Untrusted);
+        differs.then_some("the other end has another secret: give all members the same one")
+    }
+}
+
+/// Why a handshake failed, whichever end noticed it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HandshakeFailure {
+    /// A certificate has expired or isn't valid yet.
+    NotValidNow,
+    /// One end doesn't trust the other end's CA.
+    Untrusted,
+    /// The accepting end has too many handshakes under way.
+    Busy,
+}
+
+impl HandshakeFailure {
+    pub(crate) fn of(error: &ConnectionError) -> Option<Self> {
         let code = match error {
             ConnectionError::TransportError(error) => error.code,
             ConnectionError::ConnectionClosed(close) => close.error_code,
             _ => return None,
         };
-        let differs =
-            self == Self::SharedSecret && code == TransportErrorCode::crypto(AlertDescription::UnknownCA.into());
-        differs.then_some("the other end has another secret: give all members the same one")
+        if code == TransportErrorCode::crypto(CERTIFICATE_EXPIRED) {
+            Some(Self::NotValidNow)
+        } else if UNTRUSTED.map(TransportErrorCode::crypto).contains(&code) {
+            Some(Self::Untrusted)
+        } else {
+            (code == TransportErrorCode::CONNECTION_REFUSED).then_some(Self::Busy)
+        }
     }
 }
+
+/// TLS's alert for a certificate that has expired or isn't valid yet.
+const CERTIFICATE_EXPIRED: u8 = 45;
+
+/// TLS's alerts for an unknown authority, and for a wrong signature, as of an authority with a known name and another key.
+const UNTRUSTED: [u8; 2] = [48, 51];

@@ -131,6 +131,10 @@ impl Transport for Faulty {
         self.inner.bulk_bytes_delivered(peer)
     }
 
+    fn connect_failure(&self, peer: NodeId) -> Option<String> {
+        self.inner.connect_failure(peer)
+    }
+
     fn certificate_ends(&self) -> Option<CertificateEnds> {
         self.inner.certificate_ends()
     }

@@ -87,6 +87,10 @@ impl<H: Hooks> Transport for Hooked<H> {
         self.0.exchanges_versions()
     }
 
+    fn connect_failure(&self, peer: NodeId) -> Option<String> {
+        self.0.inner().connect_failure(peer)
+    }
+
     async fn close(&self) {
         self.0.inner().close().await;
     }

@@ -21,6 +21,19 @@ pub trait IdentityPolicy: Debug + Send + Sync + 'static {
     /// [`IdentityRefusal`] closes the connection and names the reason to the other end.
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal>;
 
+    /// Judges an admitted `newcomer` that connected while `running`, another process with the same id and incarnation,
+    /// was connected. `running` has responded since, so this is no restart: one of the two is a copy.
+    ///
+    /// By default the newcomer replaces the other process.
+    ///
+    /// # Errors
+    ///
+    /// [`IdentityRefusal`] closes the newcomer's connection, and `running` stays.
+    fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
+        let _replaced = (newcomer, running);
+        Ok(())
+    }
+
     /// Reports that `node` has refused this node's identity after a dial.
     ///
     /// The identity of `node` is proved. The transport dials `node` again until the address is taken back.
@@ -45,9 +58,21 @@ pub enum IdentityRefusal {
     OtherIncarnation,
     /// The id is known to have been removed.
     Removed,
-    /// A later start of the same node takes part while the refused process lives: one of the two runs on a copy of the
-    /// other's directory.
+    /// Another process takes part as the same node: the refused process runs on a copy of its directory.
     Superseded,
+}
+
+impl IdentityRefusal {
+    /// A peer's refusal of this node, worded for [`Transport::connect_failure`](crate::Transport::connect_failure).
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn connect_failure(self) -> &'static str {
+        match self {
+            Self::OtherIncarnation => "it knows this node's id with another data directory",
+            Self::Removed => "it reports this node as removed",
+            Self::Superseded => "it reports that another process runs as this node",
+        }
+    }
 }
 
 /// Admits every peer.

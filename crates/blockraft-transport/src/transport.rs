@@ -25,7 +25,8 @@ use crate::status::{CertificateEnds, PeerStatus};
 /// 2. Per peer, events alternate: `Connected`, then frames of exactly this `Peer`, then `Disconnected`. Frames arrive
 ///    in the order sent, at most once. A frame may be lost only to a full queue or to the end of a connection.
 /// 3. A new authenticated connection of a node replaces the old connection at once: a restarted peer never waits until
-///    the death of its former process is noticed.
+///    the death of its former process is noticed. Only a transport that asks
+///    [`admit_beside`](crate::IdentityPolicy::admit_beside) may first test briefly whether that process responds.
 /// 4. `send` never waits and never blocks its thread. All queues are bounded per peer, in bytes.
 /// 5. When `receive_bulk` isn't called, no control frame is delayed, and the transport holds a bounded number of bytes
 ///    per peer: further transfers wait at the sender or are refused there.
@@ -101,6 +102,13 @@ pub trait Transport: Send + Sync + Debug + 'static {
     /// wait beyond their time limit for a slow transfer between nodes.
     fn bulk_bytes_delivered(&self, _peer: NodeId) -> u64 {
         0
+    }
+
+    /// Why the last attempt to connect to `peer` failed, as a short lower-case phrase such as "its name doesn't resolve".
+    ///
+    /// `None` while the peer is connected, and if the cause isn't known. A wrapper passes the call through.
+    fn connect_failure(&self, _peer: NodeId) -> Option<String> {
+        None
     }
 
     /// The last moments of the certificates by which peers know this node; `None` for a transport without certificates.

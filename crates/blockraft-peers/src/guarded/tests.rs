@@ -9,7 +9,7 @@ use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
 use tokio::time::{advance, timeout};
 
-use super::{Guarded, REPEAT_INTERVAL};
+use super::{Guarded, RECONNECT_TIME, REPEAT_INTERVAL};
 use crate::known_members::KnownMembers;
 
 /// A custom transport that reports the given version.
@@ -124,6 +124,49 @@ async fn a_removal_is_reported_only_to_a_peer_that_dials() {
     theirs.set_peer(NodeId(1), Some(network.address()));
     assert_eq!(events(&ours, 300).await, []);
     assert_eq!(events(&theirs, 1).await[1..], [frame(1, "bS\x04\x07\0"), frame(1, "bS\x04\x07\0")]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_process_that_displaces_another_waits_and_is_refused_if_the_other_reconnects() {
+    for member_reconnects in [true, false] {
+        let network = Network::new();
+        let [ours, member] = pair(&network, 1);
+        let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
+        policy.judge_starts_by(Arc::default());
+        let ours = Guarded::new(ours, Arc::new(policy), 7);
+        let greet = |process: &dyn Transport| process.send(NodeId(1), GREETING.into()).unwrap();
+        greet(&*member);
+        assert_eq!(events(&ours, 1).await, [Incoming::Connected(peer(2))]);
+
+        let second = Peer { boot: BootNonce(2), ..peer(2) };
+        let newcomer = network.endpoint(second);
+        greet(&newcomer);
+        assert_eq!(events(&ours, 1).await, [Incoming::Disconnected(NodeId(2))]);
+        assert_eq!(events(&newcomer, 1).await, [Incoming::Connected(peer(1))], "it gets no greeting yet");
+        if member_reconnects {
+            let member = network.endpoint(peer(2));
+            greet(&member);
+            assert_eq!(events(&ours, 1).await, [Incoming::Connected(peer(2))]);
+            let copy = network.endpoint(second);
+            assert_eq!(events(&ours, 1).await, [Incoming::Disconnected(NodeId(2))]);
+            assert_eq!(events(&copy, 1).await[1..], [frame(1, "bS\x05\x07\0")]);
+        } else {
+            advance(RECONNECT_TIME).await;
+            greet(&newcomer);
+            assert_eq!(events(&ours, 1).await, [Incoming::Connected(second)]);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_is_the_connect_failure_until_the_peer_greets() {
+    let [ours, theirs] = pair(&Network::new(), 1);
+    let ours = Guarded::new(ours, Arc::new(KnownMembers::new(Membership::default())), 7);
+    for (notice, cause) in [("bS\x04\x07\0", Some("it reports this node as removed")), (GREETING, None)] {
+        theirs.send(NodeId(1), notice.into()).unwrap();
+        events(&ours, 1).await;
+        assert_eq!(ours.connect_failure(NodeId(2)).as_deref(), cause);
+    }
 }
 
 /// The released bytes of a greeting with version 7.

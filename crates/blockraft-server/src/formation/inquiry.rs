@@ -100,19 +100,15 @@ pub(crate) async fn ask(
     credentials: &Credentials,
     cluster: ClusterId,
 ) -> Result<Answer, anyhow::Error> {
-    let asking = async {
-        let connection =
-            ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
-                ConnectError::Handshake { .. } => {
-                    anyhow!(error).context("no handshake; compare the secrets and the clocks")
-                }
-                _ => anyhow!(error),
-            })?;
-        let answered = connection.request(Bytes::from_static(QUESTION), Bytes::new()).await;
-        connection.close().await;
-        toml::from_slice(&answered?.0).ok().with_context(|| format!("{address} runs a release before 0.2.0"))
-    };
-    timeout(ANSWER_TIMEOUT, asking).await.ok().with_context(|| format!("no answer from {address} in time"))?
+    // Connecting has its own timeouts, which allow for a slow lookup and for several addresses.
+    let connection = ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
+        ConnectError::Handshake { .. } => anyhow!(error).context("no handshake; compare the secrets and the clocks"),
+        _ => anyhow!(error),
+    })?;
+    let answered = timeout(ANSWER_TIMEOUT, connection.request(Bytes::from_static(QUESTION), Bytes::new())).await;
+    connection.close().await;
+    let answered = answered.ok().with_context(|| format!("no answer from {address} in time"))?;
+    toml::from_slice(&answered?.0).ok().with_context(|| format!("{address} runs a release before 0.2.0"))
 }
 
 /// Answers for a running node, if the head of a request is the question.

@@ -7,10 +7,11 @@ use blockraft_transport::PeerAddress;
 use blockraft_transport::limits::{BULK_BODY_BYTES_MAX, BULK_HEADER_BYTES_MAX};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
-use quinn::{ConnectionError, RecvStream, SendStream, TransportErrorCode, VarInt, WriteError};
+use quinn::{ConnectionError, RecvStream, SendStream, VarInt, WriteError};
 use thiserror::Error;
 use tokio::time::timeout;
 
+use crate::address_race::{look_up, race};
 use crate::client::body_queue::BodyQueue;
 use crate::endpoint::{self, Purpose, ResetKey};
 use crate::frame::{Preamble, StreamError, read_bytes, read_end};
@@ -22,6 +23,7 @@ use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::refusal::Refusal;
 use crate::subject::Subject;
 use crate::tls;
+use crate::trust::HandshakeFailure;
 
 /// A client's connection to a node.
 #[derive(Debug)]
@@ -77,27 +79,33 @@ impl ConnectError {
     /// Whether the node's or the client's certificate isn't valid now: it has expired, or a clock is wrong.
     #[must_use]
     pub fn is_of_another_time(&self) -> bool {
-        self.code() == Some(TransportErrorCode::crypto(CERTIFICATE_EXPIRED))
+        self.handshake_failure() == Some(HandshakeFailure::NotValidNow)
     }
 
     /// Whether one end doesn't trust the authority of the other end's certificate.
     #[must_use]
     pub fn is_of_another_authority(&self) -> bool {
-        UNTRUSTED.into_iter().any(|alert| self.code() == Some(TransportErrorCode::crypto(alert)))
+        self.handshake_failure() == Some(HandshakeFailure::Untrusted)
     }
 
     /// Whether the node has too many handshakes under way, and may have room for a later attempt.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        self.code() == Some(TransportErrorCode::CONNECTION_REFUSED)
+        self.handshake_failure() == Some(HandshakeFailure::Busy)
     }
 
-    const fn code(&self) -> Option<TransportErrorCode> {
+    /// How far an attempt got. Of a name's addresses, the one that got furthest explains the failure best.
+    const fn progress(&self) -> u8 {
         match self {
-            Self::Handshake { source: ConnectionError::TransportError(error), .. } => Some(error.code),
-            Self::Handshake { source: ConnectionError::ConnectionClosed(close), .. } => Some(close.error_code),
-            _ => None,
+            Self::Credentials(_) | Self::Dial { .. } => 0,
+            Self::TimedOut { .. } => 1,
+            Self::Handshake { .. } | Self::Refused { .. } => 2,
         }
+    }
+
+    fn handshake_failure(&self) -> Option<HandshakeFailure> {
+        let Self::Handshake { source, .. } = self else { return None };
+        HandshakeFailure::of(source)
     }
 }
 
@@ -135,7 +143,9 @@ pub(crate) enum StreamCode {
 }
 
 impl ClientConnection {
-    /// Connects to a node of `cluster`, trying all addresses of its host name.
+    /// Connects to a node of `cluster`, trying the addresses of its host name concurrently.
+    ///
+    /// Each address gets five seconds. The lookup before takes as long as the resolver needs.
     ///
     /// # Errors
     ///
@@ -148,25 +158,28 @@ impl ClientConnection {
         let limits = QuicLimits::default();
         let dial = |source| ConnectError::Dial { address: address.clone(), source };
         let tls = tls::config::client(credentials, cluster, tls::config::CLIENT_ALPN)?;
-        let mut last = dial(std::io::ErrorKind::AddrNotAvailable.into());
-        for remote in tokio::net::lookup_host(address.as_str()).await.map_err(dial)?.take(ADDRESSES_TRIED_MAX) {
+        let (tls, limits) = (&tls, &limits);
+        let attempt = |remote| async move {
             let unspecified = match remote {
                 SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
                 SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
             };
-            let endpoint = endpoint::endpoint(unspecified, &ResetKey::random(), None, &limits);
+            let endpoint = endpoint::endpoint(unspecified, &ResetKey::random(), None, limits);
             let (endpoint, _released) = endpoint.map_err(dial)?;
-            let config = endpoint::client_config(tls.clone(), Purpose::Client, &limits);
+            let config = endpoint::client_config(tls.clone(), Purpose::Client, limits);
             let config = config.map_err(|error| dial(std::io::Error::other(error)))?;
             let connecting = endpoint.connect_with(config, remote, handshake::SERVER_NAME);
             let connecting = connecting.map_err(|error| dial(std::io::Error::other(error)))?;
             match timeout(limits.handshake_time_max, connecting).await {
-                Ok(Ok(connection)) => return Self::greeted(endpoint, connection, address),
-                Ok(Err(source)) => last = ConnectError::Handshake { address: address.clone(), source },
-                Err(_elapsed) => last = ConnectError::TimedOut { address: address.clone() },
+                Ok(Ok(connection)) => Self::greeted(endpoint, connection, address),
+                Ok(Err(source)) => Err(ConnectError::Handshake { address: address.clone(), source }),
+                Err(_elapsed) => Err(ConnectError::TimedOut { address: address.clone() }),
             }
-        }
-        Err(last)
+        };
+        race(look_up(address).await.map_err(dial)?, attempt).await.map_err(|errors| {
+            let furthest = errors.into_iter().max_by_key(ConnectError::progress);
+            furthest.unwrap_or_else(|| dial(std::io::ErrorKind::AddrNotAvailable.into()))
+        })
     }
 
     /// The node at the other end.
@@ -351,15 +364,6 @@ impl StreamCode {
         })
     }
 }
-
-/// TLS's alert for a certificate that has expired or isn't valid yet.
-const CERTIFICATE_EXPIRED: u8 = 45;
-
-/// TLS's alerts for an unknown authority, and for a wrong signature, as of an authority with a known name and another key.
-const UNTRUSTED: [u8; 2] = [48, 51];
-
-/// How many addresses of a host name a connection attempt tries.
-const ADDRESSES_TRIED_MAX: usize = 4;
 
 /// How long the last packet of a connection may take to leave.
 const FAREWELL_TIME_MAX: Duration = Duration::from_millis(20);

@@ -1,5 +1,6 @@
 //! Dialling another node: the look-up of the address, two connections at once, and the next try after a failure.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use blockraft_transport::PeerAddress;
@@ -8,14 +9,17 @@ use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
+use crate::address_race::{look_up, race};
 use crate::handshakes::Handshakes;
 use crate::hello::Lane;
 use crate::limits::QuicLimits;
 use crate::peer::backoff::Backoff;
-use crate::peer::handshake::{DialError, Ourselves, SERVER_NAME};
+use crate::peer::connect_failure::describe;
+use crate::peer::handshake::{DialError, Ourselves, SERVER_NAME, subject};
 use crate::peer::link::Route;
 use crate::peer::pairing::Pair;
 use crate::refusal::{Refusal, Refusals};
+use crate::subject::Subject;
 use crate::trust::Trust;
 
 /// What the transport lends to a dial.
@@ -29,6 +33,8 @@ pub(crate) struct Dialling<'a> {
     pub(crate) connections: &'a Connections<Route>,
     pub(crate) handshakes: &'a Handshakes,
     pub(crate) refusals: &'a Refusals,
+    /// Why the last dial of each disconnected peer failed.
+    pub(crate) failures: &'a Mutex<BTreeMap<NodeId, String>>,
     pub(crate) limits: &'a QuicLimits,
     pub(crate) trust: Trust,
 }
@@ -57,51 +63,45 @@ impl Dialling<'_> {
                     carry(link, pair);
                     backoff.reset();
                 }
-                Err(DialError::RefusedByPeer(Refusal::LostKey)) if !is_told => {
-                    is_told = true;
-                    let advice = "give this node a new certificate with `blockraft members renew`";
-                    tracing::warn!(%node, advice, "peer_refused_our_key_as_lost");
+                Err(error) => {
+                    if matches!(error, DialError::RefusedByPeer(Refusal::LostKey)) && !is_told {
+                        is_told = true;
+                        let advice = "give this node a new certificate with `blockraft members renew`";
+                        tracing::warn!(%node, advice, "peer_refused_our_key_as_lost");
+                    }
+                    tracing::debug!(%node, %address, %error, source = source_of(&error), "dial_failed");
+                    // If the peer's own dial has succeeded meanwhile, the cause would outlast that connection.
+                    if self.connections.connected(node).is_none()
+                        && let Some(cause) = describe(&error, address, self.trust)
+                    {
+                        self.failures.lock().insert(node, cause);
+                    }
                 }
-                Err(error) => tracing::debug!(%node, %address, %error, source = source_of(&error), "dial_failed"),
             }
             sleep(backoff.pause()).await;
         }
     }
 
     async fn dial(&self, node: NodeId, address: &PeerAddress) -> Result<(Connection<Route>, Pair), DialError> {
-        let looked_up = tokio::net::lookup_host(address.as_str()).await.map_err(DialError::Lookup)?;
-        let looked_up: Vec<_> = looked_up.take(ADDRESSES_TRIED_MAX).collect();
-        self.handshakes.set_member(node, &looked_up);
-        let mut last = DialError::NoHost;
-        for remote in looked_up {
-            match timeout(self.limits.handshake_time_max, self.dial_one(node, self.reachable(remote))).await {
-                Ok(Ok(connected)) => return Ok(connected),
-                Ok(Err(error)) => last = error,
-                Err(_elapsed) => last = DialError::TimedOut,
-            }
-        }
-        Err(last)
+        let addresses = look_up(address).await.map_err(DialError::Lookup)?;
+        self.handshakes.set_member(node, &addresses);
+        // Only the winner sends a Hello: a second one would replace the first connection at the peer.
+        let attempt = |remote| self.step(node, remote, self.connect(node, remote));
+        let raced = race(addresses, attempt).await;
+        let (control, bulk) =
+            raced.map_err(|errors| errors.into_iter().max_by_key(progress).unwrap_or(DialError::NoHost))?;
+        self.step(node, control.remote_address(), self.greet(node, control, bulk)).await
     }
 
-    async fn dial_one(&self, node: NodeId, remote: SocketAddr) -> Result<(Connection<Route>, Pair), DialError> {
-        let endpoint = self.endpoint.lock().clone().ok_or(DialError::RefusedByUs(Refusal::Closing))?;
-        let dial = rand::random();
-        let lane = |config, lane| {
-            let connecting = endpoint.connect_with(config, remote, SERVER_NAME);
-            async move {
-                let connection = connecting?.await?;
-                // The peer dialled too and was faster: by a whole second if it was just starting and missed our first
-                // datagram. A replacement would lose the frames under way.
-                if self.connections.connected(node).is_some() {
-                    Refusal::Settled.close(&connection);
-                    return Err(DialError::RefusedByUs(Refusal::Settled));
-                }
-                self.ourselves.greet(connection, node, (lane, dial)).await
-            }
-        };
-        let DialConfigs { control, bulk } = self.configs.lock().clone();
-        let halves = tokio::try_join!(lane(control, Lane::Control), lane(bulk, Lane::Bulk));
-        let (control, bulk) = halves.inspect_err(|error| {
+    /// Runs one step of a dial within the handshake timeout, and counts a refusal by this node.
+    async fn step<T>(
+        &self,
+        node: NodeId,
+        remote: SocketAddr,
+        step: impl Future<Output = Result<T, DialError>>,
+    ) -> Result<T, DialError> {
+        let outcome = timeout(self.limits.handshake_time_max, step).await.unwrap_or(Err(DialError::TimedOut));
+        outcome.inspect_err(|error| {
             if let DialError::RefusedByUs(refusal) = error {
                 self.refusals.note(*refusal, remote, &node);
             } else if let DialError::Connection(error) = error
@@ -109,7 +109,48 @@ impl Dialling<'_> {
             {
                 self.refusals.note(Refusal::Handshake, remote, &warning);
             }
-        })?;
+        })
+    }
+
+    /// Opens the control and the bulk connection, and checks that `node` is at the other end.
+    async fn connect(
+        &self,
+        node: NodeId,
+        remote: SocketAddr,
+    ) -> Result<(quinn::Connection, quinn::Connection), DialError> {
+        let endpoint = self.endpoint.lock().clone().ok_or(DialError::RefusedByUs(Refusal::Closing))?;
+        let lane = |config| {
+            let connecting = endpoint.connect_with(config, self.reachable(remote), SERVER_NAME);
+            async move {
+                let connection = connecting?.await?;
+                let refusal = match subject(&connection) {
+                    // The peer dialled too and was faster: by a whole second if it was just starting and missed our first
+                    // datagram. A replacement would lose the frames under way.
+                    _ if self.connections.connected(node).is_some() => Refusal::Settled,
+                    // Another node may have the address by now. Our Hello would replace the live connection to that node.
+                    Ok(Subject::Node { node: found, .. }) if found != node => {
+                        // A member listens under the id 0 until it has an identity, and reports a long wait itself.
+                        if found == NodeId(0) { Refusal::Closing } else { Refusal::UnexpectedNode }
+                    }
+                    Ok(_) | Err(_) => return Ok(connection),
+                };
+                refusal.close(&connection);
+                Err(DialError::RefusedByUs(refusal))
+            }
+        };
+        let DialConfigs { control, bulk } = self.configs.lock().clone();
+        tokio::try_join!(lane(control), lane(bulk))
+    }
+
+    async fn greet(
+        &self,
+        node: NodeId,
+        control: quinn::Connection,
+        bulk: quinn::Connection,
+    ) -> Result<(Connection<Route>, Pair), DialError> {
+        let dial = rand::random();
+        let lane = |connection, lane| self.ourselves.greet(connection, node, (lane, dial));
+        let (control, bulk) = tokio::try_join!(lane(control, Lane::Control), lane(bulk, Lane::Bulk))?;
         let pair = Pair { control, bulk };
         let peer = pair.control.hello.peer();
         if pair.bulk.hello.peer() != peer {
@@ -138,5 +179,11 @@ fn source_of(error: &DialError) -> String {
     std::error::Error::source(error).map(ToString::to_string).unwrap_or_default()
 }
 
-/// How many addresses of a host name a dial tries.
-const ADDRESSES_TRIED_MAX: usize = 4;
+/// How far an attempt got. Of a name's addresses, the one that got furthest explains the failure best.
+const fn progress(error: &DialError) -> u8 {
+    match error {
+        DialError::Lookup(_) | DialError::NoHost | DialError::Connect(_) => 0,
+        DialError::TimedOut => 1,
+        DialError::Connection(_) | DialError::RefusedByPeer(_) | DialError::RefusedByUs(_) => 2,
+    }
+}

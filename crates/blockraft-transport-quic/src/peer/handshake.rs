@@ -65,13 +65,6 @@ impl Ourselves {
         (lane, dial): (Lane, u64),
     ) -> Result<Half, DialError> {
         let greeting = async {
-            // Another node may have the address by now. Our Hello would replace the live connection to that node.
-            if let Ok(Subject::Node { node: found, .. }) = subject(&connection)
-                && found != node
-            {
-                // A member listens under the id 0 until it has an identity, and reports a long wait itself.
-                return Err(if found == NodeId(0) { Refusal::Closing } else { Refusal::UnexpectedNode });
-            }
             let (mut send, mut receive) = connection.open_bi().await.map_err(|_| Refusal::MalformedHello)?;
             self.say(&mut send, lane, dial).await?;
             let hello = hear(&mut receive).await?;
@@ -90,6 +83,8 @@ impl Ourselves {
                 Some(reason) => {
                     let refusal = Refusal::of(&reason);
                     self.hear_judgement(&connection, refusal);
+                    // The reason of a TLS failure has the alert, which says more.
+                    let refusal = refusal.filter(|refusal| *refusal != Refusal::Handshake);
                     Err(refusal.map_or(reason.into(), DialError::RefusedByPeer))
                 }
                 None => {

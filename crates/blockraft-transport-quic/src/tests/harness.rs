@@ -93,6 +93,19 @@ impl Node {
     }
 }
 
+/// Waits until `node` knows why it can't connect to `peer`.
+pub(crate) async fn failure(node: &Node, peer: u64) -> String {
+    let known = async {
+        loop {
+            if let Some(cause) = node.transport.connect_failure(NodeId(peer)) {
+                return cause;
+            }
+            tokio::task::yield_now().await;
+        }
+    };
+    soon("a dial fails", known).await
+}
+
 pub(crate) fn start(config: QuicConfig) -> Node {
     let (transport, clients) = QuicTransport::bind(config).unwrap();
     Node { transport, clients }

@@ -28,8 +28,13 @@ fn a_leader_outlives_an_old_copy_of_its_data_directory_from_the_same_term() {
     });
     trio.serve_with(9, leader, &["--listen", &free_addresses(1).remove(0)]);
     let (code, said) = trio.end(9);
-    assert_eq!(code, Some(7), "{said}");
+    assert_eq!(code, Some(1), "{said}");
     trio.done(&["status", "--wait", "60"]);
     trio.put(b"all three go on");
     trio.stop(leader);
+
+    // Without the member beside it, the copy is found to be stale.
+    trio.serve_with(9, leader, &["--listen", &free_addresses(1).remove(0)]);
+    let (code, said) = trio.end(9);
+    assert_eq!(code, Some(7), "{said}");
 }

@@ -231,19 +231,21 @@ fn a_node_outlives_whoever_serves_an_old_copy_of_its_data_directory() {
     let (copy, listen) = (9, free_addresses(1).remove(0));
     trio.serve_with(copy, node, &["--listen", &listen]);
     let (code, said) = trio.end(copy);
-    assert_eq!(code, Some(7), "{said}");
+    assert_eq!(code, Some(1), "{said}");
     trio.done(&["status", "--wait", "60"]);
 }
 
 #[test]
-fn of_two_processes_with_one_identity_the_earlier_ends_and_says_why() {
+fn a_clone_exits_and_says_why_and_the_member_stays() {
     let mut trio = Trio::start();
     let node = follower(&trio);
     trio.back_up(node);
     let listen = free_addresses(1).remove(0);
     trio.serve_with(9, node, &["--listen", &listen]);
-    let (code, said) = trio.end(node);
+    let (code, said) = trio.end(9);
     assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains(&format!("another process already runs as node {node}")), "{said}");
-    trio.put(b"the others go on");
+    assert!(said.contains(&format!("already runs as node {node}, so this data directory is a copy")), "{said}");
+    let cid = trio.put(b"all three continue");
+    trio.done(&["stat", &cid, "--node", &node.to_string(), "--consistency", "linearizable"]);
+    trio.stop(node);
 }

@@ -1,0 +1,66 @@
+//! Warns at a limited rate of members that can't be reached, and says why.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_driver::InForce;
+use blockraft_transport::{PeerAddress, Transport};
+use blockraft_types::NodeId;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+use tracing::{info, warn};
+
+/// Logs the outages of members that have no connection, until the driver stops.
+pub async fn log_outages(ourselves: NodeId, mut memberships: watch::Receiver<InForce>, transport: Arc<dyn Transport>) {
+    let mut outages = Outages::default();
+    while !matches!(timeout(CHECK_INTERVAL, memberships.changed()).await, Ok(Err(_))) {
+        let others: Vec<_> = memberships.borrow().membership.members().map(|(node, _)| node).collect();
+        let links = transport.peers();
+        let is_connected = |node| links.iter().any(|link| link.node == node && link.connected.is_some());
+        let others = others.into_iter().filter(|node| *node != ourselves);
+        outages.update(others.map(|node| (node, is_connected(node))), transport.as_ref());
+    }
+}
+
+/// The members that can't be reached at present.
+#[derive(Debug, Default)]
+pub struct Outages(BTreeMap<NodeId, Outage>);
+
+#[derive(Debug)]
+struct Outage {
+    since: Instant,
+    next_warning: Duration,
+}
+
+impl Outages {
+    /// Takes every other member and whether it is reachable, and logs long outages and their ends.
+    pub fn update(&mut self, members: impl Iterator<Item = (NodeId, bool)>, transport: &dyn Transport) {
+        let mut earlier = core::mem::take(&mut self.0);
+        for (node, is_reachable) in members {
+            let mut outage =
+                earlier.remove(&node).unwrap_or(Outage { since: Instant::now(), next_warning: FIRST_WARNING });
+            let elapsed = outage.since.elapsed();
+            if is_reachable {
+                if outage.next_warning != FIRST_WARNING {
+                    info!(peer = node.0, seconds = elapsed.as_secs(), "member_reachable_again");
+                }
+                continue;
+            }
+            if outage.next_warning <= elapsed {
+                let address =
+                    transport.peers().into_iter().find(|link| link.node == node).and_then(|link| link.address);
+                let (address, cause) = (address.as_ref().map(PeerAddress::as_str), transport.connect_failure(node));
+                warn!(peer = node.0, address, cause, seconds = elapsed.as_secs(), "member_unreachable");
+                outage.next_warning = elapsed + WARNING_INTERVAL;
+            }
+            self.0.insert(node, outage);
+        }
+    }
+}
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// An ordinary restart takes less time.
+const FIRST_WARNING: Duration = Duration::from_secs(10);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);

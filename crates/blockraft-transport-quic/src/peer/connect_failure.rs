@@ -1,0 +1,47 @@
+//! Describes a failed dial for an operator.
+
+use blockraft_transport::PeerAddress;
+use quinn::ConnectionError;
+
+use crate::peer::handshake::DialError;
+use crate::refusal::Refusal;
+use crate::trust::{HandshakeFailure, Trust};
+
+/// The cause as a phrase in which "it" is the peer, or `None` if another connection took the dial's place.
+pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -> Option<String> {
+    use DialError::{RefusedByPeer, RefusedByUs};
+    let cause = match error {
+        DialError::Lookup(_) | DialError::NoHost => "its name doesn't resolve",
+        DialError::Connect(_) => return Some(format!("this node's socket can't send to {address}")),
+        DialError::TimedOut | DialError::Connection(ConnectionError::TimedOut) => {
+            return Some(format!("no response over UDP at {address}"));
+        }
+        DialError::Connection(error) => match (HandshakeFailure::of(error), trust) {
+            (Some(HandshakeFailure::NotValidNow), _) => {
+                "its certificate or this node's has expired or isn't valid yet, or a clock is wrong"
+            }
+            (Some(HandshakeFailure::Untrusted), Trust::SharedSecret) => "it has another secret",
+            (Some(HandshakeFailure::Untrusted), Trust::Issued) => "it has another cluster's secret or CA",
+            (Some(HandshakeFailure::Busy), _) => "it has too many handshakes in progress",
+            (None, _) => return Some(format!("the handshake failed: {error}")),
+        },
+        RefusedByPeer(refusal) | RefusedByUs(refusal) => match (refusal, matches!(error, RefusedByPeer(_))) {
+            (Refusal::Settled | Refusal::Replaced, _) => return None,
+            (Refusal::Closing, _) => "it is stopping, or waits for admission with an empty data directory",
+            (Refusal::NoCommonVersion, _) => "its release has no protocol version in common with this node's",
+            (Refusal::UnexpectedNode | Refusal::Ourselves, _) => {
+                return Some(format!("another node responds at {address}"));
+            }
+            (Refusal::LostKey, true) => "it reports this node's key as revoked",
+            (Refusal::LostKey, false) => "its key was revoked",
+            (Refusal::OtherIncarnation, false) => "it runs on another data directory than the member's",
+            (Refusal::Removed, false) => "it was removed from the cluster",
+            (Refusal::Superseded, false) => "it runs on a copy of the member's data directory",
+            (refusal, _) => match refusal.identity() {
+                Some(reason) => reason.connect_failure(),
+                None => return Some(format!("the connection was refused: {refusal}")),
+            },
+        },
+    };
+    Some(cause.to_owned())
+}

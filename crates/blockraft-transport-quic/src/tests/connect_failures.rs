@@ -1,0 +1,40 @@
+//! The causes that a transport gives for a peer that it can't connect to.
+
+use std::time::Duration;
+
+use blockraft_transport::{Incoming, Transport};
+use blockraft_types::NodeId;
+use tokio::net::UdpSocket;
+
+use crate::limits::QuicLimits;
+use crate::tests::harness::{Cluster, failure, loopback, peer, start};
+use crate::transport::QuicConfig;
+
+#[tokio::test]
+async fn a_silent_address_is_named() {
+    let limits = QuicLimits { handshake_time_max: Duration::from_millis(50), ..QuicLimits::default() };
+    let node = start(QuicConfig { limits, ..Cluster::new().config(peer(1, 1)) });
+    let silent = UdpSocket::bind(loopback()).await.unwrap();
+    let address = silent.local_addr().unwrap();
+    node.transport.set_peer(NodeId(2), Some(address.into()));
+    assert_eq!(failure(&node, 2).await, format!("no response over UDP at {address}"));
+}
+
+#[tokio::test]
+async fn a_wrong_peer_is_described_until_the_right_one_connects() {
+    let cluster = Cluster::new();
+    let (one, two, three) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)), cluster.start(peer(3, 1)));
+    let foreign = Cluster::new().start(peer(2, 1));
+    let newer = start(QuicConfig { wire_versions: 9..=9, ..cluster.config(peer(2, 1)) });
+    for (wrong, cause) in [
+        (&foreign, "it has another cluster's secret or CA".to_owned()),
+        (&newer, "its release has no protocol version in common with this node's".to_owned()),
+        (&three, format!("another node responds at {}", three.address())),
+    ] {
+        one.dial(wrong, 2);
+        assert_eq!(failure(&one, 2).await, cause);
+    }
+    two.dial(&one, 1);
+    one.expect(Incoming::Connected(peer(2, 1))).await;
+    assert_eq!(one.transport.connect_failure(NodeId(2)), None);
+}
