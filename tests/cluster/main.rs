@@ -6,6 +6,7 @@ mod bucket_pace;
 mod bucket_reads;
 mod bucket_space;
 mod catch_up;
+mod clocks;
 mod collections;
 mod deletes;
 mod fencing;

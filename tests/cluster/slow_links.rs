@@ -1,6 +1,12 @@
-//! Large log entries on slow links.
+//! Large log entries on slow links, and timeouts on links with long round trips.
 
-use blockraft_blocks::{Block, HashCode};
+use core::time::Duration;
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_catalog::{ClusterVersion, Label, ReferenceChange, Target};
+use blockraft_core::{Config, Options};
+use blockraft_node::{Consistency, NodeConfig};
+use blockraft_tests::bucket::{attach, block, brisk, put_all};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::NodeId;
@@ -32,6 +38,39 @@ async fn the_same_burst_in_whole_frames_deposes_the_leader() {
         _ = burst(&cluster, follower) => panic!("the burst is too small to delay heartbeats"),
     }
     cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_reference_gets_its_time_although_recording_it_takes_over_three_seconds() {
+    let cluster = Cluster::start_apart(3, Duration::from_millis(600), distant).await;
+    let node = cluster.node(cluster.follower().await);
+    eventually("the upgrade", PATIENCE, || (node.cluster_version() == ClusterVersion::NEWEST).then_some(())).await;
+    let (name, target) = (Label::new("site").unwrap(), Some(Target(block(0).cid(Codec::RAW))));
+    node.change_reference(ReferenceChange { name: name.clone(), expected: None, target }).await.unwrap();
+    assert!(node.reference(name.times_reference().unwrap(), Consistency::Local).await.unwrap().value.is_some());
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_distant_follower_saves_the_last_write_within_the_time_of_a_shutdown() {
+    let cluster = Cluster::start_apart(3, Duration::from_millis(200), distant).await;
+    let (leader, follower) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await));
+    eventually("the upgrade", PATIENCE, || (follower.cluster_version() == ClusterVersion::NEWEST).then_some(())).await;
+    cluster.bucket.tune(cluster.running(), brisk);
+    attach(leader).await;
+    cluster.level().await;
+    put_all(leader, [0]).await;
+    assert!(follower.save_to_bucket(Duration::from_secs(15)).await);
+    assert!(cluster.bucket.holds(&block(0)));
+    cluster.stop().await;
+}
+
+/// Election timeouts of two to five seconds.
+fn distant(config: &mut NodeConfig) {
+    let commit_stall_ticks = 5 * Options::default().commit_stall_ticks;
+    let options =
+        Options { election_ticks_min: 200, election_ticks_max: 500, commit_stall_ticks, ..Options::default() };
+    config.driver.replica.core = Config::new(options).expect("heartbeats are more frequent than elections");
 }
 
 /// Puts 512 KB of inlined blocks, and returns the number of failed puts. On one thread, they share a log entry.

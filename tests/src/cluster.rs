@@ -350,6 +350,22 @@ impl Cluster {
 }
 
 impl Member {
+    /// Sets the member's wall clock to a time since 1970.
+    ///
+    /// # Panics
+    /// On real threads.
+    pub fn set_wall_clock(&self, time: Duration) {
+        self.process.as_ref().expect("time is virtual").set_wall_clock(time);
+    }
+
+    /// Runs `task` in the member's process, so that calls of its node see its wall clock.
+    ///
+    /// # Panics
+    /// On real threads, or if the member crashes meanwhile.
+    pub async fn run<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> T {
+        self.process.as_ref().expect("time is virtual").spawn(task).await.expect("the process runs")
+    }
+
     /// Holds log writes for `time`. The returned future waits for the rest of that time.
     ///
     /// # Panics

@@ -75,7 +75,7 @@ impl Repository {
         let mut missed = Sorter::new(Order::Name)?.finish()?;
         for _ in 0..PASSES_MAX {
             let inventory = Inventory::load(&self.store, Access::Write).await?;
-            let time = now();
+            let time = source.time().await.unwrap_or_else(now);
             let Some(Dump { state, formation, spool, lacking }) = read_dump(source, &inventory).await? else {
                 continue;
             };

@@ -27,7 +27,8 @@ impl Retention {
         Self { last: Some(count), ..self }
     }
 
-    /// Keeps the backups that are younger than `age`.
+    /// Keeps the backups that are younger than `age`. Ages count from the newest backup, unless that is dated in the
+    /// future, so a clock that is ahead removes nothing early.
     pub fn keep_within(self, age: Duration) -> Self {
         Self { within: Some(age), ..self }
     }
@@ -54,6 +55,7 @@ impl Retention {
             return Err(error);
         }
         backups.retain(|backup| !self.removed.contains(&backup.id));
+        let now = backups.iter().map(|backup| backup.time).max().map_or(now, |newest| newest.min(now));
         let last = self.last.unwrap_or(if self.within.is_some() { 1 } else { usize::MAX }).max(1);
         for order in ORDERS {
             backups.sort_by(order);

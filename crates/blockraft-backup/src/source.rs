@@ -13,6 +13,11 @@ pub trait Source: Send + Sync {
     /// The cluster.
     fn cluster(&self) -> ClusterId;
 
+    /// The cluster's time in seconds since 1970, which dates the backup. With `None`, this machine's clock does.
+    async fn time(&self) -> Option<u64> {
+        None
+    }
+
     /// A page of the dump. Page 0 begins a new dump, and later pages are asked for in order.
     async fn page(&mut self, number: u64) -> Result<SourcePage, Cause>;
 

@@ -99,7 +99,7 @@ impl Client {
         audit_in(self.inspect(node, Inspection::Audit(None), self.pool.options.connect_time_max).await?)
     }
 
-    async fn inspect(
+    pub(crate) async fn inspect(
         &self,
         node: NodeId,
         request: Inspection,

@@ -85,6 +85,7 @@ mod batches;
 mod bucket;
 mod can_stop;
 pub mod client;
+mod cluster_time;
 #[doc(hidden)]
 pub mod condition;
 pub mod config;
@@ -132,6 +133,7 @@ pub mod unavailable;
 mod write;
 
 pub use access::ClientAccess;
+pub use blockraft_wire::client::ClusterTime;
 pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
 pub use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFault};
 pub use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};

@@ -1,7 +1,7 @@
 //! Access to routes: for programs on this machine, for holders of tokens, or for all clients.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
@@ -143,7 +143,7 @@ async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<
     let text = bearer(&request.headers).ok_or((StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
     let (name, secret) = parse(text).ok_or((StatusCode::UNAUTHORIZED, MALFORMED))?;
     let valid = |reference: Reference| {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let now = served.node.cluster_time().now() / 1_000;
         Token::from_target(&reference.target).ok().filter(|token| token.is_proven_by(secret) && !token.has_ended(now))
     };
     if trusts_replica(served, audience, request)

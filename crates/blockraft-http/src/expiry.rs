@@ -1,42 +1,35 @@
 //! The expiry that a request gives its pins.
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use blockraft_input::{date, duration};
-use blockraft_node::Order;
+use blockraft_node::{ClusterTime, Order};
 
 /// The expiry from the values of the RPC's [`OPTIONS`].
-pub(crate) fn of_options(at: Option<&str>, within: Option<&str>) -> Result<Option<u64>, String> {
+pub(crate) fn of_options(at: Option<&str>, within: Option<&str>, now: ClusterTime) -> Result<Option<u64>, String> {
     let [at_name, in_name] = OPTIONS;
     match (at, within) {
         (None, None) => Ok(None),
         (Some(_), Some(_)) => Err(format!("send either {at_name} or {in_name}")),
         // A query turns the unescaped `+` of an offset into a space.
         (Some(text), None) => match text.rsplit_once(' ').filter(|_| date::parse(text).is_err()) {
-            Some((time, offset)) => parse(at_name, &format!("{time}+{offset}")).map(Some),
-            None => parse(at_name, text).map(Some),
+            Some((time, offset)) => parse(at_name, &format!("{time}+{offset}"), now).map(Some),
+            None => parse(at_name, text, now).map(Some),
         },
         (None, Some(text)) => {
             let span = duration::parse_lifetime(text).map_err(|error| format!("{in_name}: {error}"))?;
-            let time = u64::try_from(now().saturating_add(span).as_millis()).ok();
-            let time = time.filter(|time| !span.is_zero() && *time < YEAR_10000);
+            let time = Some(now.expiry_after(span)).filter(|time| !span.is_zero() && *time < YEAR_10000);
             time.map(Some).ok_or_else(|| format!("{in_name}: the duration must be above 0 and end by the year 9999"))
         }
     }
 }
 
 /// Parses a future time into milliseconds since 1970. The error names the option or key `name`.
-pub(crate) fn parse(name: &str, text: &str) -> Result<u64, String> {
+pub(crate) fn parse(name: &str, text: &str, now: ClusterTime) -> Result<u64, String> {
     let (seconds, nanoseconds) = date::parse(text).map_err(|error| format!("{name}: {error}"))?;
     let time = u64::try_from(seconds).unwrap_or(0) * 1_000 + u64::from(nanoseconds.div_ceil(1_000_000));
-    if u128::from(time) <= now().as_millis() {
-        return Err(format!("{name}: the time has passed, by this node's clock; send a later one"));
+    if time <= now.now() {
+        return Err(format!("{name}: the time has passed, by the cluster's clocks; send a later one"));
     }
     Ok(time)
-}
-
-fn now() -> Duration {
-    UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
 /// The options of the RPC.

@@ -139,6 +139,7 @@ mod scrub;
 mod settings_state;
 mod task_handle;
 mod tasks;
+mod time;
 mod waiting;
 mod work_tracker;
 mod write;
@@ -161,6 +162,7 @@ pub use blockraft_member::{
 };
 pub use blockraft_peers::{HeardStarts, heard_starts};
 pub use blockraft_transport::CertificateEnds;
+pub use blockraft_wire::client::ClusterTime;
 pub use blockraft_wire::client::graph::{PinExtent, Sweep};
 pub use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use blockraft_wire::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};

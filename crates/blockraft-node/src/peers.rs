@@ -1,5 +1,6 @@
 //! The other members: their messages, batches, releases and lag.
 
+pub(crate) mod cluster_clock;
 pub(crate) mod commit_notices;
 pub(crate) mod inbox;
 pub(crate) mod proposer;

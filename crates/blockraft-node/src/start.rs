@@ -43,6 +43,7 @@ use crate::gc::paused_imports::PausedImports;
 use crate::gc::renewals::{RENEWALS_MAX, renew_blocks};
 use crate::node::{Node, Shared};
 use crate::parts::Parts;
+use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::commit_notices::CommitNotices;
 use crate::peers::inbox::Inbox;
 use crate::peers::proposer::Proposer;
@@ -326,7 +327,7 @@ impl Wiring {
         let tasks = Tasks::new(driver.clone(), &writer.closing);
         let work_token = tasks.tracker.token();
         self.data_plane_tasks(&tasks, &driver, data_plane, &work_token, reader.scrub.clone(), genesis);
-        let inbox = self.inbox(&driver, config, Arc::clone(&proposer));
+        let inbox = self.inbox(&reader, config, Arc::clone(&proposer));
         (0..BULK_TASKS).for_each(|_| tasks.spawn("bulk inbox", inbox.clone().run_bulk()));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
         let leases = Arc::new(Leases::new(limits.import_lease));
@@ -408,6 +409,7 @@ impl Wiring {
         };
         let shared = Arc::new(shared);
         shared.tasks.spawn_finite("audit", audit(&shared, work_token));
+        shared.tasks.spawn("clocks", Arc::clone(&shared.reader.clock).run());
         shared.tasks.spawn("pins", keep_pins(Arc::downgrade(&shared)));
         Node { shared }
     }
@@ -444,14 +446,16 @@ impl Wiring {
             scrub: watch::Sender::new(ScrubState::new()),
             freshness: Arc::new(Freshness::new(election_timeout)),
             uptime: Uptime::begin(),
+            clock: Arc::new(ClusterClock::new(self.identity.node, driver.memberships(), Arc::clone(&self.transport))),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
             checks: Arc::new(Semaphore::new(CHECKS_MAX)),
         }
     }
 
-    fn inbox(&self, driver: &NodeDriver, config: &DriverConfig, proposer: Arc<Proposer>) -> Inbox {
+    fn inbox(&self, reader: &Reader, config: &DriverConfig, proposer: Arc<Proposer>) -> Inbox {
         Inbox {
-            driver: driver.clone(),
+            driver: reader.driver.clone(),
+            clock: Arc::clone(&reader.clock),
             transport: Arc::clone(&self.transport),
             proposer,
             decoded: Arc::clone(&self.decoded),

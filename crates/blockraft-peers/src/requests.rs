@@ -211,6 +211,17 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         READ_INDEX_TIMEOUT + 4 * self.longest_round_trip()
     }
 
+    /// A timeout for work that takes `base` between nearby members, and needs up to `round_trips` between them.
+    ///
+    /// Distance doesn't extend it beyond the request timeout.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn adaptive_timeout(&self, base: Duration, round_trips: u32) -> Duration {
+        let measured = Some(self.longest_round_trip()).filter(|time| !time.is_zero());
+        let round_trip = measured.unwrap_or_else(|| self.shared.answer_time.patience() / 2);
+        (base + round_trips * round_trip).min(self.shared.request_timeout).max(base)
+    }
+
     /// The longest measured round trip to any peer; zero if the transport measures none.
     pub(crate) fn longest_round_trip(&self) -> Duration {
         let paths = self.shared.transport.peers().into_iter().filter_map(|status| status.path);

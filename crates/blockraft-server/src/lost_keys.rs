@@ -84,7 +84,8 @@ pub(crate) async fn follow(
         looks.tick().await;
         // After a start, the catalog may be older than the file until the log was applied. Keys are only added then.
         if !is_caught_up {
-            is_caught_up = matches!(timeout(LOOK_INTERVAL, listed(&node, Consistency::Linearizable)).await, Ok(Ok(_)));
+            let time_max = node.adaptive_timeout(LOOK_INTERVAL, 1);
+            is_caught_up = matches!(timeout(time_max, listed(&node, Consistency::Linearizable)).await, Ok(Ok(_)));
         }
         // The node is stopping, or its disk fails, which is reported elsewhere.
         let Ok(mut listed) = listed(&node, Consistency::Local).await else { continue };

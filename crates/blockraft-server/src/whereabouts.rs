@@ -120,7 +120,9 @@ pub(crate) async fn spread(newcomer: Newcomer) {
             let address = Some(address.to_string());
             let change = MembershipChange::AddLearner { node: ourselves, incarnation, address };
             // The request is repeated until the configuration has the address.
-            if let Ok(Err(MembersError::Refused(refusal))) = timeout(ROUND, node.change_members(change)).await {
+            if let Ok(Err(MembersError::Refused(refusal))) =
+                timeout(node.adaptive_timeout(ROUND, 1), node.change_members(change)).await
+            {
                 return warn!(%refusal, "address_refused_by_the_cluster");
             }
         }

@@ -171,6 +171,7 @@ const fn inspection(request: &Inspection) -> Action<'_> {
         Inspection::Audit(_) => plain("catalogs/status"),
         Inspection::Scrub(_) => plain("repo/verify"),
         Inspection::Health => plain("health"),
+        Inspection::Time => plain("time"),
         Inspection::Bucket | Inspection::BucketFailure(_) => plain("bucket/status"),
         _ => UNKNOWN,
     }

@@ -33,6 +33,7 @@ pub(crate) async fn perform(
         Inspection::BucketFailure(block) => {
             InspectionAnswer::bucket_failure(&served.read_failures.of_bucket(block).unwrap_or_default()).encode()
         }
+        Inspection::Time => InspectionAnswer::Time(node.majority_time()).encode(),
         _ => refuse(GiveUpReason::Malformed),
     }
 }

@@ -1,13 +1,12 @@
 //! Reports on the import, the pins and the reference of added graphs.
 
-use std::time::UNIX_EPOCH;
-
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, GraphError, Import, PinOptions, PinOutcome, PinSet};
 use blockraft_input::shown::escaped;
 use futures::{StreamExt, stream};
 
-use crate::commands::pin::{expiry, failure, open_import};
+use crate::commands::pin::expiry::{self, Deadline};
+use crate::commands::pin::{failure, open_import};
 use crate::commands::reference;
 use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::Output;
@@ -24,7 +23,7 @@ pub(crate) struct Keeping {
     reference: Option<String>,
     staging: Staging,
     /// The name and the expiry of the pins, if the user gave either.
-    terms: Option<(String, Option<u64>)>,
+    terms: Option<(String, Option<Deadline>)>,
 }
 
 impl Keeping {
@@ -51,7 +50,7 @@ impl Keeping {
     }
 
     /// Like [`begin`](Self::begin) without a reference, for pins with a name or an expiry.
-    pub(crate) async fn begin_with(client: &Client, name: String, expires: Option<u64>) -> Result<Self, Failure> {
+    pub(crate) async fn begin_with(client: &Client, name: String, expires: Option<Deadline>) -> Result<Self, Failure> {
         let import = Some(open_import(client).await.map_err(|error| failure(&error))?);
         let terms = Some((name, expires));
         Ok(Self { client: client.clone(), import, reference: None, staging: Staging::default(), terms })
@@ -83,8 +82,10 @@ impl Keeping {
         let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { Staging::default() };
         let expires = self.terms.as_ref().and_then(|(_, expires)| *expires);
         let (set, options) = match self.terms {
-            Some((name, _)) => (self.client.pin_set().expiring(expires), PinOptions::default().named(name)),
-            None => staging.pins(&self.client),
+            Some((name, _)) => {
+                (self.client.pin_set().expiring(expires.map(|it| it.time)), PinOptions::default().named(name))
+            }
+            None => staging.pins(&self.client).await,
         };
         let (set, options) = (&set, &options);
         let pin = move |root: Cid| async move { set.add(&root, options).await };
@@ -93,8 +94,8 @@ impl Keeping {
             let pinned = Tally::new(output.format()).of_pin(&self.client, root, pins.next()).await;
             if expires.is_some() && matches!(pinned, Some(Ok(PinOutcome::AlreadyPinned))) {
                 output.warn(expiry::only_extended(root));
-            } else if let (Some(time), Some(Ok(_))) = (expires, &pinned) {
-                output.remark(expiry::told(root, time));
+            } else if let (Some(deadline), Some(Ok(_))) = (expires, &pinned) {
+                output.remark(expiry::told(root, deadline));
             }
             if let Some(Err(error)) = pinned {
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
@@ -112,7 +113,7 @@ impl Keeping {
             }
         }
         drop(pins);
-        if expires.is_some_and(|end| u128::from(end) <= UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()) {
+        if expires.is_some_and(|deadline| deadline.left().is_zero()) {
             output.complain("the time of --expires passed during the upload; repeat the command with a later time");
             exit = exit.max(Exit::Failed);
         }

@@ -1,7 +1,6 @@
 //! The pin that a command sets before it moves a reference, and the versions that references keep.
 
 use std::collections::BTreeSet;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Retention, VERSION_PINS, VERSIONS_MAX};
@@ -42,9 +41,9 @@ impl Staging {
         self.version.is_some()
     }
 
-    pub(crate) fn pins(&self, client: &Client) -> (PinSet, PinOptions) {
-        let end = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default() + Retention::STAGING_TIME;
-        let expires = self.is_version().then_some(end.as_secs() * 1_000);
+    pub(crate) async fn pins(&self, client: &Client) -> (PinSet, PinOptions) {
+        let time = if self.is_version() { Some(client.cluster_time().await) } else { None };
+        let expires = time.map(|time| time.expiry_after(Retention::STAGING_TIME));
         (client.pin_set().expiring(expires), PinOptions::default().named(self.version.clone().unwrap_or_default()))
     }
 

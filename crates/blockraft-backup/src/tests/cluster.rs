@@ -24,6 +24,7 @@ pub(super) struct Cluster {
     /// Each dump is followed by the delete of the last of these blocks.
     pub(super) doomed: Vec<u8>,
     pub(super) dumps_to_lose: usize,
+    pub(super) time: Option<u64>,
     /// Whether dumps end after their rows.
     pub(super) omits_records: bool,
     /// Runs in the middle of the next backup.
@@ -45,8 +46,17 @@ impl Cluster {
     pub(super) fn with(numbers: impl IntoIterator<Item = u8>) -> Self {
         let catalog = Catalog::open(MemoryTable::new(), GroupId(0), ChainDigest::from_bytes([7; 16])).unwrap();
         let (blocks, pages, doomed, meanwhile) = Default::default();
-        let mut cluster =
-            Self { id: 1, catalog, blocks, pages, doomed, dumps_to_lose: 0, omits_records: false, meanwhile };
+        let mut cluster = Self {
+            id: 1,
+            catalog,
+            blocks,
+            pages,
+            doomed,
+            dumps_to_lose: 0,
+            time: None,
+            omits_records: false,
+            meanwhile,
+        };
         cluster.put(numbers);
         cluster
     }
@@ -88,6 +98,10 @@ impl Cluster {
 impl Source for Cluster {
     fn cluster(&self) -> ClusterId {
         ClusterId::from_bytes([self.id; 16])
+    }
+
+    async fn time(&self) -> Option<u64> {
+        self.time
     }
 
     async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {

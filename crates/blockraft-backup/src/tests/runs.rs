@@ -38,6 +38,24 @@ async fn a_lost_dump_or_a_vanished_block_leads_to_a_newer_state_without_second_c
 }
 
 #[tokio::test]
+async fn backups_have_the_time_of_the_cluster_and_a_wrong_clock_prunes_none_early() {
+    const DAY: u64 = 86_400;
+    let (store, mut cluster, mut ids) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
+    for day in [100, 105, 108, 110] {
+        cluster.time = Some(u64::from(day) * DAY);
+        cluster.put([day]);
+        let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
+        assert_eq!(Some(backup.time), cluster.time);
+        ids.push(backup.id);
+    }
+    let week = Retention::default().keep_within(Duration::from_secs(7 * DAY));
+    for (today, expected) in [(110, &ids[..1]), (9_000, &ids[..1]), (1, &[])] {
+        let (_, removed) = week.split(repository(&store).list().await.unwrap(), today * DAY).unwrap();
+        assert_eq!(removed, expected, "on day {today}");
+    }
+}
+
+#[tokio::test]
 async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects() {
     let (store, mut cluster) = (MemoryObjects::new(), Cluster::with([]));
     let mut ids = Vec::new();
@@ -52,7 +70,7 @@ async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects(
         (all(), vec![]),
         (all().keep_last(2), vec![1]),
         (all().keep_last(0), vec![1, 2]),
-        (all().keep_within(day), vec![1, 2]),
+        (all().keep_within(Duration::ZERO), vec![1, 2]),
         (all().keep_within(3 * day).keep_last(1), vec![]),
         (all().remove(&ids[0]), vec![0]),
         (all().remove(&ids[3]).keep_last(1), vec![1, 3]),

@@ -41,7 +41,7 @@ impl Entry {
     }
 
     pub(crate) async fn with_status(node: &Node, id: PinId, pin: PinInfo) -> Result<Self, ReadError> {
-        let status = Status::of(node, id, &pin, when::now()).await?;
+        let status = Status::of(node, id, &pin, node.cluster_time().now()).await?;
         Ok(Self { id, pin, status })
     }
 

@@ -50,7 +50,9 @@ impl Posted {
         };
         let name = label("a name", body.name.unwrap_or_default())?;
         let expires = body.meta.as_ref().and_then(|meta| meta.get(META_KEY));
-        let expires = expires.map(|text| expiry::parse(META_KEY, text)).transpose().map_err(Refusal::bad_request)?;
+        let time = node.cluster_time();
+        let expires =
+            expires.map(|text| expiry::parse(META_KEY, text, time)).transpose().map_err(Refusal::bad_request)?;
         let mut meta = BTreeMap::new();
         for (key, value) in body.meta.unwrap_or_default() {
             meta.insert(label("a key of `meta`", key)?, label("a value of `meta`", value)?);
@@ -58,7 +60,8 @@ impl Posted {
         let fetch = node.fetches().then(|| request(body.others.remove("origins"), node, caller)).transpose()?;
         let notices = [notice_of(&body.others, fetch.is_some()), fetch.as_ref().and_then(notice_of_surplus)];
         let ignored = notices.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"));
-        let order = Order::new(cid.clone(), name, meta, when::next()).map_err(|error| refusal_of(error, &cid))?;
+        let order =
+            Order::new(cid.clone(), name, meta, when::next(time.now())).map_err(|error| refusal_of(error, &cid))?;
         Ok(Self { order: fetch.into_iter().fold(order, Order::fetching), cid, expires, ignored })
     }
 }

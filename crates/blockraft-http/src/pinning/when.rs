@@ -1,7 +1,6 @@
 //! The moment when a pin was ordered. `created` in the API.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_catalog::PinId;
 use time::OffsetDateTime;
@@ -39,17 +38,10 @@ pub(crate) fn text_of(nanoseconds: i128) -> Option<String> {
 }
 
 /// The time for a new order: a millisecond that no other order of this process has, unless the clock is far behind.
-pub(crate) fn next() -> u64 {
+pub(crate) fn next(now: u64) -> u64 {
     static LAST: AtomicU64 = AtomicU64::new(0);
-    let now = now();
     let after = |last: u64| if (now..now.saturating_add(LEAD_MAX)).contains(&last) { last + 1 } else { now };
     LAST.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last))).map_or(now, after)
-}
-
-/// Milliseconds since 1970.
-pub(crate) fn now() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// How many milliseconds the time of an order may be ahead of the clock.

@@ -131,7 +131,7 @@ impl Call {
     /// The requested expiry of pins.
     pub(crate) fn expiry(&self) -> Result<Option<u64>, Failure> {
         let [at, within] = expiry::OPTIONS.map(|name| self.query.bytes(name).next().map(String::from_utf8_lossy));
-        expiry::of_options(at.as_deref(), within.as_deref()).map_err(Failure::bad_request)
+        expiry::of_options(at.as_deref(), within.as_deref(), self.node().cluster_time()).map_err(Failure::bad_request)
     }
 
     pub(crate) fn cid_text(&self) -> Result<CidText, Failure> {

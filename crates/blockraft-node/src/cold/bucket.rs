@@ -4,7 +4,6 @@ use core::fmt::Debug;
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
-use std::time::UNIX_EPOCH;
 
 use async_trait::async_trait;
 use blockraft_catalog::cold::{Pack, Tier};
@@ -128,11 +127,6 @@ impl Bucket {
         let opener = self.opener.borrow().clone().ok_or_else(unable)?;
         Ok(Arc::new(Counted { store: opener.open(address).await?, traffic: Arc::clone(&self.traffic), has_failed }))
     }
-}
-
-/// The time since 1970.
-pub(crate) fn now() -> Duration {
-    runtime::wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 /// The least beats between two attempts to open the bucket.

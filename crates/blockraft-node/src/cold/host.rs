@@ -25,7 +25,6 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
 use crate::audit::records::Records;
-use crate::cold::bucket::now;
 use crate::plane::group_gate::Inputs;
 use crate::plane::log_holds::LogHolds;
 use crate::read::reader::Reader;
@@ -120,7 +119,7 @@ impl Host for ColdHost {
     }
 
     fn now(&self) -> Duration {
-        now()
+        self.reader.clock.now()
     }
 
     fn random(&self) -> u32 {

@@ -28,18 +28,21 @@ impl Node {
         if self.superseded_by().is_some() {
             return false;
         }
+        // Without a quorum, these timeouts pass in full: one for the notice and three for reads. They must fit together.
+        let notice_timeout = self.adaptive_timeout(NOTICE_TIMEOUT, 1).min(NOTICE_TIMEOUT.max(patience / 3));
+        let quorum_timeout = self.adaptive_timeout(QUORUM_TIMEOUT, 1).min(QUORUM_TIMEOUT.max(patience / 6));
         let saving = async {
             if self.is_replaced().await {
                 return false;
             }
             // The node takes writes during the first point, which may have a long queue to pack. But those writes
             // need most of the time for a point of their own.
-            drop(timeout(patience / 5, self.await_point()).await);
+            drop(timeout(patience / 5, self.await_point(quorum_timeout)).await);
             self.shared.writer.close_room();
-            record_stop(&self.shared.writer, &self.shared.reader).await;
-            self.await_point().await;
+            record_stop(&self.shared.writer, &self.shared.reader, notice_timeout).await;
+            self.await_point(quorum_timeout).await;
             // For the writes that were under way.
-            self.await_point().await;
+            self.await_point(quorum_timeout).await;
             true
         };
         let is_saved = timeout(patience, saving).await.unwrap_or(false);
@@ -50,10 +53,10 @@ impl Node {
     }
 
     /// Waits until the bucket has the present state.
-    async fn await_point(&self) {
+    async fn await_point(&self, quorum_timeout: Duration) {
         let (reader, writer) = (&self.shared.reader, &self.shared.writer);
         // The last members of a cluster have no quorum, and go by their own catalogs.
-        drop(timeout(QUORUM_TIMEOUT, reader.look_up(Consistency::Linearizable, |rows| rows.tier())).await);
+        drop(timeout(quorum_timeout, reader.look_up(Consistency::Linearizable, |rows| rows.tier())).await);
         let Some(Tier { id, changed, .. }) = self.attached_tier() else { return };
         let saved = async {
             while self.attached_tier().is_some_and(|tier| tier.saved() <= changed) {
@@ -83,6 +86,9 @@ impl Node {
 
 const ADVICE: &str =
     "the bucket may lack the last writes: keep the data directories until `blockraft bucket checkpoint` has succeeded";
+
+/// For a voter whose peers have crashed.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
 
 const QUORUM_TIMEOUT: Duration = Duration::from_millis(300);
 

@@ -5,7 +5,6 @@ use core::time::Duration;
 use blockraft_cold::is_draining;
 use tokio::time::{Instant, sleep};
 
-use crate::cold::bucket::now;
 use crate::read::reader::Reader;
 
 impl Reader {
@@ -28,7 +27,7 @@ impl Reader {
             } else {
                 // The gauge hears of the last pack a moment after the catalog.
                 let is_fresh = begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_crowded(&policy);
-                let expects_room = is_fresh || gauge.is_tight(&policy, now());
+                let expects_room = is_fresh || gauge.is_tight(&policy, self.clock.now());
                 if !expects_room || self.limits.request_timeout / 2 <= paced_at.elapsed() {
                     return;
                 }

@@ -3,7 +3,6 @@
 use blockraft_catalog::cold::{Phase, Tier};
 use blockraft_wire::client::{BucketMember, BucketPhase, BucketStatus};
 
-use crate::cold::bucket::now;
 use crate::node::Node;
 
 impl Node {
@@ -29,7 +28,7 @@ impl Node {
             status.lacking_bytes = bucket.gauge.lacking_bytes().map(|bytes| bytes.min(tier.packed.bytes));
             let scrubs = status.scrub_period.is_some() && self.current_leader() == Some(self.shared.identity.node);
             let oldest = bucket.gauge.oldest_check().filter(|_| scrubs);
-            status.scrub_age = oldest.map(|time| now().as_secs().saturating_sub(time));
+            status.scrub_age = oldest.map(|time| self.shared.reader.clock.now().as_secs().saturating_sub(time));
         }
         let member = |(node, _)| {
             let trouble = tier.report_of(node).and_then(|report| report.trouble.clone());

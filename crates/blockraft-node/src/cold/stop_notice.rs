@@ -12,8 +12,8 @@ use crate::peers::stop_gate::{ends_quorum, history};
 use crate::read::reader::Reader;
 use crate::write::writer::Writer;
 
-/// Ends once this node has applied its notice, or those of enough others to end the quorum.
-pub(super) async fn record_stop(writer: &Writer, reader: &Reader) {
+/// Ends once this node has applied its notice, or those of enough others to end the quorum, or after `time_max`.
+pub(super) async fn record_stop(writer: &Writer, reader: &Reader, time_max: Duration) {
     let is_voter = reader.driver.memberships().borrow().membership.is_voter(reader.driver.node());
     let needless = async {
         while is_voter && history(&reader.rows).is_some_and(|it| !ends_quorum(&it, &reader.driver)) {
@@ -28,7 +28,7 @@ pub(super) async fn record_stop(writer: &Writer, reader: &Reader) {
     tokio::select! {
         biased;
         () = needless => {}
-        _ = timeout(NOTICE_TIMEOUT, record) => {}
+        _ = timeout(time_max, record) => {}
     }
 }
 
@@ -50,8 +50,5 @@ async fn set_stopping(writer: &Writer, reader: &Reader, is_stopping: bool) -> Op
     let tier = reader.rows.tier().ok()?.value?.id;
     commit(writer, reader, ColdCommand { tier, change }).await.ok()?
 }
-
-/// For a voter whose peers have crashed.
-const NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
 
 const PAUSE: Duration = Duration::from_millis(20);

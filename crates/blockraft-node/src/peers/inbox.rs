@@ -13,13 +13,14 @@ use blockraft_exchange::message::BulkHeader;
 use blockraft_member::decoded::DecodedBodies;
 use blockraft_member::snapshot::received_chunk;
 use blockraft_peers::Work;
-use blockraft_transport::{Bulk, Peer, Transport};
+use blockraft_transport::{Bulk, Incoming, Peer, Transport};
 use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
 use blockraft_wire::frame;
 use bytes::Bytes;
 use tracing::{trace, warn};
 
 use crate::driver::NodeDriver;
+use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::proposer::Proposer;
 use crate::plane::exchange_frame::{self, Delivery, Packed, Transfer, VOUCHED_ENTRIES_SINCE};
 use crate::plane::group_gate::Inputs;
@@ -32,6 +33,7 @@ pub(crate) struct Inbox {
     pub(crate) driver: NodeDriver,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) proposer: Arc<Proposer>,
+    pub(crate) clock: Arc<ClusterClock>,
     pub(crate) decoded: Arc<DecodedBodies>,
     pub(crate) verifier: Verifier,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
@@ -45,6 +47,9 @@ impl Inbox {
     /// Reads the control lane until the transport is closed.
     pub(crate) async fn run(self) {
         while let Some(incoming) = self.transport.receive().await {
+            if let Incoming::Connected(peer) = &incoming {
+                self.clock.ask(peer.node);
+            }
             match self
                 .proposer
                 .requests
@@ -71,6 +76,10 @@ impl Inbox {
 
     /// Hands messages to the data plane, which asks again for what was dropped.
     fn exchange(&self, from: NodeId, bytes: Bytes) -> Result<(), frame::DecodeError> {
+        if let Some(message) = exchange_frame::decode_clock(&bytes)? {
+            self.clock.receive(from, message);
+            return Ok(());
+        }
         let frame_bytes = bytes.len();
         let messages = exchange_frame::decode_messages(bytes)?;
         let bytes = frame_bytes.max(self.input_bytes_min.saturating_mul(messages.len()));

@@ -16,9 +16,7 @@ use crate::node::Node;
 use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
 use crate::pins::pin_set::PinSet;
-use crate::pins::wall_clock::milliseconds;
 use crate::read::read_error::ReadError;
-use crate::runtime;
 
 impl PinSet {
     /// Gives an existing pin the [expiry of this set](Self::expiring), also an earlier one or none. Extent, name and
@@ -62,7 +60,7 @@ impl PinSet {
         let Some(version) = name.version_pin().filter(|_| is_kept) else {
             return self.pin_and_move(name, root, &PinOptions::default(), &expects).await;
         };
-        let pins = self.clone().expiring(Some(milliseconds(runtime::wall_clock() + Retention::STAGING_TIME)));
+        let pins = self.clone().expiring(Some(self.node.cluster_time().expiry_after(Retention::STAGING_TIME)));
         let moved = pins.pin_and_move(name, root, &PinOptions::default().named(version.as_str()), &expects).await;
         if !moved.as_ref().is_ok_and(|before| expects(before.as_ref()) && before.as_ref() != Some(root)) {
             let _expires_otherwise = self.remove(root, &UnpinOptions::default().named(version)).await;

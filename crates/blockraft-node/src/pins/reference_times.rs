@@ -4,7 +4,7 @@
 //! reference, so times need no new format or cluster version. If that write fails, the change simply has no time.
 
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use blockraft_catalog::{
     AsOf, CatalogReader, GraphOutcome, Label, Reference, ReferenceChange, ReferencePage, RequestCommand, RowError,
@@ -16,7 +16,6 @@ use futures::future::BoxFuture;
 use tokio::time::timeout;
 
 use crate::node::Node;
-use crate::runtime;
 
 impl Node {
     /// Follows a command that has changed a reference at `position`, or earlier if the command was a repetition.
@@ -25,14 +24,14 @@ impl Node {
             if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
                 command.split_author()
             {
-                let _no_time_otherwise = timeout(TIMEOUT, self.write_time(&change, position)).await;
+                let _no_time_otherwise =
+                    timeout(self.adaptive_timeout(TIMEOUT, 2), self.write_time(&change, position)).await;
             }
         })
     }
 
     async fn write_time(&self, made: &ReferenceChange, position: Position) -> Option<()> {
-        let (times_name, now) =
-            (made.name.times_reference()?, runtime::wall_clock().duration_since(UNIX_EPOCH).ok()?.as_secs());
+        let (times_name, now) = (made.name.times_reference()?, self.cluster_time().now() / 1_000);
         loop {
             // In this order, a deletion can't remove the time of a later change.
             let times = self.reference(times_name.clone(), Consistency::Linearizable).await.ok()?.value;
@@ -91,5 +90,5 @@ fn entries(reference: Option<&Reference>) -> impl Iterator<Item = (&Target, u64)
     })
 }
 
-/// The longest delay for the response to a change that has already succeeded.
+/// The longest delay for the response to a change that has already succeeded, plus the round trips.
 const TIMEOUT: Duration = Duration::from_secs(3);

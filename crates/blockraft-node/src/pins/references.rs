@@ -12,9 +12,7 @@ use thiserror::Error;
 use crate::answer::Answer;
 use crate::node::Node;
 use crate::pins::reference_times::list_without_times;
-use crate::pins::wall_clock::milliseconds;
 use crate::read::read_error::ReadError;
-use crate::runtime;
 use crate::write::once::foreign_outcome;
 
 /// Why a reference was not changed.
@@ -129,7 +127,7 @@ impl Node {
         let mut command = RequestCommand::ChangeReference(change.clone());
         // A version takes its time from the author.
         if change.name.version_pin().is_some() && self.shared.releases.knows_upkeep() {
-            command = command.by(Author::new(None, milliseconds(runtime::wall_clock())));
+            command = command.by(Author::new(None, self.cluster_time().now()));
         }
         let (outcome, position) = match self.request(turn, command).await {
             Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {

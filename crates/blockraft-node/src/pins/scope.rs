@@ -6,8 +6,6 @@ use blockraft_types::{Position, Turn};
 
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
-use crate::pins::wall_clock::milliseconds;
-use crate::runtime;
 
 impl PinSet {
     /// Lists, sets and removes only pins of this owner, within its rights and its quota.
@@ -68,8 +66,7 @@ impl PinSet {
         if self.is_plain() && !self.node.shared.releases.knows_upkeep() {
             return command;
         }
-        let mut author =
-            Author::new(self.owner.clone(), self.time.unwrap_or_else(|| milliseconds(runtime::wall_clock())));
+        let mut author = Author::new(self.owner.clone(), self.time.unwrap_or_else(|| self.node.cluster_time().now()));
         author.expires = self.expires;
         command.by(author)
     }

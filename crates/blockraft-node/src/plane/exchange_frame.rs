@@ -67,6 +67,29 @@ struct Group<T> {
     members: Vec<T>,
 }
 
+/// A request for a peer's wall clock, or the response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ClockMessage {
+    /// When the request was sent, in milliseconds of the asker's uptime.
+    pub(crate) asked: u64,
+    /// In a response, the milliseconds since 1970.
+    pub(crate) time: Option<u64>,
+}
+
+/// Writes a frame for the control lane, for peers of version [`CLOCKS_SINCE`].
+pub(crate) fn encode_clock(message: ClockMessage) -> Result<Bytes, EncodeError> {
+    frame::encode(Kind::Exchange, &(CLOCK_MARK, message), Vec::new()).map(frame::Frame::into_contiguous)
+}
+
+/// `None` if the frame has other messages.
+pub(crate) fn decode_clock(frame: &Bytes) -> Result<Option<ClockMessage>, DecodeError> {
+    if !has_mark(frame, CLOCK_MARK) {
+        return Ok(None);
+    }
+    let (_mark, message): (u8, _) = without_bodies(frame::decode(Kind::Exchange, frame.clone())?)?;
+    Ok(Some(message))
+}
+
 /// Writes a message for the control lane.
 pub(crate) fn encode_message(message: &Message) -> Result<Bytes, EncodeError> {
     frame::encode(Kind::Exchange, message, Vec::new()).map(frame::Frame::into_contiguous)
@@ -147,7 +170,7 @@ fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, DecodeError> {
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=HOSTING_SINCE;
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=CLOCKS_SINCE;
 
 /// Since this version, a block's header may carry a checksum.
 pub(crate) const CHECKSUMS_SINCE: u16 = 2;
@@ -182,6 +205,9 @@ pub(crate) const PARTS_SINCE: u16 = 10;
 /// Since this version, a member knows [`ClusterVersion::Hosting`](blockraft_catalog::ClusterVersion::Hosting).
 pub(crate) const HOSTING_SINCE: u16 = 11;
 
+/// Since this version, a member tells its wall clock.
+pub(crate) const CLOCKS_SINCE: u16 = 12;
+
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;
 
@@ -190,6 +216,9 @@ const GROUP_MARK: u8 = 0xff;
 
 /// As [`GROUP_MARK`], for fetched blocks.
 const FETCHED_MARK: u8 = 0xfe;
+
+/// As [`GROUP_MARK`], for a [`ClockMessage`].
+const CLOCK_MARK: u8 = 0xfd;
 
 #[cfg(test)]
 mod tests;

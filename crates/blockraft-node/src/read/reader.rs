@@ -33,6 +33,7 @@ use crate::cold::bucket::Bucket;
 use crate::cold::cache::Cache;
 use crate::driver::NodeDriver;
 use crate::gc::collection_policy::Collection;
+use crate::peers::cluster_clock::ClusterClock;
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
 use crate::runtime;
@@ -68,6 +69,7 @@ pub(crate) struct Reader {
     pub(crate) freshness: Arc<Freshness>,
     /// Where the moments of `freshness` are counted from.
     pub(crate) uptime: Uptime,
+    pub(crate) clock: Arc<ClusterClock>,
     /// Places on the blocking pool: see [`scan`](Self::scan).
     pub(crate) scans: Arc<Semaphore>,
     /// Places for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.

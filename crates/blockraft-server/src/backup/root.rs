@@ -1,7 +1,7 @@
 //! Restores one graph and its pins from backups into a running cluster.
 
 use std::collections::BTreeSet;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use blockraft_backup::{Backup, BackupError, Repository};
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
@@ -9,7 +9,7 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::dump::DumpedPin;
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::{Owner, PinMode, PinRoot};
-use blockraft_client::{Client, GraphError, PinExtent, PinOptions, PinOutcome, PinRow, PinSearch, PinSet};
+use blockraft_client::{Client, ClusterTime, GraphError, PinExtent, PinOptions, PinOutcome, PinRow, PinSearch, PinSet};
 use blockraft_files::{
     BlockRecord, ExportError, ImportError, Keeping, Progress, Written, export, export_large, import,
 };
@@ -50,6 +50,8 @@ pub struct RestoredPin {
     pub has_expired: bool,
     /// Whether the run has renamed the pin from `public/…` to `hidden/…`.
     pub is_hidden: bool,
+    /// The expiry in the backup.
+    saved_expiry: Option<u64>,
 }
 
 /// Why a root wasn't restored. The restore may be repeated after any error.
@@ -219,9 +221,9 @@ impl<'a> RootRestore<'a> {
     }
 
     async fn pin(&self, client: &Client, report: Report<'_>) -> Result<(), RootRestoreError> {
-        let mut refused = Vec::new();
+        let (mut refused, time) = (Vec::new(), client.cluster_time().await);
         for pin in &self.pins {
-            let mut pin = pin.clone();
+            let mut pin = pin.clone().as_of(time);
             if let Some(rest) = pin.options.name.strip_prefix(SHARED_PREFIX)
                 && !self.publishes
                 && pin.existing(client).await?.is_none()
@@ -258,7 +260,21 @@ type Report<'a> = &'a mut (dyn FnMut(&RestoredPin, PinOutcome) + Send);
 
 impl RestoredPin {
     fn nameless(root: Cid, extent: PinExtent, owner: Option<Owner>) -> Self {
-        Self { root, options: PinOptions::new(extent), owner, expires: None, has_expired: false, is_hidden: false }
+        Self {
+            root,
+            options: PinOptions::new(extent),
+            owner,
+            expires: None,
+            has_expired: false,
+            is_hidden: false,
+            saved_expiry: None,
+        }
+    }
+
+    /// Drops the expiry if it has passed at `time`.
+    fn as_of(self, time: ClusterTime) -> Self {
+        let expires = self.saved_expiry.filter(|expiry| time.expiry_after(Duration::ZERO) < *expiry);
+        Self { expires, has_expired: expires != self.saved_expiry, ..self }
     }
 
     /// An existing pin keeps its expiry, which replaces the one in `self`. It is completed if necessary.
@@ -356,22 +372,16 @@ fn listed(owners: &[Option<Owner>]) -> String {
 }
 
 fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-    let expires = pin.expires.filter(|time| now < u128::from(*time));
     let extent = if pin.mode == PinMode::Direct { PinExtent::Direct } else { PinExtent::Recursive };
     let meta = pin.notes.as_map().iter().filter(|(key, _)| key.as_str() != ORDER_NOTE);
     let mut options = PinOptions::new(extent).named(pin.name.as_str());
     options.is_exact = pin.root != PinRoot::any(pin.root.vertex());
     let root = if pin.root.is_stand_in() { asked.clone() } else { pin.root.cid() };
     let options = meta.fold(options, |options, (key, value)| options.with_meta(key.as_str(), value.as_str()));
-    RestoredPin {
-        root,
-        options,
-        owner: pin.owner.clone(),
-        expires,
-        has_expired: expires != pin.expires,
-        is_hidden: false,
-    }
+    let restored =
+        RestoredPin { options, saved_expiry: pin.expires, ..RestoredPin::nameless(root, extent, pin.owner.clone()) };
+    // A plan has no client. The run decides again, by the cluster's time.
+    restored.as_of(ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap_or_default()))
 }
 
 /// As long as `public/`, so that every name still fits.

@@ -96,6 +96,10 @@ impl Source for ClusterSource {
         self.cluster
     }
 
+    async fn time(&self) -> Option<u64> {
+        Some(self.client.cluster_time().await.now() / 1_000)
+    }
+
     async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {
         if number == 0 {
             self.node = None;

@@ -127,7 +127,8 @@ impl Follower {
         let mut found = self.watch.look()?;
         if found.changed.0 < self.known.kept.changed {
             // Only a leader can tell that the change is really gone, as after a forced recovery.
-            let confirming = timeout(PATIENCE, self.node.count(Consistency::Linearizable));
+            let confirming =
+                timeout(self.node.adaptive_timeout(PATIENCE, 1), self.node.count(Consistency::Linearizable));
             if self.node.current_leader().is_none() || !matches!(confirming.await, Ok(Ok(_))) {
                 self.admit_requests(found.applied);
                 return Ok(());

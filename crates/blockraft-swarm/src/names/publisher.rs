@@ -13,7 +13,6 @@ use blockraft_node::{Consistency, Node};
 use futures::future::{join_all, select_ok};
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
-use time::OffsetDateTime;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tracing::info;
@@ -118,8 +117,8 @@ impl Publisher {
         );
         let id = key.public().to_peer_id();
         let index = binding.read_reference(&self.node, Consistency::Linearizable).await?.set.index.0;
-        // The clock is above the counter of an earlier publisher, whose records may be out of reach.
-        let clock = u64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000).unwrap_or_default();
+        // The time in microseconds, rounded up, is above the counter of an earlier publisher, whose records may be out of reach.
+        let clock = self.node.cluster_time().now().saturating_add(1).saturating_mul(1_000);
         let least = options.sequence.unwrap_or(clock).saturating_sub(index);
         self.rebind(id, |before| {
             Some(Binding { offset: before.map_or(least, |before| before.offset.max(least)), ..binding.clone() })

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::audit::{AuditScope, CatalogAudit};
 use crate::client::bucket::BucketStatus;
+use crate::client::cluster_time::ClusterTime;
 use crate::client::health::NodeHealth;
 use crate::client::limits::BLOCKS_MAX;
 
@@ -27,6 +28,8 @@ pub enum Inspection {
     /// Asks for the latest comparison of the members' catalogs. With a scope, which is for the administrator alone,
     /// begins a comparison first.
     Audit(Option<AuditScope>),
+    /// Asks for the cluster's time.
+    Time,
 }
 
 /// The answer to an [`Inspection`].
@@ -48,6 +51,8 @@ pub enum InspectionAnswer {
     BucketFailure(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
     /// The latest comparison of the members' catalogs.
     Audit(CatalogAudit),
+    /// The cluster's time; `None` unless the node knows the clocks of a majority of the voters.
+    Time(Option<ClusterTime>),
 }
 
 impl InspectionAnswer {

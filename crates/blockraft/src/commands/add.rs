@@ -114,7 +114,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
     let keeping = match &client {
         Some(client) if arguments.pin_name.is_some() || arguments.expires.is_some() => {
-            let expires = arguments.expires.and_then(|Expiry(time)| time);
+            let expires = arguments.expires.unwrap_or(Expiry::Never).resolve(client).await?;
             Some(Keeping::begin_with(client, arguments.pin_name.clone().unwrap_or_default(), expires).await?)
         }
         Some(client) if !arguments.no_pin => {

@@ -148,7 +148,7 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
     }
     match command {
         PinCommand::Add(PinAddArguments { meta, expires, fetch, origins, pins }) => {
-            let expires = expires.and_then(|Expiry(time)| time);
+            let expires = expires.unwrap_or(Expiry::Never);
             typed::check_label(pins.name.as_deref().unwrap_or_default()).map_err(Failure::usage)?;
             values::warn_of_repeated_keys("--meta", &meta, output);
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
@@ -160,6 +160,7 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
                 return Err(Failure::usage(format!("a fetch has at most {ORIGINS_MAX} origins")));
             }
             let (client, roots, skipped) = roots_of(&pins, output).await?;
+            let expires = expires.resolve(&client).await?.map(|it| it.time);
             let exit = interruptible(fetch::add(
                 &client,
                 &pins.pin_set(&client).expiring(expires),
@@ -173,16 +174,17 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             client.close().await;
             Ok(exit?.max(skipped))
         }
-        PinCommand::Expire { when: Expiry(time), overdue: true, pins } => {
+        PinCommand::Expire { when, overdue: true, pins } => {
             let client = pins.connection.connect().await?;
             require_owner(&client, pins.owner.as_ref()).await?;
-            let exit = renewal::renew_overdue(&pins.pin_set(&client), time, output).await;
+            let (time, now) = (when.resolve(&client).await?.map(|it| it.time), client.cluster_time().await);
+            let exit = renewal::renew_overdue(&pins.pin_set(&client), time, now, output).await;
             client.close().await;
             exit
         }
-        PinCommand::Expire { when: Expiry(time), overdue: false, pins } => {
+        PinCommand::Expire { when, overdue: false, pins } => {
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
-            change(pins, Change::Expire(options, time), output).await
+            change(pins, Change::Expire(options, when), output).await
         }
         PinCommand::Edit { values, pins } => {
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
@@ -214,8 +216,8 @@ impl PinArguments {
 
 #[derive(Debug)]
 enum Change {
-    Add(PinOptions, Option<u64>),
-    Expire(PinOptions, Option<u64>),
+    Add(PinOptions, Expiry),
+    Expire(PinOptions, Expiry),
     Edit(PinOptions, PinEdit),
     Remove(UnpinOptions),
 }
@@ -242,16 +244,20 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
         client.close().await;
         return Ok(skipped);
     }
+    let deadline = match change {
+        Change::Add(_, expiry) | Change::Expire(_, expiry) => expiry.resolve(&client).await?,
+        Change::Edit(..) | Change::Remove(_) => None,
+    };
     let (mut exit, mut is_incomplete) = (Exit::Done, false);
-    let (pins, reach) = (arguments.pin_set(&client), Reach::default());
+    let (pins, reach) = (arguments.pin_set(&client).expiring(deadline.map(|it| it.time)), Reach::default());
     let mut cids = core::pin::pin!(reach.while_there(&roots));
     while let Some(cid) = cids.next().await {
         let mut extent = arguments.extent();
         let changed = match &change {
-            Change::Expire(options, time) => pins.clone().expiring(*time).set_expiry(cid, options).await.map(|found| {
+            Change::Expire(options, _) => pins.set_expiry(cid, options).await.map(|found| {
                 exit = exit.max(if found { Exit::Done } else { Exit::Absent });
-                if let Some(time) = time.filter(|_| found) {
-                    output.remark(expiry::told(cid, time));
+                if let Some(deadline) = deadline.filter(|_| found) {
+                    output.remark(expiry::told(cid, deadline));
                 }
                 if found { "expiry set" } else { "not pinned" }
             }),
@@ -259,8 +265,7 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
                 exit = exit.max(if found { Exit::Done } else { Exit::Absent });
                 if found { "changed" } else { "not pinned" }
             }),
-            Change::Add(options, expires) => {
-                let pins = pins.clone().expiring(*expires);
+            Change::Add(options, _) => {
                 let pinned = Tally::new(output.format()).of_pin(&client, cid, pins.add(cid, options)).await;
                 let is_described = !(options.name.is_empty() && options.meta.is_empty());
                 if cid.multihash().is_none()
@@ -272,10 +277,10 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
                         "{cid} holds its bytes itself, so no pin keeps the name or the metadata until all members run 0.2.0"
                     ));
                 }
-                if expires.is_some() && matches!(pinned, Ok(PinOutcome::AlreadyPinned)) {
+                if deadline.is_some() && matches!(pinned, Ok(PinOutcome::AlreadyPinned)) {
                     output.warn(expiry::only_extended(cid));
-                } else if let (Some(time), Ok(_)) = (expires, &pinned) {
-                    output.remark(expiry::told(cid, *time));
+                } else if let (Some(deadline), Ok(_)) = (deadline, &pinned) {
+                    output.remark(expiry::told(cid, deadline));
                 }
                 pinned.map(word_of)
             }
@@ -383,10 +388,11 @@ async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, 
     let pins = owner.iter().fold(client.pin_set(), |pins, owner| pins.of_owner(owner.as_str()));
     let (mut search, mut is_first) = (PinSearch::default(), true);
     (search.text, search.is_stuck) = (text.unwrap_or_default(), stuck);
+    let now = client.cluster_time().await;
     loop {
         let page = pins.search(&search).await.map_err(|error| failure(&error))?;
         for pin in page.pins.into_iter().filter(|pin| pin.name.contains(name.as_deref().unwrap_or_default())) {
-            if overdue && !renewal::is_overdue(&pin) {
+            if overdue && !renewal::is_overdue(&pin, now) {
                 continue;
             }
             if quiet || !(long || stuck || overdue) {
@@ -397,7 +403,7 @@ async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, 
             if core::mem::take(&mut is_first) {
                 long::print_heading(output)?;
             }
-            long::print(&pin, output)?;
+            long::print(&pin, now.now() / 1_000, output)?;
         }
         search.after = page.next;
         if search.after.is_none() {

@@ -206,7 +206,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
     let mut staging = Staging::default();
     if !no_pin {
         staging = Staging::of(&client, &name, None).await.map_err(|error| failed(&name, &error))?;
-        let (pins, options) = staging.pins(&client);
+        let (pins, options) = staging.pins(&client).await;
         let pin = pins.add(&cid, &options);
         Tally::new(output.format()).of_pin(&client, &cid, pin).await.map_err(|error| Failure {
             message: format!("{} wasn't set: pinning {cid}: {}", escaped(&name), causes(&error)),

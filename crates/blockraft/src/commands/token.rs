@@ -1,6 +1,6 @@
 //! `blockraft token`.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use blockraft_catalog::Owner;
 use blockraft_client::OwnerUpdate;
@@ -13,6 +13,7 @@ use serde_json::json;
 
 use crate::commands::owner::remark_on_new;
 use crate::commands::owner_lookup::find_owner;
+use crate::commands::pin::expiry::Expiry;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
@@ -56,7 +57,7 @@ pub(crate) struct AddArguments {
     /// When the token expires: a duration such as 90d or 1h30m, or a UTC date such as 2030-01-31. By default it never
     /// expires
     #[arg(long, value_name = "TIME", value_parser = parse_end)]
-    expires: Option<u64>,
+    expires: Option<Expiry>,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -85,9 +86,10 @@ pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Ex
 }
 
 async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let AddArguments { name, owner, scope, references, share, quota, expires: end, connection } = arguments;
+    let AddArguments { name, owner, scope, references, share, quota, expires, connection } = arguments;
     let scope = scope.unwrap_or(Scope::Pin);
     let client = connection.connect().await?;
+    let end = expires.unwrap_or(Expiry::Never).resolve(&client).await?.map(|it| it.time / 1_000);
     let mut grant = Grant::new(scope);
     (grant.quota, grant.end) = (quota, end);
     let text = if let Some(owner) = &owner {
@@ -182,19 +184,17 @@ fn failure(error: HttpTokenError) -> Failure {
     }
 }
 
-/// The end in seconds since 1970.
-fn parse_end(text: &str) -> Result<u64, String> {
-    let now = now();
-    let end = match (date::parse(text), duration::parse(text)) {
-        (Ok((seconds, _)), _) => seconds.try_into().unwrap_or(0),
-        (_, Ok(lifetime)) => now.saturating_add(lifetime.as_secs()),
-        (_, Err(error)) => return Err(format!("{error}, or a date such as 2030-01-31")),
-    };
-    if now < end { Ok(end) } else { Err("the expiry is in the past: give a later time".to_owned()) }
+fn parse_end(text: &str) -> Result<Expiry, String> {
+    match (date::parse(text), duration::parse(text)) {
+        (Ok((seconds, _)), _) if now().cast_signed() < seconds => Ok(Expiry::At(seconds.unsigned_abs() * 1_000)),
+        (Err(_), Ok(lifetime)) if 0 < lifetime.as_secs() => Ok(Expiry::After(lifetime)),
+        (Err(_), Err(error)) => Err(format!("{error}, or a date such as 2030-01-31")),
+        _ => Err("the expiry is in the past: give a later time".to_owned()),
+    }
 }
 
 fn now() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
 
 const DAY: u64 = 86_400;

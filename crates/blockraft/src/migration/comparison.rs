@@ -126,6 +126,7 @@ async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> R
         let Ok((root, options)) = pin.request() else { return Ok((pin, Counterpart::default())) };
         Counterpart::find(client, &root, &options).await.map(|found| (pin, found))
     };
+    let now = client.cluster_time().await.now();
     let mut looks = stream::iter(pins.read()?).map(look).buffered(LOOKS_MAX);
     let (mut equal, mut lacking) = (0_u64, 0);
     while let Some((pin, found)) = looks.try_next().await? {
@@ -134,7 +135,7 @@ async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> R
             let cure = format!("`blockraft pin rm --nameless{direct}` removes that");
             output.warn(format_args!("{} also has a pin without a name; {cure}", escaped(&pin.cid)));
         }
-        if pin.is_needless() {
+        if pin.is_needless(now) {
             continue;
         }
         equal += u64::from(found.is_equal);

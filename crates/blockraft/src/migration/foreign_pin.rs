@@ -1,7 +1,6 @@
 //! A pin of Kubo or of IPFS Cluster.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, Notes, ORDER_NOTE};
@@ -48,10 +47,9 @@ impl ForeignPin {
         if self.kind == Kind::Direct { PinExtent::Direct } else { PinExtent::Recursive }
     }
 
-    /// Whether the pin has expired, or is a shard.
-    pub(crate) fn is_needless(&self) -> bool {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-        self.kind == Kind::Shard || self.expires.is_some_and(|expires| u128::from(expires) <= now)
+    /// Whether the pin has expired, or is a shard. `now` is the cluster's time, in milliseconds since 1970.
+    pub(crate) fn is_needless(&self, now: u64) -> bool {
+        self.kind == Kind::Shard || self.expires.is_some_and(|expires| expires <= now)
     }
 
     /// The request for the pin, or why the cluster would refuse it.

@@ -63,6 +63,8 @@ struct Move<'a> {
     descent: Descent<'a>,
     /// Only a dry run needs these.
     owned: Option<OwnedPins>,
+    /// The cluster's time at the start, in milliseconds since 1970.
+    started: u64,
 }
 
 pub(crate) async fn run(
@@ -79,7 +81,7 @@ pub(crate) async fn run(
     let (client, mut counts) = (carrier.client, Counts::default());
     let owned = if carrier.effect == Effect::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
     let descent = Descent::new(Sources::new(rpcs, carrier.block_max), carrier);
-    let moving = Move { client, carrier, descent, owned };
+    let moving = Move { client, carrier, descent, owned, started: client.cluster_time().await.now() };
     let moved = carrier.during_import(async {
         moving.all(&mut pins, &mut counts, output).await?;
         let Pins::Kubo(rpc) = from else { return Ok(Exit::Done) };
@@ -220,7 +222,7 @@ impl Move<'_> {
     /// Fetches the missing blocks of a pin, and sets it.
     async fn take_over(&self, pin: &ForeignPin, search: &Search) -> Result<Outcome, Halt> {
         let (root, options) = match pin.request() {
-            _ if pin.is_needless() => return Ok(Outcome::Skipped),
+            _ if pin.is_needless(self.started) => return Ok(Outcome::Skipped),
             Ok(request) => request,
             Err(reason) => return Ok(Outcome::Failed(reason)),
         };

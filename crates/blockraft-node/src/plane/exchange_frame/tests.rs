@@ -104,3 +104,18 @@ fn mutated_transfer_headers_survive_encoding_or_name_few_blocks() {
         true
     });
 }
+
+#[test]
+fn mutated_clock_messages_survive_encoding_and_have_golden_bytes() {
+    let samples = [(None, &[0xfd, 7, 0][..]), (Some(300), &[0xfd, 7, 1, 0xac, 2])].map(|(time, golden)| {
+        let frame = encode_clock(ClockMessage { asked: 7, time }).unwrap();
+        assert_eq!(&frame[PRELUDE_BYTES..], golden);
+        assert_eq!(decode_clock(&frame), Ok(Some(ClockMessage { asked: 7, time })));
+        frame
+    });
+    check_parser(&samples, |bytes| {
+        let Ok(Some(message)) = decode_clock(&Bytes::copy_from_slice(bytes)) else { return false };
+        assert_eq!(decode_clock(&encode_clock(message).unwrap()), Ok(Some(message)));
+        true
+    });
+}

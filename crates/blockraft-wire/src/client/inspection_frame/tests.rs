@@ -1,5 +1,6 @@
 //! Golden bytes of inspections, and the health of a later release.
 
+use crate::client::cluster_time::ClusterTime;
 use crate::client::health::{NodeHealth, StoreHealth};
 use crate::client::inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage};
 
@@ -23,6 +24,7 @@ fn inspections_and_answers_have_golden_bytes() {
         (Inspection::Scrub(next), &[1, 1, 7, 8, 0]),
         (Inspection::Bucket, &[14, 2]),
         (Inspection::BucketFailure(None), &[14, 3, 0]),
+        (Inspection::Time, &[14, 5]),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
@@ -36,6 +38,7 @@ fn inspections_and_answers_have_golden_bytes() {
         (InspectionAnswer::failed(&"€".repeat(9_999)), &[]),
         (InspectionAnswer::Bucket(Box::default()), &[]),
         (InspectionAnswer::bucket_failure("a"), &[12, 4, 1, b'a']),
+        (InspectionAnswer::Time(Some(ClusterTime::new(7, 8))), &[12, 6, 1, 7, 8]),
     ] {
         let (head, tail) = answer.clone().encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");

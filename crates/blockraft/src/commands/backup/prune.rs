@@ -21,7 +21,7 @@ pub(crate) struct Arguments {
     /// Keep the newest COUNT backups of each cluster
     #[arg(long, value_name = "COUNT", group = "rule", value_parser = value_parser!(u32).range(1..))]
     keep_last: Option<u32>,
-    /// Keep the backups of the last DAYS days, such as 14 or 2w
+    /// Keep the backups of the last DAYS days before the newest backup, such as 14 or 2w
     #[arg(long, value_name = "DAYS", group = "rule", value_parser = typed::days)]
     keep_days: Option<u32>,
     /// Remove this backup; may be repeated

@@ -1,7 +1,5 @@
 //! A line of `pin ls --long`.
 
-use std::time::UNIX_EPOCH;
-
 use blockraft_client::PinRow;
 use blockraft_input::shown::escaped;
 use blockraft_input::size;
@@ -19,8 +17,8 @@ pub(super) fn print_heading(output: &mut Output) -> Result<(), Failure> {
     output.line(columns(["CID", "TYPE", "OWNER", "SIZE", "AGE", "EXPIRES", "STATE", "NAME"]), || json!(null))
 }
 
-pub(super) fn print(pin: &PinRow, output: &mut Output) -> Result<(), Failure> {
-    let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+/// `now` is in seconds since 1970.
+pub(super) fn print(pin: &PinRow, now: u64, output: &mut Output) -> Result<(), Failure> {
     let (cid, extent) = (pin.cid.to_string(), extent_name(pin.extent));
     let [owner, size, age, expires] = [
         pin.owner.as_ref().map(|owner| escaped(owner).to_string()),

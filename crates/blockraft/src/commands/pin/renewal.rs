@@ -1,10 +1,10 @@
 //! Finds the pins for `pin expire`.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinRoot;
-use blockraft_client::{GraphError, PinEdit, PinExtent, PinOptions, PinRow, PinSearch, PinSet};
+use blockraft_client::{ClusterTime, GraphError, PinEdit, PinExtent, PinOptions, PinRow, PinSearch, PinSet};
 use blockraft_input::shown::escaped;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::json;
@@ -14,15 +14,19 @@ use crate::commands::pin::outcome::extent_name;
 use crate::exit::{Exit, Failure, of_graph};
 use crate::output::Output;
 
-/// Whether the pin's expiry has passed, by this machine's clock.
-pub(super) fn is_overdue(pin: &PinRow) -> bool {
-    pin.expires.is_some_and(|end| end <= UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
+pub(super) fn is_overdue(pin: &PinRow, now: ClusterTime) -> bool {
+    pin.expires.is_some_and(|end| end <= now.now() / 1_000)
 }
 
 /// Gives each overdue pin the expiry `time`. A set without an owner renews the pins of all owners.
-pub(super) async fn renew_overdue(pins: &PinSet, time: Option<u64>, output: &mut Output) -> Result<Exit, Failure> {
+pub(super) async fn renew_overdue(
+    pins: &PinSet,
+    time: Option<u64>,
+    now: ClusterTime,
+    output: &mut Output,
+) -> Result<Exit, Failure> {
     let failed = |error| Failure { exit: of_graph(&error), ..Failure::failed("renewing overdue pins", &error) };
-    let renewals = rows(pins).try_filter(|pin| std::future::ready(is_overdue(pin))).map_ok(|pin| async move {
+    let renewals = rows(pins).try_filter(|pin| std::future::ready(is_overdue(pin, now))).map_ok(|pin| async move {
         let mut options = PinOptions::new(pin.extent).named(pin.name.as_str());
         options.is_exact = true;
         let owned = pin.owner.iter().map(String::as_str).fold(pins.clone(), PinSet::of_owner);
