@@ -68,6 +68,15 @@ tests:
 
   - interval: 5m
     input_series:
+      - { series: 'blockraft_cluster_health{job="lasting", verdict="degraded"}', values: 1+0x6 }
+      - { series: 'blockraft_cluster_health{job="restarted", verdict="degraded"}', values: 0 0 0 1 1 0 0 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="BlockraftClusterDegraded", job="lasting"}', value: 1 }]
+
+  - interval: 5m
+    input_series:
       - { series: 'blockraft_pin_expiry_paused{job="paused"}', values: 1+0x20 }
       - { series: 'blockraft_pin_expiry_paused{job="resumed"}', values: 1 1 0+0x20 }
     promql_expr_test:

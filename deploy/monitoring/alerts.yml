@@ -25,7 +25,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The cluster has no leader and can't accept writes.
-          action: Start members that are down to restore quorum. Then check the network between them.
+          action: Run `blockraft status`, which names the missing members and the next step.
+
+      - alert: BlockraftClusterDegraded
+        expr: max by (job) (blockraft_cluster_health{verdict="degraded"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has a quorum, but needs attention.
+          action: Run `blockraft status`, and follow the next step that it prints.
 
       - alert: BlockraftMemberUnreachable
         expr: blockraft_peer_connected == 0

@@ -11,6 +11,7 @@ mod collections;
 mod deletes;
 mod fencing;
 mod folders;
+mod health;
 mod leadership;
 mod members;
 mod partitions;

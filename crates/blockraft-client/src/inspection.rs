@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use blockraft_types::NodeId;
 use blockraft_wire::client::{
-    AuditScope, BucketStatus, CatalogAudit, GiveUpReason, Inspection, InspectionAnswer, NodeHealth, Refusal, Response,
-    ScrubCursor, ScrubPage,
+    AuditScope, BucketStatus, CatalogAudit, GiveUpReason, Inspection, InspectionAnswer, MemberReport, NodeHealth,
+    Refusal, Response, ScrubCursor, ScrubPage,
 };
 use thiserror::Error;
 use tokio::time::timeout;
@@ -97,6 +97,13 @@ impl Client {
     /// As [`health_of`](Self::health_of).
     pub async fn catalog_audit_of(&self, node: NodeId) -> Result<CatalogAudit, InspectError> {
         audit_in(self.inspect(node, Inspection::Audit(None), self.pool.options.connect_time_max).await?)
+    }
+
+    pub(crate) async fn report_of(&self, node: NodeId) -> Result<MemberReport, InspectError> {
+        match self.inspect(node, Inspection::Report, self.pool.options.connect_time_max).await? {
+            InspectionAnswer::Report(report) => Ok(*report),
+            _ => Err(Trouble::Malformed.into()),
+        }
     }
 
     pub(crate) async fn inspect(

@@ -86,8 +86,6 @@ mod bucket;
 mod can_stop;
 pub mod client;
 mod cluster_time;
-#[doc(hidden)]
-pub mod condition;
 pub mod config;
 pub mod cover;
 pub mod delete;
@@ -120,6 +118,8 @@ mod question;
 mod read_ahead;
 mod read_failure;
 pub mod references;
+#[doc(hidden)]
+pub mod reports;
 mod roster;
 mod scoped_import;
 mod session;
@@ -133,6 +133,8 @@ pub mod unavailable;
 mod write;
 
 pub use access::ClientAccess;
+#[doc(inline)]
+pub use blockraft_health::StopVerdict;
 pub use blockraft_wire::client::ClusterTime;
 pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
 pub use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFault};
@@ -147,7 +149,7 @@ pub use blockraft_wire::client::{ListedOwner, OwnRemoval, OwnerUpdate};
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
 pub use blockraft_wire::client::{PinRow, PinRows, PinSearch};
 pub use bucket::BucketError;
-pub use can_stop::{CanStop, StopVerdict};
+pub use can_stop::CanStop;
 pub use client::{Client, ConnectError};
 pub use config::{ClientConfig, ClientOptions, Member, Others};
 pub use cover::{CoverPage, CoveringPin};

@@ -9,7 +9,8 @@
 pub mod denylist;
 pub mod gateway_url;
 pub mod hosts;
-pub mod node_access;
+pub mod no_quorum;
+mod node_access;
 pub mod served;
 pub mod server;
 pub mod tls;

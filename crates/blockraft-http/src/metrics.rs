@@ -30,6 +30,7 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
     let node = &served.node;
     let measured = Measured {
+        verdict: node.cluster_health().await.verdict.clone(),
         put_times: node.put_times(),
         scrub: node.scrub_status(),
         audit: timeout(DISK_PATIENCE, node.catalog_audit()).await.ok().and_then(Result::ok),

@@ -1,6 +1,7 @@
 //! The state of the cluster as this node sees it, for the web page: members, lag, space, certificates, bucket and swarm.
 
 pub(crate) mod bucket;
+mod health;
 mod owners;
 mod swarm;
 
@@ -14,6 +15,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use blockraft_catalog::Label;
 use blockraft_catalog::dump::LAST_BACKUP;
+use blockraft_health::{Observations, catalog_fault};
 use blockraft_node::{Consistency, Node, Reserve, Status, StoreStatus};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
@@ -21,16 +23,25 @@ use tokio::time::timeout;
 
 use crate::caller::Caller;
 use crate::served::{HttpConfig, Served};
+use crate::token::Scope;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new().route("/overview", get(overview)).route("/page/owners", get(owners::list))
 }
 
 async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extension<Caller>) -> Response {
-    let (node, status) = (&served.node, served.node.status());
+    let node = &served.node;
+    let (health, last_backup, cluster, is_expiry_paused) = tokio::join!(
+        node.health(),
+        last_backup(node),
+        node.cluster_health(),
+        timeout(READ_TIMEOUT, node.is_pin_expiry_paused())
+    );
+    let seen =
+        if caller.may(Scope::Admin) { cluster.observations.clone() } else { cluster.observations.without_causes() };
+    let status = node.status();
     let applied = status.last_applied().index;
     let ends = node.certificate_ends();
-    let (health, last_backup) = tokio::join!(node.health(), last_backup(node));
     let mut body = json!({
         "release": env!("CARGO_PKG_VERSION"),
         "cluster": status.identity.cluster.to_string(),
@@ -56,8 +67,11 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
         "certificate_ends": ends.map(|ends| ends.node.as_secs()),
         "authority_ends": ends.map(|ends| ends.authority.as_secs()),
         "insecure": served.config.insecure,
-        "members": members(&served, &status),
+        "members": members(&served, &status, &seen),
     });
+    body["health"] = health::describe(&seen);
+    body["pin_expiry_paused"] = json!(matches!(is_expiry_paused, Ok(Ok(true))));
+    body["catalog_alarm"] = json!(catalog_fault(&seen));
     if let Some(bucket) = bucket::describe(&node.bucket_status(), &caller) {
         body["bucket"] = bucket;
     }
@@ -95,7 +109,7 @@ pub(crate) const fn store_word(store: StoreStatus) -> &'static str {
 }
 
 /// The members, in the order of their ids. Only the leader knows the lag.
-fn members(served: &Served, status: &Status) -> Vec<Value> {
+fn members(served: &Served, status: &Status, seen: &Observations) -> Vec<Value> {
     let (full, names) = (served.node.full_members(), served.member_names.borrow().clone());
     let membership = &status.driver.core.membership;
     let mut ids: Vec<NodeId> = membership.voters.keys().chain(membership.outgoing.keys()).copied().collect();
@@ -113,7 +127,7 @@ fn members(served: &Served, status: &Status) -> Vec<Value> {
         };
         let is_connected = peer.is_some_and(|peer| peer.connected.is_some());
         let release = served.node.release_of(id).filter(|_| is_connected);
-        json!({
+        let mut member = json!({
             "node": id.0,
             "name": names.get(&id),
             "release": if id == status.node() { Some(env!("CARGO_PKG_VERSION")) } else { release },
@@ -124,7 +138,9 @@ fn members(served: &Served, status: &Status) -> Vec<Value> {
             "round_trip_ms": peer.and_then(|peer| peer.path).map(|path| path.round_trip.as_secs_f64() * 1e3),
             "lag_entries": debt.map(|debt| debt.entries),
             "lag_bytes": debt.map(|debt| debt.bytes),
-        })
+        });
+        health::add_report(seen, id, &mut member);
+        member
     };
     ids.into_iter().map(member).collect()
 }

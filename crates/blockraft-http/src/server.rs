@@ -20,6 +20,7 @@ use crate::buffering::Buffers;
 use crate::caller::Reach;
 use crate::connections::Door;
 use crate::hosts::Hosts;
+use crate::no_quorum::with_verdict;
 use crate::position::{carried, told};
 use crate::served::{HttpConfig, Served};
 use crate::settings_gate::gated;
@@ -196,11 +197,15 @@ impl Server {
         let open = self.ready(health::routes().merge(page::routes()));
         let open = guarded(open, &self.served, reach, Audience::Everybody);
         let closed = self
-            .ready(carried(rpc::routes().merge(crate::deploy::routes()), &self.served))
+            .ready(self.at_api(rpc::routes().merge(crate::deploy::routes())))
             .merge(self.ready(metrics::routes().merge(overview::routes()).merge(references::routes())));
-        let pins =
-            guarded(self.ready(carried(pinning::routes(), &self.served)), &self.served, reach, Audience::Holders);
+        let pins = guarded(self.ready(self.at_api(pinning::routes())), &self.served, reach, Audience::Holders);
         open.merge(guarded(closed, &self.served, reach, Audience::Holders)).merge(pinning::explained(pins))
+    }
+
+    /// Lets requests demand a position, and explains the failures that a missing quorum causes.
+    fn at_api(&self, routes: Router<Arc<Served>>) -> Router<Arc<Served>> {
+        with_verdict(carried(routes, &self.served), &self.served.node)
     }
 
     fn gateway_routes(&self) -> Router {

@@ -21,17 +21,21 @@ impl Node {
             tokio::join!(timeout(DISK_PATIENCE, self.free_bytes()), timeout(DISK_PATIENCE, self.awaits_copies()));
         health.free_bytes = free_bytes.ok().flatten();
         self.shared.reader.scrub.borrow().report(&mut health);
+        health.store = self.store_health();
         let exchange = self.shared.exchange.borrow();
-        health.store = match exchange.store {
-            StoreStatus::Working => StoreHealth::Working,
-            StoreStatus::Full => StoreHealth::Full,
-            StoreStatus::Stalled => StoreHealth::Stalled,
-            StoreStatus::Poisoned => StoreHealth::Failed,
-        };
         health.lacks_copies |= awaits_copies.unwrap_or(true);
         health.snapshot_blocks =
             (exchange.import == SnapshotImportStatus::Running).then(|| self.shared.gauges.snapshot_blocks());
         health
+    }
+
+    pub(crate) fn store_health(&self) -> StoreHealth {
+        match self.shared.exchange.borrow().store {
+            StoreStatus::Working => StoreHealth::Working,
+            StoreStatus::Full => StoreHealth::Full,
+            StoreStatus::Stalled => StoreHealth::Stalled,
+            StoreStatus::Poisoned => StoreHealth::Failed,
+        }
     }
 
     /// Whether a needed copy is under repair. A cold read that asks the peers opens a repair too, but a block in a sound

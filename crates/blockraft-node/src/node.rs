@@ -31,7 +31,9 @@ use crate::dump::open::OpenDumps;
 use crate::gc::collection_policy::Collection;
 use crate::gc::import_watch::Leases;
 use crate::gc::paused_imports::PausedImports;
+use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::releases::Releases;
+use crate::peers::reports::ReportMail;
 use crate::plane::block_writes::{close_at_stop, write_at_stop};
 use crate::plane::gauges::Gauges;
 use crate::read::batch::ReadBatch;
@@ -95,6 +97,9 @@ pub(crate) struct Shared {
     pub(crate) charging: [tokio::sync::Mutex<()>; 16],
     pub(crate) swarm: Attachment,
     pub(crate) settings: crate::settings_state::SettingsState,
+    pub(crate) report_mail: Arc<ReportMail>,
+    /// The latest result of asking all members for their reports.
+    pub(crate) cluster_health: tokio::sync::Mutex<Option<Arc<ClusterHealth>>>,
     pub(crate) tasks: Tasks,
     /// Set once a stop has closed the parts, which a later node may open again.
     pub(crate) closed: OnceCell<()>,

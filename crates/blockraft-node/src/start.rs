@@ -49,6 +49,7 @@ use crate::peers::inbox::Inbox;
 use crate::peers::proposer::Proposer;
 use crate::peers::releases::Releases;
 use crate::peers::replication_lag::watch_lag;
+use crate::peers::reports::ReportMail;
 use crate::peers::upgrade::finish_upgrade;
 use crate::pins::keeper::keep_pins;
 use crate::pins::linking::LINK_READS_MAX;
@@ -63,6 +64,7 @@ use crate::plane::log_repair::LogRepair;
 use crate::plane::snapshot_tasks::{Exports, import_all};
 use crate::read::reader::{CHECKS_MAX, Reader, Renewal, SCANS_MAX};
 use crate::read::uptime::Uptime;
+use crate::report::serve_reports;
 use crate::runtime;
 use crate::scrub::background::scrub;
 use crate::scrub::copies::Copies;
@@ -327,7 +329,9 @@ impl Wiring {
         let tasks = Tasks::new(driver.clone(), &writer.closing);
         let work_token = tasks.tracker.token();
         self.data_plane_tasks(&tasks, &driver, data_plane, &work_token, reader.scrub.clone(), genesis);
-        let inbox = self.inbox(&reader, config, Arc::clone(&proposer));
+        let (report_mail, report_requests) = ReportMail::new();
+        let report_mail = Arc::new(report_mail);
+        let inbox = self.inbox(&reader, config, Arc::clone(&proposer), Arc::clone(&report_mail));
         (0..BULK_TASKS).for_each(|_| tasks.spawn("bulk inbox", inbox.clone().run_bulk()));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
         let leases = Arc::new(Leases::new(limits.import_lease));
@@ -404,6 +408,8 @@ impl Wiring {
             charging: Default::default(),
             swarm: Attachment::default(),
             settings: Default::default(),
+            report_mail,
+            cluster_health: Default::default(),
             tasks,
             closed: OnceCell::new(),
         };
@@ -411,6 +417,7 @@ impl Wiring {
         shared.tasks.spawn_finite("audit", audit(&shared, work_token));
         shared.tasks.spawn("clocks", Arc::clone(&shared.reader.clock).run());
         shared.tasks.spawn("pins", keep_pins(Arc::downgrade(&shared)));
+        shared.tasks.spawn_finite("reports", serve_reports(Arc::downgrade(&shared), report_requests));
         Node { shared }
     }
 
@@ -452,7 +459,7 @@ impl Wiring {
         }
     }
 
-    fn inbox(&self, reader: &Reader, config: &DriverConfig, proposer: Arc<Proposer>) -> Inbox {
+    fn inbox(&self, reader: &Reader, config: &DriverConfig, proposer: Arc<Proposer>, report_mail: Arc<ReportMail>) -> Inbox {
         Inbox {
             driver: reader.driver.clone(),
             clock: Arc::clone(&reader.clock),
@@ -460,6 +467,7 @@ impl Wiring {
             proposer,
             decoded: Arc::clone(&self.decoded),
             verifier: self.verifier.clone(),
+            report_mail,
             keeps_checksums: self.blocks.vouched().is_some(),
             input_bytes_min: config.message_bytes_max / config.messages_max.max(1),
         }

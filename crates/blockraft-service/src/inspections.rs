@@ -18,6 +18,7 @@ pub(crate) async fn perform(
     let refuse = |reason| Response::Refused(Refusal::GiveUp { reason }).encode();
     match inspection {
         Inspection::Health => InspectionAnswer::Health(node.health().await).encode(),
+        Inspection::Report => InspectionAnswer::Report(Box::new(Box::pin(node.report()).await)).encode(),
         Inspection::Scrub(_) | Inspection::Audit(Some(_)) if client.as_str() != ADMINISTRATOR => {
             refuse(GiveUpReason::Forbidden)
         }

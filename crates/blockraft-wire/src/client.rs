@@ -33,6 +33,7 @@ mod put_times;
 mod put_times_frame;
 pub mod reference;
 mod refusal;
+mod report;
 mod request;
 mod response;
 mod status;
@@ -63,6 +64,8 @@ pub use put_times::{Histogram, PutTimes, STAGE_BYTES_MAX, STAGES_MAX, StageTimes
 pub use put_times_frame::PutTimesRequest;
 pub use reference::{KeptVersions, ListedReference, Reference, ReferenceChange, Setting};
 pub use refusal::{GiveUpReason, LeaderHint, Refusal, RetryElsewhereReason, RetryLaterReason};
+#[doc(hidden)]
+pub use report::{MemberReport, PeerReport};
 pub use request::{Cursor, Operation, Request, UnverifiedBlock};
 pub use response::{Answer, ChangeMembersOutcome, DeleteOutcome, Found, ListedBlock, Presence, PutOutcome, Response};
 pub use status::{Connection, GroupStatus, MemberKind, MemberStatus, NodeStatus, Reserve};

@@ -1,11 +1,12 @@
 //! Connects commands to the cluster, and parses the arguments that several commands share.
 
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
-use blockraft_client::condition::Asked;
+use blockraft_client::reports::Asked;
 use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, Member};
 use blockraft_graph::path::{ContentPath, ParsePathError};
 use blockraft_input::value;
@@ -140,9 +141,18 @@ impl ConnectionArguments {
         let mut config = ClientConfig::load(&self.dir).map_err(|error| Failure::load(&error))?;
         config.options.request_time_max = Duration::from_secs(self.timeout);
         config.options.connect_time_max = config.options.connect_time_max.min(config.options.request_time_max);
+        IN_USE.get_or_init(|| self.clone());
         Ok(config)
     }
+
+    /// The configuration of the cluster that this process's command has used, if any.
+    pub(crate) fn config_in_use() -> Option<ClientConfig> {
+        IN_USE.get()?.config().ok()
+    }
 }
+
+/// A process runs one command, and each command has these arguments at a different place.
+static IN_USE: OnceLock<ConnectionArguments> = OnceLock::new();
 
 impl ConsistencyArgument {
     /// The blocks of a cluster, for reads of files.

@@ -115,6 +115,9 @@ impl Failure {
     }
 }
 
+/// How the text of an [`Unavailable`] begins if members were reached. Errors wrap it transparently, which hides its type.
+pub(crate) const TIMED_OUT: &str = "no member did it in time";
+
 /// The exit code for a request that the cluster didn't carry out in time.
 pub(crate) fn of_unavailable(unavailable: &Unavailable) -> Exit {
     if unavailable.is_unreachable() { Exit::Unreachable } else { Exit::Failed }

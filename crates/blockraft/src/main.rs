@@ -16,6 +16,7 @@ mod local_http;
 mod manual;
 mod member_name;
 mod migration;
+mod no_quorum;
 mod output;
 mod panics;
 mod progress;
@@ -130,6 +131,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
             Command::Authority(command) => commands::authority::run(command, output).await,
         }
     });
+    let ended = runtime.block_on(no_quorum::explain(ended, output));
     if waits {
         close_stores(runtime);
     } else {

@@ -2,11 +2,12 @@
 
 use std::fmt::Display;
 use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_input::shown::{escaped, replace_hidden};
 use serde_json::Value;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, TIMED_OUT};
 
 /// The format of results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,11 +23,12 @@ pub(crate) enum Format {
 pub(crate) struct Output {
     format: Format,
     stdout: BufWriter<Stdout>,
+    has_reported_timeout: AtomicBool,
 }
 
 impl Output {
     pub(crate) fn new(format: Format) -> Self {
-        Self { format, stdout: BufWriter::new(io::stdout()) }
+        Self { format, stdout: BufWriter::new(io::stdout()), has_reported_timeout: AtomicBool::new(false) }
     }
 
     pub(crate) const fn format(&self) -> Format {
@@ -57,7 +59,14 @@ impl Output {
 
     /// Reports the failure of one item among several to standard error.
     pub(crate) fn complain(&self, message: impl Display) {
-        let _nobody_reads = writeln!(io::stderr(), "error: {}", visible(message));
+        let message = visible(message);
+        self.has_reported_timeout.fetch_or(message.contains(TIMED_OUT), Ordering::Relaxed);
+        let _nobody_reads = writeln!(io::stderr(), "error: {message}");
+    }
+
+    /// Whether an item has failed because no member carried out its request in time.
+    pub(crate) fn has_reported_timeout(&self) -> bool {
+        self.has_reported_timeout.load(Ordering::Relaxed)
     }
 
     /// Prints a remark for people to standard error, except with `--json`.

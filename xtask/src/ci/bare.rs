@@ -138,6 +138,7 @@ const BARE: &[&str] = &[
     "blockraft-member",
     "blockraft-cold",
     "blockraft-keeper",
+    "blockraft-health",
 ];
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
+use blockraft_health::{State, Verdict};
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
 use blockraft_node::{
     BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, Reserve, ScrubStatus, Status, StoreStatus,
@@ -18,6 +19,7 @@ use crate::traffic::Traffic;
 /// What a node measures beside its state.
 #[derive(Debug)]
 pub(crate) struct Measured {
+    pub(crate) verdict: Verdict,
     pub(crate) put_times: PutTimes,
     pub(crate) scrub: ScrubStatus,
     pub(crate) audit: Option<CatalogAudit>,
@@ -71,6 +73,7 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.pins(measured.pins);
     let help = "1 while pin expiry is paused, as after a restore, otherwise 0.";
     page.optional_gauge("blockraft_pin_expiry_paused", help, measured.is_expiry_paused.map(u64::from));
+    page.verdict(&measured.verdict);
     page.troubles(status, measured.reserve.as_ref());
     page.snapshot(measured.health.snapshot_blocks);
     page.scrub(&measured.scrub);
@@ -89,6 +92,16 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
 }
 
 impl Page {
+    fn verdict(&mut self, verdict: &Verdict) {
+        const HEALTH: &str = "blockraft_cluster_health";
+        self.family(HEALTH, Kind::Gauge, "1 for the cluster's health verdict as this node sees it, 0 for the others.");
+        for state in State::ALL {
+            self.sample(HEALTH, &[("verdict", &state.as_str())], u8::from(state == verdict.state));
+        }
+        let help = "Number of further voter failures that the cluster tolerates.";
+        self.gauge("blockraft_voter_failures_tolerated", help, verdict.tolerates);
+    }
+
     /// What waits for other members, and what a further failure would cost.
     fn troubles(&mut self, status: &Status, reserve: Option<&Reserve>) {
         const SPARE: &str = "blockraft_voter_to_spare";

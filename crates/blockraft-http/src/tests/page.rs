@@ -68,6 +68,11 @@ async fn the_overview_tells_of_members_and_space() {
     assert_eq!(overview["leader"], Value::Null);
     let connected: Vec<&Value> = overview["members"].as_array().unwrap().iter().map(|one| &one["connected"]).collect();
     assert_eq!(connected, [true, false, false]);
+    assert_eq!((&overview["health"]["verdict"], &overview["health"]["tolerates"]), (&"no quorum".into(), &0.into()));
+    assert!(overview["health"]["next_step"].as_str().unwrap().contains("blockraft recover"), "{overview}");
+    let [own, silent] = [0, 1].map(|place| &overview["members"][place]);
+    assert_eq!((&own["report"]["store"], &own["error"]), (&"working".into(), &Value::Null));
+    assert!(silent["report"].is_null() && silent["error"].as_str().unwrap().starts_with("does not respond"));
 }
 
 #[tokio::test]

@@ -22,6 +22,7 @@ use tracing::{trace, warn};
 use crate::driver::NodeDriver;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::proposer::Proposer;
+use crate::peers::reports::ReportMail;
 use crate::plane::exchange_frame::{self, Delivery, Packed, Transfer, VOUCHED_ENTRIES_SINCE};
 use crate::plane::group_gate::Inputs;
 use crate::runtime;
@@ -36,6 +37,7 @@ pub(crate) struct Inbox {
     pub(crate) clock: Arc<ClusterClock>,
     pub(crate) decoded: Arc<DecodedBodies>,
     pub(crate) verifier: Verifier,
+    pub(crate) report_mail: Arc<ReportMail>,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
     pub(crate) keeps_checksums: bool,
     /// The bytes that each input of a group counts at least. The loop's queue takes a group for one message, so its limit
@@ -79,6 +81,9 @@ impl Inbox {
         if let Some(message) = exchange_frame::decode_clock(&bytes)? {
             self.clock.receive(from, message);
             return Ok(());
+        }
+        if ReportMail::is_report_frame(&bytes) {
+            return self.report_mail.receive(from, bytes);
         }
         let frame_bytes = bytes.len();
         let messages = exchange_frame::decode_messages(bytes)?;

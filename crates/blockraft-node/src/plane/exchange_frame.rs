@@ -133,7 +133,7 @@ pub(crate) fn decode_transfer(frame: Bytes) -> Result<Transfer, DecodeError> {
     decode_bulk_header(frame).map(|(header, checksum)| Transfer::One(header, checksum))
 }
 
-fn has_mark(frame: &[u8], mark: u8) -> bool {
+pub(crate) fn has_mark(frame: &[u8], mark: u8) -> bool {
     frame.get(PRELUDE_BYTES) == Some(&mark)
 }
 
@@ -165,12 +165,12 @@ fn decode_bulk_header(frame: Bytes) -> Result<(BulkHeader, Option<u32>), DecodeE
     Ok((header, checksum))
 }
 
-fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, DecodeError> {
+pub(crate) fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, DecodeError> {
     if bodies.is_empty() { Ok(value) } else { Err(DecodeError::Bodies { kind: Kind::Exchange }) }
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=CLOCKS_SINCE;
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=REPORTS_SINCE;
 
 /// Since this version, a block's header may carry a checksum.
 pub(crate) const CHECKSUMS_SINCE: u16 = 2;
@@ -208,6 +208,9 @@ pub(crate) const HOSTING_SINCE: u16 = 11;
 /// Since this version, a member tells its wall clock.
 pub(crate) const CLOCKS_SINCE: u16 = 12;
 
+/// Since this version, a member responds to requests for its health report.
+pub(crate) const REPORTS_SINCE: u16 = 12;
+
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;
 
@@ -219,6 +222,9 @@ const FETCHED_MARK: u8 = 0xfe;
 
 /// As [`GROUP_MARK`], for a [`ClockMessage`].
 const CLOCK_MARK: u8 = 0xfd;
+
+/// As [`GROUP_MARK`], for health reports and the requests for them.
+pub(crate) const REPORT_MARK: u8 = 0xfc;
 
 #[cfg(test)]
 mod tests;

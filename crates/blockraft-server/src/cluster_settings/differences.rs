@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::Target;
-use blockraft_client::condition::Asked;
+use blockraft_client::reports::Asked;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference};
 use blockraft_member::settings_records::Head;
 use blockraft_node::settings_gate::SETTINGS;

@@ -9,6 +9,7 @@ use crate::client::bucket::BucketStatus;
 use crate::client::cluster_time::ClusterTime;
 use crate::client::health::NodeHealth;
 use crate::client::limits::BLOCKS_MAX;
+use crate::client::report::MemberReport;
 
 /// A request that only the asked node can answer. A node of an older release refuses the request as malformed.
 ///
@@ -30,6 +31,9 @@ pub enum Inspection {
     Audit(Option<AuditScope>),
     /// Asks for the cluster's time.
     Time,
+    /// Asks for the node's report for the health verdict.
+    #[doc(hidden)]
+    Report,
 }
 
 /// The answer to an [`Inspection`].
@@ -53,6 +57,9 @@ pub enum InspectionAnswer {
     Audit(CatalogAudit),
     /// The cluster's time; `None` unless the node knows the clocks of a majority of the voters.
     Time(Option<ClusterTime>),
+    /// The node's report for the health verdict.
+    #[doc(hidden)]
+    Report(Box<MemberReport>),
 }
 
 impl InspectionAnswer {

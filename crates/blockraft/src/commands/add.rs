@@ -8,7 +8,6 @@ use std::io;
 use std::path::{Path, PathBuf, absolute};
 
 use blockraft_client::Client;
-use blockraft_client::condition::healths;
 use blockraft_files::disk::{AddPathError, FileCache, ReadPathError, insert_changed, insert_path, measure};
 use blockraft_files::{
     AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
@@ -25,6 +24,7 @@ use crate::commands::full_disks;
 use crate::commands::pin::NAME_BYTES_MAX;
 use crate::commands::pin::expiry::{self, Expiry};
 use crate::commands::reference::parse_name;
+use crate::commands::status::asked::has_lost_blocks;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::file_failure::file_failure;
@@ -168,11 +168,6 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
         }
     }
     Ok(exit)
-}
-
-/// A damaged block counts as present, so the cache would skip the file that can repair it.
-async fn has_lost_blocks(client: &Client) -> bool {
-    healths(client, &client.status_all().await).await.values().flatten().any(|health| 0 < health.unrepairable)
 }
 
 async fn open_cache(

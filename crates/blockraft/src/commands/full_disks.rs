@@ -2,11 +2,10 @@
 //!
 //! A refusal doesn't tell whose disk is full, and a batch that fitted in part has an unknown outcome.
 
-use blockraft_client::StoreHealth;
+use blockraft_health::{ProblemKind, Verdict};
 use blockraft_wire::client::RetryLaterReason;
 
-use crate::commands::status::asked::{buckets, healths, newest_bucket};
-use crate::commands::status::health::store_trouble;
+use crate::commands::status::asked::reports;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -28,22 +27,23 @@ pub(crate) async fn explain(
         Ok(_) | Err(_) => return ended,
     };
     let Ok(client) = connection.connect().await else { return ended };
-    let nodes = client.status_all().await;
-    let (healths, buckets) = (healths(&client, &nodes).await, buckets(&client, &nodes).await);
+    let seen = reports(&client, &client.status_all().await).await;
     client.close().await;
-    let full = healths.into_iter().filter_map(|(node, health)| {
-        let health = health.ok().filter(|health| health.store == StoreHealth::Full)?;
-        Some(format!("node {node}: {}", store_trouble(&health)?))
-    });
-    let message = full.collect::<Vec<_>>().join("; ");
+    let full =
+        Verdict::of(&seen).problems.into_iter().filter(|problem| matches!(problem.kind, ProblemKind::DiskFull(_)));
+    let message = full.map(|problem| problem.to_string()).collect::<Vec<_>>().join("; ");
     if message.is_empty() {
         return ended;
     }
     if let Err(failure) = ended {
         output.complain(failure.message);
     }
-    if let Some(bucket) = newest_bucket(&nodes, &buckets).filter(|bucket| 0 < bucket.backlog_bytes)
-        && buckets.values().any(|bucket| bucket.local_bytes_max.is_some())
+    if let Some(bucket) = seen.bucket().filter(|bucket| 0 < bucket.backlog_bytes)
+        && seen
+            .members
+            .iter()
+            .filter_map(|it| it.report.as_ref().ok()?.bucket.as_ref())
+            .any(|bucket| bucket.local_bytes_max.is_some())
     {
         output.warn(format_args!(
             "a backlog of {} waits for the bucket; `blockraft bucket status` names failed uploads",

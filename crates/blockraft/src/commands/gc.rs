@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use blockraft_client::{Client, CollectionMode, GraphError, Survey, Sweep};
+use blockraft_health::catalog_fault;
 use clap::Args;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::commands::pin::failure;
-use crate::commands::status::{asked, catalogs};
+use crate::commands::status::asked::reports;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -98,7 +99,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Sw
             (0 < all.blocks).then(|| format!("{} blocks were removed before, and perhaps some more", all.blocks));
         if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds == 0 {
             let nodes = client.status_all().await;
-            if let Some(fault) = catalogs::fault(&nodes, &asked::audits(client, &nodes).await) {
+            if let Some(fault) = catalog_fault(&reports(client, &nodes).await) {
                 return Err(Failure { exit: Exit::Failed, hint: removed, ..Failure::usage(fault) });
             }
         }

@@ -17,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::commands::full_disks;
 use crate::commands::reference::{parse_name, warn_of_redirects};
-use crate::commands::status::asked::healths;
+use crate::commands::status::asked::has_lost_blocks;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::file_failure::file_failure;
@@ -120,7 +120,7 @@ async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Ou
     let carrier = Carrier::new(client, effect, block_max, output.format());
     let keys = if keys.repository().is_some() && from.len() == 1 { Keys::Reported } else { Keys::Unreported };
     let exit = exit.max(migration::run(&carrier, from, pinset.as_deref(), keys, output).await?);
-    if healths(client, &client.status_all().await).await.values().flatten().any(|health| 0 < health.unrepairable) {
+    if has_lost_blocks(client).await {
         output.warn("a member has damaged blocks, which count as present: keep the source, and run `blockraft scrub`");
     }
     if effect == Effect::DryRun {

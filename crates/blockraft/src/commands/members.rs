@@ -13,6 +13,7 @@ use blockraft::token::Token;
 use blockraft::whereabouts::{self, Whereabouts};
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, Member};
+use blockraft_health::member_problems;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
@@ -27,8 +28,7 @@ use crate::commands::can_stop::{self, CanStopArguments};
 use crate::commands::listen_setting;
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
-use crate::commands::status::asked::{buckets, healths, newest_bucket, of_leader};
-use crate::commands::status::health::Condition;
+use crate::commands::status::asked::{buckets, newest_bucket, of_leader, reports};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::member_name::IdOrName;
@@ -423,15 +423,8 @@ async fn change_members(
 /// Names what may hold up a change.
 async fn warn_of_troubles(client: &Client, change: &MembershipChange, output: &Output) {
     let nodes = client.status_all().await;
-    let healths = healths(client, &nodes).await;
-    for (Member { node, .. }, status) in &nodes {
-        if let Err(error) = status {
-            output.warn(error);
-        }
-        for trouble in Condition::of(*node, &nodes, &healths).troubles() {
-            output.warn(format_args!("node {node}: {trouble}"));
-        }
-    }
+    let seen = reports(client, &nodes).await;
+    seen.members.iter().flat_map(|member| member_problems(&seen, member.node)).for_each(|problem| output.warn(problem));
     // An outcome has no room for this obstacle.
     let buckets = buckets(client, &nodes).await;
     if let Some(bucket) = newest_bucket(&nodes, &buckets).filter(|bucket| bucket.phase == BucketPhase::Attached)

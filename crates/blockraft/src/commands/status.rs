@@ -1,10 +1,7 @@
 //! `blockraft status`.
 
 pub(crate) mod asked;
-pub(crate) mod catalogs;
-pub(crate) mod health;
 mod table;
-mod verdict;
 mod wait;
 
 use core::time::Duration;
@@ -12,6 +9,7 @@ use std::time::UNIX_EPOCH;
 
 use blockraft::certificates::WARNING_DAYS;
 use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
+use blockraft_health::{Observations, State, Verdict, catalog_fault, catch_up};
 use blockraft_server::MemberNames;
 use blockraft_types::{LogIndex, LostTail, NodeId};
 use blockraft_wire::client::{Connection, GroupStatus, Reserve};
@@ -29,10 +27,8 @@ use crate::stage_times;
 use crate::typed;
 use crate::validity;
 
-use self::asked::{Asked, Healths, Heard, ask, cut_off, group, leads, newest_bucket};
-use self::health::Condition;
+use self::asked::{Asked, Heard, ask, group};
 use self::table::Table;
-use self::verdict::Verdict;
 use self::wait::until_ready;
 
 /// Show whether the cluster is healthy, and the state of each node.
@@ -54,18 +50,17 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds), arguments.check).await?,
         None => (ask(&arguments.connection).await?, None),
     };
-    let verdict = Verdict::of(&heard);
-    output.remark(format_args!("{}: {}", verdict.word, verdict.detail));
-    let Heard { nodes, certificate_days, put_times, healths, buckets, differences, is_expiry_paused, audits, .. } =
-        heard;
+    let Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused } = heard;
+    let verdict = Verdict::of(&seen);
+    output.remark(&verdict);
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
     let names = arguments.connection.names_from(&nodes).await?;
-    let catalog_fault = catalogs::fault(&nodes, &audits);
+    let catalog_fault = catalog_fault(&seen);
     match output.format() {
         Format::Text => {
-            print_table(&nodes, &names, &healths, commit_max, output)?;
-            if let Some(bucket) = newest_bucket(&nodes, &buckets) {
+            print_table(&nodes, &names, &seen, commit_max, output)?;
+            if let Some(bucket) = seen.bucket() {
                 output.line(report::summary(bucket), || Value::Null)?;
                 report::troubles(bucket).iter().for_each(|trouble| output.remark(trouble));
             }
@@ -73,8 +68,10 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         Format::Json => {
             for (member, status) in &nodes {
                 let mut object = object(member, status, commit_max);
-                object["verdict"] = json!(verdict.word);
-                object["verdict_detail"] = json!(verdict.detail);
+                object["verdict"] = json!(verdict.state.as_str());
+                object["verdict_detail"] = json!(verdict.detail());
+                object["tolerates"] = json!(verdict.tolerates);
+                object["next_step"] = json!(verdict.next_step);
                 if let Some(name) = names.of(member.node) {
                     object["name"] = json!(name);
                 }
@@ -84,7 +81,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                 if let Some(times) = put_times.get(&member.node) {
                     object["put_times"] = stages(times);
                 }
-                if let Some(bucket) = buckets.get(&member.node) {
+                if let Some(bucket) = seen.report(member.node).and_then(|report| report.bucket.as_ref()) {
                     object["bucket"] = report::object(member.node, bucket);
                 }
                 if !differences.is_empty() {
@@ -97,17 +94,11 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                     object["catalog_fault"] = json!(fault);
                 }
                 if status.is_ok() {
-                    health::add_condition(&Condition::of(member.node, &nodes, &healths), &mut object);
+                    add_health(&seen, member.node, &mut object);
                 }
                 output.line("", || object)?;
             }
         }
-    }
-    for (one, other) in cut_off(&nodes) {
-        output.remark(format_args!(
-            "node {one} doesn't reach node {other}, and this client reaches both: does node {other} listen where \
-             `blockraft members list` says? See `blockraft members move`"
-        ));
     }
     for (node, days) in certificate_days.iter().filter(|(_, days)| **days < WARNING_DAYS) {
         output.remark(format_args!("node {node}: {}; see `blockraft members renew --help`", validity::in_words(*days)));
@@ -121,9 +112,6 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
             validity::in_words(days)
         ));
     }
-    if 1 < nodes.iter().filter(|(_, status)| leads(status)).count() {
-        output.remark("two nodes report being the leader: the one with the lower term is stale, and will step down");
-    }
     if let Some(lack) = &lack {
         output.remark(format_args!("not ready: {lack}"));
     }
@@ -135,7 +123,11 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
     Ok(match lack {
         _ if !reached => Exit::Unreachable,
-        _ if arguments.check => verdict.exit,
+        _ if arguments.check => match verdict.state {
+            State::Healthy => Exit::Done,
+            State::Degraded => Exit::Degraded,
+            State::NoQuorum => Exit::NoQuorum,
+        },
         Some(_) => Exit::Failed,
         None if catalog_fault.is_some() => Exit::Failed,
         None => Exit::Done,
@@ -145,7 +137,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
 fn print_table(
     nodes: &[Asked],
     names: &MemberNames,
-    healths: &Healths,
+    seen: &Observations,
     commit_max: u64,
     output: &mut Output,
 ) -> Result<(), Failure> {
@@ -169,7 +161,7 @@ fn print_table(
             Err(_) => table.row(id.into_iter().chain(["unreachable".to_owned()]).collect()),
             Ok(status) => {
                 let cells = group(status).map(|group| cells(status, group, commit_max)).unwrap_or_default();
-                let health = health_cells(Condition::of(member.node, nodes, healths).health);
+                let health = health_cells(seen.report(member.node).and_then(|report| report.health));
                 table.row(id.into_iter().chain(cells).chain(health).collect());
             }
         }
@@ -186,8 +178,7 @@ fn print_table(
             }
             Err(_) => {}
             Ok(status) => {
-                let troubles = Condition::of(node, nodes, healths).troubles();
-                for remark in group(status).into_iter().flat_map(remarks).chain(troubles) {
+                for remark in group(status).into_iter().flat_map(remarks) {
                     output.remark(format_args!("node {node}: {remark}"));
                 }
             }
@@ -299,6 +290,20 @@ fn object(member: &Member, status: &Result<NodeStatus, StatusError>, commit_max:
     })
 }
 
+fn add_health(seen: &Observations, node: NodeId, object: &mut Value) {
+    object["catch_up"] = json!(catch_up(seen, node).map(|(done, all)| json!({ "blocks": done, "of": all })));
+    object["health"] = json!(seen.report(node).and_then(|report| report.health).map(|health| json!({
+        "store": health.store.as_str(),
+        "free_bytes": health.free_bytes,
+        "damaged": health.damaged,
+        "repaired": health.repaired,
+        "unrepairable": health.unrepairable,
+        "lacks_copies": health.lacks_copies,
+        "last_scrub": health.last_scrub,
+        "scrub_blocks": health.scrub_blocks,
+    })));
+}
+
 /// The times of the stages of puts at a node, under the names that `bench --help` explains.
 fn stages(times: &PutTimes) -> Value {
     stage_times::object(times.stages.iter().map(|stage| (&stage.stage, &stage.times)))
@@ -324,10 +329,12 @@ Examples:
   blockraft status
   blockraft status --check --wait 60
 
-The verdict comes first, on standard error, with the next step:
+The verdict comes first, on standard error, with the number of voter failures that the cluster
+tolerates, and the next step:
   healthy    every member responds, follows the same leader and is up to date
-  degraded   there is a quorum, but a voter or learner is unreachable, is far behind or has a disk
-             problem; or the catalogs are inconsistent, or the bucket needs attention
+  degraded   there is a quorum, but a member is unreachable, is far behind, lacks blocks, or has a disk
+             or clock problem; or a removed member still runs, the catalogs are inconsistent, or the
+             bucket needs attention
   no quorum  no member that this client reaches knows a leader with a majority of the voters
 Warnings about settings and expiring certificates do not change the verdict.
 
@@ -357,8 +364,8 @@ Exit codes:
   8  with --check: degraded
   9  with --check: no quorum
 
-JSON, one object per node: {\"node\", \"address\", \"name\", \"reachable\", \"verdict\", \"verdict_detail\"},
-with \"catalog_fault\", \"settings_differences\" and \"pin_expiry_paused\" where they apply.
+JSON, one object per node: {\"node\", \"address\", \"name\", \"reachable\", \"verdict\", \"verdict_detail\",
+\"tolerates\", \"next_step\"}, with \"catalog_fault\", \"settings_differences\" and \"pin_expiry_paused\" where they apply.
 An unreachable node adds \"error\".
 The others add \"cluster\", \"incarnation\", \"release\", \"uptime_ms\", \"role\", \"term\", \"leader\",
 \"log_first\", \"log_last\", \"commit\", \"applied\", \"lag\", \"blocks\", \"bytes\", \"reaches\", and:

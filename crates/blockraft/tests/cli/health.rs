@@ -50,6 +50,9 @@ fn status_begins_with_a_verdict_that_sets_the_exit_code_only_with_check() {
         assert_eq!(trio.run(&["status"]).code, 0);
     }
     assert_eq!(trio.done(&["status"])[0]["verdict"], "no quorum");
+    let refused = trio.run(&["ls", "--consistency", "linearizable", "--timeout", "3"]);
+    assert_says(&refused, 1, "no quorum: too few voters respond");
+    assert_says(&refused, 1, "blockraft recover");
     assert_eq!(trio.run(&["status", "--check", "--wait", "1"]).code, 9);
 }
 
@@ -69,7 +72,7 @@ fn a_scrub_repairs_a_copy_and_fails_for_a_member_that_is_away() {
 
     trio.stop(3);
     trio.done(&["members", "can-stop", "3", "--wait", "60"]);
-    assert_says(&trio.run(&["members", "can-stop", "1"]), 1, "node 3: it doesn't answer");
+    assert_says(&trio.run(&["members", "can-stop", "1"]), 1, "node 3 does not respond");
     assert_says(&trio.run(&["members", "can-stop", "9"]), 2, "no member");
     assert_says(&trio.run(&["scrub"]), 1, "not finished");
 }
@@ -130,7 +133,7 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
     assert_eq!(lost["pins"], json!([{ "cid": root, "name": "" }, { "cid": root, "name": "photos" }]));
     assert_eq!((&lost["references"], &lost["lost"]), (&json!(["site"]), &json!(true)));
     assert_says(&node.run(&["status"]), 0, "no good copy of 1 ");
-    assert_says(&node.run(&["status", "--check"]), 8, "degraded: node 1 may have damaged");
+    assert_says(&node.run(&["status", "--check"]), 8, "degraded: node 1 gets no good copy");
 
     add("hit");
     node.done(&["scrub"]);
@@ -168,13 +171,17 @@ fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
     trio.serve_with(3, 3, &["--config", "full.toml"]);
     trio.wait_until("a full disk", |trio| health(trio, 3)["store"] == "full");
     trio.wait_until("no voter to spare", |trio| spares(trio, 0));
-    assert_says(&trio.run(&["status"]), 0, "node 3: its disk is full");
-    assert_says(&trio.run(&["members", "can-stop", "1"]), 1, "node 3: its disk is full");
+    assert_says(&trio.run(&["status"]), 0, "node 3 cannot write: its disk is full");
+    assert_says(&trio.run(&["members", "can-stop", "1"]), 1, "node 3 cannot write: its disk is full");
     trio.done(&["members", "can-stop", "3", "--wait", "60"]);
 
     let (learner, _) = trio.invite();
     let promotion = trio.run(&["members", "promote", &learner.to_string(), "--timeout", "3"]);
-    assert!(promotion.code != 0 && promotion.stderr.contains("node 3: its disk is full"), "{}", promotion.stderr);
+    assert!(
+        promotion.code != 0 && promotion.stderr.contains("node 3 cannot write: its disk is full"),
+        "{}",
+        promotion.stderr
+    );
     assert!(!promotion.text().contains("not yet") || promotion.stderr.contains("repeat this command"));
 }
 
@@ -183,7 +190,7 @@ fn an_upload_to_a_full_disk_names_the_node() {
     let node = LoneNode::start_with_settings(NO_ROOM);
     for command in [&["put", "--timeout", "3"][..], &["add", "--no-pin", "--timeout", "3"]] {
         let run = node.run_with(command, &[7; LENGTH]);
-        assert!(run.code != 0 && run.stderr.contains("error: node 1: its disk is full"), "{}", run.stderr);
+        assert!(run.code != 0 && run.stderr.contains("error: node 1 cannot write: its disk is full"), "{}", run.stderr);
     }
 }
 

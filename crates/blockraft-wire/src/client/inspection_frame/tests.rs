@@ -25,6 +25,7 @@ fn inspections_and_answers_have_golden_bytes() {
         (Inspection::Bucket, &[14, 2]),
         (Inspection::BucketFailure(None), &[14, 3, 0]),
         (Inspection::Time, &[14, 5]),
+        (Inspection::Report, &[14, 6]),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");

@@ -3,13 +3,14 @@
 use blockraft_backup::{BackupError, Created, OnLack};
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::GraphError;
+use blockraft_health::catalog_fault;
 use blockraft_server::backup::ClusterSource;
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::backup::ls;
 use crate::commands::backup::target::{LockArgument, TargetArgument};
-use crate::commands::status::{asked, catalogs};
+use crate::commands::status::asked::reports;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
@@ -37,7 +38,7 @@ pub(super) async fn run(
     let created = locks.apply(repository).create_with(&mut source, OnLack::GoOn).await;
     progress.finish();
     let nodes = client.status_all().await;
-    let fault = catalogs::fault(&nodes, &asked::audits(&client, &nodes).await);
+    let fault = catalog_fault(&reports(&client, &nodes).await);
     let Created { backup, new_blocks, written_bytes, lost, .. } = created.map_err(|error| match (&error, &fault) {
         (BackupError::Source(cause), Some(fault))
             if matches!(cause.downcast_ref(), Some(GraphError::Unavailable(_))) =>

@@ -3,21 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use blockraft_client::condition::is_quorum;
+use blockraft_client::reports::observe;
 use blockraft_client::status::furthest;
-use blockraft_client::{
-    BucketPhase, BucketStatus, CatalogAudit, Client, Consistency, GraphError, NodeStatus, PutTimes,
-};
+use blockraft_client::{BucketPhase, BucketStatus, Client, GraphError, PutTimes};
+use blockraft_health::Observations;
 use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused};
 use blockraft_types::NodeId;
-use blockraft_wire::client::Connection;
 use futures::future::join_all;
 use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
 use crate::exit::Failure;
 
-pub(crate) use blockraft_client::condition::{Asked, Healths, group, healths, leads, of_leader, of_node};
+pub(crate) use blockraft_client::reports::{Asked, group, leads, of_leader, of_node, reports};
 
 /// The status of the bucket, from the nodes that know of one.
 pub(crate) type Buckets = BTreeMap<NodeId, BucketStatus>;
@@ -30,14 +28,10 @@ pub(crate) struct Heard {
     pub(crate) certificate_days: BTreeMap<NodeId, i64>,
     /// The times of the stages of puts, as far as reported.
     pub(crate) put_times: BTreeMap<NodeId, PutTimes>,
-    pub(crate) healths: Healths,
-    pub(crate) buckets: Buckets,
+    pub(crate) seen: Observations,
     /// The settings in which members differ, as sentences.
     pub(crate) differences: Vec<String>,
     pub(crate) is_expiry_paused: bool,
-    pub(crate) audits: BTreeMap<NodeId, CatalogAudit>,
-    /// Too few voters responded to make a quorum, and a linearizable read failed too.
-    pub(crate) is_quorum_lost: bool,
 }
 
 pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failure> {
@@ -50,8 +44,7 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let asking = answered.map(|node| async move { (node, asked.put_times_of(node).await) });
     let times = join_all(asking).await.into_iter();
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
-    let (healths, buckets) = tokio::join!(healths(&client, &nodes), buckets(&client, &nodes));
-    let audits = audits(&client, &nodes).await;
+    let seen = observe(&client, &nodes).await;
     let (compared, paused) = tokio::join!(
         timeout(COMPARISON_TIME_MAX, differences(&client, &nodes)),
         timeout(COMPARISON_TIME_MAX, is_pin_expiry_paused(&client))
@@ -63,26 +56,14 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
         Ok(Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) => Vec::new(),
         Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
     };
-    let is_quorum_lost = is_quorum_lost(&client, &nodes).await;
     client.close().await;
-    Ok(Heard {
-        nodes,
-        certificate_days,
-        put_times,
-        healths,
-        buckets,
-        differences,
-        is_expiry_paused,
-        audits,
-        is_quorum_lost,
-    })
+    Ok(Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused })
 }
 
-/// Silent members may be down, or only out of this client's reach. The others take seconds to notice; a read tells.
-async fn is_quorum_lost(client: &Client, nodes: &[Asked]) -> bool {
-    let Some(view) = furthest(nodes).and_then(group).filter(|view| view.leader.is_some()) else { return false };
-    !is_quorum(view, |node| of_node(nodes, node).is_some())
-        && !matches!(timeout(PROBE_TIMEOUT, client.list(None, 1, Consistency::Linearizable)).await, Ok(Ok(_)))
+/// Whether a member has a block of which it gets no good copy.
+pub(crate) async fn has_lost_blocks(client: &Client) -> bool {
+    let seen = reports(client, &client.status_all().await).await;
+    seen.members.iter().filter_map(|it| it.report.as_ref().ok()?.health).any(|health| 0 < health.unrepairable)
 }
 
 pub(crate) async fn buckets(client: &Client, nodes: &[Asked]) -> Buckets {
@@ -91,36 +72,9 @@ pub(crate) async fn buckets(client: &Client, nodes: &[Asked]) -> Buckets {
     told.await.into_iter().flatten().filter(|(_, status)| status.phase != BucketPhase::None).collect()
 }
 
-/// The latest comparison of the catalogs, from the nodes that tell it.
-pub(crate) async fn audits(client: &Client, nodes: &[Asked]) -> BTreeMap<NodeId, CatalogAudit> {
-    let answered = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
-    let told = join_all(answered.map(|node| async move { Some((node, client.catalog_audit_of(node).await.ok()?)) }));
-    told.await.into_iter().flatten().collect()
-}
-
 /// The bucket in the view of the node that is furthest ahead.
 pub(crate) fn newest_bucket<'a>(nodes: &[Asked], buckets: &'a Buckets) -> Option<&'a BucketStatus> {
     buckets.get(&furthest(nodes)?.node)
 }
-
-/// Pairs of nodes that both answer, although the first has no connection to the second.
-///
-/// Nodes that started recently are left out.
-pub(super) fn cut_off(nodes: &[Asked]) -> Vec<(NodeId, NodeId)> {
-    let settled = nodes.iter().filter_map(|(_, status)| status.as_ref().ok());
-    let settled: Vec<&NodeStatus> = settled.filter(|status| CONNECTED_WITHIN_MS <= status.uptime_ms).collect();
-    let answers = |node: NodeId| settled.iter().any(|other| other.node == node);
-    let down = |status: &&NodeStatus| {
-        let members = group(status).map(|group| group.members.as_slice()).unwrap_or_default();
-        let down = members.iter().filter(|member| member.connection == Connection::Down && answers(member.node));
-        down.map(|member| (status.node, member.node)).collect::<Vec<_>>()
-    };
-    settled.iter().flat_map(down).collect()
-}
-
-/// How long after its start a node has connected to all reachable members.
-const CONNECTED_WITHIN_MS: u64 = 30_000;
-
-const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 const COMPARISON_TIME_MAX: Duration = Duration::from_secs(5);

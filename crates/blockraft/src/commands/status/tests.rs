@@ -1,9 +1,9 @@
-use blockraft_client::{Member, NodeStatus, StatusError};
+use blockraft_client::{Member, NodeStatus};
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
 use blockraft_wire::client::{Connection, GroupStatus, MemberKind, MemberStatus, Reserve};
 use serde_json::json;
 
-use super::{Heard, Verdict, cut_off, object, remarks};
+use super::{object, remarks};
 
 fn follower() -> GroupStatus {
     GroupStatus {
@@ -42,30 +42,6 @@ fn a_node_that_lost_the_end_of_its_log_is_said_to_give_no_vote() {
 }
 
 #[test]
-fn nodes_that_this_client_reaches_and_that_do_not_reach_each_other_are_named() {
-    let member = |node, connection| MemberStatus {
-        node: NodeId(node),
-        kind: MemberKind::Voter,
-        connection,
-        address: None,
-        match_index: None,
-        payload_lag_bytes: None,
-    };
-    let address = |node| Member { node: NodeId(node), address: "127.0.0.1:4001".parse().unwrap() };
-    let says = |id: u64, uptime_ms, members: Vec<MemberStatus>| {
-        let group = GroupStatus { members, ..follower() };
-        (address(id), Ok(NodeStatus { node: NodeId(id), uptime_ms, ..node(group) }))
-    };
-    let up = |id| member(id, Connection::Up);
-    let unreachable = |id| (address(id), Err(StatusError::UnknownNode { node: NodeId(id) }));
-    let one = |uptime_ms| says(1, uptime_ms, vec![up(2), member(3, Connection::Down), member(4, Connection::Down)]);
-    let others = || [says(2, 40_000, vec![up(1), up(3)]), says(3, 40_000, vec![up(1), up(2)]), unreachable(4)];
-    let pairs = |uptime_ms| cut_off(&[one(uptime_ms)].into_iter().chain(others()).collect::<Vec<_>>());
-    assert_eq!(pairs(40_000), [(NodeId(1), NodeId(3))]);
-    assert_eq!(pairs(1_000), [], "it has just begun");
-}
-
-#[test]
 fn a_leader_with_too_few_voters_close_says_who_lacks_how_much() {
     let member = MemberStatus {
         node: NodeId(3),
@@ -87,67 +63,4 @@ fn a_leader_with_too_few_voters_close_says_who_lacks_how_much() {
     assert_eq!(far(Some(Reserve::Short { far: vec![NodeId(3)] })), json!([3]));
     assert_eq!(far(Some(Reserve::Enough)), json!([]));
     assert_eq!(far(None), json!(null));
-}
-
-/// The verdict on members 1, 2, … Each response is a node with its term and leader; all are disconnected from `down`.
-fn verdict(kinds: &[MemberKind], responses: &[(u64, u64, Option<u64>)], down: &[u64]) -> &'static str {
-    Verdict::of(&heard(kinds, responses, down)).word
-}
-
-fn heard(kinds: &[MemberKind], responses: &[(u64, u64, Option<u64>)], down: &[u64]) -> Heard {
-    let members = Vec::from_iter((1..).zip(kinds).map(|(id, kind)| MemberStatus {
-        node: NodeId(id),
-        kind: *kind,
-        connection: if down.contains(&id) { Connection::Down } else { Connection::Up },
-        address: None,
-        match_index: None,
-        payload_lag_bytes: None,
-    }));
-    let nodes = responses.iter().map(|&(id, term, leader)| {
-        let role = if leader == Some(id) { Role::Leader } else { Role::Follower };
-        let (term, leader, members) = (Term(term), leader.map(NodeId), members.clone());
-        let status = NodeStatus { node: NodeId(id), ..node(GroupStatus { role, term, leader, members, ..follower() }) };
-        (Member { node: NodeId(id), address: "127.0.0.1:4001".parse().unwrap() }, Ok(status))
-    });
-    Heard { nodes: nodes.collect(), ..Heard::default() }
-}
-
-#[test]
-fn a_quorum_needs_both_sides_of_a_membership_change_and_no_learner() {
-    use MemberKind::{Joining, Learner, Leaving, Voter};
-    let [one, two, three] = [1, 2, 3].map(|id| (id, 5, Some(1)));
-    assert_eq!(verdict(&[Voter, Voter, Learner], &[one, two, three], &[]), "healthy");
-    assert_eq!(verdict(&[Voter, Learner, Learner], &[one], &[2, 3]), "degraded");
-    assert_eq!(verdict(&[Voter, Voter, Learner], &[one, three], &[2]), "no quorum");
-    assert_eq!(verdict(&[Voter, Leaving, Joining], &[one, two], &[3]), "no quorum");
-    assert_eq!(verdict(&[Voter, Leaving, Joining], &[one, three], &[2]), "no quorum");
-    assert_eq!(verdict(&[Voter, Voter, Leaving, Joining], &[one, two], &[3, 4]), "degraded");
-    assert_eq!(verdict(&[Voter, Voter], &[one, two, (3, 4, Some(3))], &[]), "healthy", "node 3 was removed");
-}
-
-#[test]
-fn a_stale_leader_is_no_quorum_and_a_partial_view_is_no_outage() {
-    let voters = [MemberKind::Voter; 3];
-    let [one, two, three] = [1, 2, 3].map(|id| (id, 5, Some(1)));
-    assert_eq!(verdict(&voters, &[one, (2, 6, None), (3, 6, None)], &[]), "no quorum");
-    assert_eq!(verdict(&voters, &[one, (2, 6, Some(2)), (3, 6, Some(2))], &[]), "degraded");
-    assert_eq!(verdict(&voters, &[(1, 5, None), two, three], &[]), "no quorum");
-    assert_eq!(verdict(&voters, &[one], &[2, 3]), "no quorum");
-    assert_eq!(verdict(&voters, &[one], &[]), "degraded");
-    assert_eq!(verdict(&voters, &[two], &[3]), "degraded");
-    assert_eq!(verdict(&voters, &[two], &[1]), "no quorum");
-    assert_eq!(verdict(&voters, &[], &[]), "no quorum");
-}
-
-#[test]
-fn a_large_lag_and_inconsistent_catalogs_degrade_a_cluster() {
-    let with_leader_at = |index, blocks| {
-        let mut heard = heard(&[MemberKind::Voter; 2], &[(1, 5, Some(1)), (2, 5, Some(1))], &[]);
-        let leader = &mut heard.nodes[0].1.as_mut().unwrap().groups[0];
-        (leader.commit_index, leader.last_applied.index, leader.blocks) = (LogIndex(index), LogIndex(index), blocks);
-        Verdict::of(&heard)
-    };
-    assert_eq!(with_leader_at(40, 2).word, "healthy");
-    assert!(with_leader_at(4_000, 2).detail.starts_with("node 2 is catching up"));
-    assert!(with_leader_at(30, 2).detail.contains("catalogs are inconsistent"));
 }

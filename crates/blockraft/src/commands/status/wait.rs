@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use blockraft_health::{State, Verdict};
 use blockraft_types::{NodeId, Term};
 
 use crate::commands::status::asked::{Asked, Heard, ask, group};
-use crate::commands::status::verdict::Verdict;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::Failure;
 
 /// Asks until every node answers and all name the same leader, or with `needs_health` until the cluster is healthy.
 ///
@@ -19,9 +19,8 @@ pub(crate) async fn until_ready(
 ) -> Result<(Heard, Option<String>), Failure> {
     let begun = Instant::now();
     let lack_of = |heard: &Heard| match needs_health {
-        true => {
-            (Verdict::of(heard).exit != Exit::Done).then(|| "the cluster did not become healthy in time".to_owned())
-        }
+        true => (Verdict::of(&heard.seen).state != State::Healthy)
+            .then(|| "the cluster did not become healthy in time".to_owned()),
         false => lack(heard.nodes.iter().map(known)),
     };
     loop {

@@ -1,0 +1,99 @@
+//! Collects the members' reports for the rules of `blockraft-health`.
+//!
+//! The module is public only for the program, and may change in any release.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use blockraft_health::{ClockOffset, NoReport, Observation, Observations};
+use blockraft_types::{NodeId, Role};
+use blockraft_wire::client::{BucketPhase, Consistency, GroupStatus, MemberReport, NodeStatus};
+use futures::future::join_all;
+use tokio::time::timeout;
+
+use crate::client::Client;
+use crate::config::Member;
+use crate::inspection::InspectError;
+use crate::status::StatusError;
+use crate::unavailable::Trouble;
+
+/// A member with its response.
+pub type Asked = (Member, Result<NodeStatus, StatusError>);
+
+/// Asks for the reports of the nodes that told their status.
+pub async fn reports(client: &Client, nodes: &[Asked]) -> Observations {
+    let observe = async |(member, status): &Asked| {
+        let observation = match status {
+            Ok(status) => report_of(client, member.node, status).await,
+            Err(error) => Observation::new(member.node, Err(why_silent(error))),
+        };
+        Observation { address: Some(member.address.to_string()), ..observation }
+    };
+    Observations { members: join_all(nodes.iter().map(|asked| observe(asked))).await, has_read_failed: false }
+}
+
+/// As [`reports`], and tries a linearizable read if the verdict needs one.
+pub async fn observe(client: &Client, nodes: &[Asked]) -> Observations {
+    let mut seen = reports(client, nodes).await;
+    if seen.needs_read() {
+        let read = timeout(READ_TIMEOUT, client.list(None, 1, Consistency::Linearizable)).await;
+        seen.has_read_failed = !matches!(read, Ok(Ok(_)));
+    }
+    seen
+}
+
+async fn report_of(client: &Client, node: NodeId, status: &NodeStatus) -> Observation {
+    let now = || UNIX_EPOCH.elapsed().unwrap_or_default();
+    let (sent, mut report) = (now(), MemberReport::new(status.clone()));
+    let failure = match client.report_of(node).await {
+        Ok(report) => {
+            return Observation { clock: ClockOffset::of(&report, sent, now()), ..Observation::new(node, Ok(report)) };
+        }
+        Err(InspectError::OldRelease) => {
+            let (health, bucket, audit) =
+                tokio::join!(client.health_of(node), client.bucket_status_of(node), client.catalog_audit_of(node));
+            report.health = health.as_ref().ok().copied();
+            report.bucket = bucket.ok().filter(|bucket| bucket.phase != BucketPhase::None);
+            report.audit = audit.ok();
+            health.err().filter(|error| !matches!(error, InspectError::OldRelease))
+        }
+        Err(error) => Some(error),
+    };
+    Observation { incomplete: failure.map(|error| error.to_string()), ..Observation::new(node, Ok(report)) }
+}
+
+fn why_silent(error: &StatusError) -> NoReport {
+    let StatusError::Unreachable(unreachable) = error else { return NoReport::Unreachable(None) };
+    match &unreachable.trouble {
+        Trouble::OtherNode { found: NodeId(0) } => NoReport::NotAdmitted,
+        // The other members may know more.
+        Trouble::Connecting | Trouble::NoAnswer => NoReport::Unreachable(None),
+        trouble => NoReport::Unreachable(Some(trouble.to_string())),
+    }
+}
+
+/// The status of one node, if the node answered.
+#[must_use]
+pub fn of_node(nodes: &[Asked], node: NodeId) -> Option<&GroupStatus> {
+    group(nodes.iter().find(|(member, _)| member.node == node)?.1.as_ref().ok()?)
+}
+
+/// Whether the node claims to lead.
+#[must_use]
+pub fn leads(status: &Result<NodeStatus, StatusError>) -> bool {
+    status.as_ref().ok().and_then(group).is_some_and(|group| group.role == Role::Leader)
+}
+
+/// The leader's status; if several nodes claim to lead, that of the latest term.
+#[must_use]
+pub fn of_leader(nodes: &[Asked]) -> Option<&GroupStatus> {
+    let leading = nodes.iter().filter(|(_, status)| leads(status));
+    leading.filter_map(|(_, status)| group(status.as_ref().ok()?)).max_by_key(|group| group.term)
+}
+
+/// The status of the node's group. A node has only one so far.
+#[must_use]
+pub fn group(status: &NodeStatus) -> Option<&GroupStatus> {
+    status.groups.first()
+}
+
+const READ_TIMEOUT: Duration = Duration::from_secs(3);

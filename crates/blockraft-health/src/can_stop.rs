@@ -1,0 +1,77 @@
+//! Whether a cluster works without one of its members.
+
+use blockraft_types::{LogIndex, NodeId, Role};
+use blockraft_wire::client::{GroupStatus, MemberKind};
+
+use crate::diagnosis::member_problems;
+use crate::observation::Observations;
+use crate::quorum::{is_member, is_quorum, reaches, voters};
+
+/// Whether a member may stop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StopVerdict {
+    /// The cluster works without the member.
+    Yes,
+    /// The cluster needs the member now, for at least one reason.
+    NotNow(Vec<String>),
+    /// The other voters are no majority.
+    TooFewVoters,
+    /// The node is no member.
+    NoMember,
+}
+
+/// The last entry that the leader knows to be committed; `None` without a report from a leader.
+#[must_use]
+pub fn committed(seen: &Observations) -> Option<LogIndex> {
+    leader(seen).map(|leader| leader.commit_index.max(leader.last_applied.index))
+}
+
+/// Whether the other voters that have no problem, have applied `committed` and reach each other are a majority.
+///
+/// Under writes, no follower has the leader's commit index of the same moment, so pass an earlier result of
+/// [`committed`](fn@committed).
+#[must_use]
+pub fn can_stop(seen: &Observations, node: NodeId, committed: LogIndex) -> StopVerdict {
+    let Some(leader) = leader(seen) else { return StopVerdict::NotNow(vec!["no leader responds".to_owned()]) };
+    if !is_member(leader, node) {
+        return StopVerdict::NoMember;
+    }
+    let is_joint = leader.members.iter().any(|member| matches!(member.kind, MemberKind::Joining | MemberKind::Leaving));
+    if !is_quorum(leader, |other| other != node) {
+        let changing = || StopVerdict::NotNow(vec!["a membership change is under way, and needs the node".to_owned()]);
+        return if is_joint { changing() } else { StopVerdict::TooFewVoters };
+    }
+    let (mut fit, mut reasons) = (Vec::new(), Vec::new());
+    for other in voters(leader).filter(|other| *other != node) {
+        let mut own: Vec<String> = member_problems(seen, other).iter().map(ToString::to_string).collect();
+        if own.is_empty() {
+            own.extend(lag(seen.group(other), leader, committed).map(|lag| format!("node {other} {lag}")));
+        }
+        fit.extend(own.is_empty().then_some(other));
+        reasons.extend(own);
+    }
+    let could_lead = |own: &GroupStatus| is_quorum(leader, |other| fit.contains(&other) && reaches(own, other));
+    if fit.iter().filter_map(|other| seen.group(*other)).any(could_lead) {
+        return StopVerdict::Yes;
+    }
+    if is_quorum(leader, |other| fit.contains(&other)) {
+        reasons.push("the other voters don't reach each other; see `blockraft status`".to_owned());
+    }
+    StopVerdict::NotNow(reasons)
+}
+
+fn leader(seen: &Observations) -> Option<&GroupStatus> {
+    seen.view().filter(|view| view.role == Role::Leader)
+}
+
+/// A lag that is too small for a problem, but may include a write that only the stopping member shares with the leader.
+fn lag(own: Option<&GroupStatus>, leader: &GroupStatus, committed: LogIndex) -> Option<String> {
+    let Some(own) = own else { return Some("runs an older release, which reports only to clients".to_owned()) };
+    // A new leader's commit index says nothing before an entry of its own term is committed.
+    if own.last_applied.term != leader.term {
+        return Some("has not caught up with the current leader".to_owned());
+    }
+    let applied = own.last_applied.index;
+    (applied < committed).then(|| format!("has applied {applied} of {committed} entries"))
+}

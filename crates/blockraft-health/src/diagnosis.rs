@@ -1,0 +1,207 @@
+//! Finds the problems of the members, of their connections and of the whole cluster.
+
+use core::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use blockraft_types::{NodeId, Role};
+use blockraft_wire::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, Reserve, StoreHealth};
+
+use crate::observation::{ClockOffset, NoReport, Observations};
+use crate::problem::{Problem, ProblemKind};
+use crate::quorum::{follows, is_member, reaches};
+
+/// All problems except a missing quorum, in no particular order.
+pub(crate) fn problems(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
+    let mut found: Vec<Problem> = view.members.iter().flat_map(|member| member_problems(seen, member.node)).collect();
+    // Only a leader certainly knows all new members.
+    let others = seen.reports().filter(|report| !is_member(view, report.status.node));
+    let removed = others.filter(|report| view.role == Role::Leader || report.superseded_by.is_some());
+
+    found.extend(removed.map(|it| problem(view, it.status.node, ProblemKind::Removed(it.superseded_by))));
+    // A voter that refuses the others as removed is running.
+    let is_successor = |node| seen.reports().any(|report| report.superseded_by == Some(node));
+    found.retain(|it| !(matches!(it.kind, ProblemKind::Down(_)) && it.node.is_some_and(is_successor)));
+    found.extend(cut_off(seen, view));
+    found.extend(wrong_clocks(seen, view));
+    let catalogs = catalog_fault(seen).map(|_| ProblemKind::Catalogs(alarm(seen).cloned()));
+    found.extend(catalogs.into_iter().chain(bucket_problems(seen)).map(Problem::of_cluster));
+    found
+}
+
+/// The reasons why the cluster can't rely on one member, apart from its connections to other followers.
+#[must_use]
+pub fn member_problems(seen: &Observations, node: NodeId) -> Vec<Problem> {
+    let Some(view) = seen.view() else { return Vec::new() };
+    let observation = seen.of(node);
+    let kinds = match observation.map(|it| &it.report) {
+        Some(Ok(report)) => {
+            let unknown = observation.and_then(|it| it.incomplete.clone()).map(ProblemKind::HealthUnknown);
+            reported_problems(seen, view, report).into_iter().chain(unknown).collect()
+        }
+        Some(Err(NoReport::OlderRelease { is_full })) => {
+            let is_far = matches!(&view.reserve, Some(Reserve::Short { far }) if far.contains(&node));
+            let behind = is_far.then_some(ProblemKind::CatchingUp(None));
+            is_full.then_some(ProblemKind::DiskFull(None)).into_iter().chain(behind).collect()
+        }
+        Some(Err(NoReport::NotAdmitted)) => vec![not_admitted(seen, node)],
+        Some(Err(NoReport::Unreachable(Some(cause)))) => vec![ProblemKind::Down(Some(cause.clone()))],
+        Some(Err(NoReport::Unreachable(None))) | None => {
+            vec![ProblemKind::Down(seen.hearsay(node).find_map(|peer| peer.connect_failure.clone()))]
+        }
+    };
+    kinds.into_iter().map(|kind| problem(view, node, kind)).collect()
+}
+
+fn not_admitted(seen: &Observations, node: NodeId) -> ProblemKind {
+    // `members admit` needs the address as it is configured, and the observer may know only the IP address.
+    let configured = seen.hearsay(node).find_map(|peer| peer.address.clone());
+    ProblemKind::NotAdmitted(configured.or_else(|| seen.of(node)?.address.clone()))
+}
+
+fn reported_problems(seen: &Observations, view: &GroupStatus, report: &MemberReport) -> Vec<ProblemKind> {
+    if report.superseded_by.is_some() {
+        return vec![ProblemKind::Removed(report.superseded_by)];
+    }
+    let Some(own) = report.group() else { return vec![ProblemKind::NotFollowing(None)] };
+    let store = report.health.and_then(|health| store_problem(health.store, health.free_bytes));
+    let astray = view.leader.filter(|_| !follows(own, view));
+    let astray = astray.map(|leader| ProblemKind::NotFollowing(connect_failure(report, leader)));
+    let copies = report.health.and_then(|health| match health.unrepairable {
+        0 => health.lacks_copies.then_some(ProblemKind::LacksCopies),
+        blocks => Some(ProblemKind::Unrepairable(blocks)),
+    });
+    let behind = catch_up(seen, report.status.node).map(|blocks| ProblemKind::CatchingUp(Some(blocks)));
+    [store, astray, own.lost_tail.map(|_| ProblemKind::LostLogEnd), behind, copies].into_iter().flatten().collect()
+}
+
+pub(crate) const fn store_problem(store: StoreHealth, free_bytes: Option<u64>) -> Option<ProblemKind> {
+    match store {
+        StoreHealth::Working => None,
+        StoreHealth::Full => Some(ProblemKind::DiskFull(free_bytes)),
+        StoreHealth::Stalled => Some(ProblemKind::DiskStalled),
+        _ => Some(ProblemKind::DiskFailed),
+    }
+}
+
+/// The number of blocks that a member far behind has, and that of the cluster; `None` if the member is close.
+#[must_use]
+pub fn catch_up(seen: &Observations, node: NodeId) -> Option<(u64, u64)> {
+    let (report, ahead) = (seen.report(node)?, seen.newest()?.group()?);
+    let own = report.group()?;
+    let entries = ahead.last_applied.index.0.saturating_sub(own.last_applied.index.0);
+    let bytes = ahead.block_bytes.saturating_sub(own.block_bytes);
+    let blocks = ahead.blocks.saturating_sub(own.blocks);
+    let is_far = FAR_ENTRIES < entries || (0 < entries && (FAR_BYTES < bytes || FAR_BLOCKS < blocks));
+    let done = report.health.and_then(|health| health.snapshot_blocks).or(is_far.then_some(own.blocks))?;
+    Some((done.min(ahead.blocks), ahead.blocks))
+}
+
+/// Members that run but aren't connected to each other. Each pair is reported once, at the member with more such pairs.
+fn cut_off(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
+    let settled = members(seen, view).filter(|report| CONNECTED_WITHIN_MS <= report.status.uptime_ms);
+    let unreached = |report: &MemberReport| -> Vec<NodeId> {
+        let is_down = |own: &GroupStatus, node| is_member(own, node) && !reaches(own, node);
+        let others = settled.clone().map(|other| other.status.node);
+        others.filter(|other| report.group().is_some_and(|own| is_down(own, *other))).collect()
+    };
+    let mut lists: Vec<_> = settled.clone().map(|report| (report, unreached(report))).collect();
+    lists.sort_by_key(|(_, peers)| Reverse(peers.len()));
+    let (mut found, mut pairs) = (Vec::new(), Vec::new());
+    for (report, mut peers) in lists {
+        let node = report.status.node;
+        peers.retain(|peer| !pairs.contains(&(*peer, node)));
+        pairs.extend(peers.iter().map(|peer| (node, *peer)));
+        let cause =
+            |peer: &NodeId| connect_failure(report, *peer).or_else(|| connect_failure(seen.report(*peer)?, node));
+        if !peers.is_empty() {
+            let cause = peers.iter().find_map(cause);
+            found.push(problem(view, node, ProblemKind::CutOff(peers, cause)));
+        }
+    }
+    found
+}
+
+/// Compares the members' clocks with the one that most of them agree with. The observer's clock only breaks ties.
+fn wrong_clocks(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
+    let clocks = seen.members.iter().filter(|it| is_member(view, it.node)).filter_map(|it| Some((it.node, it.clock?)));
+    let differs = |one: ClockOffset, other| CLOCK_SECONDS_MAX < one.ahead_of(other).unsigned_abs();
+    let dissent = |clock: &ClockOffset| {
+        let others = clocks.clone().filter(|(_, other)| differs(*other, *clock)).count();
+        (others, clock.ahead_of(ClockOffset::ZERO).unsigned_abs())
+    };
+    let Some(usual) = clocks.clone().map(|(_, clock)| clock).min_by_key(dissent) else { return Vec::new() };
+    let wrong = clocks.filter(|(_, clock)| differs(*clock, usual));
+    wrong.map(|(node, clock)| problem(view, node, ProblemKind::Clock(clock.ahead_of(usual)))).collect()
+}
+
+/// The text of the catalog alarm, or else of totals that differ at the same log position.
+#[must_use]
+pub fn catalog_fault(seen: &Observations) -> Option<String> {
+    if let Some(alarm) = alarm(seen) {
+        return Some(alarm.to_string());
+    }
+    let mut firsts = BTreeMap::new();
+    members(seen, seen.view()?).find_map(|report| {
+        let (node, group) = (report.status.node, report.group()?);
+        let (index, totals) = (group.last_applied.index, [group.blocks, group.block_bytes]);
+        let (first, expected) = *firsts.entry(index).or_insert((node, totals));
+        (expected != totals).then(|| {
+            format!(
+                "node {first} and node {node} have different blocks after entry {index}: run `blockraft scrub --holds`, \
+                 which stops the collection and names the member to rebuild"
+            )
+        })
+    })
+}
+
+fn alarm(seen: &Observations) -> Option<&CatalogAlarm> {
+    let latest = || members(seen, seen.view()?).filter_map(|it| it.audit.as_ref()).max_by_key(|audit| audit.index);
+    seen.newest()?.audit.as_ref().or_else(latest)?.alarm.as_ref()
+}
+
+fn bucket_problems(seen: &Observations) -> Vec<ProblemKind> {
+    let Some(bucket) = seen.bucket() else { return Vec::new() };
+    let is_replaced = |member: &BucketMember| {
+        let by_text = || member.trouble.as_ref().is_some_and(|it| REPLACED.iter().any(|words| it.contains(words)));
+        // The catalog's record of a member that is down may be outdated.
+        seen.report(member.node).and_then(|it| it.is_replaced).unwrap_or_else(|| seen.is_up(member.node) && by_text())
+    };
+    if bucket.members.iter().any(is_replaced) {
+        return vec![ProblemKind::Replaced];
+    }
+    let failing: Vec<_> = bucket.members.iter().filter(|it| it.trouble.is_some()).map(|it| it.node).collect();
+    let found = [
+        (!failing.is_empty()).then_some(ProblemKind::BucketFailing(failing)),
+        (0 < bucket.damaged_packs).then_some(ProblemKind::DamagedPacks(bucket.damaged_packs)),
+        bucket.awaits_adoption.then_some(ProblemKind::AwaitsAdoption),
+    ];
+    found.into_iter().flatten().collect()
+}
+
+/// The reports of the current members that aren't superseded.
+fn members<'a>(seen: &'a Observations, view: &'a GroupStatus) -> impl Iterator<Item = &'a MemberReport> + Clone {
+    seen.reports().filter(|report| is_member(view, report.status.node) && report.superseded_by.is_none())
+}
+
+fn connect_failure(report: &MemberReport, node: NodeId) -> Option<String> {
+    report.peers.iter().find(|peer| peer.node == node)?.connect_failure.clone()
+}
+
+fn problem(view: &GroupStatus, node: NodeId, kind: ProblemKind) -> Problem {
+    let is_learner = view.members.iter().any(|member| member.node == node && member.kind == MemberKind::Learner);
+    Problem { node: Some(node), is_learner, kind }
+}
+
+/// A smaller lag is usual under load.
+const FAR_ENTRIES: u64 = 1_000;
+const FAR_BLOCKS: u64 = 10_000;
+const FAR_BYTES: u64 = 64 << 20;
+
+/// How long after its start a node has connected to all reachable members.
+const CONNECTED_WITHIN_MS: u64 = 30_000;
+
+/// Synchronized clocks differ by far less.
+const CLOCK_SECONDS_MAX: u64 = 60;
+
+/// Releases up to 0.4.0 report a replacement only in the text of a bucket failure.
+const REPLACED: [&str; 2] = ["has taken over the prefix", "has a newer state than this cluster"];

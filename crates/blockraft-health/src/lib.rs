@@ -1,0 +1,39 @@
+//! The rules that turn the members' reports into one health verdict.
+//!
+//! A client or a node collects one [`Observation`] per member. From these, [`Verdict::of`] says whether the cluster is
+//! healthy, how many voter failures it tolerates, what is wrong and what to do next, and [`can_stop`] says whether the
+//! cluster works without a member. [`ReadyFacts::check`] says whether one node should receive requests. Front ends only
+//! display the results.
+//!
+//! # Dependencies
+//!
+//! Layer 3, built on the report format of `blockraft-wire`. The crate does no I/O and reads no clock.
+//!
+//! # Example
+//!
+//! ```
+//! use blockraft_health::{Observations, State, Verdict};
+//!
+//! let verdict = Verdict::of(&Observations::default());
+//! assert_eq!((verdict.state, verdict.tolerates), (State::NoQuorum, 0));
+//! assert_eq!(verdict.summary(), "no member responds");
+//! ```
+
+mod can_stop;
+mod diagnosis;
+mod next_step;
+mod observation;
+mod problem;
+mod quorum;
+mod ready;
+mod verdict;
+
+pub use can_stop::{StopVerdict, can_stop, committed};
+pub use diagnosis::{catalog_fault, catch_up, member_problems};
+pub use observation::{ClockOffset, NoReport, Observation, Observations};
+pub use problem::{Problem, ProblemKind};
+pub use ready::ReadyFacts;
+pub use verdict::{State, Verdict};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,163 @@
+//! The input of the rules: what an observer, which is a client or a node, learned about each member.
+
+use core::time::Duration;
+
+use blockraft_types::NodeId;
+use blockraft_wire::client::{BucketStatus, GroupStatus, MemberReport, PeerReport};
+
+use crate::quorum::{is_member, is_quorum};
+
+/// The result of asking every member once.
+#[derive(Clone, Debug, Default)]
+pub struct Observations {
+    /// The nodes that were asked, in the order of their ids.
+    pub members: Vec<Observation>,
+    /// Whether a linearizable read failed. The observer tries one if [`needs_read`](Self::needs_read) is true.
+    pub has_read_failed: bool,
+}
+
+/// What the observer learned about one node.
+#[derive(Clone, Debug)]
+pub struct Observation {
+    /// The node.
+    pub node: NodeId,
+    /// Where the observer looked for the node.
+    pub address: Option<String>,
+    /// The node's report, or the reason why there is none.
+    pub report: Result<MemberReport, NoReport>,
+    /// Why the report has only the node's status, although its release can tell more.
+    pub incomplete: Option<String>,
+    /// The node's clock, compared with the observer's.
+    pub clock: Option<ClockOffset>,
+}
+
+/// Why a node gave no report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NoReport {
+    /// The node does not respond. The cause is `None` if the observer knows nothing more.
+    Unreachable(Option<String>),
+    /// A process on an empty volume waits at the node's address.
+    NotAdmitted,
+    /// The node is connected, but its release sends no reports to other members.
+    OlderRelease {
+        /// Whether the node has said that its disk is full.
+        is_full: bool,
+    },
+}
+
+/// How many seconds a node's clock is ahead of the observer's. The round trip makes this a range.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockOffset {
+    min: i64,
+    max: i64,
+}
+
+impl ClockOffset {
+    /// The offset of a report that was requested at `sent` and arrived at `received`, both since 1970.
+    #[must_use]
+    pub fn of(report: &MemberReport, sent: Duration, received: Duration) -> Option<Self> {
+        let signed = |seconds| i64::try_from(seconds).unwrap_or(i64::MAX);
+        let clock = signed(report.clock?);
+        // The observer's clock may have been set in between.
+        let [one, other] = [sent, received].map(|time| clock.saturating_sub(signed(time.as_secs())));
+        Some(Self { min: one.min(other), max: one.max(other) })
+    }
+
+    /// The observer's own clock.
+    pub const ZERO: Self = Self { min: 0, max: 0 };
+
+    /// The seconds by which this clock is certainly ahead of `other`; negative if it is behind.
+    pub(crate) fn ahead_of(self, other: Self) -> i64 {
+        self.min.saturating_sub(other.max).max(0).saturating_add(self.max.saturating_sub(other.min).min(0))
+    }
+}
+
+impl Observation {
+    /// An observation without an address and a clock.
+    #[must_use]
+    pub const fn new(node: NodeId, report: Result<MemberReport, NoReport>) -> Self {
+        Self { node, address: None, report, incomplete: None, clock: None }
+    }
+}
+
+impl Observations {
+    /// The observation of one node.
+    #[must_use]
+    pub fn of(&self, node: NodeId) -> Option<&Observation> {
+        self.members.iter().find(|member| member.node == node)
+    }
+
+    /// The report of one node.
+    #[must_use]
+    pub fn report(&self, node: NodeId) -> Option<&MemberReport> {
+        self.of(node)?.report.as_ref().ok()
+    }
+
+    /// The report that is furthest ahead: of nodes that know a leader, the highest term, then the highest commit index.
+    ///
+    /// If a node says that it was superseded, and its successor responds, only the successor's members count.
+    #[must_use]
+    pub fn newest(&self) -> Option<&MemberReport> {
+        let successors = self.reports().filter_map(|report| self.group(report.superseded_by?));
+        let successor = successors.max_by_key(|group| group.term);
+        let current = self.reports().filter(|it| successor.is_none_or(|view| is_member(view, it.status.node)));
+        current.max_by_key(|report| report.group().map(|it| (it.leader.is_some(), it.term, it.commit_index)))
+    }
+
+    /// The bucket in the view of the [newest](Self::newest) report.
+    #[must_use]
+    pub fn bucket(&self) -> Option<&BucketStatus> {
+        self.newest()?.bucket.as_ref()
+    }
+
+    /// Whether only a linearizable read can tell if there is a quorum.
+    ///
+    /// Silent members may be down, or only out of the observer's reach, and the others take seconds to notice.
+    #[must_use]
+    pub fn needs_read(&self) -> bool {
+        self.view().is_some_and(|view| view.leader.is_some() && !is_quorum(view, |node| self.is_up(node)))
+    }
+
+    /// A copy without the texts of errors, which may describe the operator's network.
+    #[must_use]
+    pub fn without_causes(&self) -> Self {
+        let mut copy = self.clone();
+        for member in &mut copy.members {
+            match &mut member.report {
+                Ok(report) => report.peers.iter_mut().for_each(|peer| peer.connect_failure = None),
+                Err(NoReport::Unreachable(cause)) => *cause = None,
+                Err(NoReport::NotAdmitted | NoReport::OlderRelease { .. }) => {}
+            }
+        }
+        copy
+    }
+
+    pub(crate) fn reports(&self) -> impl Iterator<Item = &MemberReport> + Clone {
+        self.members.iter().filter_map(|member| member.report.as_ref().ok())
+    }
+
+    pub(crate) fn group(&self, node: NodeId) -> Option<&GroupStatus> {
+        self.report(node)?.group()
+    }
+
+    /// The status that decides who is a member: the newest leader's own, or else that of the newest report.
+    pub(crate) fn view(&self) -> Option<&GroupStatus> {
+        let newest = self.newest()?.group()?;
+        let leader = newest.leader.and_then(|leader| self.group(leader));
+        let is_current = |own: &&GroupStatus| (own.term, own.leader) == (newest.term, newest.leader);
+        Some(leader.filter(is_current).unwrap_or(newest))
+    }
+
+    pub(crate) fn is_up(&self, node: NodeId) -> bool {
+        self.of(node).is_some_and(|member| matches!(member.report, Ok(_) | Err(NoReport::OlderRelease { .. })))
+    }
+
+    pub(crate) fn superseded_by(&self, node: NodeId) -> Option<NodeId> {
+        self.report(node)?.superseded_by
+    }
+
+    /// What the other nodes say about `node`.
+    pub(crate) fn hearsay(&self, node: NodeId) -> impl Iterator<Item = &PeerReport> {
+        self.reports().flat_map(|report| &report.peers).filter(move |peer| peer.node == node)
+    }
+}

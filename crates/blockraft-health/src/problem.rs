@@ -1,0 +1,174 @@
+//! The problems of a cluster, their rank and their wording.
+
+use core::fmt;
+
+use blockraft_input::size;
+use blockraft_types::NodeId;
+use blockraft_wire::client::CatalogAlarm;
+
+/// Something that is wrong with a member or with the whole cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    /// The affected node; `None` for the whole cluster.
+    pub node: Option<NodeId>,
+    /// Whether the node is a learner.
+    pub is_learner: bool,
+    /// What is wrong.
+    pub kind: ProblemKind,
+}
+
+/// The kinds of problems.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProblemKind {
+    /// No member responds.
+    NoMembers,
+    /// The voters that respond and may vote are no majority.
+    TooFewVoters,
+    /// A majority responds, but follows no leader.
+    NoLeader,
+    /// The node runs although it was removed, as reported by this voter if known.
+    Removed(Option<NodeId>),
+    /// Another cluster has taken over the bucket, or the bucket has a newer history.
+    Replaced,
+    /// The node does not respond, for this cause if known.
+    Down(Option<String>),
+    /// A process on an empty volume waits at the node's address, which is given if known.
+    NotAdmitted(Option<String>),
+    /// The block store has failed.
+    DiskFailed,
+    /// The block store finishes no writes.
+    DiskStalled,
+    /// The disk is full, with this many free bytes if known.
+    DiskFull(Option<u64>),
+    /// The node has no connection to these running members, for this cause if known.
+    CutOff(Vec<NodeId>, Option<String>),
+    /// The node does not follow the current leader, for this cause if known.
+    NotFollowing(Option<String>),
+    /// The catalogs differ. Without an alarm, only their totals show it.
+    Catalogs(Option<CatalogAlarm>),
+    /// These members fail to use the bucket.
+    BucketFailing(Vec<NodeId>),
+    /// This many packs in the bucket are missing or damaged.
+    DamagedPacks(u64),
+    /// No member has sent the node a good copy of this many blocks.
+    Unrepairable(u64),
+    /// The node's clock is this many seconds ahead of the others; negative if it is behind.
+    Clock(i64),
+    /// The node lost the end of its log.
+    LostLogEnd,
+    /// The node is far behind. If known, it has the first number of blocks out of the second.
+    CatchingUp(Option<(u64, u64)>),
+    /// The node is looking for missing blocks, or repairing them.
+    LacksCopies,
+    /// The node told only its status, for this cause.
+    HealthUnknown(String),
+    /// The bucket keeps the objects from before a forced recovery or a takeover.
+    AwaitsAdoption,
+}
+
+impl ProblemKind {
+    /// Problems with a lower rank are solved first: they cause the later ones, or prevent their fixes.
+    pub(crate) const fn rank(&self) -> u8 {
+        match self {
+            Self::Removed(Some(_)) => 0,
+            Self::NoMembers | Self::TooFewVoters | Self::NoLeader => 1,
+            Self::Removed(None) => 2,
+            Self::Replaced => 3,
+            Self::Down(_) => 4,
+            Self::NotAdmitted(_) => 5,
+            Self::DiskFailed | Self::DiskStalled | Self::DiskFull(_) => 6,
+            Self::CutOff(..) => 7,
+            Self::NotFollowing(_) => 8,
+            Self::Catalogs(_) => 9,
+            Self::BucketFailing(_) | Self::DamagedPacks(_) => 10,
+            Self::Unrepairable(_) => 11,
+            Self::Clock(_) => 12,
+            Self::LostLogEnd | Self::CatchingUp(_) | Self::LacksCopies | Self::HealthUnknown(_) => 13,
+            Self::AwaitsAdoption => 14,
+        }
+    }
+
+    /// Whether the cluster can still rely on a voter with this problem.
+    pub(crate) const fn is_harmless_to_quorum(&self) -> bool {
+        matches!(self, Self::Clock(_))
+    }
+}
+
+impl Problem {
+    pub(crate) const fn of_cluster(kind: ProblemKind) -> Self {
+        Self { node: None, is_learner: false, kind }
+    }
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(node) = self.node {
+            write!(f, "node {node}{} ", if self.is_learner { " (a learner)" } else { "" })?;
+        }
+        self.kind.fmt(f)
+    }
+}
+
+/// For a node's problem, the text lacks its subject.
+impl fmt::Display for ProblemKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let because = |cause: &Option<String>| cause.as_ref().map(|cause| format!(" ({cause})")).unwrap_or_default();
+        match self {
+            Self::NoMembers => f.write_str("no member responds"),
+            Self::TooFewVoters => f.write_str("too few voters respond, so writes fail"),
+            Self::NoLeader => f.write_str("a majority of the voters responds but has no leader, so writes fail"),
+            Self::Removed(None) => f.write_str("was removed from the cluster, but still runs"),
+            Self::Removed(Some(by)) => {
+                write!(f, "was removed from the cluster according to node {by}, and refuses writes")
+            }
+            Self::Replaced => f.write_str("this cluster was replaced, and accepts no writes"),
+            Self::Down(cause) => write!(f, "does not respond{}", because(cause)),
+            Self::NotAdmitted(_) => f.write_str("runs on an empty volume, and waits for admission"),
+            Self::DiskFailed => f.write_str("cannot write: its block store has failed"),
+            Self::DiskStalled => f.write_str("cannot write: its disk has stalled"),
+            Self::DiskFull(free) => {
+                let free = free.map(|free| format!("{} free, reserve included", size::human(free)));
+                write!(f, "cannot write: its disk is full{}", because(&free))
+            }
+            Self::CutOff(peers, cause) => write!(f, "is not connected to {}{}", listed(peers), because(cause)),
+            Self::NotFollowing(cause) => write!(f, "does not follow the current leader{}", because(cause)),
+            Self::Catalogs(Some(CatalogAlarm::Differs(nodes))) => {
+                write!(f, "the members' catalogs are inconsistent: that of {} differs", listed(nodes))
+            }
+            Self::Catalogs(_) => f.write_str("the members' catalogs are inconsistent"),
+            Self::BucketFailing(nodes) => write!(f, "the bucket needs attention: it fails for {}", listed(nodes)),
+            Self::DamagedPacks(packs) => {
+                write!(f, "the bucket needs attention: it has {}", counted(*packs, "missing or damaged pack"))
+            }
+            Self::Unrepairable(blocks) => write!(f, "gets no good copy of {}", counted(*blocks, "block")),
+            Self::Clock(ahead) => {
+                let direction = if *ahead < 0 { "behind" } else { "ahead of" };
+                write!(f, "has a clock that is {} s {direction} the other members'", ahead.unsigned_abs())
+            }
+            Self::LostLogEnd => f.write_str("lost the end of its log, and does not vote until it has caught up"),
+            Self::CatchingUp(blocks) => {
+                write!(f, "is catching up{}", because(&blocks.map(|(done, all)| format!("{done} of {all} blocks"))))
+            }
+            Self::LacksCopies => {
+                f.write_str("is not a full copy yet: it is checking for missing blocks, or repairing them")
+            }
+            Self::HealthUnknown(cause) => write!(f, "did not report its health ({cause})"),
+            Self::AwaitsAdoption => f.write_str(
+                "the bucket needs attention: it keeps all objects from before a forced recovery or a takeover",
+            ),
+        }
+    }
+}
+
+/// "node 1, node 2 and node 3".
+pub(crate) fn listed(nodes: &[NodeId]) -> String {
+    let names: Vec<String> = nodes.iter().map(|node| format!("node {node}")).collect();
+    match names.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
+}
+
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

@@ -1,0 +1,61 @@
+//! Whether a load balancer should send requests to a node.
+
+use blockraft_types::NodeId;
+use blockraft_wire::client::{Connection, GroupStatus, StoreHealth};
+
+use crate::diagnosis::store_problem;
+use crate::problem::ProblemKind;
+use crate::quorum::is_quorum;
+
+/// What a node knows about its own readiness.
+///
+/// A node that is still looking for missing blocks is ready: it fetches any block that a read needs.
+#[derive(Clone, Debug)]
+pub struct ReadyFacts {
+    /// The node's status.
+    pub group: GroupStatus,
+    /// The voter that reports this node as removed.
+    pub superseded_by: Option<NodeId>,
+    /// The state of the node's block store.
+    pub store: StoreHealth,
+    /// The members whose block stores are known to take no writes.
+    pub unwritable: Vec<NodeId>,
+    /// Whether the node can't read the bucket while other members can.
+    pub lacks_bucket_alone: bool,
+    /// Whether the cluster was replaced; `None` until the node has checked the bucket.
+    pub is_replaced: Option<bool>,
+    /// The result of a linearizable read.
+    pub read: Result<(), String>,
+}
+
+impl ReadyFacts {
+    /// Checks whether the node is ready.
+    ///
+    /// # Errors
+    /// The reason why the node isn't ready. Anybody may ask for it, so it names no address and no bucket error.
+    pub fn check(&self) -> Result<(), String> {
+        if self.superseded_by.is_some() {
+            return Err(format!("the node {}", ProblemKind::Removed(self.superseded_by)));
+        }
+        if self.group.leader.is_none() {
+            return Err("the node knows no leader".to_owned());
+        }
+        // If the others can't accept writes either, taking this node out of service would only stop its reads.
+        let takes_writes = |node| {
+            let is_up = self.group.members.iter().any(|it| it.node == node && it.connection == Connection::Up);
+            is_up && !self.unwritable.contains(&node)
+        };
+        if let Some(problem) = store_problem(self.store, None).filter(|_| is_quorum(&self.group, takes_writes)) {
+            return Err(format!("the node {problem}"));
+        }
+        if self.lacks_bucket_alone {
+            return Err("other members can read the bucket, and this one can't: see `blockraft bucket status`".into());
+        }
+        self.read.clone()?;
+        match self.is_replaced {
+            Some(false) => Ok(()),
+            Some(true) => Err(format!("{}: see `blockraft bucket status`", ProblemKind::Replaced)),
+            None => Err("the node is checking the bucket".to_owned()),
+        }
+    }
+}

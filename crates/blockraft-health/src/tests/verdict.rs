@@ -1,0 +1,201 @@
+//! The verdict, the tolerated failures and the next step in each state.
+
+use blockraft_types::{LogIndex, NodeId};
+use blockraft_wire::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
+use blockraft_wire::client::{CatalogAlarm, CatalogAudit, StoreHealth};
+
+use crate::State::{self, Degraded, Healthy, NoQuorum};
+use crate::tests::cluster::{
+    LOST_TAIL, attach, cluster, disconnect, group, health, hide, lose, recover, report, set_clock, set_leader, stop,
+};
+use crate::{NoReport, Observations, Verdict};
+
+type Fault = fn(&mut Observations);
+
+fn verdict(kinds: &[MemberKind], fault: impl Fn(&mut Observations)) -> Verdict {
+    let mut seen = cluster(kinds);
+    fault(&mut seen);
+    Verdict::of(&seen)
+}
+
+/// Each row has a fault of three voters, the tolerated failures, the start of the summary and a part of the step.
+#[track_caller]
+fn assert_rows(state: State, rows: &[(Fault, u64, &str, &str)]) {
+    for (fault, tolerates, summary, step) in rows {
+        let verdict = verdict(&[Voter; 3], fault);
+        assert_eq!((verdict.state, verdict.tolerates), (state, *tolerates), "{summary}: {verdict}");
+        assert!(verdict.summary().starts_with(summary), "{summary}: {verdict}");
+        let next_step = verdict.next_step.as_deref().unwrap();
+        assert!(next_step.contains(step), "{step}: {verdict}");
+        let needs_quorum = ["replace", "members admit", "members remove"].iter().any(|it| next_step.contains(it));
+        assert!(state != NoQuorum || !needs_quorum, "{verdict}");
+    }
+}
+
+#[test]
+fn a_member_with_a_problem_is_not_relied_on() {
+    let cut_off: Fault = |it| {
+        disconnect(it, 1, 3);
+        disconnect(it, 2, 3);
+        report(it, 3).peers[0].connect_failure = Some("no route".to_owned());
+    };
+    let behind: Fault = |it| {
+        let leader = group(it, 1);
+        (leader.commit_index, leader.last_applied.index) = (LogIndex(4_000), LogIndex(4_000));
+    };
+    assert_rows(
+        Degraded,
+        &[
+            (|it| stop(it, 3), 0, "node 3 does not respond", "Start node 3"),
+            (|it| lose(it, 3, NoReport::NotAdmitted), 0, "node 3 runs on an empty", "members admit db-3:4001`"),
+            (cut_off, 0, "node 3 is not connected to node 1 and node 2 (no route)", "UDP"),
+            (|it| disconnect(it, 2, 3), 0, "node 2 is not connected to node 3", "UDP"),
+            (|it| set_leader(it, 3, 5, None), 0, "node 3 does not follow", "network"),
+            (|it| health(it, 3).store = StoreHealth::Full, 0, "node 3 cannot write: its disk is full", "Enlarge"),
+            (|it| health(it, 3).store = StoreHealth::Stalled, 0, "node 3 cannot write: its disk has", "restart"),
+            (|it| health(it, 3).store = StoreHealth::Failed, 0, "node 3 cannot write: its block store", "restart"),
+            (|it| hide(it, 3, NoReport::OlderRelease { is_full: true }), 0, "node 3 cannot write", "Enlarge"),
+            (behind, 0, "node 2 is catching up (9 of 9 blocks); node 3", "--wait"),
+            (|it| group(it, 3).lost_tail = LOST_TAIL, 0, "node 3 lost the end of its log", "--wait"),
+            (|it| health(it, 3).lacks_copies = true, 0, "node 3 is not a full copy yet", "--wait"),
+            (|it| health(it, 3).unrepairable = 1, 0, "node 3 gets no good copy of 1 block", "blockraft scrub"),
+            (|it| it.members[2].incomplete = Some("busy".to_owned()), 0, "node 3 did not report", "Try again"),
+            (|it| set_clock(it, 3, 700, 0), 1, "node 3 has a clock that is 300 s behind", "clock of node 3"),
+        ],
+    );
+}
+
+#[test]
+fn problems_of_the_whole_cluster_degrade_it() {
+    let alarm: Fault = |it| {
+        let mut audit = CatalogAudit::default();
+        audit.alarm = Some(CatalogAlarm::Differs(vec![NodeId(2)]));
+        report(it, 1).audit = Some(audit);
+    };
+    let replaced: Fault = |it| {
+        attach(it, None, |_| {});
+        report(it, 2).is_replaced = Some(true);
+    };
+    let replaced_in_0_4: Fault = |it| {
+        attach(it, Some("another cluster has taken over the prefix"), |_| {});
+        report(it, 2).is_replaced = None;
+    };
+    assert_rows(
+        Degraded,
+        &[
+            (|it| group(it, 3).blocks = 8, 1, "the members' catalogs are inconsistent", "scrub --holds"),
+            (alarm, 1, "the members' catalogs are inconsistent: that of node 2", "Stop node 2, create"),
+            (replaced, 0, "this cluster was replaced", "keep their disks"),
+            (replaced_in_0_4, 0, "this cluster was replaced", "keep their disks"),
+            (|it| attach(it, Some("denied"), |_| {}), 1, "the bucket needs attention: it fails for node 2", "status"),
+            (|it| attach(it, None, |it| it.damaged_packs = 2), 1, "the bucket needs attention: it has 2", "scrub"),
+            (|it| attach(it, None, |it| it.awaits_adoption = true), 1, "the bucket needs attention", "bucket adopt"),
+            (|it| recover(it, true), 0, "node 2 was removed", "Stop node 2 and node 3 permanently"),
+            (|it| recover(it, false), 0, "node 2 was removed", "Stop node 2 and node 3 permanently"),
+        ],
+    );
+}
+
+#[test]
+fn without_a_quorum_the_step_needs_none() {
+    let down_and_empty: Fault = |it| {
+        stop(it, 2);
+        lose(it, 3, NoReport::NotAdmitted);
+    };
+    let down_and_lost_tail: Fault = |it| {
+        stop(it, 1);
+        [2, 3].into_iter().for_each(|node| set_leader(it, node, 5, None));
+        group(it, 2).lost_tail = LOST_TAIL;
+    };
+    let apart: Fault = |it| {
+        [(1, 2), (1, 3), (2, 3)].into_iter().for_each(|(one, other)| disconnect(it, one, other));
+        (1..=3).for_each(|node| set_leader(it, node, 5, None));
+    };
+    let old_members_view: Fault = |it| {
+        recover(it, true);
+        hide(it, 1, NoReport::Unreachable(None));
+    };
+    assert_rows(
+        NoQuorum,
+        &[
+            (|it| (1..=3).for_each(|node| stop(it, node)), 0, "no member responds", "Start the nodes"),
+            (|it| (2..=3).for_each(|node| stop(it, node)), 0, "too few voters", "node 2 and node 3. If a majority"),
+            (|it| (2..=3).for_each(|node| lose(it, node, NoReport::NotAdmitted)), 0, "too few", "blockraft recover"),
+            (down_and_empty, 0, "too few voters", "Start or reconnect node 2."),
+            (down_and_lost_tail, 0, "too few voters", "Start or reconnect node 1."),
+            (|it| (1..=3).for_each(|node| set_leader(it, node, 6, None)), 0, "a majority of the voters", "election"),
+            (apart, 0, "a majority of the voters", "UDP"),
+            (old_members_view, 0, "node 2 was removed", "was a mistake, stop node 1 instead"),
+        ],
+    );
+}
+
+#[test]
+fn harmless_differences_leave_a_cluster_healthy() {
+    let faults: [Fault; 7] = [
+        |_| {},
+        |it| hide(it, 1, NoReport::OlderRelease { is_full: false }),
+        |it| report(it, 3).health = None,
+        |it| (1..=3).for_each(|node| set_clock(it, node, 9_000, 0)),
+        |it| set_clock(it, 3, 1_100, 50),
+        |it| (group(it, 3).last_applied.index, group(it, 3).blocks) = (LogIndex(20), 1),
+        |it| {
+            disconnect(it, 2, 3);
+            report(it, 3).status.uptime_ms = 1_000;
+        },
+    ];
+    for fault in faults {
+        assert_eq!(
+            verdict(&[Voter; 3], fault).to_string(),
+            "healthy: all 3 members are up, and node 1 is the leader. The cluster tolerates 1 voter failure."
+        );
+    }
+}
+
+#[test]
+fn both_sides_of_a_membership_change_count_and_learners_do_not() {
+    let rows: [(&[MemberKind], &[usize], State, u64); 11] = [
+        (&[Voter], &[], Healthy, 0),
+        (&[Voter, Voter, Learner], &[], Healthy, 0),
+        (&[Voter; 5], &[], Healthy, 2),
+        (&[Voter; 5], &[5], Degraded, 1),
+        (&[Voter, Voter, Voter, Learner], &[4], Degraded, 1),
+        (&[Voter, Voter, Voter, Joining, Joining], &[], Healthy, 1),
+        (&[Voter, Learner, Learner], &[2, 3], Degraded, 0),
+        (&[Voter, Voter, Learner], &[2], NoQuorum, 0),
+        (&[Voter, Leaving, Joining], &[3], NoQuorum, 0),
+        (&[Voter, Leaving, Joining], &[2], NoQuorum, 0),
+        (&[Voter, Voter, Leaving, Joining], &[3, 4], Degraded, 0),
+    ];
+    for (kinds, down, state, tolerates) in rows {
+        let verdict = verdict(kinds, |it| down.iter().for_each(|node| stop(it, *node)));
+        assert_eq!((verdict.state, verdict.tolerates), (state, tolerates), "{kinds:?} without {down:?}");
+    }
+    assert!(verdict(&[Voter; 2], |_| {}).detail().contains("tolerates no failure"));
+}
+
+#[test]
+fn a_stale_leader_is_no_quorum_and_a_partial_view_is_no_outage() {
+    let state = |fault: Fault| verdict(&[Voter; 3], fault).state;
+    assert_eq!(state(|it| (2..=3).for_each(|node| set_leader(it, node, 6, None))), NoQuorum);
+    assert_eq!(state(|it| (2..=3).for_each(|node| set_leader(it, node, 6, Some(2)))), Degraded);
+    assert_eq!(state(|it| set_leader(it, 1, 5, None)), NoQuorum);
+    assert_eq!(state(|it| stop(it, 1)), NoQuorum);
+
+    let mut seen = cluster(&[Voter; 3]);
+    hide(&mut seen, 1, NoReport::Unreachable(None));
+    assert!(!seen.needs_read());
+    hide(&mut seen, 3, NoReport::Unreachable(None));
+    assert_eq!((seen.needs_read(), Verdict::of(&seen).state), (true, Degraded));
+    seen.has_read_failed = true;
+    assert_eq!(Verdict::of(&seen).state, NoQuorum);
+}
+
+#[test]
+fn the_members_supply_a_cause_that_can_be_hidden() {
+    let mut seen = cluster(&[Voter; 3]);
+    stop(&mut seen, 3);
+    report(&mut seen, 2).peers[2].connect_failure = Some("its name doesn't resolve".to_owned());
+    assert_eq!(Verdict::of(&seen).summary(), "node 3 does not respond (its name doesn't resolve)");
+    assert_eq!(Verdict::of(&seen.without_causes()).summary(), "node 3 does not respond");
+}

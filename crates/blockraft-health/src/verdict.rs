@@ -1,0 +1,150 @@
+//! Sums up the members' reports as healthy, degraded or no quorum.
+
+use core::fmt;
+
+use blockraft_types::{NodeId, Role};
+use blockraft_wire::client::GroupStatus;
+
+use crate::diagnosis::problems;
+use crate::next_step::next_step;
+use crate::observation::Observations;
+use crate::problem::{Problem, ProblemKind, counted};
+use crate::quorum::{follows, is_quorum, reaches, spare_voters, voters};
+
+/// The health of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Verdict {
+    /// The verdict in a word.
+    pub state: State,
+    /// How many more voters can fail, whichever they are, before writes stop or a block may be unreadable.
+    pub tolerates: u64,
+    /// What is wrong, the most urgent problem first.
+    pub problems: Vec<Problem>,
+    /// What to do about the first problem, without a final full stop.
+    pub next_step: Option<String>,
+    leader: Option<NodeId>,
+    members: usize,
+}
+
+/// The health of a cluster in a word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// Nothing is wrong.
+    Healthy,
+    /// The cluster has a quorum, but needs attention.
+    Degraded,
+    /// No leader has a majority of the voters.
+    NoQuorum,
+}
+
+impl State {
+    /// All states, from the best to the worst.
+    pub const ALL: [Self; 3] = [Self::Healthy, Self::Degraded, Self::NoQuorum];
+
+    /// The word that all front ends show.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Healthy => "healthy",
+            Self::Degraded => "degraded",
+            Self::NoQuorum => "no quorum",
+        }
+    }
+}
+
+impl Verdict {
+    /// Applies the rules.
+    #[must_use]
+    pub fn of(seen: &Observations) -> Self {
+        let view = seen.view().filter(|view| !view.members.is_empty());
+        let leader = view.and_then(|view| leader_with_quorum(seen, view));
+        let mut problems = view.map(|view| problems(seen, view)).unwrap_or_default();
+        if leader.is_none() {
+            // There is no current leader to follow.
+            problems.retain(|problem| !matches!(problem.kind, ProblemKind::NotFollowing(_)));
+            problems.extend(lack_of_quorum(seen, view).map(Problem::of_cluster));
+        }
+        problems.sort_by_key(|problem| problem.kind.rank());
+        let state = match leader {
+            None => State::NoQuorum,
+            Some(_) if problems.is_empty() => State::Healthy,
+            Some(_) => State::Degraded,
+        };
+        Self {
+            state,
+            tolerates: view.filter(|_| leader.is_some()).map_or(0, |view| tolerated(view, &problems)),
+            next_step: next_step(&problems, view),
+            problems,
+            leader,
+            members: view.map_or(0, |view| view.members.len()),
+        }
+    }
+
+    /// Whether the verdict explains why a write failed or timed out.
+    #[must_use]
+    pub fn explains_failed_writes(&self) -> bool {
+        let refuses = |it: &Problem| matches!(it.kind, ProblemKind::Replaced | ProblemKind::Removed(Some(_)));
+        self.state == State::NoQuorum || self.problems.iter().any(refuses)
+    }
+
+    /// The problems, or else the members and their leader, without a final full stop.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        match (self.leader.filter(|_| self.problems.is_empty()), self.members) {
+            (Some(leader), 1) => format!("node {leader} is up, and is the only member"),
+            (Some(leader), members) => format!("all {members} members are up, and node {leader} is the leader"),
+            (None, _) => self.problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
+        }
+    }
+
+    /// The summary, the tolerated failures and the next step, as sentences.
+    #[must_use]
+    pub fn detail(&self) -> String {
+        let failures = counted(self.tolerates, "voter failure");
+        let tolerance = match (self.state, self.tolerates) {
+            (State::NoQuorum, _) => String::new(),
+            (State::Healthy, 0) => " The cluster tolerates no failure; that takes three voters.".to_owned(),
+            (State::Healthy, _) => format!(" The cluster tolerates {failures}."),
+            (State::Degraded, 0) => " The cluster still has a quorum, but tolerates no further failure.".to_owned(),
+            (State::Degraded, _) => format!(" The cluster still has a quorum, and tolerates {failures}."),
+        };
+        let step = self.next_step.as_ref().map(|step| format!(" {step}.")).unwrap_or_default();
+        format!("{}.{tolerance}{step}", self.summary())
+    }
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.state.as_str(), self.detail())
+    }
+}
+
+/// A leader without a majority steps down within an election timeout or two, and its followers then forget it. So a
+/// member that doesn't respond to the observer counts for the leader, unless the leader is disconnected from it too.
+fn leader_with_quorum(seen: &Observations, view: &GroupStatus) -> Option<NodeId> {
+    let leader = view.leader.filter(|_| !seen.has_read_failed)?;
+    let counts = |node| match seen.group(node) {
+        Some(own) => follows(own, view) && seen.superseded_by(node).is_none(),
+        None => reaches(view, node) || !(view.role == Role::Leader || node == leader),
+    };
+    (counts(leader) && is_quorum(view, counts)).then_some(leader)
+}
+
+/// `None` if members are superseded: they are the cause, and the cluster that removed them may be working.
+fn lack_of_quorum(seen: &Observations, view: Option<&GroupStatus>) -> Option<ProblemKind> {
+    let Some(view) = view else { return Some(ProblemKind::NoMembers) };
+    if voters(view).any(|node| seen.superseded_by(node).is_some()) {
+        return None;
+    }
+    let votes = |node| seen.is_up(node) && seen.group(node).is_none_or(|own| own.lost_tail.is_none());
+    let needs_silent_voters = !is_quorum(view, votes) && !voters(view).all(|node| seen.is_up(node));
+    Some(if needs_silent_voters { ProblemKind::TooFewVoters } else { ProblemKind::NoLeader })
+}
+
+fn tolerated(view: &GroupStatus, problems: &[Problem]) -> u64 {
+    let affects = |problem: &Problem, node| {
+        problem.kind == ProblemKind::Replaced || (problem.node == Some(node) && !problem.kind.is_harmless_to_quorum())
+    };
+    let spare = spare_voters(view, |node| !problems.iter().any(|problem| affects(problem, node)));
+    spare.map_or(0, |spare| spare as u64)
+}

@@ -1,0 +1,15 @@
+//! The result of asking all members for their reports.
+
+use blockraft_health::{Observations, Verdict};
+use tokio::time::Instant;
+
+/// The cluster's health, as seen from one node.
+#[derive(Clone, Debug)]
+pub struct ClusterHealth {
+    /// The verdict.
+    pub verdict: Verdict,
+    /// The members' reports, from which the verdict was computed.
+    pub observations: Observations,
+    pub(crate) begun: Instant,
+    pub(crate) ended: Instant,
+}

@@ -1,0 +1,96 @@
+//! Requests for the members' reports, and their responses, on the control lane.
+
+use blockraft_types::NodeId;
+use blockraft_wire::Kind;
+use blockraft_wire::client::MemberReport;
+use blockraft_wire::frame::{self, DecodeError, EncodeError};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+
+use crate::plane::exchange_frame::{REPORT_MARK, has_mark, without_bodies};
+
+/// Passes requests to the task that responds, and responses to the round that waits for them.
+#[derive(Debug)]
+pub(crate) struct ReportMail {
+    requests: mpsc::Sender<ReportRequest>,
+    /// The number of the latest round, and the receiver of its responses.
+    round: Mutex<(u64, Option<mpsc::Sender<(NodeId, MemberReport)>>)>,
+}
+
+/// The member that asks, and the number of its round.
+pub(crate) type ReportRequest = (NodeId, u64);
+
+/// A request, or with a report its response. Only for peers of version `REPORTS_SINCE`.
+#[derive(Serialize, Deserialize)]
+struct ReportFrame<R> {
+    mark: u8,
+    round: u64,
+    report: Option<R>,
+}
+
+impl ReportMail {
+    pub(crate) fn new() -> (Self, mpsc::Receiver<ReportRequest>) {
+        let (requests, received) = mpsc::channel(REQUESTS_MAX);
+        (Self { requests, round: Mutex::default() }, received)
+    }
+
+    /// Begins a round with `peers` peers. Responses to earlier rounds are dropped from now on.
+    pub(crate) fn begin_round(&self, peers: usize) -> (u64, mpsc::Receiver<(NodeId, MemberReport)>) {
+        let (sender, responses) = mpsc::channel(peers.max(1));
+        let mut round = self.round.lock();
+        *round = (round.0 + 1, Some(sender));
+        (round.0, responses)
+    }
+
+    pub(crate) fn is_report_frame(frame: &[u8]) -> bool {
+        has_mark(frame, REPORT_MARK)
+    }
+
+    /// Takes a frame without waiting. If a queue is full, the frame is dropped, and the round times out.
+    pub(crate) fn receive(&self, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
+        let ReportFrame::<MemberReport> { round, report, .. } = without_bodies(frame::decode(Kind::Exchange, bytes)?)?;
+        match (report, &*self.round.lock()) {
+            (None, _) => drop(self.requests.try_send((from, round))),
+            (Some(report), (latest, Some(responses))) if *latest == round => drop(responses.try_send((from, report))),
+            (Some(_), _) => {}
+        }
+        Ok(())
+    }
+}
+
+/// Writes a request, or with a report its response.
+pub(crate) fn encode(round: u64, report: Option<&MemberReport>) -> Result<Bytes, EncodeError> {
+    let header = ReportFrame { mark: REPORT_MARK, round, report };
+    frame::encode(Kind::Exchange, &header, Vec::new()).map(frame::Frame::into_contiguous)
+}
+
+/// Each member has one round at a time.
+pub(crate) const REQUESTS_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_types::{ClusterId, Incarnation, NodeId};
+    use blockraft_wire::client::{MemberReport, NodeStatus};
+
+    use super::{ReportMail, encode};
+
+    #[test]
+    fn a_request_has_golden_bytes_and_only_responses_to_the_latest_round_arrive() {
+        let (mail, mut requests) = ReportMail::new();
+        let request = encode(7, None).unwrap();
+        assert!(request.ends_with(&[0xfd, 7, 0]) && ReportMail::is_report_frame(&request), "{request:?}");
+        mail.receive(NodeId(2), request).unwrap();
+        assert_eq!(requests.try_recv(), Ok((NodeId(2), 7)));
+
+        let (cluster, incarnation) = (ClusterId::from_bytes([1; 16]), Incarnation::from_bytes([2; 16]));
+        let (node, release, groups) = (NodeId(2), String::new(), Vec::new());
+        let report = MemberReport::new(NodeStatus { cluster, node, incarnation, release, uptime_ms: 0, groups });
+        let ((earlier, _), (latest, mut responses)) = (mail.begin_round(1), mail.begin_round(1));
+        mail.receive(node, encode(earlier, Some(&report)).unwrap()).unwrap();
+        assert!(responses.is_empty());
+        mail.receive(node, encode(latest, Some(&report)).unwrap()).unwrap();
+        assert_eq!(responses.try_recv(), Ok((node, report)));
+    }
+}

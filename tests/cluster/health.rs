@@ -1,0 +1,64 @@
+//! Every member computes the same health verdict from the others' reports, and knows whether it is ready.
+
+use blockraft_blocks::{Block, HashCode};
+use blockraft_node::Node;
+use blockraft_tests::tuning::{calm, impatient};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, until, virtual_time};
+use tokio::time::timeout;
+
+/// Waits until the node's verdict contains `words`.
+async fn hear(node: &Node, words: &str) {
+    let mut said = String::new();
+    let waiting = until(async || {
+        said = node.cluster_health().await.verdict.to_string();
+        said.contains(words)
+    });
+    assert!(timeout(PATIENCE * 3 / 4, waiting).await.is_ok(), "{words}: {said}");
+}
+
+async fn hear_everywhere(cluster: &Cluster, words: &str) {
+    for node in cluster.running() {
+        hear(node, words).await;
+    }
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn the_verdict_follows_failures_down_to_a_lost_quorum() {
+    let mut cluster = Cluster::start_tuned(3, impatient).await;
+    hear_everywhere(&cluster, "The cluster tolerates 1 voter failure").await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    cluster.crash(follower).await;
+    hear_everywhere(&cluster, &format!("degraded: node {follower} does not respond")).await;
+    cluster.crash(leader).await;
+    hear_everywhere(&cluster, "no quorum: too few voters respond").await;
+    cluster.restart(leader).await;
+    cluster.restart(follower).await;
+    hear_everywhere(&cluster, "healthy: all 3 members").await;
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_member_that_alone_cannot_write_still_reports_and_is_not_ready() {
+    for (trouble, words) in [(Trouble::Full, "its disk is full"), (Trouble::Stalled, "its disk has stalled")] {
+        let cluster = Cluster::start_tuned(3, calm).await;
+        let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
+        until(async || cluster.node(follower).check_readiness().await.is_ok()).await;
+        cluster.member(follower).store.set(trouble);
+        leader.put(Block::hash(HashCode::Blake3, vec![1; 100_000])).await.expect("two of three write");
+        hear_everywhere(&cluster, &format!("node {follower} cannot write: {words}")).await;
+        until(async || cluster.node(follower).check_readiness().await.is_err_and(|why| why.contains(words))).await;
+        assert_eq!(leader.check_readiness().await, Ok(()));
+        cluster.member(follower).store.set(Trouble::None);
+        hear_everywhere(&cluster, "healthy: all 3 members").await;
+        cluster.stop().await;
+    }
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_member_of_release_0_4_is_not_asked_and_not_called_broken() {
+    let (cluster, [leader, old, new]) = Cluster::start_mixed(11).await;
+    hear(cluster.node(leader), "healthy: all 3 members").await;
+    let health = cluster.node(leader).fresh_cluster_health().await;
+    assert_eq!([old, new].map(|node| health.observations.report(node).is_some()), [false, true]);
+    cluster.stop().await;
+}
