@@ -102,6 +102,7 @@ mod inspection;
 mod key_list;
 mod key_set;
 mod leader_route;
+mod leadership;
 mod lifetimes;
 pub mod list;
 pub mod members;
@@ -145,6 +146,7 @@ pub use blockraft_wire::client::{
     OpenImport, PinEdit, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes,
     UnpinExtents, UnpinNames, UnpinOptions,
 };
+pub use blockraft_wire::client::{LeaderTransfer, TransferRefusal};
 pub use blockraft_wire::client::{ListedOwner, OwnRemoval, OwnerUpdate};
 pub use blockraft_wire::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
 pub use blockraft_wire::client::{PinRow, PinRows, PinSearch};
@@ -161,6 +163,7 @@ pub use import::Import;
 pub use inspection::InspectError;
 pub use key_list::{ClusterKey, KeyList, SELF_KEY};
 pub use key_set::{KeyChange, KeySet, RecordTimes};
+pub use leadership::TransferError;
 pub use list::{ListError, ListPage};
 pub use members::ChangeMembersError;
 pub use named_pins::{NamedPin, NamedPins};

@@ -163,7 +163,8 @@ async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<
 /// Whether a token may be accepted without a quorum round. Never for writes, so a revoked token changes nothing.
 fn trusts_replica(served: &Served, audience: Audience, request: &Parts) -> bool {
     // Operators need these routes most when there is no quorum.
-    let is_diagnostic = audience == Audience::Holders && matches!(request.uri.path(), "/metrics" | "/overview");
+    let is_diagnostic =
+        audience == Audience::Holders && matches!(request.uri.path(), "/metrics" | "/overview" | "/page/activity");
     let has_lease = served.tokens_confirmed.lock().is_some_and(|started| started.elapsed() < TOKEN_LEASE);
     matches!(request.method, Method::GET | Method::HEAD) && (is_diagnostic || has_lease)
 }

@@ -27,6 +27,7 @@ mod bandwidth;
 mod buffering;
 mod caller;
 mod connections;
+mod console;
 mod cors;
 mod crowd;
 mod deploy;

@@ -26,7 +26,7 @@ use crate::served::{HttpConfig, Served};
 use crate::settings_gate::gated;
 use crate::traffic::Route;
 use crate::{
-    admission, connections, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc,
+    admission, connections, console, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc,
 };
 
 /// A server with bound addresses.
@@ -198,7 +198,7 @@ impl Server {
         let open = guarded(open, &self.served, reach, Audience::Everybody);
         let closed = self
             .ready(self.at_api(rpc::routes().merge(crate::deploy::routes())))
-            .merge(self.ready(metrics::routes().merge(overview::routes()).merge(references::routes())));
+            .merge(self.ready(metrics::routes().merge(overview::routes()).merge(references::routes()).merge(console::routes())));
         let pins = guarded(self.ready(self.at_api(pinning::routes())), &self.served, reach, Audience::Holders);
         open.merge(guarded(closed, &self.served, reach, Audience::Holders)).merge(pinning::explained(pins))
     }

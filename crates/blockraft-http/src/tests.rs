@@ -7,6 +7,7 @@ mod bucket;
 pub(crate) mod client;
 mod cold_reads;
 mod cold_site;
+mod console;
 mod content;
 mod crowd;
 mod denylist;

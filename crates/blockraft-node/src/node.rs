@@ -64,6 +64,7 @@ pub(crate) struct Shared {
     pub(crate) requests: NodeRequests,
     pub(crate) releases: Arc<Releases>,
     pub(crate) request_timeout: Duration,
+    pub(crate) election_ticks_min: u32,
     pub(crate) writer: Writer,
     pub(crate) reader: Reader,
     pub(crate) copies: Arc<Copies>,

@@ -381,6 +381,7 @@ impl Wiring {
             requests: proposer.requests.clone(),
             releases,
             request_timeout: limits.request_timeout,
+            election_ticks_min: config.replica.core.options().election_ticks_min,
             leases,
             dumps,
             put_session: OwnSession::default(),

@@ -6,7 +6,7 @@
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::{Reserved, Target};
 use blockraft_node::settings_gate::{Head, SETTINGS};
-use blockraft_types::MembershipChange;
+use blockraft_types::{MembershipChange, NodeId};
 use blockraft_wire::client::graph::{CollectPurpose, Vertex};
 use blockraft_wire::client::swarm::SwarmOperation;
 use blockraft_wire::client::{
@@ -43,6 +43,8 @@ pub(crate) enum Object<'a> {
     Names([&'a str; 2]),
     Reference(&'a ReferenceChange),
     Members(&'a MembershipChange),
+    /// The requested leader, if any.
+    Leader(Option<NodeId>),
     Scope(&'a AuditScope),
 }
 
@@ -169,6 +171,7 @@ const fn inspection(request: &Inspection) -> Action<'_> {
     match request {
         Inspection::Audit(Some(scope)) => audited("catalogs/compare", Object::Scope(scope)),
         Inspection::Audit(_) => plain("catalogs/status"),
+        Inspection::TransferLeadership(to) => audited("members/transfer", Object::Leader(*to)),
         Inspection::Scrub(_) => plain("repo/verify"),
         Inspection::Health => plain("health"),
         Inspection::Time => plain("time"),

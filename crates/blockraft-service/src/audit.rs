@@ -7,7 +7,7 @@ use blockraft_types::MembershipChange;
 use blockraft_wire::client::swarm::{SwarmAnswer, SwarmFault};
 use blockraft_wire::client::{
     Answer, AnyRequest, AuditScope, BucketAnswer, ChangeMembersOutcome, DeleteOutcome, GraphAnswer, GraphResponse,
-    InspectionAnswer, Refusal, Response,
+    InspectionAnswer, LeaderTransfer, Refusal, Response, TransferRefusal,
 };
 use bytes::Bytes;
 
@@ -59,8 +59,14 @@ impl Records {
                 _ => "error",
             }
             .to_owned()
-        } else if let Ok(InspectionAnswer::Failed(cause)) = InspectionAnswer::decode_parts(head.clone(), tail.clone()) {
-            format!("error: {cause}")
+        } else if let Ok(answer) = InspectionAnswer::decode_parts(head.clone(), tail.clone()) {
+            match answer {
+                InspectionAnswer::Failed(cause) => format!("error: {cause}"),
+                InspectionAnswer::Leadership(Ok(LeaderTransfer::AlreadySo(_))) => "already so".to_owned(),
+                InspectionAnswer::Leadership(Err(error @ TransferRefusal::NotElected(_))) => format!("error: {error}"),
+                InspectionAnswer::Leadership(Err(refusal)) => format!("refused: {refusal}"),
+                _ => DONE.to_owned(),
+            }
         } else {
             // A mistyped address may hold keys, and a failure may quote the address.
             match BucketAnswer::decode_parts(head.clone(), tail.clone()) {
@@ -193,6 +199,7 @@ fn texts(object: &Object<'_>) -> Vec<String> {
             promoted.chain(remove.iter().map(|node| format!("remove:{}", node.0))).collect()
         }
         Object::Members(MembershipChange::Revert) => vec!["revert".to_owned()],
+        Object::Leader(to) => to.iter().map(|node| format!("to:{}", node.0)).collect(),
         Object::Scope(AuditScope::Digests) => vec!["digests".to_owned()],
         Object::Scope(AuditScope::Holds) => vec!["holds".to_owned()],
         Object::Scope(AuditScope::AcceptCounts) => vec!["accept-counts".to_owned()],

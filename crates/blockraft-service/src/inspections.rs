@@ -1,4 +1,4 @@
-//! Requests about this node's own storage.
+//! Requests that only this node can answer: about its storage, and for a leadership transfer.
 
 use blockraft_node::{CatalogAudit, Node, ReadError, WriteError};
 use blockraft_transport_quic::ClientName;
@@ -19,7 +19,9 @@ pub(crate) async fn perform(
     match inspection {
         Inspection::Health => InspectionAnswer::Health(node.health().await).encode(),
         Inspection::Report => InspectionAnswer::Report(Box::new(Box::pin(node.report()).await)).encode(),
-        Inspection::Scrub(_) | Inspection::Audit(Some(_)) if client.as_str() != ADMINISTRATOR => {
+        Inspection::Scrub(_) | Inspection::Audit(Some(_)) | Inspection::TransferLeadership(_)
+            if client.as_str() != ADMINISTRATOR =>
+        {
             refuse(GiveUpReason::Forbidden)
         }
         Inspection::Audit(None) => audit(node.catalog_audit().await).encode(),
@@ -30,6 +32,9 @@ pub(crate) async fn perform(
             Err(error) => InspectionAnswer::failed(&error.to_string()).encode(),
         },
         Inspection::Scrub(cursor) => Box::pin(scrub(node, cursor)).await.encode(),
+        Inspection::TransferLeadership(to) => {
+            InspectionAnswer::Leadership(Box::pin(node.change_leader(to)).await).encode()
+        }
         Inspection::Bucket => InspectionAnswer::Bucket(Box::new(node.bucket_status())).encode(),
         Inspection::BucketFailure(block) => {
             InspectionAnswer::bucket_failure(&served.read_failures.of_bucket(block).unwrap_or_default()).encode()

@@ -45,3 +45,4 @@ pub(crate) mod serve;
 pub(crate) mod stat;
 pub(crate) mod status;
 pub(crate) mod token;
+mod transfer;

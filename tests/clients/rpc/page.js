@@ -2,7 +2,7 @@
 //
 // FOLDER must not exist yet. Another member is killed after the first step, and the page has to say so.
 // PINS is the number of pins for the list, at least 120. OWNER_TOKEN is a token of the owner "ann" with a quota of 1 MiB.
-// She may set the reference ann-site. The site www keeps three versions, and the cluster has a backup.
+// She may set the reference ann-site. The site www keeps three versions, and the cluster has a backup and a token "spare".
 // PICTURE names a file for a picture of the overview. FOLDER gets screenshots of all views at both widths.
 
 import assert from 'node:assert/strict'
@@ -155,12 +155,21 @@ const assertFits = async (name) => {
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} on a ${screen}`)
   }
 }
+const verdict = (title) => page.locator('#health').getByText(title).waitFor()
+/** Changes the node's responses at a path. */
+const intercept = (path, change) => page.route(({ pathname }) => pathname === path, async (route) => {
+  const json = await (await fetch(route.request().url())).json()
+  change(json)
+  await route.fulfill({ json })
+})
 const steps = {
   async 'the page shows all members' () {
     await page.goto(url)
-    await page.getByText('All 3 members reachable').waitFor()
+    await verdict('Healthy')
+    await page.locator('.tolerates').getByText('Tolerates 1 more voter failure').waitFor()
     await page.locator('#summary').getByText(/just now|ago$/).waitFor()
     await page.locator('[data-label=Version]').getByText(/^\d+\.\d+/).nth(2).waitFor()
+    await page.getByRole('img', { name: /over time$/ }).nth(2).waitFor()
     if (process.env.PICTURE) await page.screenshot({ path: process.env.PICTURE, fullPage: true })
   },
 
@@ -175,11 +184,12 @@ const steps = {
     await page.getByText('Stored and pinned.').waitFor()
   },
 
-  // The notices move everything below them, so this step precedes the clicks there.
   async 'the page says that a member is away' () {
-    await page.getByText('2 of 3 members reachable').waitFor()
-    await page.getByText(/Node \d is unreachable\./).waitFor()
-    await page.getByText('The cluster has no leader').waitFor({ state: 'detached' })
+    await verdict('Degraded')
+    // The overview is hidden, but up to date.
+    await page.locator('#members').getByText('voter, unreachable').waitFor({ state: 'attached' })
+    await page.locator('#members').getByText('leader', { exact: true }).waitFor({ state: 'attached' })
+    await page.locator('.tolerates').getByText('Tolerates no more voter failures').waitFor({ state: 'attached' })
   },
 
   async 'the folder is browsed in pages' () {
@@ -254,7 +264,7 @@ const steps = {
     const copied = await fetch(`${url}/api/v0/files/cp?arg=/ipfs/${cid}&arg=/album`, { method: 'POST' })
     assert.equal(copied.status, 200, await copied.text())
     await page.reload()
-    await page.getByText('2 of 3 members reachable').waitFor()
+    await verdict('Degraded')
     await filesLoaded()
     await page.locator('#folders').getByRole('link', { name: 'album', exact: true }).click()
     await page.locator('#browser nav').getByText('album').waitFor()
@@ -270,7 +280,7 @@ const steps = {
     }))
     await go('Pins')
     await page.reload()
-    await page.getByText('2 of 3 members reachable').waitFor()
+    await verdict('Degraded')
     await rows.nth(49).waitFor()
     const first = await rows.getByRole('link').allTextContents()
     assert.equal(first.length, 50)
@@ -358,17 +368,12 @@ const steps = {
     // These names can't be set over HTTP, so they are put into the node's responses.
     for (const [path, change] of Object.entries({
       '/overview': ({ members }) => members.forEach((member) => { member.name = MARKUP }),
+      '/page/tokens': ({ tokens }) => tokens.push({ name, scope: 'pin', owner: name }),
       '/references': ({ references }) => references.forEach(({ hosts }) => hosts.length && hosts.push(MARKUP)),
       '/page/owners': ({ owners }) => owners.push({ name, used: 95, quota: 100, pins: 1, references: [name] })
-    })) {
-      await page.route(({ pathname }) => pathname === path, async (route) => {
-        const json = await (await fetch(route.request().url())).json()
-        change(json)
-        await route.fulfill({ json })
-      })
-    }
+    })) await intercept(path, change)
     await page.reload()
-    for (const view of ['Overview', 'Sites', 'Files', 'Pins', 'Owners']) {
+    for (const view of ['Overview', 'Sites', 'Files', 'Pins', 'Tokens', 'Owners']) {
       await page.setViewportSize(SCREENS.phone)
       await go(view)
       await page.locator('.view:visible').getByText(MARKUP).first().waitFor()
@@ -385,6 +390,48 @@ const steps = {
     }
     await page.getByRole('row', { name: 'ann-site' }).getByText('0 B of 1.0 MiB').waitFor()
     await page.unrouteAll({ behavior: 'wait' })
+  },
+
+  async 'a lost quorum and alarms are shown in the words of the node' () {
+    await intercept('/overview', (state) => Object.assign(state, {
+      health: { verdict: 'no quorum', detail: '', tolerates: 0, problems: [{ node: 2, text: MARKUP }], next_step: 'run `a command`' },
+      pin_expiry_paused: true,
+      catalog_alarm: 'Catalogs differ.'
+    }))
+    await go('Overview')
+    await page.getByRole('heading', { name: 'No quorum' }).waitFor()
+    for (const text of [MARKUP, 'Next step: Run a command', 'Pin expiry is paused', 'Catalogs differ.']) {
+      await page.locator('#overview-view').getByText(text).waitFor()
+    }
+    await assertFits('no-quorum')
+    await page.unrouteAll({ behavior: 'wait' })
+    await verdict('Degraded')
+  },
+
+  async 'a quota is changed, after a typing error' () {
+    await go('Owners')
+    for (const [quota, shown] of [['none', '0 B, no quota'], ['1MiB', '0 B of 1.0 MiB']]) {
+      await button('Change the quota of ann').click()
+      await page.getByLabel('New quota').fill('lots')
+      await button('Save').click()
+      await page.getByText('the quota is invalid').waitFor()
+      await page.getByLabel('New quota').fill(quota)
+      await button('Save').click()
+      await page.getByRole('row', { name: 'ann-site' }).getByText(shown).waitFor()
+    }
+  },
+
+  async 'a token is revoked only after a confirmation' () {
+    const names = async () => (await (await fetch(`${url}/page/tokens`)).json()).tokens.map(({ name }) => name)
+    await go('Tokens')
+    await button('Revoke spare').click()
+    await button('Keep').click()
+    assert.ok((await names()).includes('spare'))
+    await button('Revoke spare').click()
+    await button('Revoke the token').click()
+    await page.getByText('The token spare was revoked.').waitFor()
+    assert.ok(!(await names()).includes('spare'))
+    await button('Revoke page').waitFor()
   },
 
   async 'an owner sees its own pins and its usage' () {

@@ -65,6 +65,9 @@ export const copyButton = (cid) => button('Copy CID', async ({ target }) => {
 export const failure = (error, again) =>
   element('div', { className: 'notice', role: 'alert' }, element('p', {}, visible(error.message.trim())), again && button('Try again', again))
 
+/** A fact in bold, followed by advice. */
+export const notice = ([fact, ...advice]) => element('p', { className: 'notice' }, element('strong', {}, fact), ' ', ...advice)
+
 /** Bytes for people. */
 export function size (bytes) {
   if (bytes == null) return 'unknown'
@@ -89,6 +92,8 @@ export function span (seconds) {
 /** How long ago a Unix time was, with the date as a tooltip. */
 export const ago = (time) => element('span', { title: new Date(time * 1000).toLocaleString('en') },
   Date.now() / 1000 - time < 60 ? 'just now' : `${span(Date.now() / 1000 - time)} ago`)
+
+export const date = (time) => new Date(time * 1000).toLocaleString('en', { dateStyle: 'medium', timeStyle: 'short' })
 
 export const short = (cid) => cid.length > 20 ? `${cid.slice(0, 10)}…${cid.slice(-6)}` : cid
 

@@ -1,9 +1,9 @@
-// Usage against quota: of all owners for an operator, and its own for an owner.
+// Usage against quota: of all owners for an operator, who can change quotas, and its own for an owner.
 
 import { badge, button, byId, element, failure, isOwner, note, renew, size, table, visible } from './elements.js'
 import { send } from './server.js'
 
-const COLUMNS = ['Owner', 'Usage', 'Pins', 'Sharing', 'References']
+const COLUMNS = ['Owner', 'Usage', 'Pins', 'Sharing', 'References', '']
 const NEARLY_FULL = 0.9
 
 /** The number of the latest call: responses to earlier ones are dropped. */
@@ -17,23 +17,48 @@ export async function showOwners (known = [], after = null) {
     const { owners, next } = await (await send(`/page/owners?${new URLSearchParams(after ? { after } : {})}`)).json()
     if (turn !== wanted) return
     const all = [...known, ...owners]
-    renew(place,
+    const draw = () => renew(place,
       all.length
-        ? table('owners', COLUMNS, all.map(row))
+        ? table('owners', COLUMNS, all.map((owner) => row(owner, draw)))
         : element('p', { className: 'quiet' }, 'No owners yet. Create a tenant with blockraft owner set NAME --quota 10GiB.'),
       next && button('Show more owners', () => showOwners(all, next)))
+    draw()
   } catch (error) {
     if (turn === wanted) renew(place, failure(error, () => showOwners()))
   }
 }
 
-const row = (owner) => [
+const row = (owner, onChange) => [
   visible(owner.name),
   usage(owner),
   owner.pins.toLocaleString('en'),
   owner.may_share ? 'allowed' : '–',
-  owner.references.length ? owner.references.map((name) => note(visible(name), '')) : '–'
+  owner.references.length ? owner.references.map((name) => note(visible(name), '')) : '–',
+  button('Change quota', () => editQuota(owner, onChange), { ariaLabel: `Change the quota of ${visible(owner.name)}` })
 ]
+
+/** The dialog stays open until the node has accepted the quota, so that a typing error can be corrected. */
+function editQuota (owner, onChange) {
+  const [dialog, input, save] = ['quota-dialog', 'quota', 'quota-save'].map(byId)
+  byId('quota-text').textContent = `${visible(owner.name)} uses ${size(owner.used)}, and has ${owner.quota == null ? 'no quota' : `a quota of ${size(owner.quota)}`}.`
+  input.value = ''
+  renew(byId('quota-error'))
+  byId('quota-cancel').onclick = () => dialog.close()
+  input.form.onsubmit = async (event) => {
+    event.preventDefault()
+    save.disabled = true
+    try {
+      const query = new URLSearchParams({ owner: owner.name, quota: input.value.trim().toLowerCase() })
+      owner.quota = (await (await send(`/page/quota?${query}`, { method: 'PUT' })).json()).quota
+      dialog.close()
+      onChange()
+    } catch (error) {
+      renew(dialog.open ? byId('quota-error') : byId('owner-list').appendChild(element('div')), failure(error))
+    }
+    save.disabled = false
+  }
+  dialog.showModal()
+}
 
 function usage ({ name, used, quota }) {
   if (quota == null) return `${size(used)}, no quota`

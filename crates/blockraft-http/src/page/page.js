@@ -8,6 +8,7 @@ import { showOwners } from './owners.js'
 import { acceptSearches, showPins } from './pins.js'
 import { reason, signOut, token } from './server.js'
 import { showSites } from './sites.js'
+import { showTokens } from './tokens.js'
 import { acceptUploads } from './upload.js'
 
 const VIEWS = new Map([
@@ -15,14 +16,15 @@ const VIEWS = new Map([
   ['sites', showSites],
   ['files', () => { showAddress(); if (!isOwner()) showFolders() }],
   ['pins', () => showPins()],
-  ['owners', () => showOwners()]
+  ['owners', () => showOwners()],
+  ['tokens', () => showTokens()]
 ])
 
 /** Addresses are `#VIEW`, `#sites/NAME`, and `#/CID/PATH` for files. */
 function navigate () {
   const [first, name = ''] = location.hash.slice(1).split('/')
   let view = location.hash.startsWith('#/') ? 'files' : VIEWS.has(first) ? first : 'overview'
-  if (isOwner() && ['overview', 'owners'].includes(view)) view = 'pins'
+  if (isOwner() && ['overview', 'owners', 'tokens'].includes(view)) view = 'pins'
   if (byId(`${view}-view`).hidden) window.scrollTo(0, 0)
   for (const link of byId('views').children) {
     const isCurrent = link.dataset.view === view
@@ -30,6 +32,8 @@ function navigate () {
     link.ariaCurrent = isCurrent ? 'page' : null
     if (isCurrent) byId('title').textContent = link.textContent
   }
+  // The overview begins with the verdict, and the other views with the notices.
+  byId(view === 'overview' ? 'verdict' : 'top').after(byId('problems'))
   if (document.activeElement?.closest('[hidden]')) byId('title').focus()
   VIEWS.get(view)(decoded(name))
 }

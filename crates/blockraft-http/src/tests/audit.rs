@@ -162,7 +162,7 @@ impl Trace {
     }
 
     /// The fields of an event's lines.
-    fn lines(&self, event: &str) -> Vec<String> {
+    pub(crate) fn lines(&self, event: &str) -> Vec<String> {
         let (text, event) = (String::from_utf8(self.0.lock().clone()).unwrap(), format!(": {event} "));
         text.lines().filter_map(|line| Some(line.split_once(&event)?.1.to_owned())).collect()
     }

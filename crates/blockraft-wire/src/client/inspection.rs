@@ -1,13 +1,15 @@
-//! Requests about one node's own storage: its health, steps of a scrub, and its use of the bucket.
+//! Requests to one particular node: for its health, steps of a scrub, its use of the bucket, and leadership transfer.
 
 use blockraft_blocks::Multihash;
 use blockraft_frames::bounded;
+use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::client::audit::{AuditScope, CatalogAudit};
 use crate::client::bucket::BucketStatus;
 use crate::client::cluster_time::ClusterTime;
 use crate::client::health::NodeHealth;
+use crate::client::leadership::{LeaderTransfer, TransferRefusal};
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::report::MemberReport;
 
@@ -34,6 +36,8 @@ pub enum Inspection {
     /// Asks for the node's report for the health verdict.
     #[doc(hidden)]
     Report,
+    /// Asks the leader to transfer leadership to this voter, or to the best one. For the administrator alone.
+    TransferLeadership(Option<NodeId>),
 }
 
 /// The answer to an [`Inspection`].
@@ -60,6 +64,8 @@ pub enum InspectionAnswer {
     /// The node's report for the health verdict.
     #[doc(hidden)]
     Report(Box<MemberReport>),
+    /// The result of a leadership transfer.
+    Leadership(Result<LeaderTransfer, TransferRefusal>),
 }
 
 impl InspectionAnswer {

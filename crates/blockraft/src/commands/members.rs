@@ -29,6 +29,7 @@ use crate::commands::listen_setting;
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
 use crate::commands::status::asked::{buckets, newest_bucket, of_leader, reports};
+use crate::commands::transfer::{self, TransferArguments};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::member_name::IdOrName;
@@ -64,6 +65,8 @@ pub(crate) enum MembersCommand {
     Replace(ReplaceArguments),
     /// Cancel a membership change that is not committed yet
     Revert(RevertArguments),
+    /// Transfer leadership to another voter
+    Transfer(TransferArguments),
     /// Save the current member addresses in the client directory, for clients that start later
     Save(SaveArguments),
 }
@@ -195,6 +198,7 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         MembersCommand::Revert(RevertArguments { connection }) => {
             change_members(&connection, MembershipChange::Revert, None, output).await
         }
+        MembersCommand::Transfer(arguments) => transfer::run(arguments, output).await,
         MembersCommand::Save(SaveArguments { connection }) => save(&connection, output).await,
     }
 }
@@ -549,5 +553,6 @@ JSON of list: {\"node\", \"kind\": \"voter\" | \"learner\" | \"joining\" | \"lea
   \"address\", \"leads\", \"payload_lag_bytes\": null if unknown, \"name\": if any}
 JSON of save: {\"node\", \"address\"}
 JSON of renew: {\"node\", \"certificate_days\": days until the certificate expires}
+JSON of transfer: {\"outcome\", \"leader\"}
 JSON of the others: {\"outcome\": \"already so\" | \"changed\" | \"not yet\" |
   \"refused\", \"reason\"}; invite adds \"node\"";

@@ -31,6 +31,7 @@ mod http_client;
 mod https;
 mod inlining;
 mod leader_copy;
+mod leadership;
 mod lifetimes;
 mod lost_keys;
 mod lost_objects;

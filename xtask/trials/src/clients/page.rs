@@ -37,6 +37,7 @@ impl Page {
         fs::write(&note, "kept")?;
         members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
         let token = run("token add page --owner ann --scope pin --quota 1MiB")?;
+        run("token add spare --scope read")?;
         run("ref keep www 3")?;
         run("config set http_sites www.localhost=www")?;
         run("owner set ann --ref ann-site")?;

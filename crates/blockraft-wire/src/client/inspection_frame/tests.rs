@@ -1,8 +1,11 @@
 //! Golden bytes of inspections, and the health of a later release.
 
+use blockraft_types::NodeId;
+
 use crate::client::cluster_time::ClusterTime;
 use crate::client::health::{NodeHealth, StoreHealth};
 use crate::client::inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage};
+use crate::client::leadership::{LeaderTransfer, TransferRefusal};
 
 const HEALTH: NodeHealth = NodeHealth {
     store: StoreHealth::Full,
@@ -26,6 +29,8 @@ fn inspections_and_answers_have_golden_bytes() {
         (Inspection::BucketFailure(None), &[14, 3, 0]),
         (Inspection::Time, &[14, 5]),
         (Inspection::Report, &[14, 6]),
+        (Inspection::TransferLeadership(None), &[14, 7, 0]),
+        (Inspection::TransferLeadership(Some(NodeId(7))), &[14, 7, 1, 7]),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
@@ -40,6 +45,16 @@ fn inspections_and_answers_have_golden_bytes() {
         (InspectionAnswer::Bucket(Box::default()), &[]),
         (InspectionAnswer::bucket_failure("a"), &[12, 4, 1, b'a']),
         (InspectionAnswer::Time(Some(ClusterTime::new(7, 8))), &[12, 6, 1, 7, 8]),
+        (InspectionAnswer::Leadership(Ok(LeaderTransfer::Changed(NodeId(7)))), &[12, 8, 0, 0, 7]),
+        (InspectionAnswer::Leadership(Ok(LeaderTransfer::AlreadySo(NodeId(7)))), &[12, 8, 0, 1, 7]),
+        (InspectionAnswer::Leadership(Err(TransferRefusal::NotLeader)), &[12, 8, 1, 0]),
+        (InspectionAnswer::Leadership(Err(TransferRefusal::NotAMember(NodeId(7)))), &[12, 8, 1, 1, 7]),
+        (InspectionAnswer::Leadership(Err(TransferRefusal::NotAVoter(NodeId(7)))), &[12, 8, 1, 2, 7]),
+        (InspectionAnswer::Leadership(Err(TransferRefusal::Down(NodeId(7)))), &[12, 8, 1, 3, 7]),
+        (InspectionAnswer::Leadership(Err(TransferRefusal::DiskFull(NodeId(7)))), &[12, 8, 1, 4, 7]),
+        (InspectionAnswer::Leadership(Err(TransferRefusal::Behind(NodeId(7)))), &[12, 8, 1, 5, 7]),
+        (InspectionAnswer::Leadership(Err(TransferRefusal::NoCandidate)), &[12, 8, 1, 6]),
+        (InspectionAnswer::Leadership(Err(TransferRefusal::NotElected(NodeId(7)))), &[12, 8, 1, 7, 7]),
     ] {
         let (head, tail) = answer.clone().encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");

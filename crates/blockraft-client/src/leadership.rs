@@ -1,0 +1,83 @@
+//! Transfers leadership.
+
+use std::time::Duration;
+
+use blockraft_types::NodeId;
+use blockraft_wire::client::{Inspection, InspectionAnswer, LeaderTransfer, TransferRefusal};
+use thiserror::Error;
+use tokio::time::{Instant, sleep};
+
+use crate::client::Client;
+use crate::inspection::InspectError;
+use crate::status::furthest;
+use crate::unavailable::Trouble;
+
+/// Why a leadership transfer failed.
+#[derive(Clone, Debug, Error)]
+#[non_exhaustive]
+pub enum TransferError {
+    /// The leader refused the transfer, or the target wasn't elected.
+    #[error(transparent)]
+    Refused(TransferRefusal),
+    /// The client isn't the administrator.
+    #[error("only the client `admin` may transfer leadership")]
+    Forbidden,
+    /// The leader's release has no such request.
+    #[error("the leader, node {leader}, runs a release that can't transfer leadership on request")]
+    OldRelease {
+        /// The leader.
+        leader: NodeId,
+    },
+    /// No leader accepted the request in time.
+    #[error("the cluster has no leader, or this client can't reach it")]
+    NoLeader,
+    /// The response was lost, so the leader may have changed.
+    #[error("the outcome is unknown: the leader, node {leader}, didn't respond")]
+    Unknown {
+        /// The leader that got the request.
+        leader: NodeId,
+    },
+}
+
+impl Client {
+    /// Makes the voter `to` the leader, or else the most up-to-date other voter, and returns once it leads. Only the
+    /// client named `admin` may do this, and it must be able to reach the current leader.
+    ///
+    /// Cancellation: the leader may still change.
+    ///
+    /// # Errors
+    ///
+    /// [`TransferError`].
+    pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<LeaderTransfer, TransferError> {
+        let time_max = self.pool.options.request_time_max;
+        let deadline = Instant::now() + time_max;
+        loop {
+            let nodes = self.status_all().await;
+            if let Some(leader) = furthest(&nodes).and_then(|status| status.groups.first()?.leader)
+                && nodes.iter().any(|(member, status)| member.node == leader && status.is_ok())
+            {
+                match self.inspect(leader, Inspection::TransferLeadership(to), time_max).await {
+                    Ok(InspectionAnswer::Leadership(Err(TransferRefusal::NotLeader)))
+                    | Err(InspectError::UnknownNode | InspectError::Unavailable(Trouble::Refused(_))) => {}
+                    Ok(InspectionAnswer::Leadership(result)) => return result.map_err(TransferError::Refused),
+                    Err(InspectError::Forbidden) => return Err(TransferError::Forbidden),
+                    Err(InspectError::OldRelease) if to == Some(leader) => {
+                        return Ok(LeaderTransfer::AlreadySo(leader));
+                    }
+                    Err(InspectError::OldRelease) => return Err(TransferError::OldRelease { leader }),
+                    // Without a target, a retry could move leadership a second time.
+                    Ok(_) | Err(InspectError::Unavailable(_) | InspectError::Failed { .. }) => {
+                        return Err(TransferError::Unknown { leader });
+                    }
+                }
+            }
+            if deadline <= Instant::now() {
+                return Err(TransferError::NoLeader);
+            }
+            sleep(PAUSE).await;
+        }
+    }
+}
+
+/// The pause between two searches for the leader.
+const PAUSE: Duration = Duration::from_millis(200);

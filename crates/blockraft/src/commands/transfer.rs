@@ -1,0 +1,68 @@
+//! `blockraft members transfer`.
+
+use blockraft_client::{LeaderTransfer, TransferError, TransferRefusal};
+use clap::Args;
+use serde_json::json;
+
+use crate::connection::ConnectionArguments;
+use crate::exit::{Exit, Failure};
+use crate::member_name::IdOrName;
+use crate::output::Output;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct TransferArguments {
+    /// The new leader, by id or name. By default, the most up-to-date other voter
+    #[arg(value_name = "MEMBER")]
+    member: Option<IdOrName>,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+pub(crate) async fn run(arguments: TransferArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let TransferArguments { member, connection } = arguments;
+    let to = match &member {
+        Some(member) => Some(connection.id_of(member).await?),
+        None => None,
+    };
+    let client = connection.connect().await?;
+    let result = client.transfer_leadership(to).await;
+    client.close().await;
+    let (leader, outcome) = match result.map_err(|error| failure(&error))? {
+        LeaderTransfer::Changed(leader) => (leader, "changed"),
+        LeaderTransfer::AlreadySo(leader) => {
+            output.remark("nothing was changed");
+            (leader, "already so")
+        }
+    };
+    output.line(format_args!("node {leader} is the leader"), || json!({ "outcome": outcome, "leader": leader.0 }))?;
+    Ok(Exit::Done)
+}
+
+fn failure(error: &TransferError) -> Failure {
+    let failure = Failure::failed("transferring leadership", error);
+    match error {
+        TransferError::Refused(TransferRefusal::NotAMember(_) | TransferRefusal::NotAVoter(_)) => {
+            failure.hint("choose a voter from `blockraft members list`")
+        }
+        TransferError::OldRelease { .. } => {
+            failure.hint("stop that node to upgrade it: a leader transfers leadership when it shuts down")
+        }
+        TransferError::Forbidden => failure,
+        TransferError::Unknown { .. } => Failure { exit: Exit::Unknown, ..failure }.hint(SEE_STATUS),
+        _ => failure.hint(SEE_STATUS),
+    }
+}
+
+const SEE_STATUS: &str = "`blockraft status` shows the current leader and the state of each member";
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft members transfer
+  blockraft members transfer db-2
+
+The new leader must be a voter that is up, up to date and has free disk space.
+Writes pause during the election. The command requires the `admin` credentials,
+and succeeds if the member is already the leader.
+
+JSON: {\"outcome\": \"changed\" | \"already so\", \"leader\"}";
