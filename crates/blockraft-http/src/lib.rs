@@ -31,6 +31,7 @@ mod console;
 mod cors;
 mod crowd;
 mod deploy;
+mod dropped_log_lines;
 mod empty_folder;
 mod expiry;
 mod fetching;
@@ -61,6 +62,8 @@ pub use active_denylist::ActiveDenylist;
 pub use add_defaults::{AddDefaults, ParseAddDefaultsError};
 pub use api_origin::{ApiOrigin, ParseApiOriginError};
 pub use denylist::Denylist;
+#[doc(hidden)]
+pub use dropped_log_lines::count_dropped_log_line;
 pub use gateway_url::GatewayUrl;
 pub use hosts::Hosts;
 pub use node_access::NodeAccess;

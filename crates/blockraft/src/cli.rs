@@ -47,6 +47,7 @@ use crate::commands::status::StatusArguments;
 use crate::commands::token::TokenCommand;
 use crate::help_groups::{HELP_COLUMNS_MAX, with_groups};
 use crate::output::Format;
+use crate::streams::Stream;
 use crate::trace_fields::EscapedFields;
 use crate::typed::without_secrets;
 use crate::{ipfs_habits, variables};
@@ -223,7 +224,7 @@ impl Cli {
         tracing_subscriber::fmt()
             .fmt_fields(EscapedFields)
             .with_env_filter(filter)
-            .with_writer(std::io::stderr)
+            .with_writer(|| Stream::Stderr)
             // Reporting to standard error that writing to standard error failed would panic.
             .log_internal_errors(false)
             .with_ansi(std::io::stderr().is_terminal())

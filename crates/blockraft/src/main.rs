@@ -12,6 +12,7 @@ mod ipfs_habits;
 mod keeping;
 mod key_file;
 mod kubo_keys;
+mod line_queue;
 mod local_http;
 mod manual;
 mod member_name;
@@ -25,6 +26,7 @@ mod removals;
 mod size;
 mod span;
 mod stage_times;
+mod streams;
 mod swarm_failure;
 mod tally;
 mod threads;
@@ -60,10 +62,13 @@ fn main() -> ExitCode {
     let mut output = Output::new(cli.format());
     let serves = matches!(cli.command, Command::Serve(_));
     let ended = run(cli, &mut output).and_then(|exit| output.flush().map(|()| exit));
+    // A full queue would drop the final error.
+    streams::drain();
     let exit = ended.unwrap_or_else(|failure| {
         output.report(&failure);
         failure.exit
     });
+    streams::drain();
     if serves { exit.at_once() } else { exit.into() }
 }
 

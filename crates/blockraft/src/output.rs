@@ -1,13 +1,14 @@
 //! Writes results to standard output, and errors and remarks to standard error.
 
 use std::fmt::Display;
-use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
+use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_input::shown::{escaped, replace_hidden};
 use serde_json::Value;
 
 use crate::exit::{Exit, Failure, TIMED_OUT};
+use crate::streams::Stream;
 
 /// The format of results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,13 +23,13 @@ pub(crate) enum Format {
 #[derive(Debug)]
 pub(crate) struct Output {
     format: Format,
-    stdout: BufWriter<Stdout>,
+    stdout: BufWriter<Stream>,
     has_reported_timeout: AtomicBool,
 }
 
 impl Output {
     pub(crate) fn new(format: Format) -> Self {
-        Self { format, stdout: BufWriter::new(io::stdout()), has_reported_timeout: AtomicBool::new(false) }
+        Self { format, stdout: BufWriter::new(Stream::Stdout), has_reported_timeout: AtomicBool::new(false) }
     }
 
     pub(crate) const fn format(&self) -> Format {
@@ -61,7 +62,7 @@ impl Output {
     pub(crate) fn complain(&self, message: impl Display) {
         let message = visible(message);
         self.has_reported_timeout.fetch_or(message.contains(TIMED_OUT), Ordering::Relaxed);
-        let _nobody_reads = writeln!(io::stderr(), "error: {message}");
+        let _nobody_reads = writeln!(Stream::Stderr, "error: {message}");
     }
 
     /// Whether an item has failed because no member carried out its request in time.
@@ -72,13 +73,13 @@ impl Output {
     /// Prints a remark for people to standard error, except with `--json`.
     pub(crate) fn remark(&self, message: impl Display) {
         if self.format == Format::Text {
-            let _nobody_reads = writeln!(io::stderr(), "{}", visible(message));
+            let _nobody_reads = writeln!(Stream::Stderr, "{}", visible(message));
         }
     }
 
     /// Tells on standard error that a part of the input has no effect, also with `--json`.
     pub(crate) fn warn(&self, message: impl Display) {
-        let _nobody_reads = writeln!(io::stderr(), "warning: {}", visible(message));
+        let _nobody_reads = writeln!(Stream::Stderr, "warning: {}", visible(message));
     }
 
     /// Reports the failure of one item, and returns its exit code. Fails if the other items would fail too.
@@ -98,7 +99,7 @@ impl Output {
         let _nobody_reads = self.stdout.flush();
         self.complain(&failure.message);
         if let Some(hint) = &failure.hint {
-            let _nobody_reads = writeln!(io::stderr(), "hint: {}", visible(hint));
+            let _nobody_reads = writeln!(Stream::Stderr, "hint: {}", visible(hint));
         }
     }
 }

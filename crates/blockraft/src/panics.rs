@@ -3,26 +3,34 @@
 //! A panic is a bug of the program. The panicked thread or task is gone, while other threads may wait for its answer. A
 //! node that kept running would look alive and do no work, so the first panic ends the process.
 
+use std::backtrace::{Backtrace, BacktraceStatus};
+use std::io::Write;
 use std::panic;
 use std::thread;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use crate::streams::{self, Stream};
+
 /// Installs a panic hook, and returns a receiver for the thread and the source location of the first panic from now on.
 ///
-/// The usual message still goes to standard error.
+/// The hook writes the message itself, because the default hook would wait for a blocked standard error.
 pub(crate) fn first() -> oneshot::Receiver<String> {
     let (teller, first) = oneshot::channel();
     let teller = Mutex::new(Some(teller));
-    let usual = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
-        usual(panic);
+        let (thread, backtrace) = (thread::current(), Backtrace::capture());
+        let name = thread.name().unwrap_or("without a name");
+        let frames =
+            if backtrace.status() == BacktraceStatus::Captured { backtrace.to_string() } else { String::new() };
+        let _nobody_reads = write!(Stream::Stderr, "thread '{name}' {panic}\n{frames}");
+        // A panic of the main thread, or an abort, ends the process without another chance to write.
+        streams::drain();
         let Some(teller) = teller.lock().take() else { return };
-        let thread = thread::current();
         let place = panic.location().map_or_else(String::new, |place| format!(" at {place}"));
         // After the node has stopped, the receiver is gone.
-        let _ = teller.send(format!("the thread {} panicked{place}", thread.name().unwrap_or("without a name")));
+        let _ = teller.send(format!("the thread {name} panicked{place}"));
     }));
     first
 }

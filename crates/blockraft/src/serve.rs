@@ -99,14 +99,19 @@ pub async fn run(options: ServeOptions, ready: impl FnOnce(&Serving) + Send) -> 
 ///
 /// As [`run`].
 pub async fn run_server(builder: ServerBuilder, ready: impl FnOnce(&Serving) + Send) -> Result<(), anyhow::Error> {
-    run_showing(builder, |server| ready(&server.into())).await
+    run_showing(builder, |server| ready(&server.into()), || ()).await
 }
 
-/// As [`run_server`], but `ready` sees the whole server.
+/// As [`run_server`], but `ready` sees the whole server. `before_exit` runs if a signal ends the process during the
+/// start.
 #[doc(hidden)]
-pub async fn run_showing(builder: ServerBuilder, ready: impl FnOnce(&Server) + Send) -> Result<(), anyhow::Error> {
+pub async fn run_showing(
+    builder: ServerBuilder,
+    ready: impl FnOnce(&Server) + Send,
+    before_exit: fn(),
+) -> Result<(), anyhow::Error> {
     let (mut interrupt, mut terminate) = told_to_end()?;
-    let opening = end_while_opening()?;
+    let opening = end_while_opening(before_exit)?;
     let server = builder.start().await.map_err(ServerError::into_anyhow)?;
     drop(opening);
     ready(&server);
@@ -134,7 +139,7 @@ fn told_to_end() -> Result<(Signal, Signal), anyhow::Error> {
 ///
 /// Opening may take long, or hang in a disk, and the node has promised nothing yet. A separate thread watches for
 /// signals, because opening blocks the node's runtime.
-fn end_while_opening() -> Result<oneshot::Sender<Infallible>, anyhow::Error> {
+fn end_while_opening(before_exit: fn()) -> Result<oneshot::Sender<Infallible>, anyhow::Error> {
     let runtime = Builder::new_current_thread().enable_io().build().context("listening for signals")?;
     let (mut interrupt, mut terminate) = {
         let _listens_there = runtime.enter();
@@ -148,6 +153,7 @@ fn end_while_opening() -> Result<oneshot::Sender<Infallible>, anyhow::Error> {
             _ = terminate.recv() => {}
         }
         info!("stopped_while_opening");
+        before_exit();
         signal_hook::low_level::exit(0);
     };
     thread::Builder::new()

@@ -11,6 +11,7 @@ use blockraft_node::{
 use blockraft_types::Role;
 use blockraft_wire::client::{Histogram, PutTimes};
 
+use crate::dropped_log_lines::dropped_log_lines;
 use crate::metrics::text::{Kind, Page};
 use crate::metrics::usage::PinCount;
 use crate::overview::store_word;
@@ -64,6 +65,8 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.counter("blockraft_messages_dropped_total", help, driver.messages_dropped);
     let help = "Raft log writes that took longer than an election timeout.";
     page.counter("blockraft_log_write_stalls_total", help, driver.persist_stalls);
+    let help = "Lines for standard error, including audit lines, dropped because it was blocked or failed.";
+    page.counter("blockraft_log_lines_dropped_total", help, dropped_log_lines());
     let help = "Block reads by clients and the HTTP server, including reads of missing blocks.";
     page.counter("blockraft_gets_total", help, measured.gets);
     let help = "1 if remote HTTP clients need no token, otherwise 0.";

@@ -19,6 +19,7 @@ use crate::exit::{Exit, Failure};
 use crate::interrupt::{terminate_at_end_of_input, terminate_at_hang_up};
 use crate::output::Output;
 use crate::panics;
+use crate::streams;
 use crate::threads::Threads;
 use crate::variables;
 
@@ -119,6 +120,7 @@ impl Start {
 }
 
 pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Result<Exit, Failure> {
+    streams::start_queues().map_err(|error| Failure::failed("starting the output threads", &error))?;
     let start = Start::of(&arguments)?;
     let has_plan = start.plan.is_some();
     let attempt = format!("serving {}", start.options.data_dir.display());
@@ -173,11 +175,13 @@ async fn serve_through_rebuilds(mut start: Start, output: &mut Output) -> Result
             if rebuilds == 0 {
                 // A signal during the stop for a rebuild must not be lost.
                 signals.extend([SignalKind::interrupt(), SignalKind::terminate()].into_iter().flat_map(signal));
+                // Whoever reads the announcement finds the log of the start complete.
+                streams::drain_briefly();
                 // The parent process may ignore the output: a closed pipe must not stop the node.
                 drop(announce(server, output));
             }
         };
-        match serve::run_showing(start.builder().rebuild_in_turn(), ready).await {
+        match serve::run_showing(start.builder().rebuild_in_turn(), ready, streams::drain).await {
             Err(error) if rebuilds < REBUILDS_MAX && ErrorKind::of(&error) == Some(ErrorKind::CatalogDamaged) => {}
             served => return served,
         }

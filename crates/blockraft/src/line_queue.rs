@@ -1,0 +1,157 @@
+//! A bounded queue of lines in front of an output that may block.
+//!
+//! A caller waits briefly for its line, so with a working reader the line is visible before the caller's next action, and
+//! survives SIGKILL. `tracing-appender` has no such wait, and limits the number of lines instead of their size.
+
+use std::collections::VecDeque;
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex};
+
+/// Writes lines in order, on a thread that lives as long as the process.
+pub(crate) struct LineQueue {
+    state: Mutex<State>,
+    has_lines: Condvar,
+    has_written: Condvar,
+    bytes_max: usize,
+    losses: Losses,
+}
+
+/// How a queue reports lines that it drops or fails to write.
+pub(crate) struct Losses {
+    /// Called for each lost line.
+    pub(crate) count: Box<dyn Fn() + Send + Sync>,
+    /// Called with the number of lines lost, once the output works again. It may push a line.
+    pub(crate) report: Box<dyn Fn(u64) + Send + Sync>,
+}
+
+struct State {
+    lines: VecDeque<Vec<u8>>,
+    /// Includes the line that is being written.
+    bytes: usize,
+    /// Set at the limit and cleared at half of it, so that a slow reader sees a few gaps instead of many.
+    is_full: bool,
+    unreported: u64,
+    pushed: u64,
+    written: u64,
+    /// When the writer last finished a line, or got one while idle.
+    moved_at: Instant,
+    /// How long callers may still wait for their lines, and when that was last reset.
+    wait_left: Duration,
+    wait_reset_at: Instant,
+}
+
+impl LineQueue {
+    /// The queue holds at most `bytes_max` and one more line.
+    pub(crate) fn start(
+        output: impl Write + Send + 'static,
+        bytes_max: usize,
+        losses: Losses,
+    ) -> io::Result<Arc<Self>> {
+        let now = Instant::now();
+        let state = Mutex::new(State {
+            lines: VecDeque::new(),
+            bytes: 0,
+            is_full: false,
+            unreported: 0,
+            pushed: 0,
+            written: 0,
+            moved_at: now,
+            wait_left: WAIT_MAX,
+            wait_reset_at: now,
+        });
+        let queue = Arc::new(Self { state, has_lines: Condvar::new(), has_written: Condvar::new(), bytes_max, losses });
+        let writer = Arc::clone(&queue);
+        thread::Builder::new().name("output".into()).spawn(move || writer.write_to(output))?;
+        Ok(queue)
+    }
+
+    /// Queues a line, or drops it if the queue is full. All callers together wait at most [`WAIT_MAX`] per
+    /// [`WAIT_PERIOD`], and once that is used up, not again until the queue is empty.
+    pub(crate) fn push(&self, line: &[u8]) {
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        state.is_full |= self.bytes_max <= state.bytes;
+        if state.is_full {
+            state.unreported += 1;
+            return (self.losses.count)();
+        }
+        if state.written == state.pushed {
+            state.moved_at = now;
+            if state.wait_reset_at + WAIT_PERIOD <= now {
+                (state.wait_left, state.wait_reset_at) = (WAIT_MAX, now);
+            }
+        }
+        state.lines.push_back(line.to_vec());
+        state.bytes += line.len();
+        state.pushed += 1;
+        self.has_lines.notify_one();
+        let (number, wait) = (state.pushed, state.wait_left);
+        if !wait.is_zero() {
+            self.has_written.wait_while_for(&mut state, |state| state.written < number, wait);
+            state.wait_left = state.wait_left.saturating_sub(now.elapsed());
+        }
+    }
+
+    /// Waits until the queue is empty, at most `time_max`. Gives up on an output that has been blocked for
+    /// [`BLOCKED_AFTER`].
+    pub(crate) fn drain(&self, time_max: Duration) {
+        let (mut state, deadline) = (self.state.lock(), Instant::now() + time_max);
+        while state.written < state.pushed {
+            let until = deadline.min(state.moved_at + BLOCKED_AFTER);
+            if until <= Instant::now() {
+                return;
+            }
+            self.has_written.wait_until(&mut state, until);
+        }
+    }
+
+    fn write_to(&self, mut output: impl Write) {
+        loop {
+            let line = self.next_line();
+            let is_written = output.write_all(&line).and_then(|()| output.flush()).is_ok();
+            // Before the line counts as written, so that `drain` waits for the report too.
+            if let lost @ 1.. = self.release(line.len(), is_written) {
+                (self.losses.report)(lost);
+            }
+            let mut state = self.state.lock();
+            state.written += 1;
+            state.moved_at = Instant::now();
+            self.has_written.notify_all();
+        }
+    }
+
+    fn next_line(&self) -> Vec<u8> {
+        let mut state = self.state.lock();
+        loop {
+            match state.lines.pop_front() {
+                Some(line) => return line,
+                None => self.has_lines.wait(&mut state),
+            }
+        }
+    }
+
+    /// Frees the space of a line, and returns the number of lost lines to report now.
+    fn release(&self, bytes: usize, is_written: bool) -> u64 {
+        let mut state = self.state.lock();
+        state.bytes -= bytes;
+        state.is_full &= self.bytes_max / 2 < state.bytes;
+        if !is_written {
+            state.unreported += 1;
+            (self.losses.count)();
+        }
+        if is_written && !state.is_full { core::mem::take(&mut state.unreported) } else { 0 }
+    }
+}
+
+/// Well below an election timeout, since the consensus loop logs too.
+const WAIT_MAX: Duration = Duration::from_millis(50);
+
+const WAIT_PERIOD: Duration = Duration::from_secs(1);
+
+const BLOCKED_AFTER: Duration = Duration::from_secs(2);
+
+#[cfg(test)]
+mod tests;

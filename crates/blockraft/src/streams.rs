@@ -1,0 +1,82 @@
+//! Standard output and standard error. A node writes to them through queues, so that a blocked reader doesn't stop it.
+
+use std::fmt::Arguments;
+use std::io::{self, Write};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tracing::warn;
+
+use crate::line_queue::{LineQueue, Losses};
+
+/// A standard stream. Writes block as usual unless [`start_queues`] was called.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Stream {
+    Stdout,
+    Stderr,
+}
+
+/// Makes all later writes to a [`Stream`] non-blocking. Call [`drain`] before the process exits.
+pub(crate) fn start_queues() -> io::Result<()> {
+    let ignored = Losses { count: Box::new(|| ()), report: Box::new(|_| ()) };
+    let logged = Losses {
+        count: Box::new(blockraft_http::count_dropped_log_line),
+        report: Box::new(|lines| warn!(lines, "log_lines_dropped")),
+    };
+    let stdout = LineQueue::start(io::stdout(), QUEUE_BYTES_MAX, ignored)?;
+    let stderr = LineQueue::start(io::stderr(), QUEUE_BYTES_MAX, logged)?;
+    QUEUES.get_or_init(|| Queues { stdout, stderr });
+    Ok(())
+}
+
+/// Waits a limited time until the queued lines are written.
+pub(crate) fn drain() {
+    if let Some(Queues { stdout, stderr }) = QUEUES.get() {
+        stderr.drain(DRAIN_TIME_MAX);
+        stdout.drain(DRAIN_TIME_MAX);
+    }
+}
+
+/// As [`drain`] for standard error, but short enough for a node that is running.
+pub(crate) fn drain_briefly() {
+    if let Some(queues) = QUEUES.get() {
+        queues.stderr.drain(BRIEF_DRAIN_TIME_MAX);
+    }
+}
+
+impl Write for Stream {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match (*self, QUEUES.get()) {
+            (Self::Stdout, None) => return io::stdout().write(bytes),
+            (Self::Stderr, None) => return io::stderr().write(bytes),
+            (Self::Stdout, Some(queues)) => queues.stdout.push(bytes),
+            (Self::Stderr, Some(queues)) => queues.stderr.push(bytes),
+        }
+        Ok(bytes.len())
+    }
+
+    /// One write for the whole text, so that no other thread's line lands inside it.
+    fn write_fmt(&mut self, text: Arguments<'_>) -> io::Result<()> {
+        self.write_all(text.to_string().as_bytes())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        match (*self, QUEUES.get()) {
+            (Self::Stdout, None) => io::stdout().flush(),
+            (Self::Stderr, None) | (_, Some(_)) => Ok(()),
+        }
+    }
+}
+
+struct Queues {
+    stdout: Arc<LineQueue>,
+    stderr: Arc<LineQueue>,
+}
+
+static QUEUES: OnceLock<Queues> = OnceLock::new();
+
+const QUEUE_BYTES_MAX: usize = 4 << 20;
+
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
+
+const BRIEF_DRAIN_TIME_MAX: Duration = Duration::from_millis(250);
