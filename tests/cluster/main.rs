@@ -25,6 +25,7 @@ mod sessions;
 mod setbacks;
 mod slow_links;
 mod snapshots;
+mod stalled_disks;
 mod stops;
 mod stores;
 mod upgrades;

@@ -2,6 +2,7 @@
 
 pub(crate) mod batch;
 mod cold;
+pub(crate) mod disk_stall;
 mod local_copy;
 pub mod read_error;
 pub(crate) mod reader;

@@ -11,7 +11,7 @@ use blockraft_member::freshness::Moment;
 #[doc(hidden)]
 pub use blockraft_member::settings_records::Head;
 use blockraft_types::LogIndex;
-use tokio::time::{Interval, MissedTickBehavior, interval, timeout_at};
+use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::node::Node;
 use crate::read::read_error::ReadError;
@@ -76,8 +76,8 @@ impl Node {
         if in_force < changed {
             gate.is_awaited.notify_one();
             let mut in_force = gate.in_force.subscribe();
-            if timeout_at(deadline, runtime::ordered(in_force.wait_for(|index| Some(changed) <= *index))).await.is_err()
-            {
+            let obeyed = runtime::ordered(in_force.wait_for(|index| Some(changed) <= *index));
+            if reader.disk_stall.wait(deadline, obeyed).await?.is_none() {
                 return Err(reader.not_confirmed("the cluster's settings aren't in force here yet"));
             }
         }

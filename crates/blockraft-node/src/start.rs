@@ -62,6 +62,7 @@ use crate::plane::group_gate::{GroupGate, Inputs};
 use crate::plane::log_holds::LogHolds;
 use crate::plane::log_repair::LogRepair;
 use crate::plane::snapshot_tasks::{Exports, import_all};
+use crate::read::disk_stall::DiskStall;
 use crate::read::reader::{CHECKS_MAX, Reader, Renewal, SCANS_MAX};
 use crate::read::uptime::Uptime;
 use crate::report::serve_reports;
@@ -362,6 +363,7 @@ impl Wiring {
         tasks.spawn_finite("upgrade", upgrade);
         tasks.spawn("read index", confirm_rounds(askers, proposer.requests.clone()));
         tasks.spawn("replication lag", lag);
+        tasks.spawn("disk stall", reader.disk_stall.clone().watch(exchange.clone()));
         tasks.spawn("import expiry", abandoned);
         tasks.spawn("collection", collector.run());
         tasks.spawn("scrub", scrub(Arc::clone(&copies)));
@@ -453,6 +455,7 @@ impl Wiring {
             collection,
             scrub: watch::Sender::new(ScrubState::new()),
             freshness: Arc::new(Freshness::new(election_timeout)),
+            disk_stall: DiskStall::new(driver.clone()),
             uptime: Uptime::begin(),
             clock: Arc::new(ClusterClock::new(self.identity.node, driver.memberships(), Arc::clone(&self.transport))),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),

@@ -299,6 +299,7 @@ pub(crate) fn unwritten(served: &Served, error: &WriteError) -> Refusal {
 
 pub(crate) fn unread(served: &Served, error: &ReadError) -> Refusal {
     let reason = match error {
+        error if error.is_disk_stalled() => RetryElsewhereReason::Behind,
         ReadError::NotConfirmed { leader: None, .. } => RetryElsewhereReason::NoLeader,
         ReadError::NotConfirmed { .. } => RetryElsewhereReason::NoQuorum,
         ReadError::Stopping => RetryElsewhereReason::Stopping,

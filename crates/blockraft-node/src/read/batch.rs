@@ -106,7 +106,7 @@ impl ReadBatch {
                 return Err(ReadError::NoCopy { multihash });
             }
             pace_repairs(&mut was_repaired, deadline).await;
-            self.reader.repair(multihash, row.length, deadline).await?;
+            self.reader.repair_for_read(multihash, row.length, deadline).await?;
         }
     }
 

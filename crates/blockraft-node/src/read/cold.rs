@@ -82,7 +82,8 @@ impl Reader {
             Some(Ok(Some(block))) => {
                 self.bucket.traffic.lock().cold_reads += 1;
                 // A copy may have returned meanwhile, and a damaged one is left to the scrub.
-                if matches!(timeout_at(self.deadline(), self.blocks.get(name)).await, Ok(Ok(Lookup::Absent))) {
+                if let Ok(Some(Ok(Lookup::Absent))) = self.disk_stall.wait(self.deadline(), self.blocks.get(name)).await
+                {
                     self.bucket.gauge.offer(&block);
                 }
                 return Ok(Some(block));

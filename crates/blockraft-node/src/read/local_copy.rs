@@ -22,16 +22,16 @@ impl Reader {
             if let Some(block) = self.inline.get(&multihash) {
                 return Ok(Some(block));
             }
-            match timeout_at(deadline, self.blocks.get(multihash)).await {
-                Ok(Ok(Lookup::Present(block))) => Ok(Some(block)),
-                Ok(Ok(Lookup::Damaged)) => {
+            match self.disk_stall.wait(deadline, self.blocks.get(multihash)).await? {
+                Some(Ok(Lookup::Present(block))) => Ok(Some(block)),
+                Some(Ok(Lookup::Damaged)) => {
                     self.scrub.send_modify(|scrub| scrub.found_by_read(multihash));
                     Ok(self.inline.get(&multihash))
                 }
                 // Between the two looks the block may have gone from the log's memory into the store.
-                Ok(Ok(Lookup::Absent)) => Ok(self.inline.get(&multihash)),
-                Ok(Err(error)) => Err(ReadError::Storage { what: error.to_string() }),
-                Err(_) => Err(ReadError::NoCopy { multihash }),
+                Some(Ok(Lookup::Absent)) => Ok(self.inline.get(&multihash)),
+                Some(Err(error)) => Err(ReadError::Storage { what: error.to_string() }),
+                None => Err(ReadError::NoCopy { multihash }),
             }
         })
     }
@@ -47,7 +47,7 @@ impl Reader {
             }
         }
         if 1 < stored.len()
-            && let Ok(Ok(lookups)) = timeout_at(deadline, self.blocks.get_many(&stored)).await
+            && let Ok(Some(Ok(lookups))) = self.disk_stall.wait(deadline, self.blocks.get_many(&stored)).await
         {
             for lookup in lookups {
                 if let Lookup::Present(block) = lookup {
@@ -73,7 +73,7 @@ impl Reader {
                 return false;
             }
             for multihash in multihashes {
-                if timeout_at(deadline, self.reads_copy(*multihash)).await != Ok(true) {
+                if self.disk_stall.wait(deadline, self.reads_copy(*multihash)).await != Ok(Some(true)) {
                     return false;
                 }
             }
@@ -88,7 +88,20 @@ impl Reader {
             if let Some(block) = self.inline.get_vouched(&multihash) {
                 return Some(block);
             }
-            timeout_at(deadline, self.blocks.vouched()?.get_vouched(multihash)).await.ok()?.ok()?
+            self.disk_stall.wait(deadline, self.blocks.vouched()?.get_vouched(multihash)).await.ok()??.ok()?
+        })
+    }
+
+    /// As [`repair`](Self::repair), but fails early if the disk is stalled.
+    pub(super) fn repair_for_read(
+        &self,
+        multihash: Multihash,
+        length: u32,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), ReadError>> {
+        Box::pin(async move {
+            let repaired = self.disk_stall.wait(deadline, self.repair(multihash, length, deadline)).await?;
+            repaired.unwrap_or(Err(ReadError::NoCopy { multihash }))
         })
     }
 

@@ -45,3 +45,14 @@ pub enum ReadError {
     #[error("this node is stopping")]
     Stopping,
 }
+
+impl ReadError {
+    /// Whether the node gave up early because its disk is stalled. Only for the node's front ends.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_disk_stalled(&self) -> bool {
+        matches!(self, Self::NotConfirmed { reason: DISK_STALLED, .. })
+    }
+}
+
+pub(crate) const DISK_STALLED: &str = "this node's disk is stalled; use another node";

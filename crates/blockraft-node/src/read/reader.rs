@@ -34,6 +34,7 @@ use crate::cold::cache::Cache;
 use crate::driver::NodeDriver;
 use crate::gc::collection_policy::Collection;
 use crate::peers::cluster_clock::ClusterClock;
+use crate::read::disk_stall::DiskStall;
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
 use crate::runtime;
@@ -67,6 +68,7 @@ pub(crate) struct Reader {
     pub(crate) collection: Arc<Collection>,
     pub(crate) scrub: watch::Sender<ScrubState>,
     pub(crate) freshness: Arc<Freshness>,
+    pub(crate) disk_stall: DiskStall,
     /// Where the moments of `freshness` are counted from.
     pub(crate) uptime: Uptime,
     pub(crate) clock: Arc<ClusterClock>,
@@ -426,7 +428,7 @@ impl Reader {
                     }
                     Step::Repair { length } => {
                         pace_repairs(&mut was_repaired, deadline).await;
-                        self.repair(multihash, length, deadline).await?;
+                        self.repair_for_read(multihash, length, deadline).await?;
                         Step::Copy
                     }
                     Step::Answer(answer) => return Ok(answer),
@@ -485,10 +487,10 @@ impl Reader {
 
     pub(crate) fn apply_through(&self, index: LogIndex, deadline: Instant) -> SyncFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
-            match timeout_at(deadline, runtime::ordered(self.driver.wait_applied(index))).await {
-                Ok(Ok(_)) => Ok(()),
-                Ok(Err(_)) => Err(ReadError::Stopping),
-                Err(_) => Err(self.not_confirmed("this node is too far behind")),
+            match self.disk_stall.wait(deadline, runtime::ordered(self.driver.wait_applied(index))).await? {
+                Some(Ok(_)) => Ok(()),
+                Some(Err(_)) => Err(ReadError::Stopping),
+                None => Err(self.not_confirmed("this node is too far behind")),
             }
         })
     }
@@ -509,8 +511,8 @@ impl Reader {
 
     fn scan_permit(&self, deadline: Instant) -> SyncFuture<'_, Result<OwnedSemaphorePermit, ReadError>> {
         Box::pin(async move {
-            let place = timeout_at(deadline, Arc::clone(&self.scans).acquire_owned()).await;
-            place.map_err(|_| self.not_confirmed("this node reads too many lists"))?.map_err(|_| ReadError::Stopping)
+            let place = self.disk_stall.wait(deadline, Arc::clone(&self.scans).acquire_owned()).await?;
+            place.ok_or_else(|| self.not_confirmed("this node reads too many lists"))?.map_err(|_| ReadError::Stopping)
         })
     }
 

@@ -336,6 +336,8 @@ impl Writer {
         };
         match present {
             Ok(Some(position)) => (Confirmed::Present(position), self.view()),
+            // A put through the log doesn't need this node's disk.
+            Err(error) if error.is_disk_stalled() => (Confirmed::Absent, self.view()),
             Err(ReadError::NotConfirmed { .. }) => (Confirmed::Nothing, self.view()),
             Err(ReadError::Stopping) => (Confirmed::Nothing, self.stopping()),
             Ok(None) | Err(ReadError::NoCopy { .. } | ReadError::Bucket { .. } | ReadError::Storage { .. }) => {

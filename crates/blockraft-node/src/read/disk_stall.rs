@@ -1,0 +1,73 @@
+//! Detects a stalled disk, and ends the reads that wait for it, so that their clients ask another member.
+
+use core::pin::pin;
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_exchange::status::{Status, StoreStatus};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout_at};
+use tracing::{info, warn};
+
+use crate::driver::NodeDriver;
+use crate::read::read_error::{DISK_STALLED, ReadError};
+
+/// Whether reads give up on this node's disks.
+#[derive(Clone, Debug)]
+pub(crate) struct DiskStall {
+    driver: NodeDriver,
+    refuses_reads: Arc<AtomicBool>,
+}
+
+impl DiskStall {
+    pub(crate) fn new(driver: NodeDriver) -> Self {
+        Self { driver, refuses_reads: Arc::default() }
+    }
+
+    /// Watches the block store, the log and the catalog. Never returns.
+    pub(crate) async fn watch(self, exchange: watch::Receiver<Status>) {
+        let (mut applied, mut stalled_checks) = (self.driver.applied_index(), 0_u32);
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            let status = self.driver.status();
+            let before = core::mem::replace(&mut applied, self.driver.applied_index());
+            let has_work = 0 < status.persists_inflight || applied < status.commit_index();
+            let is_stalled = exchange.borrow().store == StoreStatus::Stalled || (has_work && applied == before);
+            stalled_checks = if is_stalled { stalled_checks.saturating_add(1) } else { 0 };
+            // A stalled leader hands over if it can. Without another leader, no member is known to do better.
+            let has_other_leader = status.role().leader.is_some_and(|leader| leader != status.node());
+            let refuses = STALLED_CHECKS_MIN <= stalled_checks && has_other_leader;
+            match (self.refuses_reads.swap(refuses, Ordering::Relaxed), refuses) {
+                (false, true) => warn!("stalled_disk_refuses_reads"),
+                (true, false) => info!("stalled_disk_refusals_ended"),
+                (false, false) | (true, true) => {}
+            }
+        }
+    }
+
+    /// Waits for `work`, which may need a disk. `None` at the deadline, and an error if the disk is stalled.
+    pub(crate) async fn wait<F: Future>(&self, deadline: Instant, work: F) -> Result<Option<F::Output>, ReadError> {
+        let mut work = pin!(work);
+        loop {
+            let until = deadline.min(Instant::now() + WAIT_MIN);
+            match timeout_at(until, &mut work).await {
+                Ok(done) => return Ok(Some(done)),
+                Err(_) if until == deadline => return Ok(None),
+                Err(_) if self.refuses_reads.load(Ordering::Relaxed) => {
+                    let leader = self.driver.roles().borrow().leader;
+                    return Err(ReadError::NotConfirmed { within: WAIT_MIN, reason: DISK_STALLED, leader });
+                }
+                Err(_) => {}
+            }
+        }
+    }
+}
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Three seconds. Most HTTP clients don't fail over, so they are better off waiting for a shorter stall.
+const STALLED_CHECKS_MIN: u32 = 12;
+
+/// Reads often still work on a disk whose writes hang. Also keeps a caller that retries from spinning.
+const WAIT_MIN: Duration = Duration::from_millis(100);
