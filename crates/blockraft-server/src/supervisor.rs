@@ -27,7 +27,7 @@ use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::side_threads::SideThreads;
 use crate::swarm::RunningSwarm;
 use crate::tasks::Tasks;
-use crate::whereabouts::Newcomer;
+use crate::whereabouts::{Newcomer, Whereabouts};
 use crate::{durable_file, lost_keys, rollback_verdict, shown_certificate, whereabouts};
 
 /// The owner of a running node.
@@ -38,6 +38,7 @@ pub(crate) struct Supervisor {
     pub(crate) http: Option<SideThreads>,
     pub(crate) swarm: Option<RunningSwarm>,
     directory: Arc<DataDir>,
+    pending_addresses: watch::Receiver<Whereabouts>,
 }
 
 impl Supervisor {
@@ -56,6 +57,8 @@ impl Supervisor {
         tasks.spawn("scrub file", assembled.scrub_file.clone().keep(node.clone()));
         tasks.spawn("membership file", follow(node.clone(), path.to_owned()));
         tasks.spawn("witness file", keep_witness(node.clone(), directory.witness()));
+        // An unreadable file has stopped the start.
+        let (pending, pending_addresses) = watch::channel(whereabouts::read(path).unwrap_or_default());
         tasks.spawn_finite(
             "own address",
             whereabouts::spread(Newcomer {
@@ -63,6 +66,7 @@ impl Supervisor {
                 node: node.clone(),
                 ourselves: (file.node, file.incarnation),
                 transport: Arc::downgrade(transport),
+                pending,
             }),
         );
         tasks.spawn(
@@ -74,12 +78,12 @@ impl Supervisor {
             shown_certificate::keep(path.to_owned(), renew_from, Arc::downgrade(quic), directory.credentials.clone()),
         );
         tasks.spawn_finite("promotion", newcomer::become_voter(node.clone(), file.node, path.to_owned()));
-        Self { assembled, service, tasks, http: None, swarm: None, directory }
+        Self { assembled, service, tasks, http: None, swarm: None, directory, pending_addresses }
     }
 
     /// Begins to answer native clients.
     pub(crate) fn serve_clients(&mut self, clients: ClientListener) {
-        let answerer = inquiry::answerer(&self.directory, &self.assembled.node);
+        let answerer = inquiry::answerer(&self.directory, &self.assembled.node, self.pending_addresses.clone());
         self.tasks.spawn("native service", self.service.clone().run_with(clients, answerer));
     }
 

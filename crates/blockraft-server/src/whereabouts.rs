@@ -15,6 +15,7 @@ use blockraft_node::{MembersError, Node};
 use blockraft_transport::{PeerAddress, Transport};
 use blockraft_types::{Incarnation, Membership, MembershipChange, NodeId};
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
@@ -67,12 +68,17 @@ pub(crate) fn read(path: &Path) -> Result<Whereabouts, DataDirError> {
 
 /// The address of each member of `membership`, as far as the data directory at `path` and the configuration know them.
 pub(crate) fn of_members(path: &Path, file: &NodeFile, membership: &Membership) -> Whereabouts {
+    // An unreadable file stops the start, and is reported there.
+    of_members_with(read(path).unwrap_or_default(), file, membership)
+}
+
+/// As [`of_members`], with the contents of the file in `pending`.
+pub(crate) fn of_members_with(pending: Whereabouts, file: &NodeFile, membership: &Membership) -> Whereabouts {
     let formatted = file.members.iter().cloned().chain(file.itself());
     let formatted = formatted.filter(|member| !member.address.ip().is_unspecified());
     let mut known: Whereabouts = formatted.map(|member| (member.node, member.address.into())).collect();
     known.extend(membership.addresses.iter().filter_map(|(node, address)| Some((*node, address.parse().ok()?))));
-    // An unreadable file stops the start, and is reported there.
-    known.extend(read(path).unwrap_or_default());
+    known.extend(pending);
     known.retain(|node, _| membership.incarnation(*node).is_some());
     known
 }
@@ -96,12 +102,14 @@ pub(crate) struct Newcomer {
     pub(crate) node: Node,
     pub(crate) ourselves: (NodeId, Incarnation),
     pub(crate) transport: Weak<dyn Transport>,
+    /// The contents of the file, for tasks that must not wait for the disk.
+    pub(crate) pending: watch::Sender<Whereabouts>,
 }
 
 /// Connects to members at the addresses in the file, and reports this node's address to the cluster, until the file has
 /// no entries left.
 pub(crate) async fn spread(newcomer: Newcomer) {
-    let Newcomer { path, node, ourselves: (ourselves, incarnation), transport } = newcomer;
+    let Newcomer { path, node, ourselves: (ourselves, incarnation), transport, pending } = newcomer;
     let memberships = node.memberships();
     let before = memberships.borrow().membership.clone();
     for round in 0_u32.. {
@@ -113,6 +121,7 @@ pub(crate) async fn spread(newcomer: Newcomer) {
             // The runtime is shutting down.
             Err(_) => return,
         };
+        pending.send_replace(told.clone());
         let Some(transport) = transport.upgrade().filter(|_| !told.is_empty()) else { return };
         dial(&*transport, told.iter().filter(|(node, _)| **node != ourselves), &known, round);
         drop(transport);

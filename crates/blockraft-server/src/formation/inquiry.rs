@@ -12,6 +12,7 @@ use blockraft_transport_quic::{ClientConnection, ConnectError, Credentials};
 use blockraft_types::{ClusterId, Incarnation, NodeId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::data_dir::{DataDir, MemberEntry, hex};
@@ -112,7 +113,13 @@ pub(crate) async fn ask(
 }
 
 /// Answers for a running node, if the head of a request is the question.
-pub(crate) fn answerer(directory: &DataDir, node: &Node) -> impl Fn(&[u8]) -> Option<Bytes> + Send + use<> {
+///
+/// The function runs in the loop that accepts all native requests, so it reads no file.
+pub(crate) fn answerer(
+    directory: &DataDir,
+    node: &Node,
+    pending_addresses: watch::Receiver<Whereabouts>,
+) -> impl Fn(&[u8]) -> Option<Bytes> + Send + use<> {
     let (path, file, memberships) = (directory.path().to_owned(), directory.identity.clone(), node.memberships());
     // An unreadable plan has stopped the start of a member that has one.
     let listed = Volume::listed_around(&path).unwrap_or_default();
@@ -121,7 +128,7 @@ pub(crate) fn answerer(directory: &DataDir, node: &Node) -> impl Fn(&[u8]) -> Op
             return None;
         }
         let InForce { membership, standing, index, .. } = memberships.borrow().clone();
-        let addresses = whereabouts::of_members(&path, &file, &membership);
+        let addresses = whereabouts::of_members_with(pending_addresses.borrow().clone(), &file, &membership);
         let known = |(node, incarnation)| Known {
             node,
             incarnation,

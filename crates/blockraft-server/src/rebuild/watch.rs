@@ -61,10 +61,17 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &Health) {
         sleep(LOOK_INTERVAL).await;
     }
     error!(advice = cure::CATALOG, "catalog_damaged");
-    if fs::read(health.marker()).is_ok_and(|marker| marker == replacement::REQUESTED) {
+    // The disk may hang, and this future shares its task with the shutdown.
+    let marker = health.marker().to_owned();
+    let is_requested = spawn_blocking(move || {
+        let is_requested = fs::read(&marker).is_ok_and(|marker| marker == replacement::REQUESTED);
+        if !is_requested {
+            let _or_it_counts_as_a_request = fs::write(&marker, replacement::POSTPONED);
+        }
+        is_requested
+    });
+    if matches!(is_requested.await, Ok(true)) {
         sleep(REQUEST_DELAY).await;
-    } else {
-        let _or_it_counts_as_a_request = fs::write(health.marker(), replacement::POSTPONED);
     }
     let mut turn = core::pin::pin!(turn::take(node));
     while timeout(PATIENCE, &mut turn).await.is_err() {

@@ -1,4 +1,4 @@
-//! A node whose output nobody reads.
+//! A node whose output nobody reads, or whose files block.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::fd::OwnedFd;
@@ -49,4 +49,15 @@ fn a_node_with_a_blocked_standard_output_serves_and_stops_on_sigterm() {
     assert!(metrics.text().contains("blockraft_log_lines_dropped_total 0\n"));
     fixture.put(b"served");
     assert_eq!(fixture.end_by(1, Signal::Terminate).code(), Some(0));
+}
+
+/// A pipe in place of the file blocks its reader, as a hung disk does.
+#[test]
+fn status_does_not_wait_for_the_address_file() {
+    let node = LoneNode::start_with(&["--threads", "1"]);
+    node.put(b"started");
+    let file = node.folder().join("blockraft-data/node-1/addresses.toml");
+    assert!(Command::new("mkfifo").arg(file).status().unwrap().success());
+    node.done(&["status"]);
+    node.put(b"still served");
 }
