@@ -15,6 +15,7 @@ use crate::unavailable::{MemberTrouble, Trouble, Unavailable};
 /// The attempts of an operation so far.
 #[derive(Debug)]
 pub(crate) struct Attempts {
+    begun: Instant,
     deadline: Instant,
     /// The deadline before any extension.
     first_deadline: Instant,
@@ -37,6 +38,7 @@ impl Attempts {
     /// For an operation with a deadline.
     pub(crate) fn until(deadline: Instant) -> Self {
         Self {
+            begun: Instant::now(),
             deadline,
             first_deadline: deadline,
             failed: BTreeSet::new(),
@@ -137,7 +139,10 @@ impl Attempts {
     /// The error for a caller at the deadline.
     pub(crate) fn unavailable(&self, slots: &[Arc<Slot>]) -> Unavailable {
         let members = slots.iter().filter_map(|slot| {
-            let trouble = self.troubles.get(&slot.member.node)?.clone();
+            let trouble = match self.troubles.get(&slot.member.node)? {
+                Trouble::Connecting => slot.dial_failure_since(self.begun).unwrap_or(Trouble::Connecting),
+                trouble => trouble.clone(),
+            };
             Some(MemberTrouble { node: slot.member.node, address: slot.member.address.clone(), trouble })
         });
         Unavailable { members: members.collect() }

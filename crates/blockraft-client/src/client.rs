@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use blockraft_blocks::Multihash;
 use blockraft_transport_quic::Subject;
@@ -70,6 +71,19 @@ impl Client {
     /// [`ConnectError`]; [`Unreachable`](ConnectError::Unreachable) may pass later. The error comes at once if a second
     /// dial would fail at every member, otherwise after [`connect_time_max`](ClientOptions::connect_time_max).
     pub async fn connect(config: ClientConfig) -> Result<Self, ConnectError> {
+        let time_max = config.options.connect_time_max;
+        Self::connect_within(config, time_max).await
+    }
+
+    /// As [`connect`](Self::connect), with a separate time limit for the first connection.
+    ///
+    /// A long limit allows for slow name lookups. It doesn't delay the error for members that are down, nor later calls
+    /// such as [`status_all`](Self::status_all).
+    ///
+    /// # Errors
+    ///
+    /// As [`connect`](Self::connect), after `time_max` at the latest.
+    pub async fn connect_within(config: ClientConfig, time_max: Duration) -> Result<Self, ConnectError> {
         match config.credentials.subject().map_err(ConnectError::Credentials)? {
             Subject::Client { cluster, .. } if cluster == config.cluster => {}
             found => return Err(ConnectError::WrongSubject { cluster: config.cluster, found: Box::new(found) }),
@@ -78,7 +92,7 @@ impl Client {
         config.credentials.check_time().map_err(ConnectError::Credentials)?;
         let dialer = QuicDialer { cluster: config.cluster, credentials: config.credentials };
         let client = Self::over(Arc::new(dialer), config.members, config.prefer, config.options)?;
-        match client.reach().await {
+        match client.reach(time_max).await {
             Ok(()) => Ok(client),
             Err(source) => Err(ConnectError::Unreachable { cluster: config.cluster, source }),
         }
@@ -154,9 +168,12 @@ impl Client {
         Ok(Self { pool: Arc::new(Pool::new(roster, first, LeaderRoute::new(prefer.is_none()), options)) })
     }
 
-    pub(crate) fn reach(&self) -> Pin<Box<dyn Future<Output = Result<(), Unavailable>> + Send + Sync + '_>> {
+    pub(crate) fn reach(
+        &self,
+        time_max: Duration,
+    ) -> Pin<Box<dyn Future<Output = Result<(), Unavailable>> + Send + Sync + '_>> {
         Box::pin(async move {
-            let mut attempts = Attempts::new(self.pool.options.connect_time_max);
+            let mut attempts = Attempts::new(time_max);
             while !attempts.is_over() {
                 let Some(slot) = self.pool.next(&attempts) else {
                     let unavailable = attempts.unavailable(&self.pool.roster.slots());

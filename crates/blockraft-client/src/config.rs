@@ -35,7 +35,10 @@ pub struct Member {
 /// Limits and timeouts; [`ClientOptions::default`] is right for a cluster in one data centre.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientOptions {
-    /// How long [`Client::connect`](crate::Client::connect) looks for a member that answers. Default: 5 s.
+    /// How long [`Client::connect`](crate::Client::connect) looks for a member that answers, and how long a
+    /// request for one member's status may take. Default: 5 s.
+    ///
+    /// The time includes name lookups: see [`Client::connect_within`](crate::Client::connect_within) if those are slow.
     pub connect_time_max: Duration,
     /// How long one request may take, with all its attempts. Default: 30 s.
     ///

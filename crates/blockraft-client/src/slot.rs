@@ -25,6 +25,8 @@ pub(crate) struct Slot {
     pub(crate) member: Member,
     /// The address that last worked, and alternatives.
     places: Arc<Mutex<Places>>,
+    /// When and why the last dial failed, unless it succeeded.
+    dial_failure: Arc<Mutex<Option<(Instant, Trouble)>>>,
     dialer: Arc<dyn Dialer>,
     state: Mutex<State>,
     /// The longest expected round trip in microseconds: the duration of the last dial, or of a faster answer since.
@@ -58,6 +60,7 @@ impl Slot {
         Self {
             member,
             places: Arc::new(Mutex::new(places)),
+            dial_failure: Arc::default(),
             dialer,
             state: Mutex::default(),
             trip_micros: Arc::default(),
@@ -95,6 +98,11 @@ impl Slot {
                 Err(Trouble::Connecting)
             }
         }
+    }
+
+    /// Why the last dial failed, if it ended at or after `then`. A slow dial often fails while no caller waits for it.
+    pub(crate) fn dial_failure_since(&self, then: Instant) -> Option<Trouble> {
+        self.dial_failure.lock().clone().and_then(|(ended, trouble)| (then <= ended).then_some(trouble))
     }
 
     /// Dials the member, unless it is connected or being dialled.
@@ -306,10 +314,12 @@ impl Slot {
         }
         let (dialer, places, trip_micros) =
             (Arc::clone(&self.dialer), Arc::clone(&self.places), Arc::clone(&self.trip_micros));
-        let candidates = self.candidates();
+        let (candidates, dial_failure) = (self.candidates(), Arc::clone(&self.dial_failure));
         let dialing = async move {
             let begun = Instant::now();
-            let (link, place) = dial_one_of(&*dialer, candidates).await?;
+            let dialled = dial_one_of(&*dialer, candidates).await;
+            *dial_failure.lock() = dialled.as_ref().err().map(|trouble| (Instant::now(), trouble.clone()));
+            let (link, place) = dialled?;
             places.lock().reached = place;
             trip_micros.store(micros(begun.elapsed()), Ordering::Relaxed);
             Ok(link)

@@ -1,6 +1,7 @@
 //! A client against scripted nodes on a paused clock, and against QUIC.
 
 mod bucket;
+mod connecting;
 mod duplicates;
 mod exports;
 mod failover;

@@ -29,11 +29,11 @@ impl Node {
         report.bucket = Some(self.bucket_status()).filter(|bucket| bucket.phase != BucketPhase::None);
         report.audit = audit.ok().and_then(Result::ok);
         report.clock = Some(since_1970().as_secs());
-        report.superseded_by = self.superseding_voter();
+        report.superseded_by = self.superseded_by();
         report.is_replaced = is_replaced.ok();
         let membership = self.memberships().borrow().membership.clone();
         let peer = |node| {
-            PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.peer_connect_failure(node))
+            PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))
         };
         let others = membership.members().map(|(node, _)| node).filter(|node| *node != self.shared.identity.node);
         report.peers = others.map(peer).collect();
@@ -88,16 +88,6 @@ impl Node {
             reserve: status.reserve().map(reserve_of),
             members: core.membership.members().map(|(node, _)| member(node)).collect(),
         }
-    }
-
-    // MERGE: replace the calls of this function with `self.superseded_by()`.
-    pub(crate) const fn superseding_voter(&self) -> Option<NodeId> {
-        None
-    }
-
-    // MERGE: replace the calls of this function with `self.connect_failure(peer)`.
-    pub(crate) const fn peer_connect_failure(&self, _peer: NodeId) -> Option<String> {
-        None
     }
 }
 

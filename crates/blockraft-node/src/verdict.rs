@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_health::{ClockOffset, NoReport, Observation, Observations, ReadyFacts, Verdict};
 use blockraft_member::consistency::Consistency;
-use blockraft_transport::PeerStatus;
+use blockraft_transport::{AWAITS_ADMISSION, PeerStatus};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{MemberReport, StoreHealth};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -43,7 +43,7 @@ impl Node {
         let deadline = Instant::now() + READY_TIMEOUT;
         let mut facts = ReadyFacts {
             group: self.group_status(),
-            superseded_by: self.superseding_voter(),
+            superseded_by: self.superseded_by(),
             store: self.store_health(),
             unwritable: self.full_members(),
             lacks_bucket_alone: self.lacks_bucket_alone(),
@@ -136,15 +136,12 @@ impl Node {
         if is_connected && self.shared.transport.wire_version(node) < REPORTS_SINCE {
             return NoReport::OlderRelease { is_full: self.full_members().contains(&node) };
         }
-        match self.peer_connect_failure(node) {
-            Some(cause) if cause.contains(NOT_ADMITTED) => NoReport::NotAdmitted,
+        match self.connect_failure(node) {
+            Some(cause) if cause == AWAITS_ADMISSION => NoReport::NotAdmitted,
             cause => NoReport::Unreachable(cause),
         }
     }
 }
-
-// MERGE: these words must occur in the transport's cause for a process under the id 0, and in no other cause.
-const NOT_ADMITTED: &str = "waits for admission";
 
 const SHARED_FOR: Duration = Duration::from_secs(1);
 

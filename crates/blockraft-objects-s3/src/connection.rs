@@ -54,7 +54,7 @@ impl Connection {
         let host = endpoint.host_str().unwrap_or_default().trim_matches(['[', ']']);
         let loopback = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
         let build = |builder: ClientBuilder| {
-            let mut builder = builder.http1_only().redirect(Policy::none()).connect_timeout(CONNECT_TIME_MAX);
+            let mut builder = builder.http1_only().redirect(Policy::none()).connect_timeout(connect_time_max(host));
             if let Some(roots) = &roots {
                 builder = builder.tls_certs_only(roots.clone());
             }
@@ -146,12 +146,19 @@ fn certificates(file: &Path) -> Result<Vec<Certificate>, ObjectError> {
         .ok_or_else(|| refused(format!("{name} holds no certificates: name a PEM file in AWS_CA_BUNDLE")))
 }
 
+/// The HTTP client counts the name lookup as part of connecting.
+fn connect_time_max(host: &str) -> Duration {
+    if host.parse::<IpAddr>().is_ok() { CONNECT_TIME_MAX } else { CONNECT_TIME_MAX + LOOKUP_TIME_MAX }
+}
+
 /// Errors with status 400 that a retry can fix: rate limits, and uploads that were delayed or damaged in transit.
 const TRANSIENT_CODES: [&str; 5] =
     ["RequestTimeout", "ThrottlingException", "KMS.ThrottlingException", "IncompleteBody", "BadDigest"];
 
 const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
+/// A lookup takes five seconds for each name server that is down.
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(10);
 const ANSWER_SECONDS_MAX: u64 = 30;
 
 /// Between two pieces of an answer. Longer than the wait for the answer's head, which has to end first.
@@ -165,3 +172,13 @@ const DRAIN_RATE_MIN: u64 = 16 * 1024;
 
 /// Long, so that a slow transfer is retried too, and below the 15 minutes for which a signature is valid.
 pub(crate) const RETRY_TIME_MAX: Duration = Duration::from_secs(10 * 60);
+
+#[cfg(test)]
+mod tests {
+    use super::connect_time_max;
+
+    #[test]
+    fn only_a_host_name_gets_time_for_its_lookup() {
+        assert_eq!(["127.0.0.1", "::1", "s3.test"].map(|host| connect_time_max(host).as_secs()), [5, 5, 15]);
+    }
+}

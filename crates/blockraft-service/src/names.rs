@@ -3,14 +3,16 @@
 use core::net::SocketAddr;
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::net::lookup_host;
 use tokio::time::{Instant, timeout};
 
 /// Results of lookups, remembered for a few seconds, and longer if the next lookup fails.
-#[derive(Debug, Default)]
-pub(crate) struct Names(Mutex<BTreeMap<String, Lookup>>);
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Names(Arc<Mutex<BTreeMap<String, Lookup>>>);
 
 #[derive(Clone, Copy, Debug)]
 struct Lookup {
@@ -21,6 +23,13 @@ struct Lookup {
 impl Names {
     /// The IP address and port behind `address`, a host and a port. Waits a bounded time.
     pub(crate) async fn look_up(&self, address: &str) -> Option<SocketAddr> {
+        self.look_up_with(address, |name| async { Ok(lookup_host(name).await?.next()) }).await
+    }
+
+    async fn look_up_with<F>(&self, address: &str, resolve: impl FnOnce(String) -> F) -> Option<SocketAddr>
+    where
+        F: Future<Output = io::Result<Option<SocketAddr>>> + Send + 'static,
+    {
         if let Ok(ip) = address.parse() {
             return Some(ip);
         }
@@ -32,13 +41,14 @@ impl Names {
         // every call.
         let last = known.and_then(|known| known.found);
         self.remember(address, last);
-        let found = match timeout(LOOKUP_TIME_MAX, lookup_host(address)).await {
-            Ok(Ok(mut found)) => found.next(),
+        let (names, address, resolving) = (self.clone(), address.to_owned(), resolve(address.to_owned()));
+        // A slow lookup continues in the background, and serves later callers.
+        let lookup = tokio::spawn(async move { resolving.await.inspect(|found| names.remember(&address, *found)) });
+        match timeout(LOOKUP_TIME_MAX, lookup).await {
+            Ok(Ok(Ok(found))) => found,
             // A failed lookup keeps the last address.
-            Ok(Err(_)) | Err(_) => last,
-        };
-        self.remember(address, found);
-        found
+            Ok(Ok(Err(_)) | Err(_)) | Err(_) => last,
+        }
     }
 
     fn remember(&self, address: &str, found: Option<SocketAddr>) {

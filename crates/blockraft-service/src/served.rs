@@ -16,7 +16,7 @@ use crate::read_failures::ReadFailures;
 pub(crate) struct Served {
     pub(crate) node: Node,
     pub(crate) about: Arc<About>,
-    pub(crate) names: Arc<Names>,
+    pub(crate) names: Names,
     pub(crate) read_failures: Arc<ReadFailures>,
 }
 

@@ -18,6 +18,7 @@ use crate::buckets;
 use crate::dumps;
 use crate::graphs;
 use crate::inspections;
+use crate::names::Names;
 use crate::operations;
 use crate::served::{About, Served};
 use crate::swarm;
@@ -44,7 +45,7 @@ impl Service {
     /// A service over `node`.
     #[must_use]
     pub fn new(node: Node, about: About) -> Self {
-        let served = Served { node, about: Arc::new(about), names: Arc::default(), read_failures: Arc::default() };
+        let served = Served { node, about: Arc::new(about), names: Names::default(), read_failures: Arc::default() };
         let requests = Arc::new(Semaphore::new(REQUESTS_MAX));
         Self { served, requests, room: Arc::new(AnswerRoom::new()) }
     }

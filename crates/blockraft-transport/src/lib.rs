@@ -80,4 +80,6 @@ pub use peer::Peer;
 pub use policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
 pub use send::SendError;
 pub use status::{CertificateEnds, PathStatus, PeerStatus};
+#[doc(hidden)]
+pub use transport::AWAITS_ADMISSION;
 pub use transport::{Incoming, Transport};

@@ -138,3 +138,6 @@ pub enum Incoming {
     /// The peer is gone; frames on their way to it are lost.
     Disconnected(NodeId),
 }
+
+/// The [`Transport::connect_failure`] for a process that has no identity yet.
+pub const AWAITS_ADMISSION: &str = "it runs on an empty data directory, and waits for admission";

@@ -28,8 +28,8 @@ pub(crate) struct ConnectionArguments {
     /// The node to contact first, by id or name. Any node can serve any request
     #[arg(long, value_name = "MEMBER")]
     node: Option<IdOrName>,
-    /// The timeout for each request, including retries, such as 30 or 5m. It is extended on slow links and when disks
-    /// are full
+    /// The timeout for connecting and for each request, including retries, such as 30 or 5m. It is extended on slow
+    /// links and when disks are full
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = typed::seconds(1..=86_400))]
     timeout: u64,
 }
@@ -132,8 +132,9 @@ impl ConnectionArguments {
         self.connect_with(Some(node)).await
     }
 
-    async fn connect_with(&self, prefer: Option<NodeId>) -> Result<Client, Failure> {
-        Client::connect(ClientConfig { prefer, ..self.config()? }).await.map_err(|error| Failure::connect(&error))
+    pub(crate) async fn connect_with(&self, prefer: Option<NodeId>) -> Result<Client, Failure> {
+        let config = ClientConfig { prefer, ..self.config()? };
+        Client::connect_within(config, self.time_max()).await.map_err(|error| Failure::connect(&error))
     }
 
     /// The contents of the client folder, with the time limit of the command line.

@@ -103,11 +103,11 @@ async fn a_client_does_not_wait_for_a_closed_port() {
     let cluster = scripted::Cluster::new([1, 2].map(|_| honest(3, std::slice::from_ref(&hello))));
     cluster.becomes(1, Life::Killed);
     let client = cluster.client();
-    client.reach().await.unwrap();
+    client.reach(Duration::from_secs(5)).await.unwrap();
     client.put(hello.clone()).await.unwrap();
     assert_eq!(client.get(hello.multihash(), Consistency::Confirmed).await.unwrap(), Some(hello));
     cluster.becomes(2, Life::Killed);
-    let error = cluster.client().reach().await.unwrap_err();
+    let error = cluster.client().reach(Duration::from_secs(5)).await.unwrap_err();
     assert!(matches!(error.members[0].trouble, Trouble::NobodyListens), "{error}");
     assert!(begun.elapsed() < Duration::from_secs(4), "took {:?}", begun.elapsed());
 }

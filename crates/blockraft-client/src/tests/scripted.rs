@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
-use blockraft_transport_quic::RequestError;
+use blockraft_transport_quic::{ConnectError, RequestError};
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
 use blockraft_wire::client::swarm::{SwarmAnswer, SwarmOperation};
 use blockraft_wire::client::{
@@ -41,11 +41,15 @@ pub(super) enum Life {
     Drowned,
     /// The node is up, but too busy for new connections.
     Crowded,
+    /// The node is up, and the lookup of its name takes this long.
+    SlowName(Duration),
+    /// Each dial fails after this time.
+    FailsAfter(Duration),
 }
 
 impl Life {
     const fn answers(self) -> bool {
-        matches!(self, Self::Up | Self::Distant(_) | Self::Drowned | Self::Crowded)
+        matches!(self, Self::Up | Self::Distant(_) | Self::Drowned | Self::Crowded | Self::SlowName(_))
     }
 }
 
@@ -178,7 +182,11 @@ impl Dialer for Cluster {
             Life::Up | Life::Drowned | Life::Crowded => {
                 Ok(Arc::new(Scripted { cluster: self.clone(), node: member.node }))
             }
-            Life::Distant(trip) => {
+            Life::FailsAfter(time) => {
+                sleep(time).await;
+                Err(Trouble::Connect(Arc::new(ConnectError::TimedOut { address: member.address.clone() })))
+            }
+            Life::Distant(trip) | Life::SlowName(trip) => {
                 sleep(trip).await;
                 Ok(Arc::new(Scripted { cluster: self.clone(), node: member.node }))
             }
@@ -195,7 +203,12 @@ impl Dialer for Cluster {
                 Pulse::Alive
             }
             Life::Killed => Pulse::Gone,
-            Life::Stopped | Life::Distant(_) | Life::Drowned | Life::Crowded => {
+            Life::Stopped
+            | Life::Distant(_)
+            | Life::Drowned
+            | Life::Crowded
+            | Life::SlowName(_)
+            | Life::FailsAfter(_) => {
                 sleep(patience).await;
                 Pulse::Silent
             }
@@ -297,12 +310,12 @@ impl Link for Scripted {
     async fn prove(&self) -> Result<(), RequestError> {
         match self.cluster.life(self.node) {
             Life::Drowned if !self.cluster.requests(self.node.0).is_empty() => std::future::pending().await,
-            Life::Up | Life::Drowned | Life::Crowded => Ok(()),
+            Life::Up | Life::Drowned | Life::Crowded | Life::SlowName(_) => Ok(()),
             Life::Distant(trip) => {
                 sleep(trip).await;
                 Ok(())
             }
-            Life::Killed | Life::Stopped => std::future::pending().await,
+            Life::Killed | Life::Stopped | Life::FailsAfter(_) => std::future::pending().await,
         }
     }
 

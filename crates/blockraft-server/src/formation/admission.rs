@@ -73,7 +73,7 @@ pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<Admit
     if let Some(address) = &address {
         check_holder(config, address, incarnation).await?;
     }
-    let client = Client::connect(config.clone()).await?;
+    let client = Client::connect_within(config.clone(), config.options.request_time_max).await?;
     let admitted = change_members(&client, config, incarnation, address).await;
     client.close().await;
     admitted

@@ -11,3 +11,15 @@ async fn a_name_is_looked_up_and_an_ip_address_is_taken_as_it_is() {
     assert_eq!(names.look_up("no..such.host:4001").await, None);
     assert_eq!(names.0.lock().len(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_lookup_serves_later_callers() {
+    let (names, found, time) = (Names::default(), "127.0.0.1:4001".parse().ok(), core::time::Duration::from_secs(5));
+    let slow = move |_| async move {
+        tokio::time::sleep(time).await;
+        Ok(found)
+    };
+    assert_eq!(names.look_up_with("db.test:4001", slow).await, None);
+    tokio::time::sleep(time).await;
+    assert_eq!(names.look_up_with("db.test:4001", slow).await, found);
+}

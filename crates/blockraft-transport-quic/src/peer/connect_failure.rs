@@ -1,6 +1,6 @@
 //! Describes a failed dial for an operator.
 
-use blockraft_transport::PeerAddress;
+use blockraft_transport::{AWAITS_ADMISSION, PeerAddress};
 use quinn::ConnectionError;
 
 use crate::peer::handshake::DialError;
@@ -12,6 +12,7 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
     use DialError::{RefusedByPeer, RefusedByUs};
     let cause = match error {
         DialError::Lookup(_) | DialError::NoHost => "its name doesn't resolve",
+        DialError::NotAdmitted => AWAITS_ADMISSION,
         DialError::Connect(_) => return Some(format!("this node's socket can't send to {address}")),
         DialError::TimedOut | DialError::Connection(ConnectionError::TimedOut) => {
             return Some(format!("no response over UDP at {address}"));
@@ -27,7 +28,7 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
         },
         RefusedByPeer(refusal) | RefusedByUs(refusal) => match (refusal, matches!(error, RefusedByPeer(_))) {
             (Refusal::Settled | Refusal::Replaced, _) => return None,
-            (Refusal::Closing, _) => "it is stopping, or waits for admission with an empty data directory",
+            (Refusal::Closing, _) => "it is stopping",
             (Refusal::NoCommonVersion, _) => "its release has no protocol version in common with this node's",
             (Refusal::UnexpectedNode | Refusal::Ourselves, _) => {
                 return Some(format!("another node responds at {address}"));

@@ -127,11 +127,14 @@ impl Dialling<'_> {
                     // The peer dialled too and was faster: by a whole second if it was just starting and missed our first
                     // datagram. A replacement would lose the frames under way.
                     _ if self.connections.connected(node).is_some() => Refusal::Settled,
-                    // Another node may have the address by now. Our Hello would replace the live connection to that node.
-                    Ok(Subject::Node { node: found, .. }) if found != node => {
-                        // A member listens under the id 0 until it has an identity, and reports a long wait itself.
-                        if found == NodeId(0) { Refusal::Closing } else { Refusal::UnexpectedNode }
+                    Ok(Subject::Node { node: found, .. }) if found == node => return Ok(connection),
+                    // A member listens under the id 0 until it has an identity, and reports a long wait itself.
+                    Ok(Subject::Node { node: NodeId(0), .. }) => {
+                        Refusal::Closing.close(&connection);
+                        return Err(DialError::NotAdmitted);
                     }
+                    // Another node may have the address by now. Our Hello would replace the live connection to that node.
+                    Ok(Subject::Node { .. }) => Refusal::UnexpectedNode,
                     Ok(_) | Err(_) => return Ok(connection),
                 };
                 refusal.close(&connection);
@@ -184,6 +187,6 @@ const fn progress(error: &DialError) -> u8 {
     match error {
         DialError::Lookup(_) | DialError::NoHost | DialError::Connect(_) => 0,
         DialError::TimedOut => 1,
-        DialError::Connection(_) | DialError::RefusedByPeer(_) | DialError::RefusedByUs(_) => 2,
+        DialError::Connection(_) | DialError::NotAdmitted | DialError::RefusedByPeer(_) | DialError::RefusedByUs(_) => 2,
     }
 }

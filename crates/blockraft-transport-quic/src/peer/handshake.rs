@@ -52,6 +52,8 @@ pub(crate) enum DialError {
     RefusedByPeer(Refusal),
     #[error("we refused the peer: {0}")]
     RefusedByUs(Refusal),
+    #[error("the process at the address has no identity yet")]
+    NotAdmitted,
     #[error("no answer in time")]
     TimedOut,
 }

@@ -37,8 +37,8 @@ pub(crate) struct ScrubArguments {
 pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<Exit, Failure> {
     let ScrubArguments { connection, catalogs } = arguments;
     // The client folder may not name the chosen member yet.
-    let (config, only) = (connection.config()?, connection.preferred().await?);
-    let client = Client::connect(config).await.map_err(|error| Failure::connect(&error))?;
+    let only = connection.preferred().await?;
+    let client = connection.connect_with(None).await?;
     let members = client.status_all().await;
     let mut nodes: Vec<NodeId> = members.iter().map(|(member, _)| member.node).collect();
     if let Some(node) = only {
