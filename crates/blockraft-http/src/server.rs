@@ -196,9 +196,10 @@ impl Server {
         // The page holds no data, and asks for a token where one is needed.
         let open = self.ready(health::routes().merge(page::routes()));
         let open = guarded(open, &self.served, reach, Audience::Everybody);
-        let closed = self
-            .ready(self.at_api(rpc::routes().merge(crate::deploy::routes())))
-            .merge(self.ready(metrics::routes().merge(overview::routes()).merge(references::routes()).merge(console::routes())));
+        let closed =
+            self.ready(self.at_api(rpc::routes().merge(crate::deploy::routes()))).merge(self.ready(
+                metrics::routes().merge(overview::routes()).merge(references::routes()).merge(console::routes()),
+            ));
         let pins = guarded(self.ready(self.at_api(pinning::routes())), &self.served, reach, Audience::Holders);
         open.merge(guarded(closed, &self.served, reach, Audience::Holders)).merge(pinning::explained(pins))
     }

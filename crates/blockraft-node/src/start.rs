@@ -463,7 +463,13 @@ impl Wiring {
         }
     }
 
-    fn inbox(&self, reader: &Reader, config: &DriverConfig, proposer: Arc<Proposer>, report_mail: Arc<ReportMail>) -> Inbox {
+    fn inbox(
+        &self,
+        reader: &Reader,
+        config: &DriverConfig,
+        proposer: Arc<Proposer>,
+        report_mail: Arc<ReportMail>,
+    ) -> Inbox {
         Inbox {
             driver: reader.driver.clone(),
             clock: Arc::clone(&reader.clock),

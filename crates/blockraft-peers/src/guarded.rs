@@ -66,7 +66,14 @@ impl Guarded {
     /// Shows the peers that `policy` admits, once they have greeted. Notices are handled only while somebody receives.
     #[must_use]
     pub fn new(inner: Arc<dyn Transport>, policy: Arc<dyn IdentityPolicy>, newest_version: u16) -> Self {
-        Self { inner, policy: Some(policy), newest_version, links: Mutex::default(), dialled: Mutex::default(), takeovers: Mutex::default() }
+        Self {
+            inner,
+            policy: Some(policy),
+            newest_version,
+            links: Mutex::default(),
+            dialled: Mutex::default(),
+            takeovers: Mutex::default(),
+        }
     }
 
     /// Adds only the exchange of versions, and returns `inner` itself if it has one.
@@ -75,7 +82,14 @@ impl Guarded {
         if inner.exchanges_versions() {
             return inner;
         }
-        Arc::new(Self { inner, policy: None, newest_version, links: Mutex::default(), dialled: Mutex::default(), takeovers: Mutex::default() })
+        Arc::new(Self {
+            inner,
+            policy: None,
+            newest_version,
+            links: Mutex::default(),
+            dialled: Mutex::default(),
+            takeovers: Mutex::default(),
+        })
     }
 
     /// As [`Transport::receive`], without a second boxed future. No timer runs once all peers have greeted.

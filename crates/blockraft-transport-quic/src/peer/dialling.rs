@@ -187,6 +187,8 @@ const fn progress(error: &DialError) -> u8 {
     match error {
         DialError::Lookup(_) | DialError::NoHost | DialError::Connect(_) => 0,
         DialError::TimedOut => 1,
-        DialError::Connection(_) | DialError::NotAdmitted | DialError::RefusedByPeer(_) | DialError::RefusedByUs(_) => 2,
+        DialError::Connection(_) | DialError::NotAdmitted | DialError::RefusedByPeer(_) | DialError::RefusedByUs(_) => {
+            2
+        }
     }
 }
