@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, Target};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed};
-use blockraft_node::{Consistency, Node, ReferenceError};
+use blockraft_node::{ClusterTime, Consistency, Node, ReferenceError};
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use serde::{Deserialize, Serialize};
@@ -100,9 +100,11 @@ impl Binding {
         found.ok_or_else(absent)
     }
 
-    /// A record whose lifetime begins now.
-    pub(crate) fn sign(&self, Current { value, sequence }: Current, key: &Keypair) -> Result<Signed, SwarmError> {
-        let record = Record { sequence, end: OffsetDateTime::now_utc() + self.lifetime(), value, ttl: self.ttl() };
+    /// A record whose lifetime begins at `time`.
+    pub(crate) fn sign(&self, current: Current, time: ClusterTime, key: &Keypair) -> Result<Signed, SwarmError> {
+        let end = OffsetDateTime::from_unix_timestamp_nanos(i128::from(time.expiry_after(self.lifetime())) * 1_000_000);
+        let end = end.map_err(|_| Failed.because("the record would expire after the year 9999: check the clocks"))?;
+        let record = Record { sequence: current.sequence, end, value: current.value, ttl: self.ttl() };
         let bytes = record.sign(key).ok_or_else(|| Failed.because("the key can't sign"))?;
         Ok(Signed { record, bytes })
     }
@@ -127,3 +129,26 @@ const PREFIX: &str = Reserved::IpnsName.prefix();
 pub(crate) const REFERENCE_BYTES_MAX: usize = 100;
 
 const PAGE: usize = 1_000;
+
+#[cfg(test)]
+mod tests {
+    use super::{Binding, ClusterTime, Current, Duration, Keypair};
+
+    #[test]
+    fn the_lifetime_of_a_record_counts_from_the_time_of_the_cluster() {
+        let binding = Binding {
+            reference: "site".to_owned(),
+            offset: 0,
+            lifetime_seconds: 60,
+            ttl_seconds: 5,
+            is_of_member: false,
+        };
+        let end = |seconds: u64| {
+            let (current, key) =
+                (Current { value: "/ipfs/bafkqaaa".to_owned(), sequence: 1 }, Keypair::generate_ed25519());
+            let signed = binding.sign(current, ClusterTime::of_clock(Duration::from_secs(seconds)), &key);
+            signed.ok().map(|signed| signed.record.end.unix_timestamp())
+        };
+        assert_eq!([1_000, u64::MAX].map(end), [Some(1_060), None]);
+    }
+}

@@ -117,7 +117,7 @@ impl Publisher {
         );
         let id = key.public().to_peer_id();
         let index = binding.read_reference(&self.node, Consistency::Linearizable).await?.set.index.0;
-        // The time in microseconds, rounded up, is above the counter of an earlier publisher, whose records may be out of reach.
+        // The time in microseconds is above the counter of an earlier publisher, whose records may be out of reach.
         let clock = self.node.cluster_time().now().saturating_add(1).saturating_mul(1_000);
         let least = options.sequence.unwrap_or(clock).saturating_sub(index);
         self.rebind(id, |before| {
@@ -172,7 +172,8 @@ impl Publisher {
         let id = key.public().to_peer_id();
         for _ in 0..ATTEMPTS_MAX {
             let Some((binding, current)) = self.current(id).await? else { return Ok(()) };
-            let Signed { record: Record { sequence, value, end, .. }, bytes } = binding.sign(current, key)?;
+            let Signed { record: Record { sequence, value, end, .. }, bytes } =
+                binding.sign(current, self.node.cluster_time(), key)?;
             let put = routing.put(id, bytes).await;
             let found: Vec<Record> = routing.get(id).await.into_iter().flatten().map(|found| found.record).collect();
             let Some((binding, now)) = self.current(id).await? else { return Ok(()) };

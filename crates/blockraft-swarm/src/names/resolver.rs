@@ -67,7 +67,7 @@ impl Resolver {
         let mut own = None;
         if let Some(bound) = Bound::read(&self.node, id, consistency).await? {
             let current = bound.current(&self.node).await?;
-            own = self.signer.sign(id, bound.binding, current).await?;
+            own = self.signer.sign(id, bound.binding, current, self.node.cluster_time()).await?;
         }
         let (ttl, signed) = match own {
             Some(signed) => (signed.record.ttl_left(), signed),

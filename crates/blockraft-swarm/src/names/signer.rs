@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use blockraft_node::ClusterTime;
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::Failed;
 use libp2p::PeerId;
@@ -35,7 +36,13 @@ impl Signer {
     }
 
     /// `None` if this node lacks the key.
-    pub(crate) async fn sign(&self, id: PeerId, binding: Binding, now: Current) -> Result<Option<Signed>, SwarmError> {
+    pub(crate) async fn sign(
+        &self,
+        id: PeerId,
+        binding: Binding,
+        now: Current,
+        time: ClusterTime,
+    ) -> Result<Option<Signed>, SwarmError> {
         let (keys, mut recent) = (Arc::clone(&self.keys), Arc::clone(&self.recent).lock_owned().await);
         let signing = spawn_blocking(move || {
             if keys.take_change() || recent.read.is_none_or(|read| REUSE_TIME <= read.elapsed()) {
@@ -44,7 +51,7 @@ impl Signer {
             }
             let Some((key, last)) = recent.keys.get_mut(&id) else { return Ok(None) };
             if last.as_ref().is_none_or(|last| last.record.sequence != now.sequence) {
-                *last = Some(binding.sign(now, key)?);
+                *last = Some(binding.sign(now, time, key)?);
             }
             Ok(last.clone())
         });
