@@ -110,7 +110,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         let hint = "use `blockraft lost-key rm` to remove keys whose certificates have expired".to_owned();
         return Err(Failure { exit: Exit::Failed, message, hint: Some(hint) });
     }
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let since = client.cluster_time().await.now() / 1_000;
     for (key, holder) in keys {
         let target = Target::of_record(&LostKey { holder: holder.clone(), since });
         let target = target.map_err(|error| Failure::failed("making the record of a key", &error))?;
