@@ -481,8 +481,8 @@ moved or deleted. After `keep`, the reference manages its own pins instead, name
 blockraft/ref/NAME; earlier pins remain until `pin rm --nameless`. Without --json, `set`, `keep`
 and `rm` list the versions that they unpin on standard error.
 
-`log` shows the current CID and up to 8 previous ones. Times come from the clock of the node that
-handled each change. A time is `-` if that node ran a release before 0.4.0, or failed to record it.
+`log` shows the current CID and up to 8 previous ones. A time is `-` if the node that handled the
+change ran a release before 0.4.0, or failed to record it.
 
 Prints `CID  name` for ls, the CID for get, one CID per line for log (`CID  time` with --long),
 `CID  name  set|moved|unchanged` for set, `name  keeps N` for keep, `name  deleted|absent` for rm.
