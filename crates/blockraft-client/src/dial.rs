@@ -42,6 +42,11 @@ pub(crate) trait Link: Debug + Send + Sync + 'static {
     /// Whether the connection is open, as far as this end knows.
     fn is_open(&self) -> bool;
 
+    /// The IP address and port of the member, if known.
+    fn remote_address(&self) -> Option<SocketAddr> {
+        None
+    }
+
     /// How many bytes came from the member so far, answers or not.
     fn bytes_received(&self) -> u64 {
         0
@@ -148,6 +153,10 @@ impl Link for ClientConnection {
 
     fn is_open(&self) -> bool {
         Self::is_open(self)
+    }
+
+    fn remote_address(&self) -> Option<SocketAddr> {
+        Some(Self::remote_address(self))
     }
 
     fn bytes_received(&self) -> u64 {

@@ -278,9 +278,13 @@ impl Slot {
     /// behind other requests, and a new connection is tried as well. The new connection comes second because a
     /// handshake costs both ends time, which an overloaded node lacks.
     async fn take_pulse(&self) -> Pulse {
-        let (patience, place) = (self.knock_patience(), self.place());
+        let (patience, mut place) = (self.knock_patience(), self.place());
         let link = self.open_link().filter(|link| link.is_open());
         let Some(link) = link else { return self.dialer.knock(&place, patience).await };
+        // A name lookup may take longer than the whole check, and holds a thread even after the check has ended.
+        if let Some(address) = link.remote_address() {
+            place.address = address.into();
+        }
         let proven = async {
             if link.prove().await.is_err() {
                 // A closed connection doesn't mean a dead member: the node may have restarted.

@@ -1,7 +1,17 @@
+use std::future::pending;
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use async_trait::async_trait;
+use blockraft_transport_quic::RequestError;
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use tokio::time::{Instant, sleep, timeout};
 
+use crate::config::Member;
+use crate::dial::{Dialer, Link, Pulse};
+use crate::slot::Slot;
 use crate::tests::scripted::{Cluster, Life, block, honest};
 use crate::unavailable::Trouble;
 
@@ -35,5 +45,60 @@ async fn dials_that_fail_slowly_end_the_wait_with_their_cause() {
         let error = nodes.client().reach(LIMIT).await.unwrap_err();
         assert!(error.members.iter().all(|member| matches!(member.trouble, Trouble::Connect(_))), "{error}");
         assert!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
+    }
+}
+
+/// A live member whose connection is congested, and whose name takes longer to look up than a liveness check may.
+#[derive(Clone, Copy, Debug)]
+struct Congested(Option<SocketAddr>);
+
+#[async_trait]
+impl Dialer for Congested {
+    async fn dial(&self, _: &Member) -> Result<Arc<dyn Link>, Trouble> {
+        Ok(Arc::new(*self))
+    }
+
+    async fn knock(&self, member: &Member, patience: Duration) -> Pulse {
+        if member.address.as_str().parse::<SocketAddr>().is_ok() {
+            return Pulse::Alive;
+        }
+        sleep(patience).await;
+        Pulse::Silent
+    }
+
+    async fn until_gone(&self, _: &Member) {
+        pending::<()>().await;
+    }
+}
+
+#[async_trait]
+impl Link for Congested {
+    async fn request(&self, _: Bytes, _: Bytes) -> Result<(Bytes, Bytes), RequestError> {
+        pending().await
+    }
+
+    async fn prove(&self) -> Result<(), RequestError> {
+        pending().await
+    }
+
+    fn is_open(&self) -> bool {
+        true
+    }
+
+    fn remote_address(&self) -> Option<SocketAddr> {
+        self.0
+    }
+
+    async fn close(&self) {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_name_does_not_make_a_connected_member_look_dead() {
+    let wait = Duration::from_millis(200);
+    for (address, looks_dead) in [(Some(SocketAddr::from(([127, 0, 0, 1], 4001))), false), (None, true)] {
+        let member = Member { node: NodeId(1), address: "db.test:4001".parse().unwrap() };
+        let slot = Slot::new(member, Arc::new(Congested(address)));
+        let link = slot.link(LIMIT).await.unwrap();
+        assert_eq!(timeout(LIMIT, slot.until_dead(&*link, wait, wait)).await.is_ok(), looks_dead);
     }
 }

@@ -188,6 +188,13 @@ impl ClientConnection {
         self.node
     }
 
+    /// The IP address and port of the node. Only for `blockraft-client`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn remote_address(&self) -> SocketAddr {
+        self.connection.remote_address()
+    }
+
     /// The number of bytes received from the node so far.
     ///
     /// While the number grows, the node lives, however long an answer takes.
