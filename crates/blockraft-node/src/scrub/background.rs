@@ -46,8 +46,8 @@ async fn repeat<F: Future<Output = Result<(), ReadError>>>(work: impl Fn() -> F)
 /// run while the next page of the catalog is read.
 async fn search(copies: &Copies) -> Result<(), ReadError> {
     until(copies, |state| !state.has_searched()).await;
-    copies.reader.scrub.send_modify(|state| (state.is_search_due, state.is_searching) = (false, true));
     let (mut after, mut missing) = (None, 0_usize);
+    copies.reader.scrub.send_modify(|state| after = state.begin_search());
     loop {
         let page = copies.reader.read_aside(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
         let bad = copies.check(&page.rows, Depth::Presence).await?;
@@ -59,8 +59,8 @@ async fn search(copies: &Copies) -> Result<(), ReadError> {
         }
         queue(copies, bad).await;
         after = page.next;
+        copies.reader.scrub.send_modify(|state| state.advance_search(after));
         if after.is_none() {
-            copies.reader.scrub.send_modify(|state| state.is_searching = false);
             return Ok(());
         }
     }

@@ -66,7 +66,9 @@ pub(crate) struct State {
     pub(crate) kept: ScrubCheckpoint,
     /// Whether the next search for missing blocks has yet to begin.
     pub(crate) is_search_due: bool,
-    pub(crate) is_searching: bool,
+    is_searching: bool,
+    /// The last block that the running search has looked up.
+    search_after: Option<Multihash>,
     /// Whether the blocks that the log named at the start are still being checked or repaired.
     pub(crate) is_repairing_log: bool,
     pub(crate) files: Option<Arc<dyn FileCheck>>,
@@ -103,6 +105,7 @@ impl State {
             kept: ScrubCheckpoint::default(),
             is_search_due: true,
             is_searching: false,
+            search_after: None,
             is_repairing_log: true,
             files: None,
             checked: 0,
@@ -142,6 +145,19 @@ impl State {
         !self.is_search_due && !self.is_searching
     }
 
+    /// Begins the search that is due, or continues the one that an error has interrupted. Returns its position.
+    pub(crate) const fn begin_search(&mut self) -> Option<Multihash> {
+        if self.is_search_due {
+            (self.is_search_due, self.is_searching, self.search_after) = (false, true, None);
+        }
+        self.search_after
+    }
+
+    /// Moves the search to `next`, or ends it.
+    pub(crate) const fn advance_search(&mut self, next: Option<Multihash>) {
+        (self.is_searching, self.search_after) = (next.is_some(), next);
+    }
+
     /// Adds the state of an earlier process. A pass for damage at this start takes precedence.
     pub(crate) fn resume(&mut self, earlier: ScrubCheckpoint) {
         let kept = &mut self.kept;
@@ -163,8 +179,10 @@ impl State {
         let is_urgent = |pass: &Pass| pass.kind != PassKind::Periodic;
         // A last pass in the future means that the clock was wrong.
         let age = kept.last.and_then(|(begun, _)| now.checked_sub(begun)).unwrap_or(u64::MAX);
-        // Room in a list that was full means that repairs may work again.
-        if kept.has_overflowed && kept.unrepairable.len() < LISTED_MAX && !kept.pass.as_ref().is_some_and(is_urgent) {
+        // Space in a list that was full means that repairs may work again. An urgent pass may take days, so it
+        // postpones the search only until the list is empty.
+        let listed_max = if kept.pass.as_ref().is_some_and(is_urgent) { 0 } else { LISTED_MAX - 1 };
+        if kept.has_overflowed && kept.unrepairable.len() <= listed_max {
             kept.has_overflowed = false;
             kept.note_damage();
             self.is_search_due = true;

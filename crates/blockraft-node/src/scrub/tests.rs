@@ -224,6 +224,35 @@ fn blocks_beyond_the_list_get_another_pass_once_a_repair_works() {
 }
 
 #[test]
+fn blocks_beyond_the_list_wait_for_an_urgent_pass_only_until_the_list_is_empty() {
+    let mut state = State::new();
+    state.is_search_due = false;
+    state.kept.note_damage();
+    for name in (0..=LISTED_MAX).map(name) {
+        state.found(name);
+        state.settle(name, Verdict::Bad);
+    }
+    for name in (0..LISTED_MAX).map(name) {
+        assert_eq!((state.pass(1), state.has_searched()), (Some(Pass::new(PassKind::Urgent)), true));
+        state.settle(name, Verdict::Whole);
+    }
+    assert_eq!((state.pass(1), state.has_searched()), (Some(Pass::new(PassKind::Urgent)), false));
+    assert!(!state.kept.has_overflowed);
+}
+
+#[test]
+fn an_interrupted_search_continues_unless_another_is_due() {
+    let mut state = State::new();
+    assert_eq!(state.begin_search(), None);
+    state.advance_search(Some(name(1)));
+    assert_eq!((state.begin_search(), state.has_searched()), (Some(name(1)), false));
+    state.is_search_due = true;
+    assert_eq!((state.begin_search(), state.has_searched()), (None, false));
+    state.advance_search(None);
+    assert!(state.has_searched());
+}
+
+#[test]
 fn a_search_saved_by_an_earlier_release_becomes_a_full_pass() {
     let text = format!("blockraft scrub 1\npass presence 3 4\nafter {}", name(1));
     let file = format!("{text}\n{:08x}\n", crc32c::crc32c(text.as_bytes()));
