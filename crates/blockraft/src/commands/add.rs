@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf, absolute};
 
-use blockraft_client::Client;
 use blockraft_files::disk::{AddPathError, FileCache, ReadPathError, insert_changed, insert_path, measure};
 use blockraft_files::{
     AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
