@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use blockraft_driver::{InForce, RoleStatus, Standing};
+use blockraft_log::LogState;
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
-use blockraft_types::{Incarnation, Membership, NodeId};
+use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
 use parking_lot::RwLock;
 use thiserror::Error;
 use tokio::sync::watch;
@@ -153,7 +154,10 @@ impl IdentityPolicy for KnownMembers {
                 Err(IdentityRefusal::Superseded)
             }
             Some(_) => Ok(()),
-            None if known.committed.is_removed(peer.node) => Err(IdentityRefusal::Removed),
+            None if known.committed.is_removed(peer.node) => {
+                self.fence.get().inspect(|fence| fence.record_refusal(peer.node));
+                Err(IdentityRefusal::Removed)
+            }
             None => Ok(()),
         }
     }
@@ -184,6 +188,20 @@ impl IdentityPolicy for KnownMembers {
     fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
         self.known.read().in_force.incarnation(node).is_none_or(|known| known == incarnation)
     }
+}
+
+/// The configuration from which node `own` starts its [`KnownMembers`]: the `applied` one, unless the log has a later one of
+/// this node alone, as after a forced recovery. Neither can be rolled back.
+///
+/// Don't dial the nodes that it has removed. To them, a recovered copy of a data directory is a clone.
+#[must_use]
+pub fn membership_at_start(own: NodeId, applied: (LogIndex, Membership), log: LogState) -> Membership {
+    let (index, applied) = applied;
+    let alone = log
+        .memberships
+        .into_iter()
+        .rfind(|(at, membership)| index < at.index && membership.members().map(|(member, _)| member).eq([own]));
+    alone.map_or(applied, |(_, alone)| alone)
 }
 
 /// The nodes whose report of this node's removal hasn't expired.

@@ -68,8 +68,10 @@ impl<A: App> Member<A> {
                 writes.expire(Instant::now());
             }
         });
-        for (node, address) in self.listed.iter().filter(|(node, _)| **node != self.own.node) {
-            self.transport.set_peer(*node, Some(address.clone()));
+        for (node, address) in &self.listed {
+            if *node != self.own.node && !opened.membership.is_removed(*node) {
+                self.transport.set_peer(*node, Some(address.clone()));
+            }
         }
         let (Ok(reason) | Err(reason)) = self.join_and_take_part(opened).await;
         self.transport.close().await;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{LogThread, reconcile};
 use blockraft_log::{LogState, LogStore};
+use blockraft_peers::known_members::membership_at_start;
 use blockraft_peers::witness_file::marks_of;
 use blockraft_types::{Membership, NodeId, Position};
 use tracing::{info, warn};
@@ -138,12 +139,7 @@ impl<A: App> Opened<A> {
             let log_state = self.log_state()?;
             recovery::force(lost, &self.identity, &applied, (self.log.as_mut(), log_state), files)?;
         }
-        // Nobody can undo a configuration of this member alone, so lost members are refused from the first moment.
-        let mut memberships = self.log_state()?.memberships.into_iter();
-        let alone = memberships.rfind(|(at, membership)| {
-            applied.membership_index < at.index && membership.members().map(|(member, _)| member).eq([node])
-        });
-        self.membership = alone.map_or(applied.membership, |(_, alone)| alone);
+        self.membership = membership_at_start(node, (applied.membership_index, applied.membership), self.log_state()?);
         Ok(())
     }
 

@@ -6,16 +6,18 @@ use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
 use blockraft_blocks::BlockStore;
+use blockraft_catalog::Catalog;
 use blockraft_catalog::table::Table;
 use blockraft_driver::RaftConfig;
+use blockraft_log::LogStore;
 use blockraft_node::{BucketOpener, ColdPolicy, Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
 use blockraft_peers::guarded::Guarded;
-use blockraft_peers::known_members::KnownMembers;
+use blockraft_peers::known_members::{KnownMembers, membership_at_start};
 use blockraft_peers::witness_file;
 use blockraft_table_rocksdb::Health;
 use blockraft_transport::{IdentityRefusal, Peer, Transport};
 use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
-use blockraft_types::{BootNonce, NodeId};
+use blockraft_types::{BootNonce, ChainDigest, LogIndex, Membership, NodeId};
 use rand::random;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tracing::{info, warn};
@@ -83,11 +85,12 @@ pub(crate) async fn assemble(
     let addresses: BTreeMap<NodeId, SocketAddr> = reached.map(|member| (member.node, member.address)).collect();
     let mut peers: Whereabouts = addresses.iter().map(|(node, address)| (*node, (*address).into())).collect();
     peers.extend(whereabouts::read(directory.path()).or_kind(ErrorKind::Storage)?);
-    peers.remove(&node);
+    let membership = stored_membership(&config, log.as_ref(), &table).unwrap_or_else(|| file.genesis());
+    peers.retain(|peer, _| *peer != node && !membership.is_removed(*peer));
 
     let address =
         file.itself().context("the node is missing from its own member list").or_kind(ErrorKind::Storage)?.address;
-    let policy = Arc::new(KnownMembers::new(file.genesis()));
+    let policy = Arc::new(KnownMembers::new(membership));
     let bound = QuicTransport::bind(QuicConfig {
         listen: listen_address(settings, address),
         credentials: directory.credentials.clone(),
@@ -182,6 +185,15 @@ fn node_config(directory: &DataDir, settings: &Settings, raft: Option<RaftConfig
     settings.apply_over(raft, &mut config).or_kind(ErrorKind::Configuration)?;
     config.witness = witness_file::read(&directory.witness());
     Ok(config)
+}
+
+/// `None` if the node has never run, or if a store can't be read, which the node's start reports.
+fn stored_membership(config: &NodeConfig, log: &dyn LogStore, table: &Arc<dyn Table>) -> Option<Membership> {
+    let log = log.load(config.group).ok()??;
+    let chain = ChainDigest::genesis(config.identity.cluster, config.group, &config.genesis);
+    let catalog = Catalog::open(Arc::clone(table), config.group, chain).ok()?;
+    let applied = catalog.membership().cloned().unwrap_or_else(|| (LogIndex::ZERO, config.genesis.clone()));
+    Some(membership_at_start(config.identity.node, applied, log))
 }
 
 fn listen_address(settings: &Settings, expected: SocketAddr) -> SocketAddr {

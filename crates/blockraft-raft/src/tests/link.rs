@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_frames::node::{self, NodeMessage};
 use blockraft_transport::hooked::{Hooked, Hooks};
-use blockraft_transport::{Binding, Bulk, SendError, Transport};
+use blockraft_transport::{Binding, Bulk, PeerAddress, SendError, Transport};
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -37,6 +37,8 @@ pub(super) struct Traffic {
     /// Only for tests with `start_paused`.
     pub(super) chunk_time: Duration,
     pub(super) transfers: BTreeSet<u64>,
+    /// The members whose address a transport was given.
+    pub(super) dialled: BTreeSet<NodeId>,
     /// The newest process of each member.
     pub(super) bindings: BTreeMap<u64, Binding>,
 }
@@ -89,6 +91,11 @@ impl Hooks for Link {
         let time = self.traffic.lock().chunk_time;
         sleep(time).await;
         true
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        self.traffic.lock().dialled.extend(address.is_some().then_some(node));
+        self.inner.set_peer(node, address);
     }
 
     fn exchanges_versions(&self) -> bool {

@@ -124,6 +124,20 @@ async fn lost_members_that_return_do_not_harm_the_survivor() {
     }
 }
 
+/// In a rehearsal on a copy, the real members would refuse the survivor as a clone, and it would stop.
+#[tokio::test(start_paused = true)]
+async fn a_survivor_dials_no_lost_member_although_it_lists_them() {
+    let mut group = crashed(Group::planned(3)).await;
+    assert!(!core::mem::take(&mut group.traffic.lock().dialled).is_empty());
+    recover(&mut group, 1, &[2, 3]).await.unwrap();
+    group.write(1, MANY).await;
+    pass(COMPACTION).await;
+    group.crash(1).await;
+    group.start(1).await.unwrap();
+    group.check().await;
+    assert!(group.traffic.lock().dialled.is_empty());
+}
+
 /// A running group in which member 2 leads, and member 1 was recovered by mistake and reaches nobody.
 async fn split() -> Group {
     let mut group = Group::of(3).await;

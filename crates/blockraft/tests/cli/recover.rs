@@ -232,15 +232,16 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
     let recover =
         |trio: &Trio, data: &str| trio.done(&["recover", "--data", data, "--lost", "2,3", "--accept-data-loss"]);
 
-    // A rehearsal on a copy, which dials the real members when it starts.
+    // A rehearsal on a copy, which knows the addresses of the real members.
     trio.back_up(1);
     recover(&trio, "copy-of-node-1");
     trio.serve_with(9, 1, &["--listen", &free_addresses(1).remove(0)]);
-    trio.line_with(9, "peer_removed");
+    trio.line_with(9, " serving node=");
     trio.put(b"during the rehearsal");
     trio.stop(9);
     for node in 1..=3 {
-        assert!(!trio.traces(node).contains("as_removed"), "{}", trio.traces(node));
+        let traces = trio.traces(node);
+        assert!(!traces.contains("as_removed") && !traces.contains("Superseded"), "{traces}");
     }
 
     trio.stop(1);
