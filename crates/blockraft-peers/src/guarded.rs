@@ -40,6 +40,8 @@ pub struct Guarded {
 struct Takeover {
     displaced: Peer,
     newcomer: Peer,
+    /// Whether the newcomer's `Connected` event has arrived. Earlier events may be older than the newcomer.
+    is_announced: bool,
     at: Instant,
 }
 
@@ -160,7 +162,18 @@ impl Guarded {
         if let Some(newcomer) =
             connected.find(|peer| *peer != displaced && Peer { boot: displaced.boot, ..*peer } == displaced)
         {
-            self.takeovers.lock().insert(displaced.node, Takeover { displaced, newcomer, at: Instant::now() });
+            let takeover = Takeover { displaced, newcomer, is_announced: false, at: Instant::now() };
+            self.takeovers.lock().insert(displaced.node, takeover);
+        }
+    }
+
+    /// Lets the policy judge the newcomer of a takeover if `peer` is the displaced process, and has reconnected since.
+    fn note_connection(&self, peer: Peer) {
+        let (Some(policy), Some(takeover)) = (&self.policy, self.takeover(peer.node)) else { return };
+        if peer == takeover.newcomer {
+            self.takeovers.lock().insert(peer.node, Takeover { is_announced: true, ..takeover });
+        } else if peer == takeover.displaced && takeover.is_announced {
+            let _repeated_by_admit = policy.admit_beside(takeover.newcomer, peer);
         }
     }
 
@@ -182,11 +195,7 @@ impl Guarded {
     fn filter(&self, incoming: Incoming) -> Option<Incoming> {
         match &incoming {
             Incoming::Connected(peer) => {
-                if let Some(policy) = &self.policy
-                    && let Some(takeover) = self.takeover(peer.node).filter(|takeover| takeover.displaced == *peer)
-                {
-                    let _repeated_by_admit = policy.admit_beside(takeover.newcomer, *peer);
-                }
+                self.note_connection(*peer);
                 if self.policy.is_some() || self.inner.wire_version(peer.node) == 1 {
                     let link = Link {
                         peer: *peer,

@@ -159,6 +159,26 @@ async fn a_process_that_displaces_another_waits_and_is_refused_if_the_other_reco
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_queued_reconnection_from_before_a_restart_does_not_make_the_new_process_a_copy() {
+    let network = Network::new();
+    let [ours, member] = pair(&network, 1);
+    let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
+    policy.judge_starts_by(Arc::default());
+    let ours = Guarded::new(ours, Arc::new(policy), 7);
+    member.send(NodeId(1), GREETING.into()).unwrap();
+    assert_eq!(events(&ours, 1).await, [Incoming::Connected(peer(2))]);
+
+    network.disconnect(NodeId(1), NodeId(2));
+    network.reconnect(NodeId(1), NodeId(2));
+    let second = Peer { boot: BootNonce(2), ..peer(2) };
+    let restarted = network.endpoint(second);
+    assert_eq!(events(&ours, 1).await, [Incoming::Disconnected(NodeId(2))]);
+    advance(RECONNECT_TIME).await;
+    restarted.send(NodeId(1), GREETING.into()).unwrap();
+    assert_eq!(events(&ours, 1).await, [Incoming::Connected(second)]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_refusal_is_the_connect_failure_until_the_peer_greets() {
     let [ours, theirs] = pair(&Network::new(), 1);
     let ours = Guarded::new(ours, Arc::new(KnownMembers::new(Membership::default())), 7);
