@@ -9,8 +9,7 @@
 pub mod denylist;
 pub mod gateway_url;
 pub mod hosts;
-pub mod no_quorum;
-mod node_access;
+pub mod node_access;
 pub mod served;
 pub mod server;
 pub mod tls;
@@ -40,6 +39,7 @@ mod health;
 mod held;
 mod http2;
 mod metrics;
+mod no_quorum;
 mod opened;
 mod overview;
 mod own_addresses;

@@ -12,22 +12,25 @@ use blockraft_health::Verdict;
 use blockraft_node::Node;
 use serde_json::Value;
 
+use crate::caller::Caller;
 use crate::served::Served;
 
-/// For routes behind the token check: the verdict names members, which is not for the public.
+/// For routes behind the token check: the verdict names members, which is not for the public or for owners.
 pub(crate) fn with_verdict(router: Router<Arc<Served>>, node: &Node) -> Router<Arc<Served>> {
     let node = node.clone();
     router.layer(from_fn(move |request: Request, next: Next| {
         let node = node.clone();
-        async move { explain(next.run(request).await, &node).await }
+        let caller = request.extensions().get::<Caller>().cloned();
+        async move { explain(next.run(request).await, &node, caller.as_ref()).await }
     }))
 }
 
-async fn explain(response: Response, node: &Node) -> Response {
+async fn explain(response: Response, node: &Node, caller: Option<&Caller>) -> Response {
+    let is_operator = caller.is_some_and(|caller| caller.owner().is_none());
     // As in Kubo, the RPC reports all failures of the node with status 500.
     let has_failed = matches!(response.status(), StatusCode::SERVICE_UNAVAILABLE | StatusCode::INTERNAL_SERVER_ERROR);
     let is_short = response.body().size_hint().exact().is_some_and(|bytes| bytes <= ERROR_BYTES_MAX as u64);
-    if !has_failed || !is_short || node.current_leader().is_some() {
+    if !is_operator || !has_failed || !is_short || node.current_leader().is_some() {
         return response;
     }
     let (mut parts, body) = response.into_parts();
@@ -64,7 +67,29 @@ const ERROR_BYTES_MAX: usize = 16 << 10;
 
 #[cfg(test)]
 mod tests {
-    use super::appended;
+    use axum::body::to_bytes;
+    use axum::http::StatusCode;
+    use axum::response::IntoResponse;
+
+    use super::{ERROR_BYTES_MAX, appended, explain};
+    use crate::caller::Caller;
+    use crate::tests::site::Site;
+    use crate::{HttpConfig, Scope, Token, TokenName};
+
+    #[tokio::test]
+    async fn only_an_operator_gets_the_verdict() {
+        let site = Site::of(3, HttpConfig::new("1.2.3")).await;
+        let name: TokenName = "ann".parse().unwrap();
+        let (token, _text) = Token::issue_for("ann".parse().unwrap(), &name, [7; 32], Scope::Pin, None);
+        for (caller, is_told) in
+            [(Some(Caller::Local), true), (Some(Caller::Holder(name, token)), false), (None, false)]
+        {
+            let error = (StatusCode::SERVICE_UNAVAILABLE, "no leader").into_response();
+            let body = explain(error, &site.access.node, caller.as_ref()).await.into_body();
+            let text = to_bytes(body, ERROR_BYTES_MAX).await.unwrap();
+            assert_eq!(text.starts_with(b"no leader; no quorum"), is_told, "{caller:?}: {text:?}");
+        }
+    }
 
     #[test]
     fn the_verdict_joins_the_message_in_each_format() {
