@@ -36,6 +36,8 @@ struct State {
     in_force: Membership,
     /// When each voter's latest report expires.
     expiries: BTreeMap<NodeId, Instant>,
+    /// When this node last refused each removed peer.
+    refusals: BTreeMap<NodeId, Instant>,
 }
 
 impl RemovalFence {
@@ -43,7 +45,7 @@ impl RemovalFence {
         Self {
             own,
             transport: Arc::downgrade(transport),
-            state: Mutex::new(State { in_force, expiries: BTreeMap::new() }),
+            state: Mutex::new(State { in_force, expiries: BTreeMap::new(), refusals: BTreeMap::new() }),
             superseded_by: watch::Sender::new(None),
             reported: Notify::new(),
         }
@@ -97,6 +99,19 @@ impl RemovalFence {
         }
     }
 
+    /// The removed nodes that still run: they keep dialling this node, which refuses them.
+    #[must_use]
+    pub fn refused_peers(&self) -> Vec<NodeId> {
+        let state = self.state.lock();
+        state.refusals.iter().filter(|(_, at)| at.elapsed() < REFUSAL_LIFETIME).map(|(node, _)| *node).collect()
+    }
+
+    pub(crate) fn record_refusal(&self, node: NodeId) {
+        let refusals = &mut self.state.lock().refusals;
+        refusals.retain(|_, at| at.elapsed() < REFUSAL_LIFETIME);
+        refusals.insert(node, Instant::now());
+    }
+
     /// This node and the peers that it is connected to.
     pub(crate) fn reachable(&self) -> BTreeSet<NodeId> {
         let peers = self.transport.upgrade().map(|transport| transport.peers()).unwrap_or_default();
@@ -106,7 +121,7 @@ impl RemovalFence {
     fn update(&self, change: impl FnOnce(&mut State)) {
         let (mut state, now) = (self.state.lock(), Instant::now());
         change(&mut state);
-        let State { in_force, expiries } = &mut *state;
+        let State { in_force, expiries, .. } = &mut *state;
         expiries.retain(|by, expiry| in_force.is_voter(*by) && now < *expiry);
         let by = expiries.keys().next().copied();
         self.superseded_by.send_if_modified(|known| {
@@ -124,6 +139,9 @@ impl RemovalFence {
 /// dials. Over QUIC, that is a pause of up to 2 s, a name lookup that may wait 10 s for dead name servers, and a
 /// handshake of up to 5 s, which may have to be tried twice.
 pub(crate) const REPORT_LIFETIME: Duration = Duration::from_secs(30);
+
+/// Several times the usual pause between two dials, but short, since the cluster counts as degraded for this long.
+const REFUSAL_LIFETIME: Duration = Duration::from_secs(8);
 
 #[cfg(test)]
 mod tests;
