@@ -8,7 +8,6 @@ use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{Fault, attach, block, put_all, read_all, until};
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::{ChainDigest, GroupId, NodeId};
-use tokio::time::{sleep, timeout};
 
 use crate::bucket::cold;
 use crate::bucket_space::{checkpoint, delete_all};
@@ -45,12 +44,7 @@ async fn assert_refuses_writes(node: &Node) {
 async fn until_recorded(node: &Node, is_set: bool) {
     let name = Label::new(Reserved::REPLACED).expect("the name is short");
     let read = || node.reference(name.clone(), Consistency::Linearizable);
-    let recorded = async {
-        while !read().await.is_ok_and(|found| found.value.is_some() == is_set) {
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    timeout(PATIENCE, recorded).await.expect("the record changes");
+    blockraft_tests::until(async || read().await.is_ok_and(|found| found.value.is_some() == is_set)).await;
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -71,7 +65,7 @@ async fn a_replaced_cluster_refuses_writes_after_restarts_without_the_bucket_unt
         for id in cluster.ids() {
             cluster.restart(id).await;
         }
-        for id in cluster.ids().into_iter().rev() {
+        for id in Vec::from_iter(cluster.ids()).into_iter().rev() {
             assert_refuses_writes(cluster.node(id)).await;
         }
         if fault == Fault::ExpiredKey {

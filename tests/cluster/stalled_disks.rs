@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, HashCode};
 use blockraft_node::{Consistency, Node, Outcome};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, Trouble, virtual_time};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
 /// Too long for inlining.
 fn block(seed: u8) -> Block {
@@ -70,12 +70,11 @@ async fn a_single_node_waits_for_its_stalled_store() {
     let at_least = node.put(block(0)).await.expect("put").position;
     let at_least = blockraft_types::Position { index: at_least.index.next(), ..at_least };
     cluster.member(id).store.set(Trouble::Stalled);
-    let recover = async {
-        sleep(Duration::from_secs(6)).await;
-        cluster.member(id).store.set(Trouble::None);
-    };
     let read = node.count(Consistency::Confirmed { at_least });
-    let (written, read, ()) = tokio::join!(node.put(late), read, recover);
+    let mut both = Box::pin(async { tokio::join!(node.put(late), read) });
+    assert!(timeout(Duration::from_secs(6), &mut both).await.is_err(), "the put waits for the store");
+    cluster.member(id).store.set(Trouble::None);
+    let (written, read) = both.await;
     written.expect("put");
     read.expect("the read waits");
     cluster.stop().await;
