@@ -16,8 +16,15 @@ pub(crate) fn problems(seen: &Observations, view: &GroupStatus) -> Vec<Problem> 
     // Only a leader certainly knows all new members.
     let others = seen.reports().filter(|report| !is_member(view, report.status.node));
     let removed = others.filter(|report| view.role == Role::Leader || report.superseded_by.is_some());
-
-    found.extend(removed.map(|it| problem(view, it.status.node, ProblemKind::Removed(it.superseded_by))));
+    let mut removed: BTreeMap<_, _> = removed.map(|report| (report.status.node, report.superseded_by)).collect();
+    // Members don't ask removed nodes, but list the ones that they refuse among their peers.
+    for report in members(seen, view) {
+        let is_refused = |node| !is_member(view, node) && report.group().is_some_and(|own| !is_member(own, node));
+        for peer in report.peers.iter().filter(|peer| is_refused(peer.node)) {
+            removed.entry(peer.node).or_default().get_or_insert(report.status.node);
+        }
+    }
+    found.extend(removed.into_iter().map(|(node, by)| problem(view, node, ProblemKind::Removed(by))));
     // A voter that refuses the others as removed is running.
     let is_successor = |node| seen.reports().any(|report| report.superseded_by == Some(node));
     found.retain(|it| !(matches!(it.kind, ProblemKind::Down(_)) && it.node.is_some_and(is_successor)));

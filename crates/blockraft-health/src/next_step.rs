@@ -31,13 +31,13 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
             format!("Stop {removed} permanently, then run `blockraft members save`{}", undo.unwrap_or_default())
         }
         ProblemKind::Replaced => {
-            "Stop its members, keep their disks, and use the cluster that replaced it. To keep this \
-                                  cluster instead, see `blockraft bucket status`"
+            "Stop its members, keep their disks, and use the cluster that replaced it. To keep this cluster \
+             instead, see `blockraft bucket status`"
                 .to_owned()
         }
         ProblemKind::Down(_) => format!(
-            "Start {node}, or check the network. If it is permanently lost, run `blockraft members remove {}` and add a \
-             new member",
+            "Start {node}, or check the network. If it hangs, restart it. If it is permanently lost, run \
+             `blockraft members remove {}`, and add a new member as described in `blockraft members --help`",
             first.node?
         ),
         ProblemKind::NotAdmitted(address) => format!(
@@ -52,13 +52,13 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
         }
         ProblemKind::CutOff(peers, _) => format!(
             "Check that UDP passes between {node} and {}, at the addresses in `blockraft members list`. If an address \
-             has changed, run `blockraft members move`",
+             has changed, run `blockraft members move --data DIR --address HOST:PORT`",
             listed(peers)
         ),
         ProblemKind::NotFollowing(_) => format!("If this lasts, check the network between {node} and the leader"),
         ProblemKind::Catalogs(Some(CatalogAlarm::Differs(nodes))) if !nodes.is_empty() => format!(
-            "Stop node {}, create the empty file `catalog.damaged` in its data directory and start it; then run \
-             `blockraft scrub`",
+            "Stop node {}, create the empty file `catalog.damaged` in its data directory and start it, wait for \
+             `catalog_rebuilt` in its log, then run `blockraft scrub`",
             nodes.first()?
         ),
         ProblemKind::Catalogs(Some(CatalogAlarm::Miscounted)) => {
@@ -71,7 +71,11 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
         }
         ProblemKind::Clock(_) => format!("Correct the clock of {node}, for example with NTP"),
         ProblemKind::LostLogEnd | ProblemKind::CatchingUp(_) | ProblemKind::LacksCopies => {
-            "Keep all members running, and wait with `blockraft status --check --wait 600`".to_owned()
+            // Waiting for a healthy cluster would only time out.
+            match others.iter().any(|it| it.kind == ProblemKind::AwaitsAdoption) {
+                true => "Keep all members running, and check again with `blockraft status`".to_owned(),
+                false => "Keep all members running, and wait with `blockraft status --check --wait 600`".to_owned(),
+            }
         }
         ProblemKind::HealthUnknown(_) => format!("Try again, then check the log of {node}"),
         ProblemKind::AwaitsAdoption => {

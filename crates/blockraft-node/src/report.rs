@@ -7,6 +7,7 @@ use std::time::UNIX_EPOCH;
 use blockraft_types::{Membership, NodeId};
 use blockraft_wire::client::{
     BucketPhase, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeStatus, PeerReport, Reserve,
+    STATUS_ROWS_MAX,
 };
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -35,8 +36,10 @@ impl Node {
         let peer = |node| {
             PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))
         };
-        let others = membership.members().map(|(node, _)| node).filter(|node| *node != self.shared.identity.node);
-        report.peers = others.map(peer).collect();
+        // The rules take a peer that the status doesn't list for a removed one, so the status supplies the members.
+        let members = report.group().into_iter().flat_map(|group| &group.members).map(|member| member.node);
+        let others = members.filter(|node| *node != self.shared.identity.node);
+        report.peers = others.chain(self.removal_fence().refused_peers()).take(STATUS_ROWS_MAX).map(peer).collect();
         report
     }
 

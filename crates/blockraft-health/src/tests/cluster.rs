@@ -114,6 +114,7 @@ pub(super) fn attach(seen: &mut Observations, trouble: Option<&str>, change: fn(
 pub(super) fn recover(seen: &mut Observations, have_heard: bool) {
     set_leader(seen, 1, 1_000_000_005, Some(1));
     group(seen, 1).members.truncate(1);
+    report(seen, 1).peers.retain(|_| have_heard);
     for node in [2, 3] {
         set_leader(seen, node, 6, Some(2));
         group(seen, node).blocks = 8;

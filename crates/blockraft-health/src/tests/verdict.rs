@@ -80,9 +80,14 @@ fn problems_of_the_whole_cluster_degrade_it() {
         attach(it, Some("another cluster has taken over the prefix"), |_| {});
         report(it, 2).is_replaced = None;
     };
+    let survivors_view: Fault = |it| {
+        recover(it, true);
+        it.members.truncate(1);
+    };
     assert_rows(
         Degraded,
         &[
+            (survivors_view, 0, "node 2 was removed", "Stop node 2 and node 3 permanently"),
             (|it| group(it, 3).blocks = 8, 1, "the members' catalogs are inconsistent", "scrub --holds"),
             (alarm, 1, "the members' catalogs are inconsistent: that of node 2", "Stop node 2, create"),
             (replaced, 0, "this cluster was replaced", "keep their disks"),
@@ -94,6 +99,15 @@ fn problems_of_the_whole_cluster_degrade_it() {
             (|it| recover(it, false), 0, "node 2 was removed", "Stop node 2 and node 3 permanently"),
         ],
     );
+}
+
+#[test]
+fn waiting_for_health_is_no_step_while_an_adoption_is_due() {
+    let verdict = verdict(&[Voter; 3], |it| {
+        health(it, 3).lacks_copies = true;
+        attach(it, None, |it| it.awaits_adoption = true);
+    });
+    assert!(verdict.next_step.unwrap().ends_with("check again with `blockraft status`"));
 }
 
 #[test]
