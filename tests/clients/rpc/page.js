@@ -87,6 +87,17 @@ const add = (name, text, headers) => {
   form.append('file', new Blob([text]), 'file')
   return post(`/api/v0/add?cid-version=1&pin-name=${name}`, form, headers)
 }
+/** Stores and reads unpinned files until the element is visible. */
+const loadUntil = async (locator) => {
+  const signal = AbortSignal.timeout(PATIENCE_MS)
+  while (!await locator.isVisible()) {
+    signal.throwIfAborted()
+    const form = new FormData()
+    form.append('file', new Blob([randomBytes(20_000)]), 'file')
+    const { Hash: cid } = JSON.parse(await post('/api/v0/add?pin=false', form))
+    await post(`/api/v0/cat?arg=${cid}`)
+  }
+}
 const go = async (name) => {
   await page.locator('#views').getByRole('link', { name }).click()
   await page.getByRole('heading', { name, level: 1 }).waitFor()
@@ -166,11 +177,18 @@ const steps = {
   async 'the page shows all members' () {
     await page.goto(url)
     await verdict('Healthy')
-    await page.locator('.tolerates').getByText('Tolerates 1 more voter failure').waitFor()
+    await page.locator('#verdict').getByText('tolerates 1 voter failure').waitFor()
     await page.locator('#summary').getByText(/just now|ago$/).waitFor()
     await page.locator('[data-label=Version]').getByText(/^\d+\.\d+/).nth(2).waitFor()
     await page.getByRole('img', { name: /over time$/ }).nth(2).waitFor()
-    if (process.env.PICTURE) await page.screenshot({ path: process.env.PICTURE, fullPage: true })
+    await loadUntil(page.getByRole('listitem').filter({ hasText: /^Added [1-9]/ }))
+    await loadUntil(page.getByRole('listitem').filter({ hasText: /^HTTP (?!0$)\d/ }))
+    if (process.env.PICTURE) {
+      await loadUntil(page.locator('.x-axis').getByText(/^2\d s ago/).first())
+      await page.setViewportSize({ ...SCREENS.desktop, height: await page.evaluate(() => document.body.scrollHeight) })
+      await page.screenshot({ path: process.env.PICTURE })
+      await page.setViewportSize(SCREENS.desktop)
+    }
   },
 
   async 'a dropped folder is stored' () {

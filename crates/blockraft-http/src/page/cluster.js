@@ -55,15 +55,13 @@ function show (state) {
   byId('node-name').textContent = `${own} · ${state.release}`
   document.title = `blockraft · ${own}`
   const { verdict, detail, tolerates, problems, next_step: nextStep } = state.health
-  showVerdict(LOOKS.get(verdict) ?? UNKNOWN, [
+  // The detail says the same as the other fields, in one paragraph.
+  showVerdict(LOOKS.get(verdict) ?? UNKNOWN, !problems.length ? [element('p', {}, ...withCommands(detail))] : [
     element('p', { className: 'tolerates' }, verdict === 'no quorum'
       ? 'The cluster can’t accept writes'
       : `Tolerates ${tolerates || 'no'} more voter failure${tolerates === 1 ? '' : 's'}`),
-    // The detail is a summary of the problems and the next step.
-    problems.length
-      ? element('ul', {}, ...problems.map(({ text }) => element('li', {}, ...withCommands(text))))
-      : element('p', {}, ...withCommands(detail)),
-    problems.length && nextStep ? element('p', { className: 'next-step' }, element('strong', {}, 'Next step: '), ...withCommands(nextStep)) : null
+    element('ul', {}, ...problems.map(({ text }) => element('li', {}, ...withCommands(text)))),
+    nextStep ? element('p', { className: 'next-step' }, element('strong', {}, 'Next step: '), ...withCommands(nextStep), '.') : null
   ])
   replace(byId('problems'), noticesOf(state).map(notice))
   replace(byId('members'), [memberTable(state)])
@@ -72,8 +70,8 @@ function show (state) {
     state.last_backup == null
       ? tile('Last backup', 'none yet', 'Run: blockraft backup create')
       : tile('Last backup', ago(state.last_backup), date(state.last_backup)),
-    tile('Pin expiry', state.pin_expiry_paused ? 'paused' : 'running'),
-    tile('Catalog alarm', state.catalog_alarm ? 'raised' : 'none')
+    tile('Pin expiry', state.pin_expiry_paused ? element('span', { className: 'warn' }, 'paused') : 'running'),
+    tile('Catalog alarm', state.catalog_alarm ? element('span', { className: 'bad' }, 'raised') : 'none')
   ])
   recordLag(state.members.map((member) => [nameOf(member), member.report?.lag]))
   showSection('swarm', state.swarm, swarmParts)

@@ -37,26 +37,25 @@ const record = (graph, values) => graph.samples.push({ time: performance.now(), 
 
 /** Drops the samples that have left the window, and draws the others. */
 export function graphs () {
-  const now = performance.now()
-  return [requests, throughput, lag].map((graph) => {
-    graph.samples = graph.samples.filter(({ time }) => now - time <= WINDOW_MS)
-    return element('figure', { className: 'graph' },
-      element('figcaption', {}, element('strong', {}, graph.title), badge(graph.scope), element('span', { className: 'quiet small block' }, graph.unit)),
-      ...graph.samples.length < 2 ? [element('p', { className: 'empty quiet small' }, 'Collecting samples…')] : drawn(graph, now))
-  })
+  const [now, all] = [performance.now(), [requests, throughput, lag]]
+  for (const graph of all) graph.samples = graph.samples.filter(({ time }) => now - time <= WINDOW_MS)
+  // The graphs share a time axis, which grows with the samples.
+  const start = Math.min(...all.map(({ samples }) => samples[0]?.time ?? now))
+  return all.map((graph) => element('figure', { className: 'graph' },
+    element('figcaption', {}, element('strong', {}, graph.title), badge(graph.scope), element('span', { className: 'quiet small block' }, graph.unit)),
+    ...graph.samples.length < 2 ? [element('p', { className: 'empty quiet small' }, 'Collecting samples…')] : drawn(graph, start, now)))
 }
 
-function drawn ({ title, base, format, samples }, now) {
+function drawn ({ title, base, format, samples }, start, now) {
   const latest = samples.at(-1)
   const names = [...latest.values.keys()]
   const top = roundedUp(Math.max(2, ...samples.flatMap(({ values }) => names.map((name) => values.get(name) ?? 0))), base)
-  // The time axis grows by whole minutes.
-  const minutes = Math.ceil((now - samples[0].time) / 60_000)
+  const seconds = Math.round((now - start) / 1000)
   const path = (name) => samples.map(({ time, values }, at) => {
     if (values.get(name) == null) return ''
     const before = samples[at - 1]
     const isJoined = before?.values.get(name) != null && time - before.time <= GAP_MS
-    return `${isJoined ? 'L' : 'M'}${(100 - (now - time) / (600 * minutes)).toFixed(2)} ${(100 - 100 * values.get(name) / top).toFixed(2)}`
+    return `${isJoined ? 'L' : 'M'}${(100 * (time - start) / (now - start)).toFixed(2)} ${(100 - 100 * values.get(name) / top).toFixed(2)}`
   }).join('')
   const line = (d, at) => svg('path', { d, class: `line line-${at % STYLES}` })
   const current = (name) => latest.values.get(name) == null || now - latest.time > GAP_MS ? '–' : format(latest.values.get(name))
@@ -66,7 +65,7 @@ function drawn ({ title, base, format, samples }, now) {
       axis('y-axis', [top, top / 2, 0].map(format)),
       svg('svg', { viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': `${title} over time` },
         svg('path', { d: 'M0 0H100M0 50H100M0 100H100', class: 'grid' }), ...names.map((name, at) => line(path(name), at))),
-      axis('x-axis', [`${minutes} min ago`, 'now'])),
+      axis('x-axis', [`${seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`} ago`, 'now'])),
     element('ul', { className: 'legend small' }, ...names.map((name, at) => element('li', {},
       svg('svg', { viewBox: '0 0 22 8', 'aria-hidden': 'true' }, line('M0 4H22', at)), `${name} `, element('strong', {}, current(name)))))
   ]
