@@ -1,5 +1,7 @@
 //! Every member computes the same health verdict from the others' reports, and knows whether it is ready.
 
+use core::time::Duration;
+
 use blockraft_blocks::{Block, HashCode};
 use blockraft_node::Node;
 use blockraft_tests::tuning::{calm, impatient};
@@ -34,6 +36,20 @@ async fn the_verdict_follows_failures_down_to_a_lost_quorum() {
     cluster.restart(leader).await;
     cluster.restart(follower).await;
     hear_everywhere(&cluster, "healthy: all 3 members").await;
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_member_whose_connection_ends_while_it_is_asked_counts_as_down() {
+    let cluster = Cluster::start_tuned(3, calm).await;
+    hear_everywhere(&cluster, "healthy: all 3 members").await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    cluster.network().cut(follower, leader);
+    let mut asking = Box::pin(cluster.node(leader).fresh_cluster_health());
+    assert!(timeout(Duration::from_millis(500), &mut asking).await.is_err(), "the report is awaited");
+    cluster.network().disconnect(follower, leader);
+    let verdict = asking.await.verdict.to_string();
+    assert!(verdict.contains(&format!("degraded: node {follower} does not respond")), "{verdict}");
     cluster.stop().await;
 }
 

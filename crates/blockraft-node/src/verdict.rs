@@ -99,11 +99,15 @@ impl Node {
         let round_trip = peers.iter().filter_map(|peer| Some(peer.path?.round_trip)).max().unwrap_or_default();
         let time_max = REPORT_TIMEOUT.saturating_add(round_trip.saturating_mul(3)).min(REPORT_TIMEOUT_MAX);
 
+        // Checked before the wait: a peer that disconnects meanwhile has no version, and would look like an old one.
+        let is_older = |node: &NodeId| self.shared.transport.wire_version(*node) < REPORTS_SINCE;
+        let older: Vec<NodeId> = peers.iter().map(|peer| peer.node).filter(is_older).collect();
+
         let (report, mut members) = futures::join!(self.report(), self.ask_peers(&peers, time_max));
         members.insert(own, Observation { clock: Some(ClockOffset::ZERO), ..Observation::new(own, Ok(report)) });
         for node in others {
-            let is_connected = peers.iter().any(|peer| peer.node == node);
-            members.entry(node).or_insert_with(|| Observation::new(node, Err(self.why_silent(node, is_connected))));
+            let is_older = older.contains(&node);
+            members.entry(node).or_insert_with(|| Observation::new(node, Err(self.why_silent(node, is_older))));
         }
         let mut seen = Observations { members: members.into_values().collect(), has_read_failed: false };
         if seen.needs_read() {
@@ -132,8 +136,8 @@ impl Node {
         received
     }
 
-    fn why_silent(&self, node: NodeId, is_connected: bool) -> NoReport {
-        if is_connected && self.shared.transport.wire_version(node) < REPORTS_SINCE {
+    fn why_silent(&self, node: NodeId, is_older: bool) -> NoReport {
+        if is_older {
             return NoReport::OlderRelease { is_full: self.full_members().contains(&node) };
         }
         match self.connect_failure(node) {
