@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use crate::metrics::page::{Measured, page};
 use crate::metrics::usage::PinCount;
-use crate::overview::last_backup;
+use crate::overview::{has_spare_voter, last_backup};
 use crate::served::Served;
 use crate::tls::Tls;
 
@@ -29,8 +29,10 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 
 async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
     let node = &served.node;
+    let verdict = node.cluster_health().await.verdict.clone();
     let measured = Measured {
-        verdict: node.cluster_health().await.verdict.clone(),
+        has_spare_voter: has_spare_voter(node, &verdict),
+        verdict,
         put_times: node.put_times(),
         scrub: node.scrub_status(),
         audit: timeout(DISK_PATIENCE, node.catalog_audit()).await.ok().and_then(Result::ok),
@@ -40,7 +42,6 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         bucket: node.bucket_status(),
         swarm: node.swarm().map(|swarm| (swarm.status(), node.fetch_counts())),
         health: node.health().await,
-        reserve: node.reserve(),
         certificate_ends: node.certificate_ends(),
         https_end: served.config.tls.as_ref().and_then(Tls::end),
         is_insecure: served.config.insecure,

@@ -15,7 +15,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use blockraft_catalog::Label;
 use blockraft_catalog::dump::LAST_BACKUP;
-use blockraft_health::{Observations, catalog_fault};
+use blockraft_health::{Observations, Verdict, catalog_fault};
 use blockraft_node::{Consistency, Node, Reserve, Status, StoreStatus};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
@@ -63,7 +63,7 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
         "store": store_word(status.exchange.store),
         "behind": status.commit_index().0.saturating_sub(applied.0),
         "lost_tail": status.driver.core.lost_tail.is_some(),
-        "spare_voter": node.reserve().map(|reserve| !matches!(reserve, Reserve::Short { .. })),
+        "spare_voter": has_spare_voter(node, &cluster.verdict),
         "certificate_ends": ends.map(|ends| ends.node.as_secs()),
         "authority_ends": ends.map(|ends| ends.authority.as_secs()),
         "insecure": served.config.insecure,
@@ -80,6 +80,15 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
     }
     ([(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")], body.to_string())
         .into_response()
+}
+
+/// Whether a further voter failure would leave writes running, or the cluster is too small for that. Only on the leader.
+pub(crate) fn has_spare_voter(node: &Node, verdict: &Verdict) -> Option<bool> {
+    node.reserve().map(|reserve| match reserve {
+        Reserve::Impossible => true,
+        Reserve::Enough => 0 < verdict.tolerates,
+        Reserve::Short { .. } => false,
+    })
 }
 
 /// The time of the last backup, in seconds since 1970.

@@ -5,9 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use blockraft_health::{State, Verdict};
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
-use blockraft_node::{
-    BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, Reserve, ScrubStatus, Status, StoreStatus,
-};
+use blockraft_node::{BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, ScrubStatus, Status, StoreStatus};
 use blockraft_types::Role;
 use blockraft_wire::client::{Histogram, PutTimes};
 
@@ -26,7 +24,7 @@ pub(crate) struct Measured {
     pub(crate) audit: Option<CatalogAudit>,
     pub(crate) gets: u64,
     pub(crate) health: NodeHealth,
-    pub(crate) reserve: Option<Reserve>,
+    pub(crate) has_spare_voter: Option<bool>,
     pub(crate) certificate_ends: Option<CertificateEnds>,
     pub(crate) https_end: Option<i64>,
     pub(crate) is_insecure: bool,
@@ -77,7 +75,7 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     let help = "1 while pin expiry is paused, as after a restore, otherwise 0.";
     page.optional_gauge("blockraft_pin_expiry_paused", help, measured.is_expiry_paused.map(u64::from));
     page.verdict(&measured.verdict);
-    page.troubles(status, measured.reserve.as_ref());
+    page.troubles(status, measured.has_spare_voter);
     page.snapshot(measured.health.snapshot_blocks);
     page.scrub(&measured.scrub);
     measured.audit.iter().for_each(|audit| page.audit(audit));
@@ -106,7 +104,7 @@ impl Page {
     }
 
     /// What waits for other members, and what a further failure would cost.
-    fn troubles(&mut self, status: &Status, reserve: Option<&Reserve>) {
+    fn troubles(&mut self, status: &Status, has_spare_voter: Option<bool>) {
         const SPARE: &str = "blockraft_voter_to_spare";
         let exchange = &status.exchange;
         self.gauge(
@@ -124,8 +122,8 @@ impl Page {
         );
         let help = "0 if one more voter failure would pause writes, otherwise 1. Leader only.";
         self.family(SPARE, Kind::Gauge, help);
-        if let Some(reserve) = reserve {
-            self.sample(SPARE, &[], u8::from(!matches!(reserve, Reserve::Short { .. })));
+        if let Some(has_spare_voter) = has_spare_voter {
+            self.sample(SPARE, &[], u8::from(has_spare_voter));
         }
     }
 

@@ -36,7 +36,7 @@ pub(crate) struct Heard {
 
 pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failure> {
     let client = connection.connect().await?;
-    let nodes = client.status_all().await;
+    let mut nodes = client.status_all().await;
     let days = |node| Some((node, client.certificate_of(node)?.days_left()));
     let certificate_days = nodes.iter().filter_map(|(member, _)| days(member.node)).collect();
     let answered = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
@@ -45,6 +45,7 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let times = join_all(asking).await.into_iter();
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
     let seen = observe(&client, &nodes).await;
+    update_statuses(&mut nodes, &seen);
     let (compared, paused) = tokio::join!(
         timeout(COMPARISON_TIME_MAX, differences(&client, &nodes)),
         timeout(COMPARISON_TIME_MAX, is_pin_expiry_paused(&client))
@@ -58,6 +59,22 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     };
     client.close().await;
     Ok(Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused })
+}
+
+/// Replaces each status with the later one in the node's report, so that the table agrees with the verdict.
+fn update_statuses(nodes: &mut [Asked], seen: &Observations) {
+    for (member, status) in nodes {
+        let earlier = status.as_mut().ok().and_then(|status| status.groups.first_mut());
+        let (Some(earlier), Some(later)) = (earlier, seen.report(member.node).and_then(|it| it.group())) else {
+            continue;
+        };
+        let mut later = later.clone();
+        // A report has no client addresses.
+        for row in &mut later.members {
+            row.address = earlier.members.iter().find(|it| it.node == row.node).and_then(|it| it.address.clone());
+        }
+        *earlier = later;
+    }
 }
 
 /// Whether a member has a block of which it gets no good copy.
