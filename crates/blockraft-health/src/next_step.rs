@@ -4,7 +4,7 @@ use blockraft_types::NodeId;
 use blockraft_wire::client::{CatalogAlarm, GroupStatus};
 
 use crate::problem::{Problem, ProblemKind, listed};
-use crate::quorum::{is_quorum, voters};
+use crate::quorum::{is_quorum, reaches, voters};
 
 /// The step that solves the first of the ranked `problems`.
 pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Option<String> {
@@ -26,8 +26,11 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
         }
         ProblemKind::Removed(by) => {
             let removed = listed(&nodes_with(problems, |kind| matches!(kind, ProblemKind::Removed(_))));
-            let undo =
-                by.map(|by| format!(". If a forced recovery on node {by} was a mistake, stop node {by} instead"));
+            let undo = by.map(|by| {
+                format!(
+                    ". If a forced recovery on node {by} was a mistake, stop node {by} instead, and wait 30 seconds"
+                )
+            });
             format!("Stop {removed} permanently, then run `blockraft members save`{}", undo.unwrap_or_default())
         }
         ProblemKind::Replaced => {
@@ -35,11 +38,18 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
              instead, see `blockraft bucket status`"
                 .to_owned()
         }
-        ProblemKind::Down(_) => format!(
-            "Start {node}, or check the network. If it hangs, restart it. If it is permanently lost, run \
-             `blockraft members remove {}`, and add a new member as described in `blockraft members --help`",
-            first.node?
-        ),
+        ProblemKind::Down(_) => {
+            // A node at a new address dials the other members, but clients don't find it.
+            let moved = match reaches(view?, first.node?) {
+                true => format!(" If its address has changed, run {MOVE}."),
+                false => String::new(),
+            };
+            format!(
+                "Start {node}, or check the network. If it hangs, restart it.{moved} If it is permanently lost, run \
+                 `blockraft members remove {}`, and add a new member as described in `blockraft members --help`",
+                first.node?
+            )
+        }
         ProblemKind::NotAdmitted(address) => format!(
             "If the volume of {node} is lost, run `blockraft members admit {}`; otherwise restart it with that volume",
             address.as_deref().unwrap_or("HOST:PORT")
@@ -52,7 +62,7 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
         }
         ProblemKind::CutOff(peers, _) => format!(
             "Check that UDP passes between {node} and {}, at the addresses in `blockraft members list`. If an address \
-             has changed, run `blockraft members move --data DIR --address HOST:PORT`",
+             has changed, run {MOVE}",
             listed(peers)
         ),
         ProblemKind::NotFollowing(_) => format!("If this lasts, check the network between {node} and the leader"),
@@ -104,3 +114,5 @@ fn restore_quorum(problems: &[Problem], view: &GroupStatus) -> String {
 fn nodes_with(problems: &[Problem], has: fn(&ProblemKind) -> bool) -> Vec<NodeId> {
     problems.iter().filter(|problem| has(&problem.kind)).filter_map(|problem| problem.node).collect()
 }
+
+const MOVE: &str = "`blockraft members move --data DIR --address HOST:PORT`";

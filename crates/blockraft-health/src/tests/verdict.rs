@@ -47,6 +47,7 @@ fn a_member_with_a_problem_is_not_relied_on() {
         Degraded,
         &[
             (|it| stop(it, 3), 0, "node 3 does not respond", "Start node 3"),
+            (|it| hide(it, 3, NoReport::Unreachable(None)), 0, "node 3 does not respond", "members move --data"),
             (|it| lose(it, 3, NoReport::NotAdmitted), 0, "node 3 runs on an empty", "members admit db-3:4001`"),
             (cut_off, 0, "node 3 is not connected to node 1 and node 2 (no route)", "UDP"),
             (|it| disconnect(it, 2, 3), 0, "node 2 is not connected to node 3", "UDP"),
