@@ -128,7 +128,7 @@ impl Fixture {
         self.process(number)
     }
 
-    fn process(&mut self, number: u64) -> &mut Daemon {
+    pub(crate) fn process(&mut self, number: u64) -> &mut Daemon {
         &mut self.processes.get_mut(&number).unwrap().0
     }
 

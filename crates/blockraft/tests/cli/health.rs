@@ -11,7 +11,7 @@ use crate::http_client::HTTP_API;
 use crate::trio::Trio;
 
 /// Changes a byte of the block that consists of `byte`, in the segments below `path`; whether there was such a block.
-fn damage(path: &Path, byte: u8) -> bool {
+pub(crate) fn damage(path: &Path, byte: u8) -> bool {
     if path.is_dir() {
         return fs::read_dir(path).unwrap().any(|entry| damage(&entry.unwrap().path(), byte));
     }
@@ -160,12 +160,13 @@ fn add_with_a_cache_repairs_a_lost_block() {
 #[test]
 fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
     let mut trio = Trio::start();
-    let spares = |trio: &Trio, value: u8| {
-        let line = format!("\nblockraft_voter_to_spare {value}");
-        (1..=3).any(|node| trio.http(node).request("GET /metrics", None).text().contains(&line))
+    let shows = |trio: &Trio, node, value: u8| {
+        trio.http(node).request("GET /metrics", None).text().contains(&format!("\nblockraft_voter_to_spare {value}"))
     };
+    let spares = |trio: &Trio, value| (1..=3).any(|node| shows(trio, node, value));
     trio.wait_until("a voter to spare", |trio| spares(trio, 1));
     trio.stop(3);
+    trio.wait_until("a stopped voter isn't one to spare", |trio| (1..=2).any(|node| shows(trio, node, 0)));
     trio.put(&[7; LENGTH]);
     fs::write(trio.folder().join("full.toml"), [NO_ROOM, HTTP_API].concat()).unwrap();
     trio.serve_with(3, 3, &["--config", "full.toml"]);
@@ -197,4 +198,4 @@ fn an_upload_to_a_full_disk_names_the_node() {
 /// Too long to ride in the log.
 const LENGTH: usize = 100_000;
 
-const NO_ROOM: &str = "disk_reserve_bytes = 1000000000000000\nelection_min_ms = 600\nelection_max_ms = 1200\n";
+pub(crate) const NO_ROOM: &str = "disk_reserve_bytes = 1000000000000000\nelection_min_ms = 600\nelection_max_ms = 1200\n";

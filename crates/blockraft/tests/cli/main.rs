@@ -8,6 +8,7 @@ mod administrator;
 mod audit;
 mod backups;
 mod bad_input;
+mod bad_states;
 mod blocked_output;
 mod blocks;
 mod bucket;
