@@ -69,11 +69,17 @@ pub enum Fault {
     LateNotice,
     /// A deposed leader's background tasks continue for a while, although the node knows its successor.
     Lingering,
+    /// Members lose blocks while they are down.
+    LostBlocks,
+    /// A whole node starts from a recent copy of a running member's disks, and competes for its connections.
+    Clone,
+    /// The members that a forced recovery has removed return as a majority.
+    OldMajority,
 }
 
 impl Fault {
     /// All kinds.
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 35] = [
         Self::Loss,
         Self::Duplication,
         Self::Straggling,
@@ -106,7 +112,13 @@ impl Fault {
         Self::Shutdown,
         Self::LateNotice,
         Self::Lingering,
+        Self::LostBlocks,
+        Self::Clone,
+        Self::OldMajority,
     ];
+
+    /// The kinds that strike only the second cluster of a run.
+    pub const OF_SCENARIOS: [Self; 3] = [Self::LostBlocks, Self::Clone, Self::OldMajority];
 
     /// The name on the command line.
     #[must_use]
@@ -144,6 +156,9 @@ impl Fault {
             Self::Shutdown => "shutdown",
             Self::LateNotice => "late-notice",
             Self::Lingering => "lingering",
+            Self::LostBlocks => "lost-blocks",
+            Self::Clone => "clone",
+            Self::OldMajority => "old-majority",
         }
     }
 

@@ -98,6 +98,12 @@ pub enum Law {
     SettingsAreWhole,
     /// A request waits until the settings that its node has applied are in force.
     SettingsAreInForce,
+    /// A node that has heard of its removal acknowledges no new write.
+    RemovedAcknowledgesNothing,
+    /// Stopping a member that `can-stop` allowed leaves every block readable and writes possible.
+    AllowedStopIsSafe,
+    /// The clone of a connected member exits, and the member keeps working.
+    CloneExits,
 }
 
 /// A law was broken.

@@ -60,6 +60,8 @@
 //!    uploads and a final purge must finish. All members must reach the same state and digest, and their pin counts are
 //!    recomputed.
 //! 4. Every existing block is read from every member.
+//! 5. About one run in four ends with a *scenario*: a new cluster of three to five nodes, with the production identity
+//!    checks, meets [lost blocks, a clone, or a returning old majority](fault::Fault::OF_SCENARIOS).
 //!
 //! The [invariants](law::Law) are checked after every event. The same seed gives the same [trace
 //! hash](run::Report::hash) on every build of the same sources.
@@ -119,10 +121,14 @@
 //!
 //! Copies: a process started from a copy of a running node's disks only queries the other members' high-water marks,
 //! and all members that can prove it stale respond immediately. The layer above `blockraft-member` decides which of the
-//! two processes stays connected; the simulator assumes that the original reconnects.
+//! two processes stays connected; only a scenario runs that layer.
 //!
 //! Forced recovery: unlike in production, the recovered node stays connected to the other members, but clients don't
 //! use it. It is removed permanently when it adopts the others' history or when the fault phase ends.
+//!
+//! Scenarios: the only other faults are power cuts and cut links, while `can-stop` is asked. Nodes have no bucket and no
+//! pins, and save no high-water marks. A clone starts while its original is connected to all members. `can-stop` judges
+//! the reports that a member collects, not those of a client. The handshake is that of custom transports, not QUIC's.
 //!
 //! Buckets: corrupt and lost packs are restored when the fault phase ends. Objects from before a forced recovery
 //! are never adopted, and the bucket never moves. A cluster that takes over the prefix runs no nodes.
@@ -187,6 +193,7 @@ mod real;
 mod references;
 mod replica_checks;
 mod requester;
+mod scenario;
 mod session;
 mod shadow;
 mod shared_graph;

@@ -403,7 +403,14 @@ fn runs_for(known: &Known, mut limits: Limits) -> Limits {
             &[Fault::LostTail, Fault::PowerCut, Fault::PowerCutAll, Fault::Hunt, Fault::Shutdown]
         }
         "FateByIndexAlone" | "EarlierAnswersConfirmReads" => &NETWORK_AND_TIMING,
-        _ => &Fault::ALL,
+        "FenceIgnored" => &[Fault::OldMajority],
+        "CloneAdmitted" => &[Fault::Clone],
+        "StopIgnoresMissingCopies" | "StopIgnoresQuorum" => &[Fault::LostBlocks, Fault::PowerCut],
+        // No scenario catches the others, so it would only cost time.
+        _ => {
+            limits.without = Fault::OF_SCENARIOS.into_iter().fold(limits.without, Faults::with);
+            &Fault::ALL
+        }
     };
     let others = Fault::ALL.into_iter().filter(|fault| !needed.contains(fault) && !NETWORK_AND_TIMING.contains(fault));
     limits.without = others.fold(limits.without, Faults::with);

@@ -265,6 +265,14 @@ marks! {
     SavedAtShutdown = "all members shut down with a last restore point",
     /// All members started from old disks.
     StartedFromOldDisks = "all members started from old disks",
+    /// A node refused a write after it had heard of its removal.
+    RefusedAsRemoved = "a node refused a write after it had heard of its removal",
+    /// The old majority acknowledged writes again after the recovered node had stopped.
+    RecoveryUndone = "stopping the recovered node undid a recovery",
+    /// A member was stopped after `can-stop` had allowed it.
+    StopAllowed = "a member stopped after can-stop had allowed it",
+    /// `can-stop` kept refusing to let a member stop.
+    StopRefused = "can-stop kept refusing",
     /// The cluster version rose after pins were set.
     RaisedAmidPins = "the cluster version rose after pins were set",
     /// The keeper completed a pin.

@@ -31,13 +31,14 @@ impl Planted {
 
 /// The node crates with listed mistakes: a function that chooses a mistake, and all names.
 #[cfg(seeded_bugs)]
-pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 11] = [
+pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 12] = [
     (blockraft_blocks::planted::choose, blockraft_blocks::planted::ALL),
     (blockraft_catalog::planted::choose, blockraft_catalog::planted::ALL),
     (blockraft_cold::planted::choose, blockraft_cold::planted::ALL),
     (blockraft_core::planted::choose, blockraft_core::planted::ALL),
     (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
     (blockraft_exchange::planted::choose, blockraft_exchange::planted::ALL),
+    (blockraft_health::planted::choose, blockraft_health::planted::ALL),
     (blockraft_keeper::planted::choose, blockraft_keeper::planted::ALL),
     (blockraft_member::planted::choose, blockraft_member::planted::ALL),
     (blockraft_node::planted::choose, blockraft_node::planted::ALL),

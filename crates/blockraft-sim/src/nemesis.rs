@@ -172,6 +172,9 @@ impl Nemesis {
             | Fault::SlowApply
             | Fault::LateNotice
             | Fault::Lingering
+            | Fault::LostBlocks
+            | Fault::Clone
+            | Fault::OldMajority
             | Fault::LateBirth => {}
         }
         if members.iter().all(|member| !member.is_up()) {

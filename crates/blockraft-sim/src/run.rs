@@ -18,6 +18,7 @@ use crate::marks::{Mark, Marks};
 use crate::mistake::Planted;
 use crate::operator;
 use crate::place::place_of;
+use crate::scenario::{self, Record};
 use crate::stage::End;
 use crate::time::Time;
 use crate::trace::Lines;
@@ -59,10 +60,30 @@ pub fn run(seed: u64, limits: &Limits, planted: Planted, lines: Lines) -> Report
     planted.choose();
     let mut weather = Weather::draw(seed, limits);
     let climate = Climate::draw(seed, limits, &mut weather);
-    World::simulate(seed, weather, lines, |mut world| {
+    let mut report = World::simulate(seed, weather, lines, |mut world| {
         add_features(&mut world, seed, limits, climate);
         report(world, seed)
-    })
+    });
+    if report.breach.is_none() {
+        add_scenario(&mut report, limits, lines);
+    }
+    report
+}
+
+fn add_scenario(report: &mut Report, limits: &Limits, lines: Lines) {
+    let (seed, at) = (report.seed, Time(report.micros));
+    match catch_unwind(|| scenario::run(seed, limits, lines, at)) {
+        Ok(None) => {}
+        Ok(Some((Record { trace, struck, marks, breach, .. }, end))) => {
+            (report.micros, report.breach) = (end.0, breach);
+            report.hash ^= trace.hash();
+            report.events += trace.events();
+            report.lines.extend(trace.into_lines());
+            struck.into_iter().for_each(|fault| report.struck[fault as usize] += 1);
+            marks.into_iter().for_each(|mark| report.marks.meet(mark));
+        }
+        Err(panic) => report.breach = Some(Breach { law: Law::NoPanic, at, what: message(panic.as_ref()) }),
+    }
 }
 
 fn add_features(world: &mut World, seed: u64, limits: &Limits, climate: Option<Climate>) {

@@ -135,7 +135,10 @@ impl Weather {
         let mut faults = Faults::NONE;
         // Operators' mistakes come from a sequence of their own, so that other draws don't shift.
         let operators = &mut Chance::new(seed, 12);
-        let is_drawn_here = |fault: &Fault| !matches!(fault, Fault::Shutdown | Fault::LateNotice | Fault::Lingering);
+        let is_drawn_here = |fault: &Fault| {
+            !matches!(fault, Fault::Shutdown | Fault::LateNotice | Fault::Lingering)
+                && !Fault::OF_SCENARIOS.contains(fault)
+        };
         for fault in Fault::ALL.into_iter().filter(is_drawn_here) {
             let drawn =
                 if matches!(fault, Fault::Copy | Fault::ForcedRecovery) { &mut *operators } else { &mut *chance };

@@ -95,7 +95,7 @@ fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
 
 #[test]
 fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
-    let sum = campaign(1815, 1816, Times::Once).run(|_| {});
+    let sum = campaign(35_026, 35_027, Times::Once).run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in [
         Mark::UploadOverQuota,
@@ -129,9 +129,9 @@ fn a_seed_takes_the_same_way_each_time() {
 fn a_seed_takes_the_same_way_on_every_build() {
     let hash = |seed| run(seed, &Limits::default(), Planted::default(), Lines::Dropped).hash;
     let (small, large) = (hash(1), hash(12));
-    assert_eq!(format!("{small:016x} {large:016x}"), "2fb85fd00405a58d 87cf55f050b1fbb7");
+    assert_eq!(format!("{small:016x} {large:016x}"), "82ce0fa48698e87f d7f10d510cc53918");
     let kept = run(3, &Limits { keeper: true, ..Limits::default() }, Planted::default(), Lines::Dropped);
-    assert_eq!(format!("{:016x}", kept.hash), "824b8bee6c964a7d", "with `--keeper --seed 3`");
+    assert_eq!(format!("{:016x}", kept.hash), "a99cd2fc840de6db", "with `--keeper --seed 3`");
 }
 
 #[test]
@@ -158,6 +158,40 @@ fn a_proof_of_a_contradiction_or_an_early_receipt_is_a_breach() {
     ] {
         let breach = |seed| run(seed, &limits, Planted::bug(bug), Lines::Dropped).breach;
         assert!((0..20).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
+    }
+}
+
+/// Runs that spend little time before their scenario.
+fn short_runs() -> Limits {
+    Limits { trouble: Some(1_000), clients: Some(1), plain: true, ..Limits::default() }
+}
+
+#[test]
+fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
+    let sum = Campaign { limits: short_runs(), ..campaign(24, 44, Times::Twice) }.run(|_| {});
+    assert_eq!(sum.failures, []);
+    for fault in Fault::OF_SCENARIOS {
+        assert!(0 < sum.struck[fault as usize], "{fault}");
+    }
+    for mark in [Mark::RefusedAsRemoved, Mark::StopAllowed, Mark::StopRefused] {
+        assert!(0 < sum.marks.count(mark), "{mark:?}");
+    }
+}
+
+/// Negative controls for the invariants of scenarios.
+#[cfg(seeded_bugs)]
+#[test]
+fn an_ignored_fence_a_wrong_permission_to_stop_or_an_admitted_clone_is_a_violation() {
+    use blockraft_sim::law::Law;
+
+    for (bug, law, text) in [
+        ("FenceIgnored", Law::RemovedAcknowledgesNothing, "acknowledges a new write"),
+        ("StopIgnoresMissingCopies", Law::AllowedStopIsSafe, "a block can't be read"),
+        ("StopIgnoresQuorum", Law::AllowedStopIsSafe, "no write succeeds"),
+        ("CloneAdmitted", Law::CloneExits, ""),
+    ] {
+        let breach = |seed| run(seed, &short_runs(), Planted::bug(bug), Lines::Dropped).breach;
+        assert!((0..200).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
     }
 }
 

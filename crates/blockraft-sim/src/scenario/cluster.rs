@@ -1,0 +1,162 @@
+//! The members of a scenario, and what an operator can do with them.
+
+use core::cell::RefCell;
+use core::time::Duration;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_health::{Observations, State, Verdict};
+use blockraft_node::{Consistency, Identity, Node, NodeConfig};
+use blockraft_types::BootNonce;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use crate::law::Law;
+use crate::place::{CLUSTER, genesis, incarnation, node_at};
+use crate::scenario::links::Links;
+use crate::scenario::record::Record;
+use crate::scenario::server::{Disks, Server};
+
+#[derive(Debug)]
+pub(super) struct Cluster {
+    pub(super) record: Rc<RefCell<Record>>,
+    pub(super) links: Arc<Mutex<Links>>,
+    pub(super) disks: Vec<Disks>,
+    /// The latest process of each member, unless it was stopped.
+    pub(super) servers: Vec<Option<Rc<Server>>>,
+    log_entries_max: u64,
+}
+
+impl Cluster {
+    /// A cluster whose members have yet to start.
+    pub(super) fn new(nodes: usize, record: &Rc<RefCell<Record>>) -> Self {
+        let cluster = Self {
+            record: Rc::clone(record),
+            links: Arc::default(),
+            disks: (0..nodes).map(|_| Disks::default()).collect(),
+            servers: vec![None; nodes],
+            log_entries_max: record.borrow_mut().chance.between(8, 80),
+        };
+        cluster.links.lock().latency = cluster.millis(1, 20);
+        cluster
+    }
+
+    pub(super) fn places(&self) -> core::ops::Range<usize> {
+        0..self.disks.len()
+    }
+
+    pub(super) fn any_place(&self) -> usize {
+        self.record.borrow_mut().chance.below(self.disks.len() as u64) as usize
+    }
+
+    pub(super) fn permille(&self, parts: u64) -> bool {
+        self.record.borrow_mut().chance.permille(parts)
+    }
+
+    pub(super) fn millis(&self, first: u64, last: u64) -> Duration {
+        self.record.borrow_mut().millis(first, last)
+    }
+
+    /// Starts a process as the node at `place`.
+    pub(super) fn launch(&self, place: usize, disks: &Disks) -> Rc<Server> {
+        let boot = BootNonce(self.record.borrow_mut().chance.draw());
+        let identity = Identity { cluster: CLUSTER, node: node_at(place), incarnation: incarnation(place), boot };
+        let mut config = NodeConfig::new(identity, genesis(self.disks.len()));
+        // A start checks the blocks that the log names in another way than the older ones.
+        let compaction = &mut config.driver.replica.compaction;
+        (compaction.entries_max, compaction.entries_kept) = (self.log_entries_max, self.log_entries_max / 2);
+        self.record.borrow_mut().say(format_args!("node {} starts", place + 1));
+        Server::start(config, disks, &self.links, &self.record)
+    }
+
+    /// Starts a member, unless it runs.
+    pub(super) fn start(&mut self, place: usize) {
+        if self.servers[place].as_ref().is_none_or(|server| server.exit.get().is_some()) {
+            self.servers[place] = Some(self.launch(place, &self.disks[place]));
+        }
+    }
+
+    /// Cuts a member's power.
+    pub(super) fn stop(&mut self, place: usize) {
+        let Some(server) = self.servers[place].take() else { return };
+        server.kill();
+        let (mut record, table) = (self.record.borrow_mut(), &self.disks[place].table);
+        record.say(format_args!("node {} stops", place + 1));
+        table.cut_power(record.chance.below(table.unflushed() as u64 + 1) as usize);
+    }
+
+    /// Runs `work` in the process of a member; `None` unless its node runs all the time.
+    pub(super) async fn on<T: 'static>(
+        &self,
+        place: usize,
+        work: impl AsyncFnOnce(&Server, &Node) -> T + 'static,
+    ) -> Option<T> {
+        let server = self.servers[place].as_ref()?;
+        let (shared, node) = (Rc::clone(server), server.node.get()?.clone());
+        server.process.spawn(async move { work(&shared, &node).await }).await.ok()
+    }
+
+    /// Polls `holds`, and reports a violation of `law` if it stays false. Returns `None` after any violation.
+    pub(super) async fn expect(&self, law: Law, otherwise: &str, mut holds: impl AsyncFnMut() -> bool) -> Option<()> {
+        let deadline = Instant::now() + PATIENCE;
+        while self.record.borrow().breach.is_none() {
+            if holds().await {
+                return Some(());
+            }
+            if deadline <= Instant::now() {
+                self.record.borrow_mut().violate(law, otherwise.to_owned());
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        None
+    }
+
+    /// The reports that a member collects.
+    pub(super) async fn observe(&self, place: usize) -> Option<Observations> {
+        self.on(place, async |_, node| node.fresh_cluster_health().await.observations.clone()).await
+    }
+
+    /// Ends all faults, and waits for a healthy verdict.
+    pub(super) async fn heal(&mut self) -> Option<()> {
+        self.links.lock().heal();
+        self.links.lock().bulk_time = Duration::ZERO;
+        self.places().for_each(|place| self.start(place));
+        let is_healthy = async || {
+            let verdict = self.observe(self.any_place()).await.as_ref().map(Verdict::of);
+            let summary = verdict.as_ref().map(Verdict::detail);
+            self.record.borrow_mut().say(format_args!("the verdict is {summary:?}"));
+            verdict.is_some_and(|verdict| verdict.state == State::Healthy)
+        };
+        self.expect(Law::Progress, "a cluster without faults doesn't become healthy", is_healthy).await
+    }
+
+    /// Whether any member acknowledges a write.
+    pub(super) async fn is_writable(&self) -> bool {
+        for place in self.places() {
+            if self.on(place, async |server, node| server.write(node).await).await == Some(true) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Whether any member serves each of the blocks. Leaves the others in `names`.
+    pub(super) async fn serves(&self, names: &mut Vec<Multihash>) -> bool {
+        for place in self.places() {
+            let asked = names.clone();
+            let read = async move |_: &Server, node: &Node| {
+                let reads = asked.iter().map(|name| node.get(*name, Consistency::Linearizable));
+                futures::future::join_all(reads).await
+            };
+            let mut found = self.on(place, read).await.unwrap_or_default().into_iter();
+            names.retain(|_| !matches!(found.next(), Some(Ok(answer)) if answer.value.is_some()));
+        }
+        names.is_empty()
+    }
+}
+
+/// Longer than the life of a report of a removal, and than a request's timeout on every member.
+const PATIENCE: Duration = Duration::from_secs(90);
+
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);

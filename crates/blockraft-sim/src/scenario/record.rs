@@ -1,0 +1,70 @@
+//! What the tasks of a scenario share: random numbers, the trace, and the findings.
+
+use core::fmt::Arguments;
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::LogIndex;
+use tokio::time::Instant;
+
+use crate::chance::Chance;
+use crate::fault::Fault;
+use crate::law::{Breach, Law};
+use crate::marks::Mark;
+use crate::time::Time;
+use crate::trace::{Lines, Trace};
+
+#[derive(Debug)]
+pub(crate) struct Record {
+    pub(super) chance: Chance,
+    pub(crate) trace: Trace,
+    /// The blocks of acknowledged puts. None is ever deleted.
+    pub(super) acknowledged: BTreeMap<Multihash, LogIndex>,
+    pub(crate) struck: Vec<Fault>,
+    pub(crate) marks: Vec<Mark>,
+    pub(crate) breach: Option<Breach>,
+    /// The begin of the scenario, for the runtime and in the time of the run.
+    began: (Instant, Time),
+}
+
+impl Record {
+    pub(super) fn new(chance: Chance, lines: Lines, now: Time) -> Self {
+        Self {
+            chance,
+            trace: Trace::new(lines),
+            acknowledged: BTreeMap::new(),
+            struck: Vec::new(),
+            marks: Vec::new(),
+            breach: None,
+            began: (Instant::now(), now),
+        }
+    }
+
+    pub(super) fn now(&self) -> Time {
+        self.began.1 + self.began.0.elapsed().as_micros() as u64
+    }
+
+    pub(super) fn millis(&mut self, first: u64, last: u64) -> Duration {
+        Duration::from_millis(self.chance.between(first, last))
+    }
+
+    /// Adds a line to the trace, and its time to the hash.
+    pub(super) fn say(&mut self, text: Arguments<'_>) {
+        let now = self.now();
+        self.trace.take(&[now.0]);
+        self.trace.say(now, text);
+    }
+
+    pub(super) fn strike(&mut self, fault: Fault, place: usize) {
+        self.say(format_args!("{fault} strikes at node {}", place + 1));
+        self.struck.push(fault);
+    }
+
+    /// Keeps only the first violation.
+    pub(super) fn violate(&mut self, law: Law, what: String) {
+        self.say(format_args!("BREACH of {law:?}: {what}"));
+        let at = self.now();
+        self.breach.get_or_insert(Breach { law, at, what });
+    }
+}

@@ -1,0 +1,204 @@
+//! A process that runs a node behind the production identity checks, as `blockraft-server` does, with one client.
+
+use core::cell::{OnceCell, RefCell};
+use core::time::Duration;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, HashCode, MemoryStore};
+use blockraft_catalog::MemoryTable;
+use blockraft_log::MemoryDisk;
+use blockraft_node::simulation::{self, Process};
+use blockraft_node::{Node, NodeConfig, Parts, WIRE_VERSIONS, start_with_loop_task};
+use blockraft_peers::guarded::Guarded;
+use blockraft_peers::known_members::{Disowned, KnownMembers};
+use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, Transport};
+use blockraft_types::{Incarnation, NodeId};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use crate::chance::Chance;
+use crate::law::Law;
+use crate::marks::Mark;
+use crate::scenario::links::{Links, Socket};
+use crate::scenario::record::Record;
+
+/// Clones are handles of the same disks.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Disks {
+    pub(super) log: MemoryDisk,
+    pub(super) table: MemoryTable,
+    pub(super) blocks: Arc<MemoryStore>,
+}
+
+#[derive(Debug)]
+pub(super) struct Server {
+    pub(super) process: Process,
+    /// Set when the node has started.
+    pub(super) node: OnceCell<Node>,
+    /// Set when the process has exited.
+    pub(super) exit: OnceCell<Disowned>,
+    peer: Peer,
+    policy: Arc<WatchedPolicy>,
+    links: Arc<Mutex<Links>>,
+    record: Rc<RefCell<Record>>,
+}
+
+impl Server {
+    pub(super) fn start(
+        config: NodeConfig,
+        disks: &Disks,
+        links: &Arc<Mutex<Links>>,
+        record: &Rc<RefCell<Record>>,
+    ) -> Rc<Self> {
+        let identity = config.identity;
+        let peer = Peer { node: identity.node, incarnation: identity.incarnation, boot: identity.boot };
+        let policy = WatchedPolicy { members: KnownMembers::new(config.genesis.clone()), removal: Mutex::default() };
+        let server = Rc::new(Self {
+            process: Process::new(config.seed),
+            node: OnceCell::new(),
+            exit: OnceCell::new(),
+            peer,
+            policy: Arc::new(policy),
+            links: Arc::clone(links),
+            record: Rc::clone(record),
+        });
+        let mut delays = Chance::new(config.seed, 0);
+        server.process.set_delays(move |_| Duration::from_millis(delays.below(4)));
+
+        let socket = Arc::new(Socket::new(Arc::clone(links), peer));
+        let transport = Guarded::new(Arc::clone(&socket) as _, Arc::clone(&server.policy) as _, *WIRE_VERSIONS.end());
+        for (other, _) in config.genesis.members().filter(|(other, _)| *other != peer.node) {
+            transport.set_peer(other, format!("node-{other}:1").parse().ok());
+        }
+        let record = Rc::clone(record);
+        server.process.spawn(async move {
+            loop {
+                socket.dial();
+                let pause = record.borrow_mut().millis(20, 400);
+                sleep(pause).await;
+            }
+        });
+        let parts = Parts {
+            log: Box::new(disks.log.open()),
+            transport: Arc::new(transport),
+            blocks: Arc::clone(&disks.blocks) as _,
+            table: Arc::new(disks.table.clone()),
+        };
+        server.process.spawn(Rc::clone(&server).supervise(config, parts));
+        server
+    }
+
+    /// Ends the process at once.
+    pub(super) fn kill(&self) {
+        self.links.lock().remove(self.peer);
+        self.process.crash();
+    }
+
+    /// Whether a peer has lately refused the process as removed.
+    pub(super) fn has_heard_of_removal(&self) -> bool {
+        self.policy.removal.lock().is_some_and(|at| at.elapsed() < REPORT_IS_RECENT)
+    }
+
+    async fn supervise(self: Rc<Self>, config: NodeConfig, parts: Parts) {
+        let id = self.peer.node;
+        match Rc::clone(&self).serve(config, parts).await {
+            Ok(why) => {
+                self.record.borrow_mut().say(format_args!("node {id} exits: {why}"));
+                self.exit.get_or_init(|| why);
+            }
+            Err((law, what)) => self.record.borrow_mut().violate(law, format!("node {id} {what}")),
+        }
+        self.kill();
+    }
+
+    async fn serve(self: Rc<Self>, config: NodeConfig, parts: Parts) -> Result<Disowned, (Law, String)> {
+        let policy = &self.policy.members;
+        let node = tokio::select! {
+            biased;
+            by = policy.refused_as(IdentityRefusal::Superseded) => return Ok(Disowned::Superseded { by }),
+            started = Box::pin(start_with_loop_task(config, parts)) => started,
+        };
+        let node = node.map_err(|error| (Law::Starts, format!("doesn't start: {error:?}")))?;
+        policy.report_removals_to(node.removal_fence());
+        policy.judge_starts_by(node.heard_starts());
+        self.node.get_or_init(|| node.clone());
+        simulation::spawn(Rc::clone(&self).keep_writing(node.clone()));
+        let (mut memberships, watched) = (node.memberships(), Arc::clone(&self.policy));
+        memberships.mark_changed();
+        simulation::spawn(async move {
+            while memberships.changed().await.is_ok() {
+                watched.members.learn(&memberships.borrow_and_update());
+            }
+        });
+        tokio::select! {
+            biased;
+            why = policy.disowned(node.roles()) => Ok(why),
+            reason = node.stopped() => Err((Law::NoPanic, format!("stopped: {reason:?}"))),
+        }
+    }
+
+    async fn keep_writing(self: Rc<Self>, node: Node) {
+        loop {
+            let pause = self.record.borrow_mut().millis(10, 1_000);
+            sleep(pause).await;
+            self.write(&node).await;
+        }
+    }
+
+    /// Tries a new write of a random kind, and returns whether the node acknowledged it.
+    pub(super) async fn write(&self, node: &Node) -> bool {
+        let number = self.record.borrow_mut().chance.draw();
+        // Half of the blocks are too long for a log entry.
+        let block = Block::hash(HashCode::Sha2_256, number.to_le_bytes().repeat(1 + (number % 1_024) as usize));
+        let (name, has_heard, kind) = (*block.multihash(), self.has_heard_of_removal(), (number >> 32) % 6);
+        let written = match kind {
+            0 => node.delete(name).await.ok(),
+            1 => node.put_many(vec![block]).await.pop().and_then(Result::ok),
+            _ => node.put(block).await.ok(),
+        };
+        let (mut record, id) = (self.record.borrow_mut(), self.peer.node);
+        let Some(written) = written else {
+            record.marks.extend(has_heard.then_some(Mark::RefusedAsRemoved));
+            return false;
+        };
+        record.say(format_args!("node {id} acknowledges a write at {}", written.position));
+        if has_heard {
+            let what = format!("node {id} has heard of its removal, and acknowledges a new write");
+            record.violate(Law::RemovedAcknowledgesNothing, what);
+        }
+        record.acknowledged.extend((kind != 0).then_some((name, written.position.index)));
+        true
+    }
+}
+
+/// The production policy, and the time at which it was last told of this node's removal.
+#[derive(Debug)]
+struct WatchedPolicy {
+    members: KnownMembers,
+    removal: Mutex<Option<Instant>>,
+}
+
+impl IdentityPolicy for WatchedPolicy {
+    fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
+        self.members.admit(peer)
+    }
+
+    fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
+        self.members.admit_beside(newcomer, running)
+    }
+
+    fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
+        if reason == IdentityRefusal::Removed {
+            *self.removal.lock() = Some(Instant::now());
+        }
+        self.members.refused_by(node, reason);
+    }
+
+    fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
+        self.members.heeds_removal_by(node, incarnation)
+    }
+}
+
+/// A report expires after 30 seconds, and a write that begins before may take 10.
+const REPORT_IS_RECENT: Duration = Duration::from_secs(20);
