@@ -51,7 +51,8 @@ const VERDICT_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[cfg(test)]
 mod tests {
-    use blockraft_client::{MemberTrouble, Trouble, Unavailable};
+    use blockraft_client::Unavailable;
+    use blockraft_client::unavailable::{MemberTrouble, Trouble};
     use blockraft_health::{Observations, Verdict};
     use blockraft_types::NodeId;
 
