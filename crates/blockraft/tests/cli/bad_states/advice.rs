@@ -192,7 +192,7 @@ fn add_lost_content(cluster: &mut Cluster, _: &[u64]) {
 fn fix_bucket(cluster: &mut Cluster, _: &[u64]) {
     let shown = cluster.done("bucket status");
     let shown = format!("{}{}", shown.text(), shown.stderr);
-    assert!(shown.contains("Not a directory"), "{shown}");
+    assert!(shown.contains("the path names a file"), "{shown}");
     cluster.mount("cold");
 }
 
