@@ -250,9 +250,10 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
                 let exchange = node.status().exchange;
                 let bounds = &exchange.bounds;
                 // Refusals begin once the bound is reached, so the last accepted block may exceed the bound. A node's
-                // own puts are written too, under a separate bound.
-                let own = exchange.put_bytes;
-                assert!(exchange.arriving_bytes <= bounds.arriving_bytes_max + BLOCK_BYTES + own, "{exchange:?}");
+                // own puts and fetches are written too, under separate bounds.
+                let (own, fetched) = (exchange.put_bytes, exchange.gate_fetch_bytes);
+                let pushed = exchange.arriving_bytes.saturating_sub(own + fetched);
+                assert!(pushed <= bounds.arriving_bytes_max + BLOCK_BYTES, "{exchange:?}");
                 assert!(own <= bounds.put_bytes_max, "{exchange:?}");
                 assert!(exchange.gate_fetch_bytes <= bounds.gate_fetch_bytes_max, "{exchange:?}");
                 let in_lanes = exchange.lanes.iter().map(|lane| lane.bytes).max();

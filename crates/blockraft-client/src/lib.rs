@@ -134,6 +134,8 @@ pub mod unavailable;
 mod write;
 
 pub use access::ClientAccess;
+#[doc(hidden)]
+pub use blockraft_health::Observations;
 #[doc(inline)]
 pub use blockraft_health::StopVerdict;
 pub use blockraft_wire::client::ClusterTime;

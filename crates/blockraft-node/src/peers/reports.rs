@@ -80,7 +80,7 @@ mod tests {
     fn a_request_has_golden_bytes_and_only_responses_to_the_latest_round_arrive() {
         let (mail, mut requests) = ReportMail::new();
         let request = encode(7, None).unwrap();
-        assert!(request.ends_with(&[0xfd, 7, 0]) && ReportMail::is_report_frame(&request), "{request:?}");
+        assert!(request.ends_with(&[0xfc, 7, 0]) && ReportMail::is_report_frame(&request), "{request:?}");
         mail.receive(NodeId(2), request).unwrap();
         assert_eq!(requests.try_recv(), Ok((NodeId(2), 7)));
 

@@ -191,6 +191,9 @@ async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_
     let answers = async {
         while let Some(incoming) = witness.receive().await {
             let Incoming::Message { from, frame } = incoming else { continue };
+            if matches!(crate::plane::exchange_frame::decode_clock(&frame), Ok(Some(_))) {
+                continue;
+            }
             assert_eq!(frame::kind(&frame).expect("a frame"), Kind::Node, "it campaigns before it has asked");
             let Ok(NodeMessage::Recall(question)) = node::decode(frame) else { panic!("something else is said") };
             let remembered = RecallReply {

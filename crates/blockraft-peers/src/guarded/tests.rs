@@ -119,7 +119,7 @@ async fn a_removal_is_reported_only_to_a_peer_that_dials() {
     let theirs = network.endpoint(peer(2));
     ours.set_peer(NodeId(2), Some(network.address()));
     assert_eq!(events(&ours, 1_000).await, []);
-    assert_eq!(events(&theirs, 1).await, [Incoming::Connected(peer(1)), Incoming::Disconnected(NodeId(1))]);
+    assert_eq!(events(&theirs, 1).await, []);
 
     theirs.set_peer(NodeId(1), Some(network.address()));
     assert_eq!(events(&ours, 300).await, []);

@@ -131,6 +131,7 @@ impl Dialling<'_> {
                     // A member listens under the id 0 until it has an identity, and reports a long wait itself.
                     Ok(Subject::Node { node: NodeId(0), .. }) => {
                         Refusal::Closing.close(&connection);
+                        self.refusals.note(Refusal::Closing, remote, &node);
                         return Err(DialError::NotAdmitted);
                     }
                     // Another node may have the address by now. Our Hello would replace the live connection to that node.

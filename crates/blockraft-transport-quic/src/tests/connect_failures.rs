@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_transport::{Incoming, Transport};
+use blockraft_transport::{AWAITS_ADMISSION, Incoming, Transport};
 use blockraft_types::NodeId;
 use tokio::net::UdpSocket;
 
@@ -24,11 +24,12 @@ async fn a_silent_address_is_named() {
 async fn a_wrong_peer_is_described_until_the_right_one_connects() {
     let cluster = Cluster::new();
     let (one, two, three) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)), cluster.start(peer(3, 1)));
-    let foreign = Cluster::new().start(peer(2, 1));
+    let (foreign, empty) = (Cluster::new().start(peer(2, 1)), cluster.start(peer(0, 1)));
     let newer = start(QuicConfig { wire_versions: 9..=9, ..cluster.config(peer(2, 1)) });
     for (wrong, cause) in [
         (&foreign, "it has another cluster's secret or CA".to_owned()),
         (&newer, "its release has no protocol version in common with this node's".to_owned()),
+        (&empty, AWAITS_ADMISSION.to_owned()),
         (&three, format!("another node responds at {}", three.address())),
     ] {
         one.dial(wrong, 2);

@@ -30,7 +30,7 @@ pub struct MemberReport {
     pub superseded_by: Option<NodeId>,
     /// Whether another cluster has taken over the bucket, or the bucket has a newer history.
     pub is_replaced: Option<bool>,
-    /// The other members, at most [`STATUS_ROWS_MAX`].
+    /// The other members, then the removed nodes that still dial this one; at most [`STATUS_ROWS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
     pub peers: Vec<PeerReport>,
     #[serde(deserialize_with = "bounded::vec::<_, _, EXTENSION_BYTES_MAX>")]

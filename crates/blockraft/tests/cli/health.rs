@@ -198,4 +198,5 @@ fn an_upload_to_a_full_disk_names_the_node() {
 /// Too long to ride in the log.
 const LENGTH: usize = 100_000;
 
-pub(crate) const NO_ROOM: &str = "disk_reserve_bytes = 1000000000000000\nelection_min_ms = 600\nelection_max_ms = 1200\n";
+pub(crate) const NO_ROOM: &str =
+    "disk_reserve_bytes = 1000000000000000\nelection_min_ms = 600\nelection_max_ms = 1200\n";

@@ -57,7 +57,9 @@ fn follow(page: &str) -> Result<usize, String> {
 ///
 /// The lines are sorted, because any node may lead, and a pipe reorders standard output and standard error.
 fn comparable(output: &str) -> Vec<String> {
-    let mut lines = Vec::from_iter(output.lines().map(|line| match Vec::from_iter(line.split_whitespace())[..] {
+    // The page shortens the advice, whose rest depends on whether the other nodes have noticed the failure.
+    let lines = output.lines().map(|line| line.split_inclusive("check the network.").next().unwrap_or_default());
+    let mut lines = Vec::from_iter(lines.map(|line| match Vec::from_iter(line.split_whitespace())[..] {
         // The rest of a row of `status` changes from moment to moment.
         [_node, address, role, ..] if address.starts_with("127.0.0.1:") => role.to_owned(),
         [node, _pid, api, gateway] if api.starts_with("http://") => [node, api, gateway].join(" "),
