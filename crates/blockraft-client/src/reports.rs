@@ -28,7 +28,7 @@ pub async fn reports(client: &Client, nodes: &[Asked]) -> Observations {
         };
         Observation { address: Some(member.address.to_string()), ..observation }
     };
-    Observations { members: join_all(nodes.iter().map(|asked| observe(asked))).await, has_read_failed: false }
+    Observations { members: join_all(nodes.iter().map(&observe)).await, has_read_failed: false }
 }
 
 /// As [`reports`], and tries a linearizable read if the verdict needs one.

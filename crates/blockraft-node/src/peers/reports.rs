@@ -16,8 +16,10 @@ use crate::plane::exchange_frame::{REPORT_MARK, has_mark, without_bodies};
 pub(crate) struct ReportMail {
     requests: mpsc::Sender<ReportRequest>,
     /// The number of the latest round, and the receiver of its responses.
-    round: Mutex<(u64, Option<mpsc::Sender<(NodeId, MemberReport)>>)>,
+    round: Mutex<(u64, Option<ResponseSender>)>,
 }
+
+type ResponseSender = mpsc::Sender<(NodeId, MemberReport)>;
 
 /// The member that asks, and the number of its round.
 pub(crate) type ReportRequest = (NodeId, u64);

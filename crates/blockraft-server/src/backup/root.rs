@@ -223,7 +223,7 @@ impl<'a> RootRestore<'a> {
     async fn pin(&self, client: &Client, report: Report<'_>) -> Result<(), RootRestoreError> {
         let (mut refused, time) = (Vec::new(), client.cluster_time().await);
         for pin in &self.pins {
-            let mut pin = pin.clone().as_of(time);
+            let mut pin = pin.clone().judged_at(time);
             if let Some(rest) = pin.options.name.strip_prefix(SHARED_PREFIX)
                 && !self.publishes
                 && pin.existing(client).await?.is_none()
@@ -272,7 +272,7 @@ impl RestoredPin {
     }
 
     /// Drops the expiry if it has passed at `time`.
-    fn as_of(self, time: ClusterTime) -> Self {
+    fn judged_at(self, time: ClusterTime) -> Self {
         let expires = self.saved_expiry.filter(|expiry| time.expiry_after(Duration::ZERO) < *expiry);
         Self { expires, has_expired: expires != self.saved_expiry, ..self }
     }
@@ -381,7 +381,7 @@ fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {
     let restored =
         RestoredPin { options, saved_expiry: pin.expires, ..RestoredPin::nameless(root, extent, pin.owner.clone()) };
     // A plan has no client. The run decides again, by the cluster's time.
-    restored.as_of(ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap_or_default()))
+    restored.judged_at(ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap_or_default()))
 }
 
 /// As long as `public/`, so that every name still fits.

@@ -1,5 +1,7 @@
 //! Clusters in bad states: all front ends give the same verdict, and the printed advice leads to a healthy cluster.
 
+#![expect(clippy::panic, reason = "advice that can't be followed fails the test")]
+
 mod advice;
 mod cluster;
 mod faults;

@@ -71,7 +71,7 @@ fn update_statuses(nodes: &mut [Asked], seen: &Observations) {
         let mut later = later.clone();
         // A report has no client addresses.
         for row in &mut later.members {
-            row.address = earlier.members.iter().find(|it| it.node == row.node).and_then(|it| it.address.clone());
+            row.address = earlier.members.iter().find(|it| it.node == row.node).and_then(|it| it.address);
         }
         *earlier = later;
     }
