@@ -62,8 +62,10 @@ async fn an_old_copy_is_refused_also_later_without_its_witness() {
     let old = group.storages[&follower].copy();
     group.write(follower, 3).await;
     group.crash(follower).await;
-    // Otherwise the others take the next process for a possible clone, and answer it a second later.
+    // While the old connections last, the others take the next process for a possible clone, and answer a second later.
+    group.isolate(follower);
     pass(1).await;
+    group.reconnect(follower);
     for is_witness_late in [false, true] {
         group.storages.insert(follower, old.copy());
         let refusal = if is_witness_late {

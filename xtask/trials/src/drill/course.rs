@@ -152,25 +152,24 @@ impl Course {
     fn start_lost_members(&mut self) -> Result<()> {
         let (site, lost) = (&mut self.site, self.disaster.lost());
         let count = |site: &Site| -> Result<usize> {
-            lost.iter()
-                .map(|place| Ok(fs::read_to_string(site.members.log(*place))?.matches("became_leader").count()))
-                .sum()
+            let events = |log: String| log.matches("became_leader").count() + log.matches("fenced_as_removed").count();
+            lost.iter().map(|place| Ok(events(fs::read_to_string(site.members.log(*place))?))).sum()
         };
         let before = count(site)?;
         lost.iter().try_for_each(|place| site.members.start(*place))?;
-        until("the lost members have a leader or exit", || {
+        until("the lost members have a leader, are fenced or exit", || {
             let exit = lost.iter().find_map(|place| site.members.node(*place)?.ended());
             ensure!(exit.is_none_or(|exit| exit.code() == Some(REMOVED)), "{:?}", site.members.fallen());
             Ok(lost.is_empty() || exit.is_some() || before < count(site)?)
         })?;
         if self.disaster.has_bucket() {
             for place in lost {
-                until("each lost member exits or knows that its cluster was replaced", || {
+                until("each lost member exits or knows that it was removed or replaced", || {
                     let ready =
                         Reply::send(site.members.http(API, *place)?, "GET /ready", &[], TIMEOUT).unwrap_or_default();
-                    let is_replaced = ready.status == 503 && ready.text().contains("replaced");
-                    Ok(is_replaced
-                        || lost.iter().any(|place| site.members.node(*place).and_then(Daemon::ended).is_some()))
+                    let knows =
+                        ready.status == 503 && ["removed", "replaced"].iter().any(|it| ready.text().contains(it));
+                    Ok(knows || lost.iter().any(|place| site.members.node(*place).and_then(Daemon::ended).is_some()))
                 })?;
             }
         }
