@@ -23,7 +23,7 @@ pub(super) async fn lose_blocks(cluster: &mut Cluster, without: Faults) -> Optio
     let applied = cluster.on(intact, async |_, node| node.status().catalog.position.index).await?;
     let acknowledged = cluster.record.borrow().acknowledged.clone();
     let (share, mut lost) = (cluster.record.borrow_mut().chance.between(100, 1_000), Vec::new());
-    for (name, index) in acknowledged {
+    for (&name, &index) in &acknowledged {
         if index <= applied && cluster.permille(share) && has(&cluster.disks[intact], name).await {
             lost.push(name);
         }
@@ -48,7 +48,9 @@ pub(super) async fn lose_blocks(cluster: &mut Cluster, without: Faults) -> Optio
 
     cluster.heal().await?;
     for (place, name) in damaged.iter().flat_map(|place| lost.iter().map(move |name| (*place, *name))) {
-        if !has(&cluster.disks[place], name).await {
+        // A healthy member may be a few entries behind, and stores their blocks before it applies them.
+        let applied = cluster.on(place, async |_, node| node.status().catalog.position.index).await?;
+        if acknowledged[&name] <= applied && !has(&cluster.disks[place], name).await {
             let what = format!("the cluster is called healthy, and node {} still lacks {name}", place + 1);
             cluster.record.borrow_mut().violate(Law::NothingLost, what);
             return None;

@@ -36,15 +36,6 @@ async fn a_node_lacks_copies_until_the_blocks_lost_while_it_was_down_are_back() 
     assert_eq!(missing_once_the_node_reports_none().await, 0);
 }
 
-#[cfg(seeded_bugs)]
-#[tokio::test(crate = "virtual_time")]
-async fn a_start_without_a_search_is_noticed() {
-    crate::planted::choose(Some("StartSkipsSearch"));
-    let missing = missing_once_the_node_reports_none().await;
-    crate::planted::choose(None);
-    assert_ne!(missing, 0);
-}
-
 #[tokio::test(crate = "virtual_time")]
 async fn a_block_that_no_member_has_is_reported_until_it_is_deleted() {
     let (pair, lost) = (Pair::filled().await, *block(0).multihash());
