@@ -50,7 +50,10 @@ pub(super) async fn lose_blocks(cluster: &mut Cluster, without: Faults) -> Optio
     for (place, name) in damaged.iter().flat_map(|place| lost.iter().map(move |name| (*place, *name))) {
         // A healthy member may be a few entries behind, and stores their blocks before it applies them.
         let applied = cluster.on(place, async |_, node| node.status().catalog.position.index).await?;
-        if acknowledged[&name] <= applied && !has(&cluster.disks[place], name).await {
+        // The log may still hold the only copy of a small block.
+        let copy = cluster.disks[intact].blocks.get(name).await;
+        let is_large = matches!(copy, Ok(Lookup::Present(block)) if INLINE_BYTES_MAX < block.bytes().len());
+        if acknowledged[&name] <= applied && is_large && !has(&cluster.disks[place], name).await {
             let what = format!("the cluster is called healthy, and node {} still lacks {name}", place + 1);
             cluster.record.borrow_mut().violate(Law::NothingLost, what);
             return None;
@@ -188,3 +191,6 @@ pub(super) async fn return_old_majority(cluster: &mut Cluster) -> Option<()> {
 const ASKING_TIME: Duration = Duration::from_secs(8);
 
 const SETTLING_TIME: Duration = Duration::from_secs(2);
+
+/// The default of the setting `inline_bytes_max`.
+const INLINE_BYTES_MAX: usize = 4 << 10;
