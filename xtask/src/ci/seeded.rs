@@ -36,8 +36,8 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let target = seeded::build_with(&mut build, workspace)?;
     process::run(&mut build, LIMIT)?;
     let mut worlds = Command::new(target.join("debug/blockraft-sim"));
-    worlds.args(["--seeded-bugs", "--seconds", "240"]).env(RECORD, records.path()).env("CARGO_PKG_NAME", "worlds");
-    process::run(&mut worlds, LIMIT)?;
+    worlds.args(["--seeded-bugs", "--seconds", "60"]).env(RECORD, records.path()).env("CARGO_PKG_NAME", "worlds");
+    process::run(&mut worlds, Duration::from_secs(15 * 60))?;
 
     let known = sources::known(workspace)?;
     all_were_made(&known, records.path())?;

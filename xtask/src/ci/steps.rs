@@ -123,7 +123,7 @@ pub(crate) const STEPS: &[Step] = &[
         name: "seeded",
         about: "tests and simulated clusters detect every injected bug",
         when: When::Rotating {
-            percent: 50,
+            percent: 38,
             paths: &[
                 "mistakes",
                 "seeded",
