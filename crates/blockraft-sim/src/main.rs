@@ -405,6 +405,7 @@ fn runs_for(known: &Known, mut limits: Limits) -> Limits {
         "FateByIndexAlone" | "EarlierAnswersConfirmReads" => &NETWORK_AND_TIMING,
         "FenceIgnored" => &[Fault::OldMajority],
         "CloneAdmitted" => &[Fault::Clone],
+        "StartSkipsSearch" => &[Fault::LostBlocks],
         "StopIgnoresMissingCopies" | "StopIgnoresQuorum" => &[Fault::LostBlocks, Fault::PowerCut],
         // No scenario catches the others, so it would only cost time.
         _ => {
