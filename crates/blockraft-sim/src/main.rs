@@ -403,6 +403,8 @@ fn runs_for(known: &Known, mut limits: Limits) -> Limits {
             &[Fault::LostTail, Fault::PowerCut, Fault::PowerCutAll, Fault::Hunt, Fault::Shutdown]
         }
         "FateByIndexAlone" | "EarlierAnswersConfirmReads" => &NETWORK_AND_TIMING,
+        "AckOwnLast" => &[Fault::Hunt, Fault::PowerCut],
+        "RemovedLeaderCountsItself" => &[Fault::Members],
         "FenceIgnored" => &[Fault::OldMajority],
         "CloneAdmitted" => &[Fault::Clone],
         "StartSkipsSearch" => &[Fault::LostBlocks],
