@@ -7,6 +7,8 @@ use blockraft_blocks::store::Cause;
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, PutOutcome};
 use thiserror::Error;
 
+use crate::memory_budget::MemoryBudget;
+
 /// Access to blocks, wherever the blocks are: in a cluster, in a node or in a store.
 ///
 /// Several calls run at a time, from any task. A call may be cancelled; a cancelled put may still be carried out. An
@@ -37,6 +39,12 @@ pub trait BlockAccess: Send + Sync {
     /// Announces blocks that the caller will get soon. A slow source may fetch and hold them until the result is dropped.
     fn read_ahead(&self, _names: &[Multihash]) -> Option<Box<dyn Send>> {
         None
+    }
+
+    /// The budget that transfers through this access draw on. A wrapper must pass it on.
+    #[doc(hidden)]
+    fn memory_budget(&self) -> MemoryBudget {
+        MemoryBudget::default()
     }
 }
 
@@ -113,6 +121,10 @@ impl BlockAccess for HashOnly {
 
 #[async_trait]
 impl<A: BlockAccess + ?Sized> BlockAccess for &A {
+    fn memory_budget(&self) -> MemoryBudget {
+        (**self).memory_budget()
+    }
+
     fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
         (**self).read_ahead(names)
     }
@@ -132,6 +144,10 @@ impl<A: BlockAccess + ?Sized> BlockAccess for &A {
 
 #[async_trait]
 impl<A: BlockAccess + ?Sized> BlockAccess for Arc<A> {
+    fn memory_budget(&self) -> MemoryBudget {
+        (**self).memory_budget()
+    }
+
     fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
         (**self).read_ahead(names)
     }

@@ -62,6 +62,7 @@ pub mod import;
 pub mod inline_root;
 mod keeping;
 pub mod list;
+mod memory_budget;
 pub mod missing;
 pub mod mutable;
 mod offload;
@@ -79,6 +80,8 @@ pub use import::{ImportError, Imported, import};
 pub use inline_root::{InlineRootError, check_inline_root};
 pub use keeping::{Keeper, Keeping, keep};
 pub use list::{ListError, list};
+#[doc(hidden)]
+pub use memory_budget::{MemoryBudget, Reservation};
 pub use missing::{Completeness, MissingError, MissingLimits, missing};
 #[doc(hidden)]
 pub use offload::set_works_in_place;

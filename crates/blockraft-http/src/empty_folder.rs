@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, HashCode, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
 use blockraft_node::{Consistency, Node};
 
 use crate::node_access::NodeAccess;
@@ -26,6 +26,10 @@ impl ReadAccess {
 
 #[async_trait]
 impl BlockAccess for ReadAccess {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.node.memory_budget().clone()
+    }
+
     fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
         self.node.read_ahead(names)
     }

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
 use blockraft_node::{Consistency, Node, Outcome, WriteError, Written};
 
 /// Access to the blocks of a cluster through a node.
@@ -16,6 +16,10 @@ pub struct NodeAccess {
 
 #[async_trait]
 impl BlockAccess for NodeAccess {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.node.memory_budget().clone()
+    }
+
     fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
         self.node.read_ahead(names)
     }

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, CidTarget, Multihash, PutOutcome};
-use blockraft_files::{AbsentBlock, AccessError, BlockAccess, FetchError, ListError, list};
+use blockraft_files::{AbsentBlock, AccessError, BlockAccess, FetchError, ListError, MemoryBudget, list};
 use blockraft_graph::entry::Entry;
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -63,6 +63,10 @@ async fn read_roots<A: BlockAccess + Clone>(
 
 #[async_trait]
 impl<A: BlockAccess> BlockAccess for EntryAccess<A> {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.access.memory_budget()
+    }
+
     fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
         self.access.read_ahead(names)
     }

@@ -10,6 +10,7 @@ use blockraft_catalog::table::Table;
 use blockraft_catalog::{AnyCommand, CatalogReader, Command, Row};
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{RaftStats, StopReason};
+use blockraft_files::MemoryBudget;
 use blockraft_member::config::Identity;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::high_water::HighWaterMarks;
@@ -82,6 +83,7 @@ pub(crate) struct Shared {
     pub(crate) collection: Arc<Collection>,
     /// Places for blocks that are held in memory to read their links.
     pub(crate) link_reads: Semaphore,
+    pub(crate) memory_budget: MemoryBudget,
     pub(crate) paused_imports: PausedImports,
     pub(crate) leases: Arc<Leases>,
     pub(crate) dumps: OpenDumps,
@@ -107,6 +109,13 @@ pub(crate) struct Shared {
 }
 
 impl Node {
+    /// The memory that all transfers of clients share. It has no limit until one is set.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn memory_budget(&self) -> &MemoryBudget {
+        &self.shared.memory_budget
+    }
+
     /// Puts a block: resolves when bytes and entry are durable on a quorum and the block is visible here or at the
     /// leader.
     ///

@@ -405,6 +405,7 @@ impl Wiring {
             readings: Arc::default(),
             collection,
             link_reads: Semaphore::new(LINK_READS_MAX),
+            memory_budget: blockraft_files::MemoryBudget::new(usize::MAX),
             paused_imports: PausedImports::default(),
             folders_inbox: crate::folders::inbox::Inbox::default(),
             folders_turn: Arc::default(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
 use blockraft_node::{Consistency, ReadError};
 use bytes::Bytes;
 use thiserror::Error;
@@ -105,6 +105,10 @@ async fn length(access: &ReadAccess, name: Multihash) -> Result<Option<u64>, Acc
 
 #[async_trait]
 impl BlockAccess for PublicBlocks {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.blocks.memory_budget()
+    }
+
     fn read_ahead(&self, names: &[Multihash]) -> Option<Box<dyn Send>> {
         self.blocks.read_ahead(names)
     }

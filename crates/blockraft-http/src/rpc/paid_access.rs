@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
 use blockraft_node::{Account, ChargeError, PinOptions, PinSet, WriteError, Written};
 
 use crate::node_access::{NodeAccess, outcomes};
@@ -55,6 +55,10 @@ impl PaidAccess {
 
 #[async_trait]
 impl BlockAccess for PaidAccess {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.access.memory_budget()
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         outcomes(self.put_each(blocks).await.map_err(|source| AccessError::new("putting blocks", source))?)
     }

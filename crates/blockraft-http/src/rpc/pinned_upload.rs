@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess, Keeping};
+use blockraft_files::{AccessError, BlockAccess, Keeping, MemoryBudget};
 use blockraft_node::{PinError, PinOptions, PinSet};
 use futures::{TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
@@ -78,6 +78,10 @@ impl PinnedUpload {
 
 #[async_trait]
 impl BlockAccess for PinnedUpload {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.access.memory_budget()
+    }
+
     async fn put_blocks(&self, mut blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         let count = blocks.len();
         {

@@ -5,7 +5,7 @@ use std::mem::take;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
 use parking_lot::Mutex;
 
 use crate::rpc::paid_access::PaidAccess;
@@ -45,6 +45,10 @@ impl UploadedNames {
 
 #[async_trait]
 impl BlockAccess for UploadedNames {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.access.memory_budget()
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         self.remember(&blocks);
         self.access.put_blocks(blocks).await
