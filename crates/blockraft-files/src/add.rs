@@ -10,13 +10,15 @@ use blockraft_graph::file::{ChunkBatch, FileBuilder, LeafBatch};
 use blockraft_graph::metadata::Metadata;
 use blockraft_graph::profile::{NamedBlock, Profile};
 use blockraft_graph::recipe::Recipe;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use thiserror::Error;
-use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::io::AsyncRead;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::hashing::{Event, Hashing, READ_AHEAD, Reading, Size};
+use crate::memory_budget::Reservation;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
+use crate::upload_reader::UploadReader;
 use crate::writing::{BlockSink, Progress, write};
 
 /// The root of an added file.
@@ -88,39 +90,44 @@ pub async fn add_file_with(
 /// As [`add_file_with`]. `note` hears the name of each block.
 pub(crate) async fn add_file_naming(
     sink: &BlockSink,
-    mut file: impl AsyncRead + Unpin,
+    file: impl AsyncRead + Unpin,
     recipe: Recipe,
     metadata: Metadata,
     mut note: impl FnMut(Multihash),
 ) -> Result<AddedFile, io::Error> {
-    let mut builder = FileBuilder::with_recipe(recipe).with_metadata(metadata).with_batches_of(HASHED_AT_ONCE);
+    let mut builder = FileBuilder::with_recipe(recipe).with_metadata(metadata);
     let chunk_bytes = recipe.chunk_bytes_min();
+    let mut file = UploadReader::new(file, sink, chunk_bytes);
     let mut hashing = Hashing::within(&READ_AHEAD);
     let (mut rest, mut is_long) = (Bytes::new(), false);
     let ended = loop {
-        let file = &mut file;
-        let reading = pin!(async move { if rest.is_empty() { next_piece(file).await } else { Ok(rest) } });
-        let mut reading = Reading::new(reading);
-        let piece = loop {
-            match hashing.next_or(&mut reading).await {
-                Event::Hashed(leaves) => reading.during(put(sink, append(&mut builder, leaves), &mut note)).await,
-                Event::Read(piece) => break piece,
+        let piece = {
+            let file = &mut file;
+            let reading = pin!(async move { if rest.is_empty() { file.next_piece().await } else { Ok(rest) } });
+            let mut reading = Reading::new(reading);
+            loop {
+                match hashing.next_or(&mut reading).await {
+                    Event::Hashed(leaves) => reading.during(put(sink, append(&mut builder, leaves), &mut note)).await,
+                    Event::Read(piece) => break piece,
+                }
             }
         };
         rest = match piece {
             Ok(piece) if !piece.is_empty() => piece,
             ended => break ended,
         };
-        is_long |= SHORT_BYTES_MAX < rest.len() || SHORT_BLOCKS_MAX < rest.len() / chunk_bytes;
+        is_long |= SHORT_BYTES_MAX < file.pending_bytes() || SHORT_BLOCKS_MAX < rest.len() / chunk_bytes;
         let step = rest.split_to(rest.len().min(chunk_bytes.saturating_mul(STEP_CHUNKS_MAX)));
         // Content-defined chunkers look at every byte.
         let is_slow = is_long && recipe.chunker != Chunker::Fixed;
+        let chunks = if file.is_throttled() { 1 } else { HASHED_AT_ONCE };
+        builder = builder.with_batches_of(chunks);
         let batches;
         (batches, builder) = offload_if(is_slow, move || (builder.cut(step), builder)).await;
         if !batches.is_empty() {
-            let size =
-                Size { bytes: batches.iter().map(ChunkBatch::bytes).sum(), blocks: batches.len() * HASHED_AT_ONCE };
-            hashing.push(size, move || batches.into_iter().map(ChunkBatch::hash).collect());
+            let size = Size { bytes: batches.iter().map(ChunkBatch::bytes).sum(), blocks: batches.len() * chunks };
+            let reservation = file.take(size.bytes);
+            hashing.push(size, move || (batches.into_iter().map(ChunkBatch::hash).collect(), reservation));
         }
     };
     while let Some(leaves) = hashing.next().await {
@@ -128,31 +135,24 @@ pub(crate) async fn add_file_naming(
     }
     ended?;
     let built = offload_if(is_long, move || builder.finish()).await;
-    put(sink, built.blocks, &mut note).await;
+    put(sink, (built.blocks, file.take(file.pending_bytes())), &mut note).await;
     Ok(AddedFile { cid: built.cid, file_size: built.file_size, total_size: built.total_size })
 }
 
-fn append(builder: &mut FileBuilder, leaves: Vec<LeafBatch>) -> Vec<NamedBlock> {
-    leaves.into_iter().flat_map(|batch| builder.append(batch)).collect()
+/// Blocks, with the reservation that covers them until the sink does.
+type Charged = (Vec<NamedBlock>, Reservation);
+
+fn append(builder: &mut FileBuilder, (leaves, reservation): (Vec<LeafBatch>, Reservation)) -> Charged {
+    (leaves.into_iter().flat_map(|batch| builder.append(batch)).collect(), reservation)
 }
 
-async fn put(sink: &BlockSink, blocks: Vec<NamedBlock>, note: &mut impl FnMut(Multihash)) {
+async fn put(sink: &BlockSink, (blocks, mut reservation): Charged, note: &mut impl FnMut(Multihash)) {
     for named in blocks {
+        // Released only after the sink has charged the block, so that no waiter takes its place.
+        let _reserved = reservation.split(named.block.bytes().len().min(reservation.bytes()));
         note(*named.block.multihash());
         sink.put(named.block).await;
     }
-}
-
-/// Reads up to [`PIECE_BYTES`]; no bytes mean the end.
-pub(crate) async fn next_piece(file: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> {
-    let mut piece = BytesMut::with_capacity(PIECE_BYTES);
-    while piece.len() < PIECE_BYTES {
-        let mut rest = (&mut *file).take((PIECE_BYTES - piece.len()) as u64);
-        if rest.read_buf(&mut piece).await? == 0 {
-            break;
-        }
-    }
-    Ok(piece.freeze())
 }
 
 impl AddedFile {
@@ -168,6 +168,3 @@ const HASHED_AT_ONCE: usize = 8;
 
 /// Bounds the blocks in memory if chunks are tiny.
 const STEP_CHUNKS_MAX: usize = 1024;
-
-/// A piece has whole chunks of the usual lengths, so no chunk is copied.
-const PIECE_BYTES: usize = 1 << 20;

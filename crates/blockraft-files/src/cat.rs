@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::task::Poll;
 
-use blockraft_blocks::{Block, Cid, Multihash};
+use blockraft_blocks::{Block, Cid, Codec, Multihash};
 use blockraft_graph::file::{FileReader, ReadFileError};
 use blockraft_graph::step::Step;
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use thiserror::Error;
 
 use crate::access::BlockAccess;
 use crate::fetch::{FetchError, fetch};
+use crate::memory_budget::{MemoryBudget, Reservation};
 
 /// A file that can't be read to the end. The bytes before are right.
 #[derive(Clone, Debug, Error)]
@@ -38,16 +39,21 @@ pub fn cat<'a, A: BlockAccess + Clone + 'a>(
 ) -> impl Stream<Item = Result<Bytes, CatError>> + Send + Unpin + 'a {
     let reader = FileReader::new(root, range).with_blocks_ahead(BLOCKS_AHEAD);
     let (ready, announced) = (VecDeque::new(), Vec::new());
-    let reading = Reading { access, reader, ready, fetching: None, announced, is_over: false };
+    let budget = access.memory_budget();
+    let held = budget.charge(0);
+    let reading = Reading { access, budget, held, reader, ready, fetching: None, announced, is_over: false };
     Box::pin(stream::unfold(reading, |mut reading| async move { Some((reading.next().await?, reading)) }).fuse())
 }
 
 struct Reading<'a, A> {
     access: A,
+    budget: MemoryBudget,
+    /// The charge for the memory of `reader`. Each piece in `ready` carries its own.
+    held: Reservation,
     reader: FileReader,
     /// Bytes at hand, perhaps with an error behind.
     ready: VecDeque<Result<Bytes, CatError>>,
-    fetching: Option<BoxFuture<'a, Result<Vec<Block>, FetchError>>>,
+    fetching: Option<BoxFuture<'a, Result<(Vec<Block>, Reservation), FetchError>>>,
     /// Groups of announced blocks, each with its read-ahead.
     announced: Vec<(Vec<Multihash>, Box<dyn Send>)>,
     is_over: bool,
@@ -67,7 +73,10 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
                 let fetched = fetching.await;
                 self.fetching = None;
                 match fetched {
-                    Ok(blocks) => blocks.iter().for_each(|block| self.reader.give(block)),
+                    Ok((blocks, reservation)) => {
+                        self.held.merge(reservation);
+                        blocks.iter().for_each(|block| self.reader.give(block));
+                    }
                     Err(error) => {
                         self.is_over = true;
                         return Some(Err(error.into()));
@@ -80,29 +89,70 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
 
     /// Takes all bytes at hand, and begins to fetch the next blocks.
     fn read(&mut self) {
-        loop {
+        let mut pieces = Vec::new();
+        let next = loop {
             match self.reader.step() {
-                Ok(Step::Ready(Some(bytes))) => self.ready.push_back(Ok(bytes)),
-                Ok(Step::Ready(None)) => {
-                    self.is_over = true;
-                    return;
+                Ok(Step::Ready(Some(bytes))) => pieces.push(bytes),
+                Ok(Step::Ready(None)) => break Ok(None),
+                Ok(Step::Need(cids)) => break Ok(Some(cids)),
+                Err(error) => break Err(error),
+            }
+        };
+        let (kept, count) = (self.reader.held_bytes(), pieces.len());
+        for (number, piece) in pieces.into_iter().enumerate() {
+            // A short piece keeps its whole block in memory, so the last piece carries the remainder.
+            let unassigned = self.held.bytes().saturating_sub(kept);
+            let bytes = if number + 1 == count { unassigned.max(piece.len()) } else { piece.len() };
+            self.ready.push_back(Ok(self.held.split(bytes).attach(piece)));
+        }
+        self.held.resize(kept);
+        match next {
+            Ok(Some(cids)) => {
+                // Nothing competes with the first bytes.
+                if !self.ready.is_empty() {
+                    self.announce(&cids);
                 }
-                Ok(Step::Need(cids)) => {
-                    // Nothing competes with the first bytes.
-                    if !self.ready.is_empty() {
-                        self.announce(&cids);
-                    }
-                    let access = self.access.clone();
-                    self.fetching = Some(async move { fetch(&access, &cids).await }.boxed());
-                    return;
-                }
-                Err(error) => {
-                    self.ready.push_back(Err(error.into()));
-                    self.is_over = true;
-                    return;
-                }
+                self.begin_fetching(cids);
+            }
+            Ok(None) => self.is_over = true,
+            Err(error) => {
+                self.ready.push_back(Err(error.into()));
+                self.is_over = true;
             }
         }
+    }
+
+    /// Fetches as many blocks as spare memory allows. Without any, it waits for one block, once all bytes are passed on.
+    fn begin_fetching(&mut self, mut cids: Vec<Cid>) {
+        let (access, spare) = (self.access.clone(), self.budget.spare());
+        let (mut count, mut bytes) = (0, 0_usize);
+        for cid in &cids {
+            let Some(sum) = self.expected_bytes(cid).map(|expected| bytes.saturating_add(expected)) else { break };
+            if spare < sum {
+                break;
+            }
+            (count, bytes) = (count + 1, sum);
+        }
+        if let Some(mut reservation) = self.budget.try_reserve(bytes).filter(|_| 0 < count) {
+            cids.truncate(count);
+            let fetching = async move {
+                let (blocks, bytes) = fetch_sized(&access, &cids).await?;
+                reservation.resize(bytes);
+                Ok::<_, FetchError>((blocks, reservation))
+            };
+            self.fetching = Some(fetching.boxed());
+        } else if self.ready.is_empty() {
+            cids.truncate(1);
+            let expected = cids.first().and_then(|cid| self.expected_bytes(cid)).unwrap_or(0).min(LEAF_BYTES_MAX);
+            let budget = self.budget.clone();
+            self.fetching = Some(async move { budget.load(expected, || fetch_sized(&access, &cids)).await }.boxed());
+        }
+    }
+
+    /// The likely length of a needed block. `None` for the root.
+    fn expected_bytes(&self, cid: &Cid) -> Option<usize> {
+        let size = self.reader.declared_size(cid)?.min(BLOCK_BYTES_MAX) as usize;
+        Some(if cid.codec() == Codec::RAW || size <= LEAF_BYTES_MAX { size } else { BRANCH_BYTES })
     }
 
     /// Announces the blocks behind the `needed` ones, and ends the read-ahead of blocks that have been read.
@@ -127,6 +177,21 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
         }
     }
 }
+
+async fn fetch_sized<A: BlockAccess>(access: &A, cids: &[Cid]) -> Result<(Vec<Block>, usize), FetchError> {
+    let blocks = fetch(access, cids).await?;
+    let bytes = blocks.iter().map(|block| block.bytes().len()).sum();
+    Ok((blocks, bytes))
+}
+
+/// A dag-pb node above more file bytes than this is no leaf. No declared size makes a reader wait for more.
+const LEAF_BYTES_MAX: usize = 2 << 20;
+
+/// No node accepts longer blocks.
+const BLOCK_BYTES_MAX: u64 = 64 << 20;
+
+/// About the longest node of links in the usual layouts.
+const BRANCH_BYTES: usize = 64 << 10;
 
 /// The most blocks of a request.
 const BLOCKS_AHEAD: usize = 16;

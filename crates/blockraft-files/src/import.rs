@@ -11,9 +11,9 @@ use thiserror::Error;
 use tokio::io::AsyncRead;
 
 use crate::access::{AccessError, BlockAccess};
-use crate::add::next_piece;
 use crate::hashing::{Event, Hashing, READ_AHEAD, Reading, Size};
 use crate::held_roots::HeldRoots;
+use crate::upload_reader::{PIECE_BYTES, UploadReader};
 use crate::writing::{BlockSink, Progress, Written, write};
 
 /// The result of an import.
@@ -70,24 +70,31 @@ pub async fn import<A: BlockAccess + ?Sized>(
 
 async fn read(
     sink: &BlockSink,
-    mut file: impl AsyncRead + Unpin,
+    file: impl AsyncRead + Unpin,
     options: CarOptions,
 ) -> Result<(Vec<Cid>, HeldRoots), ImportError> {
     let mut decoder = CarDecoder::new(options);
     let (mut roots, mut held) = (Vec::new(), HeldRoots::default());
     let mut hashing = Hashing::within(&READ_AHEAD);
+    let mut file = UploadReader::new(file, sink, PIECE_BYTES);
+    let (mut read_bytes, mut decoded_bytes) = (0_u64, 0_u64);
     let ended = loop {
-        let reading = pin!(next_piece(&mut file));
-        let mut reading = Reading::new(reading);
-        let piece = loop {
-            match hashing.next_or(&mut reading).await {
-                Event::Hashed(verified) => reading.during(put(sink, verified, &mut held)).await?,
-                Event::Read(piece) => break piece,
+        let piece = {
+            let reading = pin!(file.next_piece());
+            let mut reading = Reading::new(reading);
+            loop {
+                match hashing.next_or(&mut reading).await {
+                    Event::Hashed((verified, _reservation)) => reading.during(put(sink, verified, &mut held)).await?,
+                    Event::Read(piece) => break piece,
+                }
             }
         };
         match piece {
             Ok(piece) if piece.is_empty() => break decoder.finish().map_err(ImportError::from),
-            Ok(piece) => decoder.push(piece),
+            Ok(piece) => {
+                read_bytes += piece.len() as u64;
+                decoder.push(piece);
+            }
             Err(error) => break Err(ImportError::Read(error)),
         }
         // A piece bounds the sections: at most the piece, and a section that began before.
@@ -104,18 +111,26 @@ async fn read(
             }
         };
         let size = Size { bytes: sections.iter().map(|section| section.bytes.len()).sum(), blocks: sections.len() };
-        hashing.push(size, move || verify(sections));
+        if let Some(last) = sections.last() {
+            decoded_bytes = last.offset.saturating_add(last.bytes.len() as u64);
+        }
+        let partial_bytes = read_bytes.saturating_sub(decoded_bytes).min(PARTIAL_BYTES_MAX) as usize;
+        let reservation = file.take(file.pending_bytes().saturating_sub(partial_bytes));
+        hashing.push(size, move || (verify(sections), reservation));
         if let Err(error) = decoded {
             break Err(error.into());
         }
     };
     // These blocks precede any error in `ended`, and so do their own errors.
-    while let Some(verified) = hashing.next().await {
+    while let Some((verified, _reservation)) = hashing.next().await {
         put(sink, verified, &mut held).await?;
     }
     ended?;
     Ok((roots, held))
 }
+
+/// The most bytes that are charged for an incomplete section. The decoder skips padding and indexes of any length.
+const PARTIAL_BYTES_MAX: u64 = 4 << 20;
 
 /// The blocks before the first corrupt section, and the error of that section.
 type Verified = (Vec<(Cid, Block)>, Result<(), VerifySectionError>);

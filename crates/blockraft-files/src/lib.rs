@@ -68,6 +68,7 @@ pub mod mutable;
 mod offload;
 pub mod resolve;
 mod tree;
+mod upload_reader;
 pub mod walk;
 pub mod writing;
 

@@ -3,6 +3,7 @@ mod cars;
 #[cfg(unix)]
 mod folders;
 mod hostile;
+mod memory_budget;
 #[cfg(unix)]
 mod metadata;
 mod mutable;

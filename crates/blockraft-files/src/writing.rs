@@ -8,15 +8,25 @@ use blockraft_blocks::{Block, PutOutcome};
 use futures::future::try_join;
 use futures::{StreamExt, stream};
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 
 use crate::access::{AccessError, BlockAccess};
+use crate::memory_budget::{MemoryBudget, Reservation};
 
 /// The receiver of a producer's blocks; made by [`write()`].
 #[derive(Clone, Debug)]
 pub struct BlockSink {
     batch: Arc<Mutex<PendingBlocks>>,
     batches: mpsc::Sender<Vec<Block>>,
+    unstored: Arc<Unstored>,
+}
+
+/// The charge for blocks, from their arrival in the sink until the store confirms them.
+#[derive(Debug)]
+struct Unstored {
+    budget: MemoryBudget,
+    charge: Mutex<Reservation>,
+    stored: Notify,
 }
 
 /// The blocks of a finished [`write()`].
@@ -67,7 +77,10 @@ where
 {
     let (sender, receiver) = mpsc::channel(1);
     let batch = Arc::new(Mutex::new(PendingBlocks::default()));
-    let producing = produce(BlockSink { batch: Arc::clone(&batch), batches: sender.clone() });
+    let budget = access.memory_budget();
+    let unstored = Arc::new(Unstored { charge: Mutex::new(budget.charge(0)), budget, stored: Notify::new() });
+    let sink = BlockSink { batch: Arc::clone(&batch), batches: sender.clone(), unstored: Arc::clone(&unstored) };
+    let producing = produce(sink);
     let producing = async move {
         let produced = producing.await;
         let rest = take(&batch);
@@ -77,12 +90,13 @@ where
         }
         Ok(produced)
     };
-    try_join(producing, put_all(access, watch, receiver)).await
+    try_join(producing, put_all(access, watch, receiver, &unstored)).await
 }
 
 impl BlockSink {
     /// Takes a block, and waits while too many blocks are under way.
     pub async fn put(&self, block: Block) {
+        self.unstored.add(block.bytes().len());
         let is_due = {
             let mut batch = self.batch.lock();
             batch.bytes += block.bytes().len();
@@ -91,13 +105,48 @@ impl BlockSink {
             is_full || 0 < self.batches.capacity()
         };
         if is_due {
-            // The place comes first: a cancelled wait must not lose blocks.
-            let Ok(place) = self.batches.reserve().await else { return };
-            let blocks = take(&self.batch);
-            if !blocks.is_empty() {
-                place.send(blocks);
-            }
+            self.send_batch().await;
         }
+    }
+
+    pub(crate) fn memory_budget(&self) -> &MemoryBudget {
+        &self.unstored.budget
+    }
+
+    /// Waits until almost all blocks are stored.
+    pub(crate) async fn drain(&self) {
+        loop {
+            let stored = self.unstored.stored.notified();
+            if self.unstored.bytes() <= DRAINED_BYTES_MAX {
+                return;
+            }
+            self.send_batch().await;
+            stored.await;
+        }
+    }
+
+    async fn send_batch(&self) {
+        // The place comes first: a cancelled wait must not lose blocks.
+        let Ok(place) = self.batches.reserve().await else { return };
+        let blocks = take(&self.batch);
+        if !blocks.is_empty() {
+            place.send(blocks);
+        }
+    }
+}
+
+impl Unstored {
+    fn bytes(&self) -> usize {
+        self.charge.lock().bytes()
+    }
+
+    fn add(&self, bytes: usize) {
+        self.charge.lock().merge(self.budget.charge(bytes));
+    }
+
+    fn remove(&self, bytes: usize) {
+        drop(self.charge.lock().split(bytes));
+        self.stored.notify_waiters();
     }
 }
 
@@ -130,13 +179,16 @@ async fn put_all<A: BlockAccess + ?Sized>(
     access: &A,
     watch: &(dyn Fn(Progress) + Send + Sync),
     batches: mpsc::Receiver<Vec<Block>>,
+    unstored: &Unstored,
 ) -> Result<Written, AccessError> {
     let batches = stream::unfold(batches, |mut batches| async move { Some((batches.recv().await?, batches)) });
     let puts = batches.map(|blocks| put(access, blocks)).buffer_unordered(REQUESTS_MAX);
     let mut puts = std::pin::pin!(puts);
     let mut written = Written::default();
     while let Some(put) = puts.next().await {
-        written += put?;
+        let put = put?;
+        unstored.remove(put.bytes as usize);
+        written += put;
         watch(written.progress());
     }
     Ok(written)
@@ -149,6 +201,9 @@ pub(crate) async fn put<A: BlockAccess + ?Sized>(access: &A, blocks: Vec<Block>)
     let created = outcomes.iter().filter(|outcome| **outcome == PutOutcome::Created).count() as u64;
     Ok(Written { created, present: outcomes.len() as u64 - created, bytes })
 }
+
+/// So many bytes may stay unconfirmed when memory is short, so that small files still share requests.
+const DRAINED_BYTES_MAX: usize = 64 << 10;
 
 /// A batch is full with so many bytes, so the last block may exceed the limit.
 const BATCH_BYTES_MAX: usize = 1 << 20;

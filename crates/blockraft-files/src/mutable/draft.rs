@@ -10,12 +10,11 @@ use futures::{Stream, StreamExt, TryStreamExt, stream};
 use tokio::io::AsyncRead;
 
 use crate::access::BlockAccess;
-use crate::add::next_piece;
 use crate::cat::cat;
 use crate::list::{ListError, list};
 use crate::mutable::change::{Change, Source, WriteOptions, WrittenFile};
 use crate::mutable::error::FolderError;
-use crate::mutable::file_writer::write_file;
+use crate::mutable::file_writer::{read_pieces, write_file};
 use crate::mutable::naming::Naming;
 use crate::mutable::path::FolderPath;
 use crate::mutable::stat::{Stat, encode, leaf, read_node};
@@ -96,11 +95,8 @@ impl<'a> Draft<'a> {
         input: impl AsyncRead + Unpin + Send,
     ) -> Result<WrittenFile, FolderError> {
         let before = self.file_before(&path, options).await?;
-        let pieces = stream::try_unfold(input, |mut input| async move {
-            let piece = next_piece(&mut input).await?;
-            Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, input)))
-        });
-        let (after, bytes) = write_file(&self.tree.blocks, &before.cid, options, pieces.boxed()).await?;
+        let (after, bytes) =
+            write_file(&self.tree.blocks, &before.cid, options, |sink| read_pieces(input, &sink)).await?;
         Ok(WrittenFile { path, options, before, after: Box::new(after), bytes })
     }
 
@@ -119,7 +115,7 @@ impl<'a> Draft<'a> {
         let written = async {
             let before = self.file_to_write(path, options).await?;
             let pieces = stream::iter([Ok(bytes)]).boxed();
-            let (after, _) = write_file(&self.tree.blocks, &before.cid, options, pieces).await?;
+            let (after, _) = write_file(&self.tree.blocks, &before.cid, options, |_| pieces).await?;
             self.tree.set(path, Some(&after)).await
         };
         let written = written.await;
@@ -143,7 +139,7 @@ impl<'a> Draft<'a> {
         let access: &dyn BlockAccess = &self.tree.blocks;
         let range = options.offset..options.offset.saturating_add(*bytes);
         let pieces = cat(access, after.cid.clone(), range).boxed().map_err(io::Error::other).boxed();
-        let (after, _) = write_file(access, &before.cid, *options, pieces).await?;
+        let (after, _) = write_file(access, &before.cid, *options, |_| pieces).await?;
         Ok(WrittenFile { before, after: Box::new(after), ..written.clone() })
     }
 

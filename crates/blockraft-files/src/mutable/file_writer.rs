@@ -14,7 +14,8 @@ use blockraft_graph::unixfs::UnixFsKind;
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{FutureExt, StreamExt, TryStreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use tokio::io::AsyncRead;
 use tokio::task::coop::consume_budget;
 
 use crate::access::BlockAccess;
@@ -23,25 +24,41 @@ use crate::mutable::error::FolderError;
 use crate::mutable::naming::Naming;
 use crate::mutable::stat::{Stat, encode, leaf, read_node};
 use crate::offload::{SHORT_BYTES_MAX, offload_if};
+use crate::upload_reader::UploadReader;
 use crate::writing::{BlockSink, write};
 
 /// Returns the new version of `file` once its blocks are stored, and the number of bytes from `pieces`.
-pub(super) async fn write_file(
+pub(super) async fn write_file<'a>(
     access: &dyn BlockAccess,
     file: &Cid,
     options: WriteOptions,
-    pieces: BoxStream<'_, io::Result<Bytes>>,
+    pieces: impl FnOnce(BlockSink) -> BoxStream<'a, io::Result<Bytes>> + Send,
 ) -> Result<(Stat, u64), FolderError> {
     let naming = Naming::of(file);
     let raw_leaves = options.raw_leaves.unwrap_or(naming != Naming::V0);
-    let input = Input { pieces: pieces.fuse().boxed(), at_hand: Bytes::new(), taken: 0, zeros: 0, zeros_per_leaf: 0 };
-    let produce = |sink| async move {
+    let produce = |sink: BlockSink| async move {
+        let pieces = pieces(sink.clone()).fuse().boxed();
+        let input = Input { pieces, at_hand: Bytes::new(), taken: 0, zeros: 0, zeros_per_leaf: 0 };
         let (raw_zeros, overwritten) = (raw_leaves, BTreeMap::new());
         let mut writer = Writer { access, sink, input, naming, raw_leaves, raw_zeros, zero_leaf: None, overwritten };
         let root = writer.run(file, options).await?;
         Ok((root, writer.input.taken))
     };
     write(access, &|_| {}, produce).await?.0
+}
+
+/// Reads `input` within the memory budget.
+pub(super) fn read_pieces<'a>(
+    input: impl AsyncRead + Unpin + Send + 'a,
+    sink: &BlockSink,
+) -> BoxStream<'a, io::Result<Bytes>> {
+    let pieces = stream::try_unfold(UploadReader::new(input, sink, LEAF_BYTES), |mut reader| async move {
+        // The writer has passed on the whole leaves of the earlier pieces.
+        drop(reader.take(reader.pending_bytes() / LEAF_BYTES * LEAF_BYTES));
+        let piece = reader.next_piece().await?;
+        Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, reader)))
+    });
+    pieces.boxed()
 }
 
 struct Writer<'a> {

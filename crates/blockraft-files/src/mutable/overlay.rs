@@ -9,6 +9,7 @@ use blockraft_graph::profile::NamedBlock;
 use parking_lot::Mutex;
 
 use crate::access::{AccessError, BlockAccess};
+use crate::memory_budget::MemoryBudget;
 
 /// Reads see the new blocks. Puts go to the store at once.
 pub(super) struct Overlay<'a> {
@@ -60,6 +61,10 @@ impl<'a> Overlay<'a> {
 
 #[async_trait]
 impl BlockAccess for Overlay<'_> {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.stored.memory_budget()
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         self.stored.put_blocks(blocks).await
     }

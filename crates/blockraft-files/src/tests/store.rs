@@ -7,6 +7,7 @@ use blockraft_graph::profile::Profile;
 
 use crate::access::{AccessError, BlockAccess, StoreAccess};
 use crate::add::{AddedFile, add};
+use crate::memory_budget::MemoryBudget;
 
 /// A store in memory that counts requests, and can refuse puts.
 #[derive(Clone, Debug)]
@@ -16,12 +17,19 @@ pub(crate) struct Counted {
     pub(crate) gets: Arc<AtomicUsize>,
     /// How many put requests succeed.
     pub(crate) puts_max: usize,
+    pub(crate) budget: MemoryBudget,
 }
 
 impl Counted {
     pub(crate) fn new() -> Self {
         let access = StoreAccess(Arc::new(MemoryStore::new()));
-        Self { access, puts: Arc::default(), gets: Arc::default(), puts_max: usize::MAX }
+        Self {
+            access,
+            puts: Arc::default(),
+            gets: Arc::default(),
+            puts_max: usize::MAX,
+            budget: MemoryBudget::default(),
+        }
     }
 
     pub(crate) async fn add(&self, bytes: &[u8], profile: Profile) -> AddedFile {
@@ -43,6 +51,10 @@ impl Counted {
 
 #[async_trait]
 impl BlockAccess for Counted {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.budget.clone()
+    }
+
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         if self.puts_max <= self.puts.fetch_add(1, Ordering::Relaxed) {
             return Err(AccessError::new("putting blocks", std::io::Error::other("refused")));

@@ -50,6 +50,8 @@ pub struct FileReader {
     /// Nodes with bytes of the range, the next on top.
     stack: Vec<Part>,
     blocks_ahead: usize,
+    /// Bytes of the given blocks on the stack.
+    given_bytes: usize,
 }
 
 /// A node of the file, with a place.
@@ -103,7 +105,7 @@ impl FileReader {
     #[must_use]
     pub fn new(root: Cid, range: Range<u64>) -> Self {
         let root = Part { node: Wanted::new(root), start: 0, size: None, depth: 0 };
-        Self { range, file_size: None, stack: vec![root], blocks_ahead: 1 }
+        Self { range, file_size: None, stack: vec![root], blocks_ahead: 1, given_bytes: 0 }
     }
 
     /// Asks for up to `blocks` at a time, and holds as many in memory per level of the tree.
@@ -122,7 +124,24 @@ impl FileReader {
     /// Takes a block. Blocks without a request by the last [`step`](Self::step) are ignored.
     pub fn give(&mut self, block: &Block) {
         let next = self.stack.iter_mut().rev().take(self.blocks_ahead);
-        next.for_each(|part| part.node.give(block));
+        for part in next.filter(|part| part.node.bytes().is_none()) {
+            part.node.give(block);
+            self.given_bytes += part.node.bytes().map_or(0, Bytes::len);
+        }
+    }
+
+    /// The memory for links, and for blocks that wait for their turn.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn held_bytes(&self) -> usize {
+        self.given_bytes + self.stack.len() * size_of::<Part>()
+    }
+
+    /// The file bytes below a block of the last request, as its parent declares them. `None` for the root.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn declared_size(&self, cid: &Cid) -> Option<u64> {
+        self.stack.iter().rev().take(self.blocks_ahead).find(|part| part.node.cid() == cid)?.size
     }
 
     /// The next bytes, a request for blocks, or `None` behind the last byte.
@@ -134,6 +153,9 @@ impl FileReader {
         while let Some(part) = self.stack.last() {
             let Some(bytes) = part.node.bytes().cloned() else { return Ok(Step::Need(self.missing())) };
             let Some(part) = self.stack.pop() else { break };
+            if part.node.cid().multihash().is_some() {
+                self.given_bytes -= bytes.len();
+            }
             let bytes = match part.node.cid().codec() {
                 Codec::RAW => {
                     self.check_size(&part, bytes.len() as u64)?;

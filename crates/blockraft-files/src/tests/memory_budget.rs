@@ -1,0 +1,97 @@
+use std::time::Duration;
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_graph::car::{CarEncoder, CarOptions};
+use blockraft_graph::profile::Profile;
+use futures::future::join_all;
+use futures::{StreamExt, TryStreamExt, poll};
+use tokio::time::Instant;
+
+use crate::cat::cat;
+use crate::import::import;
+use crate::memory_budget::MemoryBudget;
+use crate::tests::store::Counted;
+
+const CHUNK: usize = 128 << 10;
+const PROFILE: Profile = Profile { chunk_bytes: CHUNK, ..Profile::KUBO_CID_V1 };
+
+fn store(chunks: usize) -> Counted {
+    Counted { budget: MemoryBudget::new(chunks * CHUNK), ..Counted::new() }
+}
+
+fn content(chunks: u8) -> Vec<u8> {
+    (0..chunks).map(|byte| vec![byte; CHUNK]).collect::<Vec<_>>().concat()
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiters_are_served_in_order_even_if_one_is_cancelled_or_not_polled() {
+    let budget = MemoryBudget::new(2 * CHUNK);
+    let all = budget.reserve(2 * CHUNK).await;
+    let mut waiters = [(); 4].map(|()| Box::pin(budget.reserve(CHUNK)));
+    for waiter in &mut waiters {
+        assert!(poll!(waiter).is_pending());
+    }
+    let [cancelled, _unpolled, mut third, mut fourth] = waiters;
+    drop((cancelled, all));
+    assert!(poll!(&mut fourth).is_pending());
+    assert!(poll!(&mut third).is_ready());
+    assert!(poll!(&mut fourth).is_ready());
+    assert_eq!(budget.used(), CHUNK);
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_holders_delay_another_transfer_only_once() {
+    let (budget, began) = (MemoryBudget::new(2 * CHUNK), Instant::now());
+    let stalled = budget.reserve(2 * CHUNK).await;
+    for _ in 0..10 {
+        drop(budget.reserve(CHUNK).await);
+    }
+    assert_eq!(began.elapsed().as_secs(), 1);
+    drop(stalled);
+    let _all = budget.reserve(2 * CHUNK).await;
+    assert!(budget.reserve_now(CHUNK).is_none(), "the limit applies again");
+}
+
+#[tokio::test]
+async fn stalled_readers_hold_one_block_each_once_the_spare_memory_is_used() {
+    let (store, bytes) = (store(48), content(20));
+    let cid = store.add(&bytes, PROFILE).await.cid;
+    let mut stalled = Vec::new();
+    for _ in 0..20 {
+        let mut pieces = cat(&store, cid.clone(), 0..u64::MAX);
+        stalled.push((pieces.next().await.unwrap().unwrap(), pieces));
+    }
+    assert!((20..=16 + 20).contains(&(store.budget.used() / CHUNK)), "{}", store.budget.used());
+    let mut read = Vec::new();
+    let mut pieces = cat(&store, cid, 0..u64::MAX);
+    while let Some(piece) = pieces.try_next().await.unwrap() {
+        read.extend_from_slice(&piece);
+    }
+    assert!(read == bytes);
+    let unsent = stalled.pop().unwrap().0;
+    drop((stalled, pieces));
+    assert_eq!(store.budget.used() / CHUNK, 1, "the charge follows the bytes");
+    drop(unsent);
+    assert_eq!(store.budget.used(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn uploads_that_exceed_the_budget_together_finish_without_a_stall() {
+    let (store, bytes) = (store(7), content(3));
+    let expected = Counted::new().add(&bytes, PROFILE).await;
+    let (mut encoder, header) = CarEncoder::begin(&[]);
+    let mut car = header.to_vec();
+    for chunk in bytes.chunks(CHUNK) {
+        let block = Block::hash(HashCode::Sha2_256, chunk.to_vec());
+        encoder.section(&block.cid(Codec::RAW), block.bytes().clone()).iter().for_each(|it| car.extend_from_slice(it));
+    }
+    let began = Instant::now();
+    for added in join_all((0..12).map(|_| store.add(&bytes, PROFILE))).await {
+        assert_eq!(added, expected);
+    }
+    store.budget.set_total(20 * CHUNK);
+    for imported in join_all((0..6).map(|_| import(&store, &car[..], CarOptions::default(), &|_| {}))).await {
+        assert_eq!(imported.unwrap().written.blocks(), 3);
+    }
+    assert_eq!((began.elapsed(), store.budget.used()), (Duration::ZERO, 0));
+}

@@ -1,0 +1,94 @@
+//! Reads an upload piece by piece, within the memory budget.
+
+use std::io;
+
+use bytes::{Bytes, BytesMut};
+use tokio::io::{AsyncRead, AsyncReadExt};
+
+use crate::memory_budget::Reservation;
+use crate::writing::BlockSink;
+
+/// The input of an upload, with the reservation for the bytes that aren't part of a complete block yet.
+///
+/// While the budget has spare memory, pieces are long. Otherwise the upload waits once per block, holding at most two
+/// short pieces, and then reads the rest of the block without waiting. So partial blocks can't deadlock.
+pub(crate) struct UploadReader<R> {
+    input: R,
+    sink: BlockSink,
+    /// The expected length of a block.
+    block_bytes: usize,
+    pending_bytes: usize,
+    reservation: Reservation,
+    has_waited: bool,
+    is_throttled: bool,
+}
+
+impl<R: AsyncRead + Unpin> UploadReader<R> {
+    pub(crate) fn new(input: R, sink: &BlockSink, block_bytes: usize) -> Self {
+        let reservation = sink.memory_budget().charge(0);
+        let sink = sink.clone();
+        Self { input, sink, block_bytes, pending_bytes: 0, reservation, has_waited: false, is_throttled: false }
+    }
+
+    /// The next piece; no bytes mean the end.
+    pub(crate) async fn next_piece(&mut self) -> io::Result<Bytes> {
+        let length = self.reserve_piece().await;
+        let mut piece = BytesMut::with_capacity(length);
+        while piece.len() < length {
+            let mut rest = (&mut self.input).take((length - piece.len()) as u64);
+            if rest.read_buf(&mut piece).await? == 0 {
+                break;
+            }
+        }
+        self.pending_bytes += piece.len();
+        Ok(piece.freeze())
+    }
+
+    /// Whether the last piece was read without spare memory. Complete blocks must then be passed on at once.
+    pub(crate) const fn is_throttled(&self) -> bool {
+        self.is_throttled
+    }
+
+    /// The bytes that were read and not yet [taken](Self::take).
+    pub(crate) const fn pending_bytes(&self) -> usize {
+        self.pending_bytes
+    }
+
+    /// Hands over the reservation for `bytes` that have become complete blocks.
+    pub(crate) fn take(&mut self, bytes: usize) -> Reservation {
+        let taken = self.reservation.split(bytes);
+        if 0 < bytes {
+            self.pending_bytes = self.pending_bytes.saturating_sub(bytes);
+            self.reservation.resize(self.pending_bytes);
+            self.has_waited = false;
+        }
+        taken
+    }
+
+    /// Returns the length of the piece.
+    async fn reserve_piece(&mut self) -> usize {
+        let budget = self.sink.memory_budget();
+        let mut granted = budget.try_reserve(PIECE_BYTES);
+        if granted.is_none() {
+            self.sink.drain().await;
+            granted = budget.try_reserve(PIECE_BYTES);
+        }
+        self.is_throttled = granted.is_none();
+        let length = if self.is_throttled { SHORT_PIECE_BYTES } else { PIECE_BYTES };
+        let mut needed = self.pending_bytes + length;
+        if self.is_throttled && !self.has_waited && SHORT_PIECE_BYTES <= self.pending_bytes {
+            granted = Some(budget.reserve(self.block_bytes.saturating_sub(self.pending_bytes)).await);
+            needed = needed.max(self.block_bytes);
+            self.has_waited = true;
+        }
+        let before = self.reservation.bytes();
+        self.reservation.merge(granted.unwrap_or_default());
+        self.reservation.resize(needed.max(before));
+        length
+    }
+}
+
+/// A piece has whole chunks of the usual lengths, so no chunk is copied.
+pub(crate) const PIECE_BYTES: usize = 1 << 20;
+
+const SHORT_PIECE_BYTES: usize = 32 << 10;
