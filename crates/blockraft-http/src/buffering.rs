@@ -13,6 +13,7 @@ use axum::http::header::{CONTENT_LENGTH, TRAILER, TRANSFER_ENCODING, USER_AGENT}
 use axum::http::{HeaderMap, StatusCode, Version};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
+use blockraft_files::{MemoryBudget, Reservation};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -20,6 +21,8 @@ use tokio::task::coop::consume_budget;
 
 use crate::caller::is_forwarded;
 use crate::gateway::streamed::streamed;
+use crate::held::Held;
+use crate::patience::{LOCAL_HEADER_BYTES_MAX, STREAM_BUFFER_BYTES};
 use crate::position::may_write;
 use crate::rpc::failure::Failure;
 
@@ -27,22 +30,22 @@ use crate::rpc::failure::Failure;
 #[derive(Clone, Debug)]
 pub(crate) struct Buffers {
     answer_bytes_max: usize,
-    /// A permit for each byte.
-    room: Arc<Semaphore>,
+    budget: MemoryBudget,
+    /// Lets one response at a time grow without spare memory, so that one can always finish.
+    turn: Arc<Semaphore>,
 }
 
-/// The beginning of an answer. The room is taken until the bytes are sent.
-#[derive(Default)]
+/// The beginning of an answer. Its memory stays reserved until the bytes are sent.
 struct Buffer {
     bytes: Vec<u8>,
-    room: Option<OwnedSemaphorePermit>,
+    reservation: Reservation,
+    turn: Option<OwnedSemaphorePermit>,
 }
 
 /// Why a buffer lacks the end of the answer.
 enum Cut {
     Failed(axum::Error),
     TooLong,
-    NoRoom,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,39 +54,40 @@ enum Effect {
     Writes,
 }
 
-impl Default for Buffers {
-    fn default() -> Self {
-        Self::new(ANSWER_BYTES_MAX)
-    }
-}
-
 impl Buffers {
-    pub(crate) fn new(answer_bytes_max: usize) -> Self {
-        Self { answer_bytes_max, room: Arc::new(Semaphore::new(LONGEST_ANSWERS * answer_bytes_max)) }
+    pub(crate) fn new(budget: MemoryBudget) -> Self {
+        Self { answer_bytes_max: ANSWER_BYTES_MAX, budget, turn: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Gives a length to answers over HTTP/1.0, and to answers to forwarded uploads.
+    /// Gives a length to answers over HTTP/1.0, and to answers to forwarded uploads. Charges the connection's buffers
+    /// to the budget while a request runs.
     pub(crate) fn around(&self, router: Router) -> Router {
         let buffers = self.clone();
         router.layer(from_fn(move |request: Request, next: Next| {
             let effect = if may_write(&request) { Effect::Writes } else { Effect::Reads };
             let is_upload = effect == Effect::Writes && !request.body().is_end_stream();
             let waits = request.version() <= Version::HTTP_10 || (is_upload && is_proxied(request.headers()));
+            let buffer_bytes =
+                if request.version() == Version::HTTP_2 { STREAM_BUFFER_BYTES } else { LOCAL_HEADER_BYTES_MAX };
+            let mut charge = buffers.budget.charge(if request.body().is_end_stream() { 0 } else { buffer_bytes });
             let buffers = waits.then(|| buffers.clone());
             async move {
                 let response = next.run(request).await;
-                match buffers.filter(|_| !has_length(&response)) {
+                let response = match buffers.filter(|_| !has_length(&response)) {
                     Some(buffers) => buffers.measure(response, effect).await,
                     None => response,
-                }
+                };
+                charge.resize(buffer_bytes);
+                response.map(|body| Body::new(Held { body, _until_end: charge }))
             }
         }))
     }
 
     async fn measure(&self, response: Response, effect: Effect) -> Response {
         let (mut head, body) = response.into_parts();
-        let (mut buffer, mut rest) = (Buffer::default(), body.into_data_stream());
-        let filled = self.fill(&mut buffer, &mut rest).await;
+        let (mut buffer, mut rest) =
+            (Buffer { bytes: Vec::new(), reservation: self.budget.charge(0), turn: None }, body.into_data_stream());
+        let filled = self.fill(&mut buffer, &mut rest, effect).await;
         let bytes = Bytes::from_owner(buffer);
         head.headers.remove(TRAILER);
         let body = match (filled, effect) {
@@ -95,26 +99,26 @@ impl Buffers {
                 streamed(stream::iter([Ok(bytes), Err(error)]))
             }
             // A refusal would hide finished writes. A later failure is the last line.
-            (Err(Cut::TooLong | Cut::NoRoom), Effect::Writes) => {
-                Body::from_stream(stream::iter([Ok(bytes)]).chain(rest))
-            }
+            (Err(Cut::TooLong), Effect::Writes) => Body::from_stream(stream::iter([Ok(bytes)]).chain(rest)),
         };
         Response::from_parts(head, body)
     }
 
-    async fn fill(&self, buffer: &mut Buffer, pieces: &mut BodyDataStream) -> Result<(), Cut> {
+    async fn fill(&self, buffer: &mut Buffer, pieces: &mut BodyDataStream, effect: Effect) -> Result<(), Cut> {
         while let Some(piece) = pieces.next().await {
             let piece = piece.map_err(Cut::Failed)?;
             buffer.bytes.extend_from_slice(&piece);
             if self.answer_bytes_max < buffer.bytes.len() {
                 return Err(Cut::TooLong);
             }
-            if SHORT_BYTES < buffer.bytes.len() {
-                let bytes = u32::try_from(piece.len()).map_err(|_| Cut::TooLong)?;
-                let more = Arc::clone(&self.room).try_acquire_many_owned(bytes).map_err(|_| Cut::NoRoom)?;
-                match &mut buffer.room {
-                    Some(room) => room.merge(more),
-                    None => buffer.room = Some(more),
+            buffer.reservation.resize(buffer.bytes.len());
+            drop(piece);
+            if SHORT_BYTES < buffer.bytes.len() && buffer.turn.is_none() && self.budget.spare() == 0 {
+                match effect {
+                    Effect::Reads => buffer.turn = Arc::clone(&self.turn).acquire_owned().await.ok(),
+                    // An upload may take hours, so it must not hold the turn.
+                    Effect::Writes if self.budget.used() / 2 < self.budget.total() => {}
+                    Effect::Writes => return Err(Cut::TooLong),
                 }
             }
             // No socket slows the loop down.
@@ -129,10 +133,6 @@ impl Buffers {
             Cut::TooLong => (
                 StatusCode::HTTP_VERSION_NOT_SUPPORTED,
                 format!("the response has more than {} bytes, too many for HTTP/1.0: {ADVICE}", self.answer_bytes_max),
-            ),
-            Cut::NoRoom => (
-                StatusCode::SERVICE_UNAVAILABLE,
-                format!("too many large HTTP/1.0 responses in progress: retry later, or {ADVICE}"),
             ),
         };
         (status, Failure::new(message)).into_response()
@@ -160,10 +160,7 @@ const ADVICE: &str = "use HTTP/1.1 (in nginx: proxy_http_version 1.1)";
 
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// The room of all answers, in answers of the greatest length.
-const LONGEST_ANSWERS: usize = 4;
-
-/// Short answers need no room, so long downloads keep no command from working.
+/// Short responses never wait, so long downloads keep no command from working.
 const SHORT_BYTES: usize = 64 << 10;
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 
 use crate::admission::{Crowded, Remote};
 use crate::crowd::{Counted, Crowd};
-use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, WRITE_PATIENCE};
+use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, STREAM_BUFFER_BYTES, WRITE_PATIENCE};
 use crate::room::{Guest, Running};
 
 /// Serves a client until the client disconnects, or sends no request for too long.
@@ -67,6 +67,7 @@ where
         .max_header_list_size(HEADER_BYTES_MAX as u32)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
+        .max_send_buf_size(STREAM_BUFFER_BYTES - 2 * PIECE_BYTES)
         .keep_alive_interval(HEADER_PATIENCE)
         .keep_alive_timeout(HEADER_PATIENCE)
         .serve_connection(TokioIo::new(stream), answer);
@@ -218,8 +219,10 @@ const STREAMS_MAX: u32 = 64;
 const ADDRESS_REQUESTS_MAX: usize = 2 * STREAMS_MAX as usize;
 
 /// Bytes of a request that may arrive before a command takes them.
-const STREAM_WINDOW: u32 = 256 << 10;
-const CONNECTION_WINDOW: u32 = 512 << 10;
+const STREAM_WINDOW: u32 = STREAM_BUFFER_BYTES as u32;
+
+/// Streams that wait for memory must not use up the window of the streams that hold it.
+const CONNECTION_WINDOW: u32 = STREAMS_MAX * STREAM_WINDOW;
 
 /// The longest piece of an answer.
 const PIECE_BYTES: usize = 32 << 10;

@@ -46,6 +46,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         https_end: served.config.tls.as_ref().and_then(Tls::end),
         is_insecure: served.config.insecure,
         overloads: served.overloads.load(Ordering::Relaxed),
+        memory_budget: node.memory_budget().clone(),
         traffic: Arc::clone(&served.traffic),
         pins: timeout(DISK_PATIENCE, PinCount::of(node)).await.ok().flatten(),
     };

@@ -15,6 +15,9 @@ pub(crate) const HEADER_BYTES_MAX: usize = 16 << 10;
 /// The same for programs on this machine: command lines name many CIDs at once.
 pub(crate) const LOCAL_HEADER_BYTES_MAX: usize = 64 << 10;
 
+/// The most bytes that an HTTP/2 stream buffers: its receive window, or its unsent pieces.
+pub(crate) const STREAM_BUFFER_BYTES: usize = 256 << 10;
+
 /// The time for a handshake, and for a whole request line with headers.
 pub(crate) const HEADER_PATIENCE: Duration = Duration::from_secs(10);
 

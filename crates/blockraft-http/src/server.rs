@@ -116,6 +116,7 @@ impl Server {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
         let is_for_others = gateway.as_ref().is_some_and(|gateway| gateway.reach == Reach::Elsewhere);
+        let buffers = Buffers::new(node.memory_budget().clone());
         Ok(Self {
             served: Arc::new(Served {
                 node,
@@ -131,7 +132,7 @@ impl Server {
                 traffic: Arc::default(),
                 bandwidth: Bandwidth::since(Instant::now()).into(),
             }),
-            buffers: Buffers::default(),
+            buffers,
             api,
             gateway,
         })

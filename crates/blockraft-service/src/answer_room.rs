@@ -1,13 +1,14 @@
 //! Room for the blocks of answers, from before the read until the client has taken them.
 //!
 //! A request of a few bytes may ask for millions, and a client that doesn't read leaves them in memory here. So all
-//! answers together hold a bounded number of bytes, and answers to a single client at most half of it: a slow client
+//! responses draw on the node's memory budget, and those to a single client take at most a quarter of it: a slow client
 //! delays only itself.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
+use blockraft_node::{MemoryBudget, Reservation};
 use blockraft_transport_quic::ClientName;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -16,16 +17,16 @@ use tokio::time::timeout;
 /// The room of a node.
 #[derive(Debug)]
 pub(crate) struct AnswerRoom {
-    all: Arc<Semaphore>,
+    budget: MemoryBudget,
     clients: Mutex<BTreeMap<ClientName, Weak<Semaphore>>>,
 }
 
 /// The room of one answer, empty at first.
 #[derive(Debug)]
 pub(crate) struct Share {
-    all: Arc<Semaphore>,
+    budget: MemoryBudget,
     client: Arc<Semaphore>,
-    held: Vec<OwnedSemaphorePermit>,
+    held: Option<(OwnedSemaphorePermit, Reservation)>,
 }
 
 /// Other answers took the room for too long.
@@ -33,8 +34,8 @@ pub(crate) struct Share {
 pub(crate) struct NoRoom;
 
 impl AnswerRoom {
-    pub(crate) fn new() -> Self {
-        Self { all: Arc::new(Semaphore::new(BYTES_MAX)), clients: Mutex::default() }
+    pub(crate) fn new(budget: MemoryBudget) -> Self {
+        Self { budget, clients: Mutex::default() }
     }
 
     /// The room for a further answer to `client`.
@@ -47,7 +48,7 @@ impl AnswerRoom {
             clients.insert(client.clone(), Arc::downgrade(&room));
             room
         });
-        Share { all: Arc::clone(&self.all), client: room, held: Vec::new() }
+        Share { budget: self.budget.clone(), client: room, held: None }
     }
 }
 
@@ -55,11 +56,13 @@ impl Share {
     /// Takes room for `bytes` at once, and waits for it. Only for an answer that holds no room yet: answers that hold
     /// room while waiting for more could deadlock.
     pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), NoRoom> {
-        assert!(self.held.is_empty(), "an answer takes its room at once");
+        assert!(self.held.is_none(), "an answer takes its room at once");
         let taken = timeout(PATIENCE, async {
-            for room in [&self.client, &self.all] {
-                self.held.push(Arc::clone(room).acquire_many_owned(charge(bytes)).await.map_err(|_| NoRoom)?);
-            }
+            // A small budget makes each byte count several times against the client's limit.
+            let weight = CLIENT_BYTES_MAX.div_ceil((self.budget.total() / 4).max(1));
+            let permits = charge(bytes.saturating_mul(weight));
+            let own = Arc::clone(&self.client).acquire_many_owned(permits).await.map_err(|_| NoRoom)?;
+            self.held = Some((own, self.budget.reserve(bytes).await));
             Ok(())
         });
         taken.await.unwrap_or(Err(NoRoom))
@@ -71,11 +74,8 @@ fn charge(bytes: usize) -> u32 {
     u32::try_from(bytes.min(CLIENT_BYTES_MAX)).unwrap_or(u32::MAX)
 }
 
-/// Limit for the bytes of blocks in all answers. Every block is in memory twice while its answer is assembled.
-const BYTES_MAX: usize = 64 << 20;
-
 /// Limit for the bytes of blocks in all answers to one client.
-const CLIENT_BYTES_MAX: usize = BYTES_MAX / 2;
+const CLIENT_BYTES_MAX: usize = 32 << 20;
 
 /// How long an answer waits for room. A refused client may ask again.
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -150,6 +150,10 @@ async fn get(served: &Served, share: &mut Share, multihashes: Vec<Multihash>, co
     let batch = served.node.batch(multihashes, consistency).await.map_err(|error| unread(served, &error))?;
     let lengths: Vec<_> = batch.lengths().map(|length| length.map_or(0, |length| length as usize)).collect();
     let mut room = fitting_bytes(&lengths);
+    if served.node.memory_budget().spare() < room {
+        // The client asks again for the blocks that are left out.
+        room = lengths.iter().copied().find(|length| 0 < *length).unwrap_or(0).max(room.min(SHORT_RESPONSE_BYTES));
+    }
     let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
     share.take(room).await.map_err(|_| overloaded)?;
 
@@ -166,6 +170,9 @@ async fn get(served: &Served, share: &mut Share, multihashes: Vec<Multihash>, co
     };
     Ok((position, Answer::Get { blocks: read.into_iter().zip(present).map(found).collect() }))
 }
+
+/// The bytes of small blocks in a response when memory is short.
+const SHORT_RESPONSE_BYTES: usize = 256 << 10;
 
 /// The bytes of as many blocks as fit into one answer, from the first on; at least of one block.
 fn fitting_bytes(lengths: &[usize]) -> usize {

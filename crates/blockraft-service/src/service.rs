@@ -45,9 +45,10 @@ impl Service {
     /// A service over `node`.
     #[must_use]
     pub fn new(node: Node, about: About) -> Self {
+        let room = Arc::new(AnswerRoom::new(node.memory_budget().clone()));
         let served = Served { node, about: Arc::new(about), names: Names::default(), read_failures: Arc::default() };
         let requests = Arc::new(Semaphore::new(REQUESTS_MAX));
-        Self { served, requests, room: Arc::new(AnswerRoom::new()) }
+        Self { served, requests, room }
     }
 
     /// Serves until the listener is closed, as happens when the node's transport closes.
@@ -95,6 +96,7 @@ impl Service {
     pub async fn answer(&self, client: &ClientName, head: Bytes, tail: Bytes) -> Answering {
         let mut share = self.room.share(client);
         let served = &self.served;
+        let _received = served.node.memory_budget().charge(tail.len());
         let request = AnyRequest::decode_parts(head, tail);
         let records = Records::begin(client, request.as_ref().ok());
         let frame = match request {

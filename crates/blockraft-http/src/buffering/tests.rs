@@ -2,9 +2,10 @@ use std::io;
 
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
-use futures::stream;
+use blockraft_files::MemoryBudget;
+use futures::{poll, stream};
 
-use super::{Buffers, Effect, LONGEST_ANSWERS, has_length};
+use super::{Buffers, Effect, has_length};
 
 fn answer(pieces: usize) -> Response {
     Response::new(Body::from_stream(stream::iter((0..pieces).map(|_| io::Result::Ok(vec![b'x'; PIECE])))))
@@ -16,7 +17,7 @@ async fn text(response: Response) -> String {
 
 #[tokio::test]
 async fn beyond_the_bound_a_read_is_refused_and_a_write_is_answered() {
-    let buffers = Buffers::new(2 * PIECE);
+    let buffers = Buffers { answer_bytes_max: 2 * PIECE, ..Buffers::new(MemoryBudget::default()) };
     let whole = buffers.measure(answer(2), Effect::Reads).await;
     assert!(whole.status() == 200 && has_length(&whole));
     let refused = buffers.measure(answer(3), Effect::Reads).await;
@@ -26,16 +27,18 @@ async fn beyond_the_bound_a_read_is_refused_and_a_write_is_answered() {
 }
 
 #[tokio::test]
-async fn unsent_answers_keep_their_room() {
-    let (buffers, mut unsent) = (Buffers::new(PIECE), Vec::new());
-    for _ in 0..LONGEST_ANSWERS {
-        unsent.push(buffers.measure(answer(1), Effect::Reads).await);
-    }
-    assert_eq!(buffers.measure(answer(1), Effect::Reads).await.status(), 503);
-    assert_eq!(buffers.measure(answer(1), Effect::Writes).await.status(), 200);
+async fn without_spare_memory_long_responses_take_turns() {
+    let budget = MemoryBudget::new(2 * PIECE);
+    let buffers = Buffers::new(budget.clone());
+    let unsent = buffers.measure(answer(1), Effect::Reads).await;
+    assert_eq!(budget.used(), PIECE);
+    let mut waiting = Box::pin(buffers.measure(answer(1), Effect::Reads));
+    assert!(poll!(&mut waiting).is_pending());
+    assert!(has_length(&buffers.measure(answer(1), Effect::Writes).await));
     assert_eq!(buffers.measure(Response::new("short".into()), Effect::Reads).await.status(), 200);
-    unsent.pop();
-    assert_eq!(buffers.measure(answer(1), Effect::Reads).await.status(), 200);
+    drop(unsent);
+    assert_eq!(text(waiting.await).await.len(), PIECE);
+    assert_eq!(budget.used(), 0);
 }
 
 const PIECE: usize = 100_000;

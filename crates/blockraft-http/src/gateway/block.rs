@@ -66,7 +66,8 @@ async fn send(access: &PublicBlocks, asked: &Asked, cid: &Cid, mut headers: Head
     if asked.wants == Wants::HeadersOnly {
         return Ok(headers.finish(status, Body::empty()));
     }
-    Ok(headers.finish(status, Body::from(part(&read(access, cid).await?, range))))
+    let reservation = access.memory_budget().reserve(bytes as usize).await;
+    Ok(headers.finish(status, Body::from(reservation.attach(part(&read(access, cid).await?, range)))))
 }
 
 /// The length, without reading the bytes.

@@ -29,6 +29,7 @@ pub(crate) struct Measured {
     pub(crate) https_end: Option<i64>,
     pub(crate) is_insecure: bool,
     pub(crate) overloads: u64,
+    pub(crate) memory_budget: blockraft_files::MemoryBudget,
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) pins: Option<PinCount>,
     pub(crate) is_expiry_paused: Option<bool>,
@@ -70,6 +71,10 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     let help = "1 if remote HTTP clients need no token, otherwise 0.";
     page.gauge("blockraft_http_insecure", help, u8::from(measured.is_insecure));
     page.counter("blockraft_http_overloads_total", "HTTP requests rejected with status 429.", measured.overloads);
+    let help = "Memory that uploads and downloads hold or have reserved.";
+    page.gauge("blockraft_transfer_memory_used_bytes", help, measured.memory_budget.used() as u64);
+    let help = "The memory budget for uploads and downloads.";
+    page.gauge("blockraft_transfer_memory_limit_bytes", help, measured.memory_budget.total() as u64);
     page.http_requests(&measured.traffic);
     page.pins(measured.pins);
     let help = "1 while pin expiry is paused, as after a restore, otherwise 0.";

@@ -37,7 +37,7 @@ pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
 /// The bytes of a part that becomes one block.
 pub(crate) async fn whole(node: &Node, part: Part) -> Result<bytes::Bytes, Failure> {
     let bytes_max = node.block_limits().block_bytes_max() as usize;
-    part.into_bytes(bytes_max).await?.ok_or_else(|| {
+    part.into_bytes_within(node.memory_budget(), bytes_max).await?.ok_or_else(|| {
         let limit = if bytes_max == 2 << 20 { "2MiB".to_owned() } else { format!("{bytes_max} bytes") };
         Failure::new(format!(
             "produced block is over {limit}: big blocks can't be exchanged with other peers. consider using UnixFS for \

@@ -193,9 +193,14 @@ pub(crate) async fn bytes_of(node: &Node, cid: &Cid) -> Result<Bytes, Failure> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.clone()),
         CidTarget::Stored(multihash) => {
-            let found =
-                node.get(*multihash, Consistency::default()).await?.value.or_else(|| empty_folder::block(multihash));
-            found.map(blockraft_blocks::Block::into_bytes).ok_or_else(|| Failure::absent(cid))
+            let read = move || async move {
+                let found = node.get(*multihash, Consistency::default()).await?.value;
+                let block = found.or_else(|| empty_folder::block(multihash)).ok_or_else(|| Failure::absent(cid))?;
+                let length = block.bytes().len();
+                Ok::<_, Failure>((block.into_bytes(), length))
+            };
+            let (bytes, reservation) = node.memory_budget().load(0, read).await?;
+            Ok(reservation.attach(bytes))
         }
     }
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_TYPE, EXPECT};
+use blockraft_files::MemoryBudget;
 use bytes::{Bytes, BytesMut};
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -80,15 +81,29 @@ impl Part {
 
     /// The whole content; `None` if there are more than `bytes_max` bytes.
     pub(crate) async fn into_bytes(self, bytes_max: usize) -> Result<Option<Bytes>, Failure> {
-        let mut bytes = BytesMut::new();
+        self.into_bytes_within(&MemoryBudget::default(), bytes_max).await
+    }
+
+    /// As [`into_bytes`](Self::into_bytes). Long content waits once for memory, and stays charged until it is dropped.
+    pub(crate) async fn into_bytes_within(
+        self,
+        budget: &MemoryBudget,
+        bytes_max: usize,
+    ) -> Result<Option<Bytes>, Failure> {
+        let (mut bytes, mut reservation) = (BytesMut::new(), None);
         let mut content = self.into_stream();
         while let Some(piece) = content.try_next().await? {
             if bytes_max - bytes.len() < piece.len() {
                 return Ok(None);
             }
             bytes.extend_from_slice(&piece);
+            if reservation.is_none() && UNCHARGED_BYTES_MAX < bytes.len() {
+                reservation = Some(budget.reserve(bytes_max).await);
+            }
         }
-        Ok(Some(bytes.freeze()))
+        let mut reservation = reservation.unwrap_or_default();
+        reservation.resize(bytes.capacity());
+        Ok(Some(reservation.attach(bytes.freeze())))
     }
 
     fn into_stream(self) -> impl Stream<Item = multer::Result<Bytes>> + Unpin + Send {
@@ -169,6 +184,9 @@ impl Stream for Pieces {
         Poll::Ready(Some(Ok(piece)))
     }
 }
+
+/// The longest content that needs no reservation.
+const UNCHARGED_BYTES_MAX: usize = 64 << 10;
 
 /// The most bytes without a part or a piece of a part.
 const UNREAD_BYTES_MAX: usize = 1 << 20;

@@ -56,7 +56,8 @@ struct Outgoing {
 
 impl Answers {
     pub(crate) fn new(share: Share, counters: Arc<Counters>) -> Self {
-        Self { share, counters, lanes: Lanes::new() }
+        let lanes = Lanes::new(share.node.memory_budget().clone());
+        Self { share, counters, lanes }
     }
 
     /// Reads the blocks of the next messages side by side while a message is sent.

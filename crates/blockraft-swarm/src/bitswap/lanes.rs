@@ -5,6 +5,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
+use blockraft_node::{MemoryBudget, Reservation};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
@@ -14,6 +15,8 @@ use crate::bitswap::room::crowded;
 
 #[derive(Debug)]
 pub(crate) struct Lanes {
+    budget: MemoryBudget,
+    lane_bytes: usize,
     quick: Arc<Semaphore>,
     slow: Arc<Semaphore>,
 }
@@ -22,23 +25,28 @@ pub(crate) struct Lanes {
 pub(crate) struct Room {
     _own: Option<OwnedSemaphorePermit>,
     lane: Option<OwnedSemaphorePermit>,
+    _reservation: Reservation,
 }
 
 impl Lanes {
-    pub(crate) fn new() -> Self {
-        Self { quick: Arc::new(Semaphore::new(LANE_BYTES)), slow: Arc::new(Semaphore::new(LANE_BYTES)) }
+    pub(crate) fn new(budget: MemoryBudget) -> Self {
+        // Blocks of the usual sizes leave the odd byte free, so a full lane is only crowded when somebody waits.
+        let lane_bytes = (budget.total() / 8).clamp(2 * MESSAGE_BYTES_MAX, LANE_BYTES_MAX) | 1;
+        let lane = || Arc::new(Semaphore::new(lane_bytes));
+        Self { budget, lane_bytes, quick: lane(), slow: lane() }
     }
 
     /// Waits for room for the blocks of one message.
     pub(crate) async fn room(&self, peer: &Peer, bytes: u32) -> Room {
         let is_slow = || peer.reads_slowly.load(Ordering::Relaxed);
-        if is_slow() || self.quick.available_permits() < LANE_BYTES / 2 {
+        if is_slow() || self.quick.available_permits() < self.lane_bytes / 2 || self.budget.spare() < bytes as usize {
             // A message that is read ahead can't change lanes, so such messages must never fill one.
             drop(peer.sending.acquire_many(MESSAGE_BYTES_MAX as u32).await);
         }
         let _own = Arc::clone(&peer.sending).acquire_many_owned(bytes).await.ok();
         let lane = if is_slow() { &self.slow } else { &self.quick };
-        Room { _own, lane: Arc::clone(lane).acquire_many_owned(bytes).await.ok() }
+        let lane = Arc::clone(lane).acquire_many_owned(bytes).await.ok();
+        Room { _own, lane, _reservation: self.budget.reserve(bytes as usize).await }
     }
 
     /// Runs `send`, unless that takes long while others wait for the room.
@@ -72,7 +80,6 @@ impl Lanes {
     }
 }
 
-/// Blocks of the usual sizes leave the odd byte free, so a full lane counts as [`crowded`] only when somebody waits.
-const LANE_BYTES: usize = (64 << 20) + 1;
+const LANE_BYTES_MAX: usize = 64 << 20;
 
 const QUICK_TIME_MAX: Duration = Duration::from_secs(1);
