@@ -353,6 +353,7 @@ impl ServerBuilder {
         let (node, address) = (assembled.node.clone(), assembled.quic.local_address());
         let follower = Follower::start(&node, known, denylist.clone()).await;
         let (hosts, lacks_gateway) = (follower.hosts(), follower.lacks_gateway());
+        node.memory_budget().set_total(beside.memory_budget_bytes());
         node.set_scrub_policy(beside.scrub);
         node.set_inline_under_load(beside.inline_under_load);
 

@@ -6,6 +6,7 @@
 mod beside;
 mod forms;
 mod keys;
+mod memory;
 mod node;
 mod raft;
 mod report;

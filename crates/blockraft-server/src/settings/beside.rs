@@ -11,6 +11,7 @@ use blockraft_node::{ColdPolicy, CollectionMode, CollectionPolicy, ScrubPolicy};
 
 use crate::settings::forms::Endpoint;
 use crate::settings::keys::{Collect, Keys, Mistake, or_default, seconds_or};
+use crate::settings::memory::default_transfer_bytes;
 use crate::settings::swarm::SwarmSettings;
 
 /// Settings beside `Settings`.
@@ -57,6 +58,8 @@ pub(crate) struct Beside {
     pub(crate) inline_under_load: bool,
     /// The read caches of the catalog and the block index together, if the setting was given.
     pub(crate) database_cache_bytes: Option<u64>,
+    /// The memory budget for all transfers, if the setting was given.
+    pub(crate) transfer_memory_bytes: Option<u64>,
     /// Whether and how fast blocks without a pin are collected.
     pub(crate) collection: CollectionPolicy,
     /// How often and how fast the node hashes its blocks.
@@ -68,6 +71,11 @@ pub(crate) struct Beside {
 }
 
 impl Beside {
+    /// The memory budget for all transfers.
+    pub(crate) fn memory_budget_bytes(&self) -> usize {
+        usize::try_from(self.transfer_memory_bytes.unwrap_or_else(default_transfer_bytes)).unwrap_or(usize::MAX)
+    }
+
     /// Uses `keys`, of which those in `given` were set. Relative paths start at `folder`.
     pub(super) fn of(keys: &mut Keys, given: &[&str], folder: &Path) -> Result<Self, Mistake> {
         let swarm = SwarmSettings::of(keys, folder)?;
@@ -111,6 +119,7 @@ impl Beside {
         };
         let url = keys.http_gateway_url.as_deref().map(str::parse::<GatewayUrl>).transpose();
         let cache_bytes = keys.database_cache_bytes.unwrap_or(2 * RocksTableOptions::default().cache_bytes as u64);
+        let transfer_bytes = keys.transfer_memory_bytes.unwrap_or_else(default_transfer_bytes);
         Ok(Self {
             renew_from: path(&mut keys.renew_from),
             names_http: given
@@ -137,6 +146,7 @@ impl Beside {
             http_kubo_version: keys.http_kubo_version.clone(),
             inline_under_load: or_default(&mut keys.inline_under_load),
             database_cache_bytes: keys.database_cache_bytes.replace(cache_bytes),
+            transfer_memory_bytes: keys.transfer_memory_bytes.replace(transfer_bytes),
             collection: collection(keys, CollectionPolicy::default()),
             scrub: scrub(keys),
             cold: cold(keys, ColdPolicy::default()),

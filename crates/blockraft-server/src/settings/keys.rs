@@ -15,6 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, forward_to_deseria
 use toml::Value;
 
 use crate::settings::forms::{self, ANY, Endpoint, Given, U32, Word};
+use crate::settings::memory::TRANSFER_BYTES_MIN;
 
 /// All settings, as `docs/reference/settings.md` and `swarm-settings.md` describe them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +51,8 @@ pub(super) struct Keys {
     pub(super) disk_reserve_bytes: Option<u64>,
     #[serde(deserialize_with = "forms::bytes::<_, CACHE_BYTES_MIN, ANY>")]
     pub(super) database_cache_bytes: Option<u64>,
+    #[serde(deserialize_with = "forms::bytes::<_, TRANSFER_BYTES_MIN, ANY>")]
+    pub(super) transfer_memory_bytes: Option<u64>,
     #[serde(deserialize_with = "forms::seconds::<_, 0, ANY>")]
     pub(super) scrub_period_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::bytes::<_, 1, ANY>")]

@@ -92,10 +92,19 @@ fn the_manual_has_a_row_for_each_setting() {
     let documented: BTreeSet<&str> = rows.collect();
     assert_eq!(documented, Keys::names().iter().copied().collect());
     for setting in load("", &[]).expect("sound").report.settings {
-        if let Some(number) = setting.value.filter(|value| value.is_integer() && !setting.key.ends_with("_kept")) {
+        let is_derived = setting.key.ends_with("_kept") || setting.key == "transfer_memory_bytes";
+        if let Some(number) = setting.value.filter(|value| value.is_integer() && !is_derived) {
             assert!(manual.contains(&format!("| `{}` | {number} |", setting.key)), "{} is {number}", setting.key);
         }
     }
+}
+
+#[test]
+fn the_transfer_budget_can_be_set_down_to_a_minimum() {
+    let loaded = load("transfer_memory_bytes = \"64MiB\"", &[]).expect("valid");
+    assert_eq!(loaded.beside.memory_budget_bytes(), 64 << 20);
+    let error = load("transfer_memory_bytes = 1000", &[]).map(drop).expect_err("too small");
+    assert!(error.contains("at least 64 MiB"), "{error}");
 }
 
 #[test]
