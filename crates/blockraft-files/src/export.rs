@@ -1,6 +1,7 @@
 //! Writes a graph as a CAR file of version 1, depth first.
 
 use std::io;
+use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_graph::car::CarEncoder;
@@ -11,6 +12,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use crate::access::BlockAccess;
 use crate::fetch::AbsentBlock;
+pub use crate::walk::BlockRecord;
 use crate::walk::{VisitError, Visits};
 use crate::writing::Progress;
 
@@ -36,24 +38,12 @@ pub enum ExportError {
     /// The file can't be written.
     #[error("writing the CAR file")]
     Write(#[source] io::Error),
-    /// The [`BlockRecord`] failed.
+    /// The [`BlockRecord`] or a temporary file failed.
     #[error("recording the exported blocks")]
     Record(#[source] io::Error),
 }
 
-/// The names of the blocks that [`export_large`] has written, for example in a temporary file.
-///
-/// The task of the export calls it for every block, so a call must be short.
-pub trait BlockRecord: Send {
-    /// Adds a block, and tells whether the block is new. A new block must never be taken for a known one.
-    ///
-    /// # Errors
-    ///
-    /// Any error ends the export.
-    fn insert(&mut self, cid: &Cid) -> io::Result<bool>;
-}
-
-/// Writes all that `roots` lead to, each block once. Equal graphs give equal files.
+/// Writes all that `roots` lead to, each CID once, as Kubo does. Equal graphs give equal files.
 ///
 /// `file` gets small pieces: a buffer helps. Blocks of codecs with unknown links count as blocks without links.
 /// The default limits of a walk hold: 4 million blocks, and about 4 MiB of links in each. [`export_large`] has neither.
@@ -72,7 +62,7 @@ pub async fn export<A: BlockAccess + Clone>(
 
 /// Writes the same file as [`export()`], for any number of blocks: the empty `record` takes the place of memory.
 ///
-/// At most 4 million links may wait for their turn at a time.
+/// If thousands of links wait for their turn, they are kept in a temporary file.
 ///
 /// # Errors
 ///
@@ -99,25 +89,25 @@ async fn write_graph<A: BlockAccess + Clone>(
     file.write_all(&header).await.map_err(ExportError::Write)?;
     let options =
         WalkOptions { unknown_codecs: UnknownCodecs::Leaves, links, parallel: BLOCKS_AHEAD, ..WalkOptions::default() };
-    let mut visits = Visits::new(access, Walk::new(roots, options));
-    let mut remembered = 0;
+    let mut visits = Visits::new(access, Walk::new(roots, options).by_cid());
+    if record.is_some() {
+        visits = visits.spilling();
+    }
     let mut done = Progress::default();
-    while let Some(visit) = visits.next().await? {
-        let (cid, block, below) = match visit {
-            Visit::Block { cid, block, links, .. } => (cid, block, links),
-            Visit::Missing { cid, .. } => return Err(ExportError::Absent(AbsentBlock { cid })),
+    loop {
+        let visit = match &mut record {
+            Some(record) => visits.next_new(&mut **record).await,
+            None => visits.next().await,
         };
-        if let Some(record) = &mut record {
-            remembered += 1;
-            if remembered == REMEMBERED_MAX {
-                visits.walk.forget();
-                remembered = 0;
+        let (cid, block) = match visit {
+            Ok(Some(Visit::Block { cid, block, .. })) => (cid, block),
+            Ok(Some(Visit::Missing { cid, .. })) => return Err(ExportError::Absent(AbsentBlock { cid })),
+            Ok(None) => break,
+            Err(VisitError::Record(error)) => {
+                return Err(ExportError::Record(Arc::try_unwrap(error).unwrap_or_else(io::Error::other)));
             }
-            if !record.insert(&Cid::v1(cid.codec(), *block.multihash())).map_err(ExportError::Record)? {
-                visits.walk.prune(&below);
-                continue;
-            }
-        }
+            Err(error) => return Err(error.into()),
+        };
         done.blocks += 1;
         done.bytes += block.bytes().len() as u64;
         for piece in encoder.section(&cid, block.into_bytes()) {
@@ -131,6 +121,3 @@ async fn write_graph<A: BlockAccess + Clone>(
 
 /// The most blocks in flight.
 const BLOCKS_AHEAD: usize = 64;
-
-/// The most visits in memory beside a [`BlockRecord`]. A link to a forgotten block costs one more read.
-const REMEMBERED_MAX: usize = 8_192;

@@ -47,11 +47,13 @@
 //! 3. Memory use is bounded, even for large files and malicious DAGs.
 //! 4. Results are never silently truncated: a read fails with an error that names the missing block.
 //! 5. [`import()`] stores the first 16 roots of a CAR file after all its other blocks.
-//! 6. In a Tokio runtime, large files and directories are hashed on blocking threads, so other tasks keep running.
+//! 6. In a Tokio runtime, large files and directories are hashed and decoded on blocking threads.
 
 pub mod access;
 pub mod add;
 pub mod cat;
+mod cid_map;
+mod decoding;
 #[cfg(unix)]
 pub mod disk;
 pub mod export;
@@ -61,12 +63,14 @@ mod held_roots;
 pub mod import;
 pub mod inline_root;
 mod keeping;
+mod link_stack;
 pub mod list;
 mod memory_budget;
 pub mod missing;
 pub mod mutable;
 mod offload;
 pub mod resolve;
+mod spill_file;
 mod tree;
 pub mod walk;
 pub mod writing;
@@ -74,11 +78,17 @@ pub mod writing;
 pub use access::{AccessError, BlockAccess, HashOnly, StoreAccess};
 pub use add::{AddError, AddedFile, add, add_file, add_file_with};
 pub use cat::{CatError, cat};
+#[doc(hidden)]
+pub use cid_map::CidMap;
+#[doc(hidden)]
+pub use decoding::{decode_aside, decoding_cost};
 pub use export::{BlockRecord, ExportError, Exported, export, export_large};
 pub use fetch::{AbsentBlock, FetchError};
 pub use import::{ImportError, Imported, import};
 pub use inline_root::{InlineRootError, check_inline_root};
 pub use keeping::{Keeper, Keeping, keep};
+#[doc(hidden)]
+pub use link_stack::LinkStack;
 pub use list::{ListError, list};
 #[doc(hidden)]
 pub use memory_budget::{MemoryBudget, Reservation};
@@ -87,6 +97,8 @@ pub use missing::{Completeness, MissingError, MissingLimits, missing};
 pub use offload::set_works_in_place;
 pub use resolve::{Content, OpenError, ResolvePathError, open, open_with_metadata, resolve};
 pub use tree::{AddedEntry, AddedTree, EntryKind, TreeBuilder, TreeError, TreeOptions};
+#[doc(hidden)]
+pub use walk::visits_large;
 pub use walk::{VisitError, visits};
 pub use writing::{BlockSink, Progress, Written, write};
 

@@ -3,11 +3,14 @@
 use blockraft_blocks::Cid;
 use blockraft_graph::directory::{Listing, ReadDirectoryError};
 use blockraft_graph::entry::Entry;
+use blockraft_graph::step::Step;
 use futures::{Stream, StreamExt, stream};
 use thiserror::Error;
 
 use crate::access::BlockAccess;
-use crate::fetch::{FetchError, drive};
+use crate::decoding::decode_aside;
+use crate::fetch::{FetchError, fetch};
+use crate::memory_budget::Reservation;
 
 /// A directory that can't be listed to the end.
 #[derive(Clone, Debug, Error)]
@@ -28,17 +31,41 @@ pub fn list<'a, A: BlockAccess + 'a>(
     directory: Cid,
 ) -> impl Stream<Item = Result<Entry, ListError>> + Send + Unpin + 'a {
     let listing = Some(Listing::new(directory).with_blocks_ahead(BLOCKS_AHEAD));
+    let memory = access.memory_budget().charge(0);
     Box::pin(
-        stream::unfold((access, listing), |(access, listing)| async move {
-            let mut listing = listing?;
-            match drive(&access, &mut listing, Listing::step, Listing::give).await {
-                Ok(entry) => Some((Ok(entry?), (access, Some(listing)))),
-                Err(error) => Some((Err(error), (access, None))),
+        stream::unfold((access, listing, memory), |(access, listing, mut memory)| async move {
+            let next = next_entry(&access, listing?, &mut memory).await;
+            match next {
+                Ok((entry, listing)) => Some((Ok(entry?), (access, Some(listing), memory))),
+                Err(error) => Some((Err(error), (access, None, memory))),
             }
         })
         .fuse(),
     )
 }
+
+/// `memory` grows to cover the largest request so far, with its decoded entries.
+async fn next_entry<A: BlockAccess>(
+    access: &A,
+    mut listing: Listing,
+    memory: &mut Reservation,
+) -> Result<(Option<Entry>, Listing), ListError> {
+    let mut step = listing.step();
+    loop {
+        let blocks = match step? {
+            Step::Ready(entry) => return Ok((entry, listing)),
+            Step::Need(cids) => fetch(access, &cids).await?,
+        };
+        blocks.iter().for_each(|block| listing.give(block));
+        let bytes: usize = blocks.iter().map(|block| block.bytes().len()).sum();
+        memory.resize(memory.bytes().max(MEMORY_PER_BYTE * bytes));
+        let cost = blocks.first().map_or(0, |block| block.bytes().len());
+        (step, listing) = decode_aside(cost, move || (listing.step(), listing)).await;
+    }
+}
+
+/// A block and its entries take about so many times the length of the block.
+const MEMORY_PER_BYTE: usize = 5;
 
 /// The most blocks of a request.
 const BLOCKS_AHEAD: usize = 16;

@@ -16,9 +16,14 @@ pub fn set_works_in_place(in_place: bool) {
     WORKS_IN_PLACE.set(in_place);
 }
 
+/// The runtime for long work; `None` if it runs in place.
+pub(crate) fn runtime() -> Option<Handle> {
+    Handle::try_current().ok().filter(|_| !WORKS_IN_PLACE.get())
+}
+
 /// Runs `work` on a blocking thread, or in place outside of a Tokio runtime. Cancellation doesn't stop the work.
 pub(crate) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    let Some(runtime) = Handle::try_current().ok().filter(|_| !WORKS_IN_PLACE.get()) else { return work() };
+    let Some(runtime) = runtime() else { return work() };
     match runtime.spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
         Ok(done) => done,
         Err(Ok(panic)) => resume_unwind(panic),

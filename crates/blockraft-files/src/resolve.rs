@@ -9,6 +9,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::access::BlockAccess;
+use crate::decoding::{decode_aside, decoding_cost};
 use crate::fetch::{FetchError, drive, fetch};
 
 /// A path that can't be followed to the end.
@@ -97,7 +98,8 @@ pub async fn open_with_metadata<A: BlockAccess + ?Sized>(
     if cid.codec() == Codec::RAW {
         return Ok((Content::File { bytes: bytes.len() as u64 }, Metadata::NONE));
     }
-    let message = UnixFsNode::read(cid, &bytes)?.message;
+    let (cost, root) = (decoding_cost(cid.codec(), &bytes), cid.clone());
+    let message = decode_aside(cost, move || UnixFsNode::read(&root, &bytes).map(|node| node.message)).await?;
     let metadata = Metadata::of(&message);
     let content = match message.kind {
         UnixFsKind::File | UnixFsKind::Raw => Content::File { bytes: message.file_size.unwrap_or(0) },

@@ -9,5 +9,6 @@ mod mutable;
 mod mutated;
 mod reads;
 mod second_runs;
+mod spilling;
 mod store;
 mod threads;

@@ -1,15 +1,21 @@
 //! The blocks of a graph as a stream, depth first.
 
+use std::sync::Arc;
 use std::task::Poll;
+use std::{io, mem};
 
 use blockraft_blocks::{Block, Cid, Multihash};
-use blockraft_graph::walk::{Visit, Walk, WalkError, WalkOptions};
+use blockraft_graph::walk::{Repeats, Visit, Walk, WalkError, WalkOptions};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, Stream, StreamExt, poll, stream};
 use thiserror::Error;
 
 use crate::access::{AccessError, BlockAccess};
+use crate::cid_map::CidMap;
+use crate::decoding::{decode_aside, decoding_cost};
+use crate::link_stack::LinkStack;
+use crate::memory_budget::Reservation;
 
 /// A walk that ended early.
 #[derive(Clone, Debug, Error)]
@@ -21,6 +27,13 @@ pub enum VisitError {
     /// A block without readable links, or a spent budget.
     #[error(transparent)]
     Walk(#[from] WalkError),
+    /// The visited blocks or the pending links of a large DAG can't be recorded.
+    #[error("recording the state of the walk")]
+    Record(#[source] Arc<io::Error>),
+}
+
+fn record_failed(error: io::Error) -> VisitError {
+    VisitError::Record(Arc::new(error))
 }
 
 /// Visits all that `roots` lead to, in the order of the links. Blocks are fetched ahead, within the bounds of `options`.
@@ -29,12 +42,33 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     roots: Vec<Cid>,
     options: WalkOptions,
 ) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'a {
-    let visits = Visits::new(access, Walk::new(roots, options));
+    as_stream(Visits::new(access, Walk::new(roots, options)), None)
+}
+
+/// As [`visits`], with temporary files in place of memory. Visits come without their links.
+#[doc(hidden)]
+pub fn visits_large<'a, A: BlockAccess + Clone + 'a>(
+    access: A,
+    roots: Vec<Cid>,
+    options: WalkOptions,
+) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'a {
+    let seen = (options.repeats == Repeats::Skipped).then(|| CidMap::new(&access.memory_budget()));
+    as_stream(Visits::new(access, Walk::new(roots, options)).spilling(), seen)
+}
+
+fn as_stream<'a, A: BlockAccess + Clone + 'a>(
+    visits: Visits<'a, A>,
+    seen: Option<CidMap>,
+) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'a {
     Box::pin(
-        stream::unfold(Some(visits), |visits| async move {
-            let mut visits = visits?;
-            match visits.next().await {
-                Ok(visit) => Some((Ok(visit?), Some(visits))),
+        stream::unfold(Some((visits, seen)), |state| async move {
+            let (mut visits, mut seen) = state?;
+            let next = match &mut seen {
+                Some(seen) => visits.next_new(seen).await,
+                None => visits.next().await,
+            };
+            match next {
+                Ok(visit) => Some((Ok(visit?), Some((visits, seen)))),
                 Err(error) => Some((Err(error), None)),
             }
         })
@@ -42,57 +76,173 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     )
 }
 
+/// The CIDs that [`export_large`](crate::export_large) has written, for example in a temporary file.
+///
+/// The task of the export calls it for every block, so a call must be short.
+pub trait BlockRecord: Send {
+    /// Adds a CID, and tells whether it is new. A new CID must never be taken for a known one.
+    ///
+    /// # Errors
+    ///
+    /// Any error ends the export.
+    fn insert(&mut self, cid: &Cid) -> io::Result<bool>;
+}
+
+impl BlockRecord for CidMap {
+    fn insert(&mut self, cid: &Cid) -> io::Result<bool> {
+        self.add(cid)
+    }
+}
+
 /// A walk and its requests.
 pub(crate) struct Visits<'a, A> {
     access: A,
-    pub(crate) walk: Walk,
+    walk: Walk,
     fetching: FuturesUnordered<BoxFuture<'a, Fetched>>,
+    /// The pending links behind those of `walk`; `None` if all stay in memory.
+    spilled: Option<LinkStack>,
+    /// The visits since `walk` last forgot them.
+    remembered: usize,
+    /// The expected length of a block.
+    block_bytes: usize,
+    /// The memory of `walk`, and of the latest visit.
+    memory: Reservation,
 }
 
-type Fetched = Result<Vec<(Multihash, Option<Block>)>, AccessError>;
+type Fetched = Result<(Vec<(Multihash, Option<Block>)>, Reservation), AccessError>;
 
 impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
     pub(crate) fn new(access: A, walk: Walk) -> Self {
-        Self { access, walk, fetching: FuturesUnordered::new() }
+        let (memory, fetching) = (access.memory_budget().charge(0), FuturesUnordered::new());
+        Self { access, walk, fetching, spilled: None, remembered: 0, block_bytes: BLOCK_BYTES_MIN, memory }
+    }
+
+    /// Keeps most pending links in a temporary file, and drops the links of visits.
+    pub(crate) fn spilling(self) -> Self {
+        Self { spilled: Some(LinkStack::default()), ..self }
     }
 
     pub(crate) async fn next(&mut self) -> Result<Option<Visit>, VisitError> {
+        let visit = self.advance().await?;
+        self.finish(visit).await
+    }
+
+    /// The next visit of a CID that is new to `record`, which takes the place of the walk's memory.
+    pub(crate) async fn next_new(&mut self, record: &mut dyn BlockRecord) -> Result<Option<Visit>, VisitError> {
         loop {
+            let visit = self.advance().await?;
+            self.remembered += 1;
+            if self.remembered == REMEMBERED_MAX {
+                self.walk.forget();
+                self.remembered = 0;
+            }
+            if let Some(Visit::Block { cid, links, .. }) = &visit
+                && !record.insert(cid).map_err(record_failed)?
+            {
+                self.walk.prune(links);
+                continue;
+            }
+            return self.finish(visit).await;
+        }
+    }
+
+    async fn advance(&mut self) -> Result<Option<Visit>, VisitError> {
+        loop {
+            self.unspill().map_err(record_failed)?;
             // Requests move only when polled: all of them go on while the caller uses the visits.
             while let Poll::Ready(Some(fetched)) = poll!(self.fetching.next()) {
                 self.take(fetched)?;
             }
-            if let Some(visit) = self.walk.next_visit()? {
+            let cost = self.walk.next_block().map_or(0, |(cid, block)| decoding_cost(cid.codec(), block.bytes()));
+            let mut walk = mem::replace(&mut self.walk, Walk::new(Vec::new(), WalkOptions::default()));
+            let (visit, walk) = decode_aside(cost, move || (walk.next_visit(), walk)).await;
+            self.walk = walk;
+            if let Some(visit) = visit? {
                 return Ok(Some(visit));
             }
             if self.walk.is_done() {
-                return Ok(None);
+                self.unspill().map_err(record_failed)?;
+                if self.walk.is_done() {
+                    return Ok(None);
+                }
+                continue;
             }
-            self.ask();
+            self.memory.resize(self.walk.memory_bytes());
+            // Only the block that the walk can't continue without waits for memory.
+            let budget = self.access.memory_budget();
+            let is_stalled = self.fetching.is_empty() && budget.spare() < self.block_bytes;
+            let memory = if is_stalled { budget.reserve(self.block_bytes).await } else { budget.charge(0) };
+            self.ask(memory);
             if let Some(fetched) = self.fetching.next().await {
                 self.take(fetched)?;
             }
         }
     }
 
-    fn take(&mut self, fetched: Fetched) -> Result<(), AccessError> {
-        for (multihash, block) in fetched? {
-            match block {
-                Some(block) => self.walk.supply(block),
-                None => self.walk.lack(multihash),
+    /// Spills the links that `visit` has added, and charges what stays in memory until the next call.
+    async fn finish(&mut self, mut visit: Option<Visit>) -> Result<Option<Visit>, VisitError> {
+        let mut visit_bytes = 0;
+        if let Some(Visit::Block { block, links, .. }) = &mut visit {
+            visit_bytes = block.bytes().len();
+            if self.spilled.is_some() {
+                *links = Vec::new();
             }
         }
-        // Asking now, and not after each visit, keeps many blocks in each request.
-        self.ask();
+        let pending = self.walk.pending_links();
+        if let Some(mut spilled) = self.spilled.take_if(|_| PENDING_MAX < pending) {
+            let mut links = self.walk.take_last(PENDING_MAX / 2);
+            let spill =
+                move || links.try_for_each(|(cid, depth)| spilled.push(&cid, &[], depth.into())).map(|()| spilled);
+            self.spilled = Some(decode_aside(pending * size_of::<Cid>(), spill).await.map_err(record_failed)?);
+        }
+        self.memory.resize(self.walk.memory_bytes() + visit_bytes);
+        Ok(visit)
+    }
+
+    /// Gives spilled links back to the walk before it runs out of blocks to fetch ahead.
+    fn unspill(&mut self) -> io::Result<()> {
+        let is_low = self.walk.pending_links() < PENDING_MAX / 16;
+        let Some(spilled) = self.spilled.as_mut().filter(|_| is_low) else { return Ok(()) };
+        let mut links = Vec::new();
+        while links.len() < PENDING_MAX / 8
+            && let Some((cid, _, depth)) = spilled.pop()?
+        {
+            links.push((cid, u32::try_from(depth).unwrap_or(u32::MAX)));
+        }
+        self.walk.append(links);
         Ok(())
     }
 
-    fn ask(&mut self) {
-        for names in self.walk.wanted().chunks(REQUEST_BLOCKS_MAX) {
+    fn take(&mut self, fetched: Fetched) -> Result<(), AccessError> {
+        let (blocks, estimate) = fetched?;
+        for (multihash, block) in blocks {
+            match block {
+                Some(block) => {
+                    self.block_bytes = self.block_bytes.max(block.bytes().len());
+                    self.walk.supply(block);
+                }
+                None => self.walk.lack(multihash),
+            }
+        }
+        self.memory.resize(self.walk.memory_bytes());
+        drop(estimate);
+        // Asking now, and not after each visit, keeps many blocks in each request.
+        let budget = self.access.memory_budget();
+        if self.block_bytes <= budget.spare() {
+            self.ask(budget.charge(0));
+        }
+        Ok(())
+    }
+
+    /// Requests the next block, and as many more as the budget can spare. `memory` is already reserved for them.
+    fn ask(&mut self, mut memory: Reservation) {
+        let spare_blocks = self.access.memory_budget().spare() / self.block_bytes;
+        for names in self.walk.wanted_up_to(spare_blocks).chunks(REQUEST_BLOCKS_MAX) {
             let (access, names) = (self.access.clone(), names.to_vec());
+            let estimate = memory.split(names.len() * self.block_bytes);
             let fetching = async move {
                 let blocks = access.get_blocks(&names).await?;
-                Ok(names.into_iter().zip(blocks).collect())
+                Ok((names.into_iter().zip(blocks).collect(), estimate))
             };
             self.fetching.push(fetching.boxed());
         }
@@ -101,3 +251,12 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
 
 /// The most blocks of a request.
 const REQUEST_BLOCKS_MAX: usize = 16;
+
+/// A block is expected to be as long as the longest so far, and at least as long as a default chunk.
+const BLOCK_BYTES_MIN: usize = 256 << 10;
+
+/// The most visits in memory beside a [`BlockRecord`]. A link to a forgotten block costs one more read.
+const REMEMBERED_MAX: usize = 8_192;
+
+/// The most pending links in memory beside a [`LinkStack`].
+const PENDING_MAX: usize = 8_192;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_blocks::{Block, Cid, CidTarget, Codec, Multihash};
+use blockraft_blocks::{Block, Cid, CidTarget, Multihash};
 use thiserror::Error;
 
 use crate::links::{LinksError, LinksLimits, links};
@@ -48,7 +48,9 @@ pub struct Walk {
     options: WalkOptions,
     /// Depth-first order, the next one last.
     pending: Vec<Pending>,
-    seen: BTreeSet<(Multihash, Codec)>,
+    /// As CIDv1, unless `is_by_cid`.
+    seen: BTreeSet<Cid>,
+    is_by_cid: bool,
     asked: BTreeMap<Multihash, Answer>,
     /// How many of `asked` have no answer yet.
     in_flight: usize,
@@ -198,6 +200,7 @@ impl Walk {
             options,
             pending: roots.into_iter().rev().map(|cid| Pending { cid, depth: 0 }).collect(),
             seen: BTreeSet::new(),
+            is_by_cid: false,
             asked: BTreeMap::new(),
             in_flight: 0,
             held_bytes: 0,
@@ -208,16 +211,29 @@ impl Walk {
         }
     }
 
+    /// Makes a block's CIDv0 and CIDv1 count as different blocks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn by_cid(self) -> Self {
+        Self { is_by_cid: true, ..self }
+    }
+
     /// The blocks to fetch now, the most urgent first. No block is named again until [`supply`](Self::supply) or
     /// [`lack`](Self::lack) answers.
     pub fn wanted(&mut self) -> Vec<Multihash> {
+        self.wanted_up_to(usize::MAX)
+    }
+
+    /// As [`wanted`](Self::wanted), but at most `blocks`. The next block in order is wanted in any case.
+    #[doc(hidden)]
+    pub fn wanted_up_to(&mut self, blocks: usize) -> Vec<Multihash> {
         let mut wanted = Vec::new();
         let mut is_next = true;
         for Pending { cid, .. } in self.pending.iter().rev().take(LOOK_AHEAD * self.options.parallel) {
             let Some(multihash) = cid.multihash().filter(|_| !self.is_seen(cid)) else { continue };
             let is_full = self.options.parallel <= self.in_flight || self.options.ahead_bytes <= self.held_bytes;
             // The next block in order is wanted in any case: no other block moves the walk.
-            if is_full && !is_next {
+            if (is_full || blocks <= wanted.len()) && !is_next {
                 break;
             }
             is_next = false;
@@ -250,9 +266,7 @@ impl Walk {
     /// Counts `cid` as visited: the walk stops there, unless repeats are visited too. For blocks that were sent before, or
     /// graphs that are known to be complete. To be called before the walk begins.
     pub fn skip(&mut self, cid: &Cid) {
-        if let Some(multihash) = cid.multihash() {
-            self.seen.insert((*multihash, cid.codec()));
-        }
+        self.seen.extend(self.key(cid));
     }
 
     /// Forgets the visits so far, which frees their memory. For callers that keep a record of their own, and
@@ -264,6 +278,46 @@ impl Walk {
     /// Leaves out `links`, the links of the latest visit. To be called directly after that visit.
     pub fn prune(&mut self, links: &[Cid]) {
         self.pending.truncate(self.pending.len().saturating_sub(links.len()));
+    }
+
+    /// The number of links that wait for their turn.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn pending_links(&self) -> usize {
+        self.pending.len()
+    }
+
+    /// Removes all pending links but the next `keep`, and returns them with their depths, the last in order first.
+    #[doc(hidden)]
+    pub fn take_last(&mut self, keep: usize) -> impl Iterator<Item = (Cid, u32)> + use<> {
+        let kept = self.pending.drain(self.pending.len().saturating_sub(keep)..).collect();
+        let taken: Vec<Pending> = std::mem::replace(&mut self.pending, kept);
+        taken.into_iter().map(|Pending { cid, depth }| (cid, depth))
+    }
+
+    /// Adds links with their depths behind all pending links, in order.
+    #[doc(hidden)]
+    pub fn append(&mut self, links: Vec<(Cid, u32)>) {
+        self.pending.splice(..0, links.into_iter().rev().map(|(cid, depth)| Pending { cid, depth }));
+    }
+
+    /// The block of the next stop, if it has been supplied.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn next_block(&self) -> Option<(&Cid, &Block)> {
+        let mut cids = self.pending.iter().rev().map(|pending| &pending.cid);
+        let cid = cids.find(|cid| cid.multihash().is_some() && !self.is_seen(cid))?;
+        match self.asked.get(cid.multihash()?)? {
+            Answer::Here(block) => Some((cid, block)),
+            Answer::Awaited | Answer::Lacking => None,
+        }
+    }
+
+    /// The approximate memory of the supplied blocks and the remembered links.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        self.held_bytes + (self.seen.len() + self.pending.len()) * size_of::<Pending>()
     }
 
     /// The next stop, or `None` while the walk waits for a block or is done.
@@ -324,8 +378,12 @@ impl Walk {
     }
 
     fn is_seen(&self, cid: &Cid) -> bool {
-        let is_seen = |multihash: &Multihash| self.seen.contains(&(*multihash, cid.codec()));
-        self.options.repeats == Repeats::Skipped && cid.multihash().is_some_and(is_seen)
+        self.options.repeats == Repeats::Skipped && self.key(cid).is_some_and(|key| self.seen.contains(&key))
+    }
+
+    /// `None` for an identity CID.
+    fn key(&self, cid: &Cid) -> Option<Cid> {
+        cid.multihash().map(|multihash| if self.is_by_cid { cid.clone() } else { Cid::v1(cid.codec(), *multihash) })
     }
 
     fn remember(&mut self, cid: &Cid) -> Result<(), WalkError> {

@@ -235,3 +235,17 @@ fn a_large_export_forgets_blocks_and_still_writes_each_once() {
         assert_eq!((exported.blocks, record.asked), (9_002, 9_003), "the shared node comes again, without its leaves");
     });
 }
+
+#[test]
+fn an_export_has_a_block_under_both_of_its_cids() {
+    run(async {
+        let (store, empty) = (Counted::new(), Block::hash(HashCode::Sha2_256, &b"\x0a\x02\x08\x01"[..]));
+        let (v0, v1) = (Cid::v0(*empty.multihash()).unwrap(), empty.cid(Codec::DAG_PB));
+        let root = node_of(&[v0.clone(), v1, v0]);
+        let roots = vec![root.cid(Codec::DAG_JSON)];
+        store.put_blocks(vec![empty, root]).await.unwrap();
+        let small = export(&store, roots.clone(), Vec::new(), &|_| {}).await.unwrap();
+        let large = export_large(&store, roots, Vec::new(), &mut Record::default(), &|_| {}).await.unwrap();
+        assert_eq!((small.blocks, large), (3, small));
+    });
+}

@@ -15,6 +15,7 @@ use tokio::task::{spawn_blocking, yield_now};
 
 use crate::access::HashOnly;
 use crate::add::add;
+use crate::decoding::{decode_aside, decoding_cost};
 use crate::hashing::{Event, Hashing, Reading, Size};
 use crate::import::{ImportError, import};
 use crate::tests::store::{SMALL, run};
@@ -37,6 +38,16 @@ fn large_folders_are_built_on_another_thread() {
     };
     assert!(needs_blocking_thread(folder(500)));
     assert!(!needs_blocking_thread(folder(2)), "the control runs in place");
+}
+
+#[test]
+fn large_blocks_are_decoded_on_another_thread_unless_they_are_leaves() {
+    let is_aside = |codec, block: &[u8]| needs_blocking_thread(decode_aside(decoding_cost(codec, block), || ()));
+    // A data field of 65,536 bytes.
+    let leaf = [&[0x0a_u8, 0x80, 0x80, 0x04][..], &vec![7; 1 << 16][..]].concat();
+    assert!(is_aside(Codec::DAG_CBOR, &leaf));
+    assert!(is_aside(Codec::DAG_PB, &leaf.repeat(2)));
+    assert!(!is_aside(Codec::DAG_PB, &leaf) && !is_aside(Codec::RAW, &leaf) && !is_aside(Codec::DAG_CBOR, &[0]));
 }
 
 #[test]

@@ -1,10 +1,8 @@
 //! `blockraft export`.
 
-pub(super) mod record;
-
 use std::io::{self, IsTerminal};
 
-use blockraft_files::{ExportError, export_large, resolve};
+use blockraft_files::{CidMap, ExportError, MemoryBudget, export_large, resolve};
 use blockraft_graph::path::ContentPath;
 use blockraft_input::shown::escaped;
 use clap::Args;
@@ -17,11 +15,9 @@ use crate::output::{Format, Output};
 use crate::progress::Progress;
 use crate::size;
 
-use self::record::Record;
-
 /// Write a file, a folder or another graph as a CAR file to standard output.
 ///
-/// The file has version 1 and each block once, depth first: equal graphs give equal files.
+/// The file has version 1 and each CID once, depth first: equal graphs give equal files.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct ExportArguments {
@@ -48,7 +44,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     let root = resolve(&access, arguments.path).await.map_err(|error| file_failure(&attempt, &error))?;
     let progress = Progress::new(None, output.format());
     let file = BufWriter::with_capacity(BUFFER_BYTES, tokio::io::stdout());
-    let mut record = Record::new(NAMES_IN_MEMORY);
+    let mut record = CidMap::new(&MemoryBudget::default());
     let exported = export_large(&access, vec![root], file, &mut record, &|done| progress.show(done)).await;
     progress.finish();
     let exported = exported.map_err(|error| match &error {
@@ -64,9 +60,6 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     Ok(Exit::Done)
 }
 
-/// Graphs with more blocks need temporary files.
-pub(super) const NAMES_IN_MEMORY: usize = 1 << 18;
-
 /// Small blocks share a write.
 const BUFFER_BYTES: usize = 1 << 20;
 
@@ -75,7 +68,7 @@ Examples:
   blockraft export bafybei… > site.car
   blockraft export bafybei…/photos | ipfs dag import
 
-Writes a CARv1 file that contains each block once, in depth-first order. For
+Writes a CARv1 file that contains each CID once, in depth-first order. For
 DAGs of more than 262144 blocks, the list of written blocks is kept in temporary
 files in TMPDIR.
 

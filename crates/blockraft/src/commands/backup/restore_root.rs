@@ -5,14 +5,12 @@ use std::time::UNIX_EPOCH;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::Owner;
 use blockraft_client::PinOutcome;
-use blockraft_files::Written;
+use blockraft_files::{CidMap, MemoryBudget, Written};
 use blockraft_server::backup::{RestoredPin, RootRestore, RootRestoreError};
 use clap::Args;
 use serde_json::{Value, json};
 
 use crate::commands::backup::target::TargetArgument;
-use crate::commands::export::NAMES_IN_MEMORY;
-use crate::commands::export::record::Record;
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::connection::ConnectionArguments;
@@ -83,7 +81,7 @@ pub(super) async fn run(
     }
 
     await_imports_of(&client);
-    let (mut record, progress) = (Record::new(NAMES_IN_MEMORY), Progress::new(None, output.format()));
+    let (mut record, progress) = (CidMap::new(&MemoryBudget::default()), Progress::new(None, output.format()));
     let mut outcomes = Vec::new();
     let mut note = |pin: &RestoredPin, outcome| outcomes.push((pin.clone(), outcome));
     let written = plan.run_reporting(&client, Some(&mut record), &|done| progress.show(done), &mut note).await;

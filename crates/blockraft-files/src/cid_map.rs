@@ -1,0 +1,159 @@
+//! Numbers by CID, for walks of any size: the first ones in memory, and the others in temporary files.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::io;
+
+use blockraft_blocks::{Block, Cid, HashCode};
+
+use crate::memory_budget::{MemoryBudget, Reservation};
+use crate::spill_file::SpillFile;
+
+/// A map from CIDs to numbers. It takes only spare memory from its budget, and never waits for it.
+#[derive(Debug)]
+pub struct CidMap {
+    first: BTreeMap<Key, u64>,
+    budget: MemoryBudget,
+    memory: Reservation,
+    /// Only the last table takes keys. A full table stays as it is, and gets a larger successor.
+    tables: Vec<Table>,
+}
+
+/// The end of the SHA-256 hash of a CID. Zeros mark a free slot.
+type Key = [u8; KEY_BYTES];
+
+/// A hash table of buckets with linear probing, at most half full. A slot is a key and its number.
+#[derive(Debug)]
+struct Table {
+    file: SpillFile,
+    buckets: u64,
+    keys: u64,
+    /// Random, so that the author of a DAG can't choose the buckets.
+    places: RandomState,
+}
+
+impl CidMap {
+    /// An empty map.
+    #[must_use]
+    pub fn new(budget: &MemoryBudget) -> Self {
+        Self { first: BTreeMap::new(), budget: budget.clone(), memory: budget.charge(0), tables: Vec::new() }
+    }
+
+    /// The number of `cid`.
+    ///
+    /// # Errors
+    ///
+    /// A temporary file failed.
+    pub fn get(&mut self, cid: &Cid) -> io::Result<Option<u64>> {
+        let key = key_of(cid);
+        let mut found = self.first.get(&key).copied();
+        for table in &mut self.tables {
+            if found.is_none() {
+                found = table.find(&key)?.1;
+            }
+        }
+        Ok(found)
+    }
+
+    /// Stores `number` unless `cid` has a smaller one, and returns the previous number.
+    ///
+    /// # Errors
+    ///
+    /// A temporary file failed.
+    pub fn set_min(&mut self, cid: &Cid, number: u64) -> io::Result<Option<u64>> {
+        let key = key_of(cid);
+        if let Some(before) = self.first.get_mut(&key) {
+            let smaller = number.min(*before);
+            return Ok(Some(std::mem::replace(before, smaller)));
+        }
+        if self.tables.is_empty() && self.grow() {
+            return Ok(self.first.insert(key, number));
+        }
+        if self.tables.iter().all(Table::is_full) {
+            let first = (self.first.len() as u64).div_ceil(BUCKET_SLOTS);
+            self.tables.push(Table::new(GROWTH * self.tables.last().map_or(first, |table| table.buckets))?);
+        }
+        for table in &mut self.tables {
+            let (offset, before) = table.find(&key)?;
+            if before.map_or(!table.is_full(), |before| number < before) {
+                table.file.write_at(offset, &[&key[..], &number.to_le_bytes()[..]].concat())?;
+                table.keys += u64::from(before.is_none());
+            }
+            if before.is_some() {
+                return Ok(before);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Adds `cid`, and tells whether it is new.
+    ///
+    /// # Errors
+    ///
+    /// A temporary file failed.
+    pub fn add(&mut self, cid: &Cid) -> io::Result<bool> {
+        Ok(self.set_min(cid, 0)?.is_none())
+    }
+
+    /// Reserves the memory of one more entry, if the budget can spare it.
+    fn grow(&mut self) -> bool {
+        let (entries, bytes) = (self.first.len(), (self.first.len() + 1) * ENTRY_BYTES);
+        let is_spare = bytes <= self.budget.total() / BUDGET_SHARE && ENTRY_BYTES <= self.budget.spare();
+        let fits = entries < ENTRIES_MIN || (entries < ENTRIES_MAX && is_spare);
+        if fits {
+            self.memory.resize(bytes);
+        }
+        fits
+    }
+}
+
+fn key_of(cid: &Cid) -> Key {
+    let hashed = Block::hash(HashCode::Sha2_256, cid.to_bytes());
+    *hashed.multihash().as_bytes().last_chunk().expect("a SHA-256 hash is longer than a key")
+}
+
+impl Table {
+    fn new(buckets: u64) -> io::Result<Self> {
+        Ok(Self { file: SpillFile::new(buckets * BUCKET_BYTES as u64)?, buckets, keys: 0, places: RandomState::new() })
+    }
+
+    const fn is_full(&self) -> bool {
+        self.buckets * BUCKET_SLOTS <= 2 * self.keys
+    }
+
+    /// The offset of the slot for `key`, and the number in it.
+    fn find(&mut self, key: &Key) -> io::Result<(u64, Option<u64>)> {
+        let (mut bucket, mut slots) = (self.places.hash_one(key) % self.buckets, [0; BUCKET_BYTES]);
+        loop {
+            let start = bucket * BUCKET_BYTES as u64;
+            self.file.read_at(start, &mut slots)?;
+            for (offset, slot) in (start..).step_by(SLOT_BYTES).zip(slots.chunks_exact(SLOT_BYTES)) {
+                if slot.starts_with(key) {
+                    return Ok((offset, slot.last_chunk().copied().map(u64::from_le_bytes)));
+                }
+                if slot.starts_with(&[0; KEY_BYTES]) {
+                    return Ok((offset, None));
+                }
+            }
+            bucket = (bucket + 1) % self.buckets;
+        }
+    }
+}
+
+const KEY_BYTES: usize = 24;
+const SLOT_BYTES: usize = KEY_BYTES + size_of::<u64>();
+const BUCKET_SLOTS: u64 = 8;
+const BUCKET_BYTES: usize = BUCKET_SLOTS as usize * SLOT_BYTES;
+
+/// A table has so many times the slots of the table before.
+const GROWTH: u64 = 4;
+
+/// The memory of an entry, with its share of the tree.
+const ENTRY_BYTES: usize = 64;
+
+/// The entries that stay in memory even if the budget is used up, and the most that ever do.
+const ENTRIES_MIN: usize = 1 << 10;
+const ENTRIES_MAX: usize = 1 << 18;
+
+/// One map takes at most this fraction of the budget.
+const BUDGET_SHARE: usize = 32;

@@ -1,0 +1,59 @@
+//! Decodes and encodes large blocks on blocking threads, a few at a time.
+
+use std::future::pending;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::pin::pin;
+
+use blockraft_blocks::Codec;
+use futures::future::{Either, select};
+use tokio::sync::{Semaphore, oneshot};
+
+use crate::offload::{SHORT_BYTES_MAX, offload, runtime};
+
+/// Runs `work`, which decodes or encodes `cost` bytes: in place if they are few, and otherwise on a blocking thread.
+///
+/// A decoded value takes many times the memory of its block. The limit on concurrent work bounds that memory, provided
+/// that `work` drops the value and returns something smaller.
+pub async fn decode_aside<T: Send + 'static>(cost: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
+    let Some(runtime) = runtime().filter(|_| SHORT_BYTES_MAX < cost) else { return work() };
+    let (mut sender, receiver) = oneshot::channel();
+    // A task of its own: a response whose client stalls isn't polled, and would keep its permits.
+    runtime.spawn(async move {
+        let permits = DECODING.acquire_many(cost.clamp(COST_MIN, COST_MAX) as u32);
+        let permits = match select(pin!(permits), pin!(sender.closed())).await {
+            Either::Left((permits, _)) => permits,
+            Either::Right(_) => return,
+        };
+        let done = offload(move || catch_unwind(AssertUnwindSafe(work))).await;
+        drop(permits);
+        let _cancelled = sender.send(done);
+    });
+    match receiver.await {
+        Ok(done) => done.unwrap_or_else(|panic| resume_unwind(panic)),
+        // The runtime is shutting down, and drops this task too.
+        Err(_) => pending().await,
+    }
+}
+
+/// The bytes that a search for the links of a block has to parse. The content of a file's leaf isn't parsed.
+#[must_use]
+pub fn decoding_cost(codec: Codec, block: &[u8]) -> usize {
+    match (codec, block) {
+        (Codec::RAW, _) => 0,
+        // The data field, with its length as a varint.
+        (Codec::DAG_PB, [0x0a, rest @ ..]) => {
+            let digits = rest.iter().take(4).position(|byte| *byte < 0x80).map_or(0, |last| last + 1);
+            let data = rest.iter().take(digits).rev().fold(0, |sum: usize, byte| (sum << 7) | usize::from(byte & 0x7f));
+            block.len().saturating_sub(data)
+        }
+        _ => block.len(),
+    }
+}
+
+/// The process decodes so many bytes at a time, or one larger block.
+const COST_MAX: usize = 2 << 20;
+
+/// Limits the work to eight threads.
+const COST_MIN: usize = COST_MAX / 8;
+
+static DECODING: Semaphore = Semaphore::const_new(COST_MAX);

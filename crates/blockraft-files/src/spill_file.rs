@@ -1,0 +1,27 @@
+//! A temporary file for the state of a walk that doesn't fit in memory.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+
+/// A file without a name. It is never synced, so calls normally reach only the page cache.
+#[derive(Debug)]
+pub(crate) struct SpillFile(File);
+
+impl SpillFile {
+    /// A sparse file of zeros.
+    pub(crate) fn new(bytes: u64) -> io::Result<Self> {
+        tempfile::tempfile().and_then(|file| file.set_len(bytes).map(|()| Self(file))).map_err(with_advice)
+    }
+
+    pub(crate) fn read_at(&mut self, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
+        self.0.seek(SeekFrom::Start(offset)).and_then(|_| self.0.read_exact(bytes)).map_err(with_advice)
+    }
+
+    pub(crate) fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.0.seek(SeekFrom::Start(offset)).and_then(|_| self.0.write_all(bytes)).map_err(with_advice)
+    }
+}
+
+fn with_advice(error: io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("a large DAG needs a writable TMPDIR with free space: {error}"))
+}
