@@ -1,6 +1,7 @@
 //! Files and directories as a tar archive, for the gateway and for `get`.
 
 pub(crate) mod head;
+mod open_directories;
 
 use blockraft_blocks::Cid;
 use blockraft_files::{AccessError, BlockAccess, CatError, Content, ListError, OpenError, cat};
@@ -11,8 +12,8 @@ use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
 use crate::archive::head::{Heads, RECORD_BYTES, padding};
+use crate::archive::open_directories::OpenDirectories;
 use crate::opened::Opened;
-use crate::read_ahead::Entries;
 
 /// An archive that can't be written to the end.
 #[derive(Debug, Error)]
@@ -23,7 +24,7 @@ pub(crate) enum ArchiveError {
     List(#[from] ListError),
     #[error(transparent)]
     Cat(#[from] CatError),
-    /// The caller's check refused an entry.
+    /// The caller's check refused an entry, or a temporary file failed.
     #[error(transparent)]
     Refused(#[from] AccessError),
     #[error("an entry would be extracted outside the archive's directory; download a CAR file instead")]
@@ -52,9 +53,17 @@ where
     if !is_safe_name(&name) {
         return Err(UnsafeName { name }.into());
     }
-    let mut writer =
-        Writer { heads, check, way: Vec::new(), names: Vec::new(), file: None, has_link: false, has_climb: false };
-    let first = writer.begin(name.to_vec(), root);
+    let mut writer = Writer {
+        heads,
+        check,
+        directories: OpenDirectories::new(root.access.inner()),
+        root_name: name.clone(),
+        names: Vec::new(),
+        file: None,
+        has_link: false,
+        has_climb: false,
+    };
+    let first = writer.begin(&name, root);
     let rest = stream::try_unfold(Some(writer), |writer| async move {
         let Some(mut writer) = writer else { return Ok::<_, ArchiveError>(None) };
         Ok(Some(match writer.next().await? {
@@ -69,8 +78,8 @@ where
 struct Writer<A, C> {
     heads: Heads,
     check: C,
-    /// The directories from the root down to here: a path, and the entries yet to come.
-    way: Vec<(Vec<u8>, Entries<A>)>,
+    directories: OpenDirectories<A>,
+    root_name: Bytes,
     /// The names from the root to the last entry.
     names: Vec<Bytes>,
     file: Option<File>,
@@ -104,31 +113,29 @@ where
             self.file = Some(file);
             return Ok(Some(piece));
         }
-        while let Some((_, entries)) = self.way.last_mut() {
-            let Some((Entry { name, cid, .. }, access)) = entries.try_next().await? else {
-                self.way.pop();
-                continue;
-            };
-            let path = self.path_of(&name)?;
-            self.names.truncate(self.way.len() - 1);
-            self.has_climb |= name.starts_with(b"../");
-            self.names.push(name);
-            (self.check)(&self.names, &cid)?;
-            let entry = Opened::read(access, cid).await?;
-            self.has_link |= matches!(entry.content, Content::Symlink { .. });
-            if self.has_link && self.has_climb {
-                return Err(ArchiveError::LinkAndClimb);
-            }
-            return Ok(Some(self.begin(path, entry)));
+        let Some(next) = self.directories.next().await? else { return Ok(None) };
+        let (Entry { name, cid, .. }, access) = next?;
+        self.names.truncate(self.directories.depth() - 1);
+        self.has_climb |= name.starts_with(b"../");
+        self.names.push(name);
+        let path = self.path()?;
+        (self.check)(&self.names, &cid)?;
+        let entry = Opened::read(access, cid).await?;
+        self.has_link |= matches!(entry.content, Content::Symlink { .. });
+        if self.has_link && self.has_climb {
+            return Err(ArchiveError::LinkAndClimb);
         }
-        Ok(None)
+        if entry.content == Content::Directory {
+            self.directories.suspend().await?;
+        }
+        Ok(Some(self.begin(&path, entry)))
     }
 
     /// The head of an entry, whose bytes or entries come next.
-    fn begin(&mut self, path: Vec<u8>, entry: Opened<A>) -> Bytes {
-        let head = self.heads.of(&path, &entry);
+    fn begin(&mut self, path: &[u8], entry: Opened<A>) -> Bytes {
+        let head = self.heads.of(path, &entry);
         match entry.content {
-            Content::Directory => self.way.push((path, entry.access.list(entry.cid, self.way.len()))),
+            Content::Directory => self.directories.open(entry.access, entry.cid),
             Content::File { bytes } => {
                 self.file = Some(File { pieces: cat(entry.access, entry.cid, 0..bytes).boxed(), bytes, written: 0 });
             }
@@ -137,22 +144,25 @@ where
         head
     }
 
-    /// The path of an entry of the last directory.
+    /// The path of the last entry.
     ///
     /// A name may climb with `../` as far as the root. No other slash is allowed: it could lead through a symbolic link.
-    fn path_of(&self, name: &Bytes) -> Result<Vec<u8>, ArchiveError> {
-        let unsafe_name = || UnsafeName { name: name.clone() };
-        let (mut directory, mut rest) = (self.way.last().map_or(&[][..], |(path, _)| path.as_slice()), &name[..]);
-        while let Some(behind) = rest.strip_prefix(b"../") {
-            let slash = directory.iter().rposition(|byte| *byte == b'/').ok_or_else(unsafe_name)?;
-            (directory, rest) = (directory.split_at(slash).0, behind);
-        }
-        if !is_safe_name(rest) {
-            return Err(unsafe_name().into());
+    fn path(&self) -> Result<Vec<u8>, ArchiveError> {
+        let mut path = self.root_name.to_vec();
+        for name in &self.names {
+            let (unsafe_name, mut rest) = (|| UnsafeName { name: name.clone() }, &name[..]);
+            while let Some(behind) = rest.strip_prefix(b"../") {
+                path.truncate(path.iter().rposition(|byte| *byte == b'/').ok_or_else(unsafe_name)?);
+                rest = behind;
+            }
+            if !is_safe_name(rest) {
+                return Err(unsafe_name().into());
+            }
+            path.push(b'/');
+            path.extend_from_slice(rest);
         }
         // Names that climb count in full, so that the limit bounds the depth.
-        let names: usize = self.names.iter().take(self.way.len() - 1).map(|name| name.len() + 1).sum();
-        let path = [directory, b"/", rest].concat();
+        let names: usize = self.names.iter().rev().skip(1).map(|name| name.len() + 1).sum();
         if PATH_BYTES_MAX < path.len().max(names) {
             return Err(ArchiveError::LongPath);
         }

@@ -1,7 +1,7 @@
 //! A file, directory or symbolic link, with all that its root tells.
 
 use blockraft_blocks::Cid;
-use blockraft_files::{BlockAccess, Content, OpenError, open_with_metadata};
+use blockraft_files::{BlockAccess, Content, OpenError, decode_aside, open_with_metadata};
 use blockraft_graph::metadata::Metadata;
 use blockraft_graph::node::UnixFsNode;
 
@@ -26,8 +26,11 @@ impl<A: BlockAccess + Clone + 'static> Opened<A> {
             Content::File { bytes } => *bytes,
             Content::Symlink { target } => target.len() as u64,
             Content::Directory => {
-                let sizes = UnixFsNode::read(&cid, &root)?.links.into_iter().filter_map(|link| link.size);
-                sizes.fold(root.len() as u64, u64::saturating_add)
+                let (cid, own_bytes) = (cid.clone(), root.len());
+                let sum = move |node: UnixFsNode| {
+                    node.links.iter().filter_map(|link| link.size).fold(own_bytes as u64, u64::saturating_add)
+                };
+                decode_aside(own_bytes, move || UnixFsNode::read(&cid, &root).map(sum)).await?
             }
         };
         Ok(Self { cid, content, bytes, metadata, access })

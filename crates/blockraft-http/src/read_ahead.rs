@@ -2,11 +2,9 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, CidTarget, Multihash, PutOutcome};
-use blockraft_files::{AbsentBlock, AccessError, BlockAccess, FetchError, ListError, MemoryBudget, list};
+use blockraft_files::{AbsentBlock, AccessError, BlockAccess, FetchError, ListError, MemoryBudget, Reservation};
 use blockraft_graph::entry::Entry;
 use bytes::Bytes;
-use futures::stream::BoxStream;
-use futures::{StreamExt, stream};
 
 /// Access to the blocks of an entry, whose root may be at hand.
 #[derive(Clone)]
@@ -14,9 +12,6 @@ pub(crate) struct EntryAccess<A> {
     access: A,
     root: Option<Block>,
 }
-
-/// The entries of a directory, each with the access to its blocks.
-pub(crate) type Entries<A> = BoxStream<'static, Result<(Entry, EntryAccess<A>), ListError>>;
 
 impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
     pub(crate) const fn new(access: A) -> Self {
@@ -35,15 +30,20 @@ impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
         }
     }
 
-    /// Lists a directory below `depth` others, whose blocks stay in memory meanwhile.
-    pub(crate) fn list(self, directory: Cid, depth: usize) -> Entries<A> {
-        let (access, count) = (self.access.clone(), if depth < DEPTH_MAX { ENTRIES_AHEAD } else { 1 });
-        let groups = list(self, directory).ready_chunks(count);
-        groups.then(move |entries| read_roots(access.clone(), entries)).flat_map(stream::iter).boxed()
+    /// The access without the root.
+    pub(crate) fn inner(&self) -> A {
+        self.access.clone()
     }
 }
 
-async fn read_roots<A: BlockAccess + Clone>(
+/// How many entries to read at once in a directory below `depth` others, and the memory for their roots.
+pub(crate) fn entries_ahead(budget: &MemoryBudget, depth: usize) -> (usize, Reservation) {
+    let memory = budget.try_reserve(ENTRIES_AHEAD * SMALL_BYTES_MAX as usize).filter(|_| depth < DEPTH_MAX);
+    memory.map_or_else(|| (1, Reservation::default()), |memory| (ENTRIES_AHEAD, memory))
+}
+
+/// Gives each entry the access to its blocks, with the root at hand if it is small.
+pub(crate) async fn read_roots<A: BlockAccess + Clone>(
     access: A,
     entries: Vec<Result<Entry, ListError>>,
 ) -> Vec<Result<(Entry, EntryAccess<A>), ListError>> {

@@ -59,6 +59,7 @@ mod pinned_upload;
 mod pins;
 pub(crate) mod query;
 mod refs;
+mod repeat_limit;
 mod repo;
 mod revocation;
 mod swarm;

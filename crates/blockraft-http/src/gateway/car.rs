@@ -1,16 +1,16 @@
 //! CAR files: the blocks along a path, then the blocks below the end of the path.
 
-use std::collections::HashSet;
+use std::io;
 
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
-use blockraft_files::{AbsentBlock, AccessError, FetchError, VisitError, visits};
+use blockraft_files::{
+    AbsentBlock, AccessError, BlockAccess, CidMap, FetchError, VisitError, decode_aside, visits_large,
+};
 use blockraft_graph::car::CarEncoder;
-use blockraft_graph::codec::encode;
 use blockraft_graph::links::{LinksLimits, links};
-use blockraft_graph::value::Value;
-use blockraft_graph::walk::{Repeats, UnknownCodecs, Visit, WalkOptions};
+use blockraft_graph::walk::{Budgets, Repeats, UnknownCodecs, Visit, WalkOptions};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
@@ -36,6 +36,8 @@ enum CarFault {
     Entity(#[from] EntityError),
     #[error(transparent)]
     Visit(#[from] VisitError),
+    #[error(transparent)]
+    Record(#[from] io::Error),
     #[error("more than {BLOCKS_MAX} blocks in one response; request smaller parts")]
     TooMany,
 }
@@ -46,7 +48,7 @@ impl CarFault {
             Self::Fetch(FetchError::Access(error))
             | Self::Entity(EntityError::Fetch(FetchError::Access(error)))
             | Self::Visit(VisitError::Access(error)) => Some(error),
-            Self::Fetch(_) | Self::Entity(_) | Self::Visit(_) | Self::TooMany => None,
+            Self::Fetch(_) | Self::Entity(_) | Self::Visit(_) | Self::Record(_) | Self::TooMany => None,
         }
     }
 }
@@ -91,8 +93,8 @@ pub(crate) async fn car(
     if asked.wants == Wants::HeadersOnly {
         return Ok(headers.finish(StatusCode::OK, unsent()));
     }
-    let linked = match &trail.value {
-        Some(value) if scope == DagScope::All => links_in(end.codec(), value)?,
+    let linked = match trail.value.clone() {
+        Some(value) if scope == DagScope::All => links_in(end.codec(), value).await?,
         Some(_) | None => Vec::new(),
     };
     let below: Blocks = match entity {
@@ -108,17 +110,15 @@ pub(crate) async fn car(
     let below = stream::iter(first).chain(below).chain(all(access.clone(), linked, repeats));
     let root = asked.path.root.clone();
     let on_the_way = stream::iter(trail.blocks.into_iter().map(Ok));
-    let body = streamed(file(root, on_the_way.chain(below).boxed(), repeats));
+    let sent = CidMap::new(&access.memory_budget());
+    let body = streamed(file(root, on_the_way.chain(below).boxed(), repeats, sent));
     Ok(headers.finish(StatusCode::OK, body))
 }
 
 /// The links of a value inside of a block of `codec`, in the order of the bytes.
-fn links_in(codec: Codec, value: &Value) -> Result<Vec<Cid>, Refusal> {
-    if !matches!(codec, Codec::DAG_CBOR | Codec::DAG_JSON) {
-        return Ok(Vec::new());
-    }
-    let bytes = encode(codec, value).map_err(|error| Refusal::of(StatusCode::NOT_IMPLEMENTED, &error))?;
-    links(codec, &bytes, LinksLimits::NONE).map_err(|error| Refusal::of(StatusCode::NOT_IMPLEMENTED, &error))
+async fn links_in(codec: Codec, value: Bytes) -> Result<Vec<Cid>, Refusal> {
+    let found = decode_aside(value.len(), move || links(codec, &value, LinksLimits::NONE)).await;
+    found.map_err(|error| Refusal::of(StatusCode::NOT_IMPLEMENTED, &error))
 }
 
 /// Everything below `roots`. Blocks of codecs with unknown links count as blocks without links.
@@ -127,18 +127,24 @@ fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> Blocks {
         CarRepeats::Sent => Repeats::Visited,
         CarRepeats::LeftOut => Repeats::Skipped,
     };
-    let options = WalkOptions { repeats, unknown_codecs: UnknownCodecs::Leaves, ..WalkOptions::default() };
+    let budgets = Budgets { links: (repeats == Repeats::Visited).then_some(LINKS_MAX), ..Budgets::default() };
+    let options = WalkOptions { repeats, budgets, unknown_codecs: UnknownCodecs::Leaves, ..WalkOptions::default() };
     let block = |visit| match visit {
         Visit::Block { cid, block, .. } => Ok((cid, block)),
         Visit::Missing { cid, .. } => Err(CarFault::from(FetchError::Absent(AbsentBlock { cid }))),
     };
-    visits(access, roots, options).map(move |visit| block(visit?)).boxed()
+    visits_large(access, roots, options).map(move |visit| block(visit?)).boxed()
 }
 
 /// The bytes of the file.
-fn file(root: Cid, blocks: Blocks, repeats: CarRepeats) -> BoxStream<'static, Result<Bytes, CarFault>> {
+fn file(
+    root: Cid,
+    blocks: Blocks,
+    repeats: CarRepeats,
+    mut sent: CidMap,
+) -> BoxStream<'static, Result<Bytes, CarFault>> {
     let (mut encoder, header) = CarEncoder::begin(&[root]);
-    let (mut sent, mut met) = (HashSet::new(), 0_usize);
+    let mut met = 0_usize;
     let pieces = blocks.map(move |block| {
         let (cid, block) = block?;
         // A hostile graph of 100 blocks can have 2^50 paths.
@@ -146,7 +152,7 @@ fn file(root: Cid, blocks: Blocks, repeats: CarRepeats) -> BoxStream<'static, Re
         if BLOCKS_MAX < met {
             return Err(CarFault::TooMany);
         }
-        if repeats == CarRepeats::LeftOut && !sent.insert((cid.codec(), *block.multihash())) {
+        if repeats == CarRepeats::LeftOut && !sent.add(&Cid::v1(cid.codec(), *block.multihash()))? {
             return Ok(None);
         }
         debug_assert!(matches!(cid.target(), CidTarget::Stored(_)), "identity CIDs have no block to send");
@@ -157,6 +163,8 @@ fn file(root: Cid, blocks: Blocks, repeats: CarRepeats) -> BoxStream<'static, Re
     stream::once(async { Ok(header) }).chain(pieces).boxed()
 }
 
-/// The most blocks on the way through a graph, repeated ones included: a terabyte in usual chunks. Names of sent blocks
-/// take up to 400 MiB of memory.
+/// The most blocks on the way through a graph, repeated ones included: a terabyte in usual chunks.
 const BLOCKS_MAX: usize = 4 << 20;
+
+/// The most links on the way, if repeated blocks are sent. Identity CIDs take time too, and count as no blocks.
+const LINKS_MAX: u64 = 4 * BLOCKS_MAX as u64;

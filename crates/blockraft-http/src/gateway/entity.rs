@@ -5,7 +5,7 @@ use std::mem;
 use std::ops::Range;
 
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, Multihash};
-use blockraft_files::{AbsentBlock, AccessError, BlockAccess, Content, FetchError, OpenError, open};
+use blockraft_files::{AbsentBlock, AccessError, BlockAccess, Content, FetchError, OpenError, Reservation, open};
 use blockraft_graph::directory::{Listing, ReadDirectoryError};
 use blockraft_graph::file::{FileReader, ReadFileError};
 use blockraft_graph::step::Step;
@@ -71,7 +71,7 @@ pub(crate) fn blocks(
     root: Cid,
     entity: Entity,
 ) -> impl Stream<Item = Result<(Cid, Block), EntityError>> + Send {
-    let blocks = Blocks { access, root: Some(root), entity, ahead: HashMap::new() };
+    let blocks = Blocks { access, root: Some(root), entity, ahead: HashMap::new(), memory: Reservation::default() };
     stream::unfold(Some(blocks), |blocks| async move {
         let mut blocks = blocks?;
         match blocks.next().await {
@@ -88,6 +88,7 @@ struct Blocks<A> {
     entity: Entity,
     /// The blocks of the last request.
     ahead: HashMap<Multihash, Block>,
+    memory: Reservation,
 }
 
 impl<A: BlockAccess> Blocks<A> {
@@ -102,9 +103,13 @@ impl<A: BlockAccess> Blocks<A> {
         let absent = || FetchError::Absent(AbsentBlock { cid: cid.clone() });
         let name = *cid.multihash().ok_or_else(absent)?;
         if !self.ahead.contains_key(&name) {
-            let wanted = self.needed(BLOCKS_AHEAD)?;
             self.ahead.clear();
+            self.memory.resize(0);
+            let budget = self.access.memory_budget();
+            let wanted = self.needed((budget.spare() / BLOCK_BYTES).clamp(1, BLOCKS_AHEAD))?;
+            self.memory = budget.reserve(wanted.len() * BLOCK_BYTES).await;
             self.fetch(name, &wanted).await.map_err(FetchError::from)?;
+            self.memory.resize(self.ahead.values().map(|block| block.bytes().len()).sum());
             // With more blocks ahead, a reader takes a repeated block for several places at once.
             self.look_ahead(1);
         }
@@ -157,3 +162,6 @@ impl<A: BlockAccess> Blocks<A> {
 
 /// The most blocks of a request.
 const BLOCKS_AHEAD: usize = 16;
+
+/// The expected length of a block.
+const BLOCK_BYTES: usize = 1 << 20;

@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec};
-use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
+use blockraft_files::{AbsentBlock, BlockAccess, FetchError, decode_aside};
 use blockraft_graph::directory::Lookup;
 use blockraft_graph::path::ContentPath;
 use blockraft_graph::step::Step;
@@ -22,8 +22,8 @@ pub(crate) struct Trail {
     /// The block at the end of the path.
     pub(crate) end: Cid,
     pub(crate) rest: Rest,
-    /// The value at the end of a path that ends inside of a block.
-    pub(crate) value: Option<Value>,
+    /// The value at the end of a path that ends inside of a dag-cbor or dag-json block, in that codec.
+    pub(crate) value: Option<Bytes>,
 }
 
 /// The part of a path that leads into the last block.
@@ -99,7 +99,6 @@ impl Trail {
     /// The link behind the first names, and the number of names left; `None` if all names lead to a value of the block.
     async fn step_into(&mut self, access: &impl BlockAccess, names: &[Bytes]) -> Result<Option<(Cid, usize)>, Refusal> {
         let cid = self.end.clone();
-        let not_found = |text: String| Refusal::new(StatusCode::NOT_FOUND, text);
         let block = match cid.target() {
             CidTarget::Inline(_) => None,
             CidTarget::Stored(_) => Some(fetch(access, &cid).await?),
@@ -109,32 +108,16 @@ impl Trail {
             (None, CidTarget::Inline(bytes)) => bytes,
             (None, CidTarget::Stored(_)) => return Ok(None),
         };
-        let value = codec::decode(cid.codec(), bytes).map_err(|error| Refusal::of(StatusCode::NOT_FOUND, &error))?;
-        let steps: Result<Vec<&str>, _> = names.iter().map(|name| str::from_utf8(name)).collect();
-        let steps = steps.map_err(|_| not_found(format!("{cid} only has UTF-8 link names")))?;
-        let resolved = value.resolve(&steps).map_err(|missing| {
-            let NoSuchStep { step, taken } = &missing;
-            let before = steps.get(..*taken).and_then(|before| value.resolve(before).ok());
-            match before.map(|before| before.value) {
-                Some(Value::Map(_) | Value::List(_)) | None => Refusal::of(StatusCode::NOT_FOUND, &missing),
-                Some(_) => {
-                    let text = format!("can't resolve {step:?} in {cid}: its parent is not a link, map or list");
-                    Refusal::new(StatusCode::NOT_IMPLEMENTED, text)
-                }
-            }
-        })?;
-        let left = resolved.rest.len();
-        match resolved.value {
-            Value::Link(link) => {
-                let link = (**link).clone();
+        let (inside, bytes, names) = (cid.clone(), bytes.clone(), names.to_vec());
+        match decode_aside(bytes.len(), move || resolve_inside(&inside, &bytes, &names)).await? {
+            Inside::Link(link, left) => {
                 if let Some(block) = block {
                     self.pass(cid, block)?;
                 }
                 Ok(Some((link, left)))
             }
-            Value::ForeignLink(link) => Err(not_found(format!("the cluster can't store a block with the CID {link}"))),
-            inside => {
-                self.value = Some(inside.clone());
+            Inside::Value(value) => {
+                self.value = value;
                 Ok(None)
             }
         }
@@ -156,6 +139,43 @@ impl Trail {
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "the path leads through too many blocks"));
         }
         Ok(())
+    }
+}
+
+/// Where names lead within a block.
+enum Inside {
+    /// A link, and the number of names left.
+    Link(Cid, usize),
+    /// See [`Trail::value`].
+    Value(Option<Bytes>),
+}
+
+fn resolve_inside(cid: &Cid, bytes: &[u8], names: &[Bytes]) -> Result<Inside, Refusal> {
+    let not_found = |text: String| Refusal::new(StatusCode::NOT_FOUND, text);
+    let value = codec::decode(cid.codec(), bytes).map_err(|error| Refusal::of(StatusCode::NOT_FOUND, &error))?;
+    let steps: Result<Vec<&str>, _> = names.iter().map(|name| str::from_utf8(name)).collect();
+    let steps = steps.map_err(|_| not_found(format!("{cid} only has UTF-8 link names")))?;
+    let resolved = value.resolve(&steps).map_err(|missing| {
+        let NoSuchStep { step, taken } = &missing;
+        let before = steps.get(..*taken).and_then(|before| value.resolve(before).ok());
+        match before.map(|before| before.value) {
+            Some(Value::Map(_) | Value::List(_)) | None => Refusal::of(StatusCode::NOT_FOUND, &missing),
+            Some(_) => {
+                let text = format!("can't resolve {step:?} in {cid}: its parent is not a link, map or list");
+                Refusal::new(StatusCode::NOT_IMPLEMENTED, text)
+            }
+        }
+    })?;
+    match resolved.value {
+        Value::Link(link) => Ok(Inside::Link((**link).clone(), resolved.rest.len())),
+        Value::ForeignLink(link) => Err(not_found(format!("the cluster can't store a block with the CID {link}"))),
+        inside if matches!(cid.codec(), Codec::DAG_CBOR | Codec::DAG_JSON) => {
+            match codec::encode(cid.codec(), inside) {
+                Ok(bytes) => Ok(Inside::Value(Some(bytes.into()))),
+                Err(error) => Err(Refusal::of(StatusCode::NOT_IMPLEMENTED, &error)),
+            }
+        }
+        _ => Ok(Inside::Value(None)),
     }
 }
 

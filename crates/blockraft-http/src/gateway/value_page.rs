@@ -4,6 +4,7 @@ use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Codec;
+use blockraft_files::{BlockAccess, decode_aside};
 use blockraft_graph::codec;
 use blockraft_graph::value::Value;
 
@@ -42,11 +43,15 @@ pub(crate) async fn value_page(access: &PublicBlocks, asked: &Asked, trail: &Tra
         "<p>{cid} is a block of {codec}. Get it as <a href=\"?format={codec}\">{codec}</a> or \
          <a href=\"?format=raw\">raw</a>, or with all linked blocks as a <a href=\"?format=car\">CAR file</a>.</p>\n"
     );
-    match codec::decode(codec, &bytes) {
-        Ok(value) => page.show(&value),
-        Err(error) => page.text += &visible(&Refusal::of(StatusCode::OK, &error).text),
-    }
-    Ok(headers.finish(StatusCode::OK, Body::from(page.text + "\n" + CLOSING)))
+    let text = decode_aside(bytes.len(), move || {
+        match codec::decode(codec, &bytes) {
+            Ok(value) => page.show(&value),
+            Err(error) => page.text += &visible(&Refusal::of(StatusCode::OK, &error).text),
+        }
+        page.text + "\n" + CLOSING
+    });
+    let text = text.await;
+    Ok(headers.finish(StatusCode::OK, Body::from(access.memory_budget().charge(text.len()).attach(text.into()))))
 }
 
 struct Page {

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use axum::response::Response;
-use blockraft_files::{Keeping, export as write_car, import as read_car};
+use blockraft_files::{CidMap, Keeping, export_large, import as read_car};
 use blockraft_graph::car::CarOptions;
 use blockraft_node::{BucketPhase, PinExtent};
 use bytes::BytesMut;
@@ -113,17 +113,20 @@ pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
     }
     call.stream(Form::Bytes("application/vnd.ipld.car"), |output| async move {
         let (mut reader, writer) = duplex(BUFFER_BYTES);
+        let budget = access.node.memory_budget().clone();
+        let mut written_cids = CidMap::new(&budget);
         let forward = async {
             loop {
                 let mut piece = BytesMut::with_capacity(BUFFER_BYTES);
                 if reader.read_buf(&mut piece).await? == 0 {
                     return Ok(());
                 }
-                output.bytes(piece).await;
+                output.bytes(budget.charge(BUFFER_BYTES).attach(piece.freeze())).await;
             }
         };
         // The pipe is emptied after a failure too: the client gets all blocks in front of the failure.
-        let (written, forwarded) = join(write_car(access, vec![root], writer, &|_| {}), forward).await;
+        let (written, forwarded) =
+            join(export_large(access, vec![root], writer, &mut written_cids, &|_| {}), forward).await;
         written?;
         forwarded
     })

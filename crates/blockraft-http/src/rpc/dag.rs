@@ -1,13 +1,14 @@
 //! Blocks as values: `dag/put`, `dag/get`, `dag/resolve` and `dag/stat`.
 
-use std::collections::BTreeSet;
-
 use axum::response::Response;
-use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::PinRoot;
+use blockraft_files::{BlockAccess, CidMap, Reservation, decode_aside};
 use blockraft_graph::codec as values;
+use bytes::Bytes;
 use serde_json::json;
 
+use crate::empty_folder::ReadAccess;
 use crate::rpc::block::{bad_option, codec, size_of, store, whole};
 use crate::rpc::call::{Call, bytes_of, json};
 use crate::rpc::descent::{Descent, Repeats};
@@ -26,8 +27,12 @@ pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     };
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
-            let value = values::decode(input, &whole(&access.access.node, part).await?)?;
-            let block = Block::hash(hash, values::encode(stored, &value)?);
+            let bytes = whole(&access.access.node, part).await?;
+            let block = decode_aside(bytes.len(), move || -> Result<Block, Failure> {
+                Ok(Block::hash(hash, values::encode(stored, &values::decode(input, &bytes)?)?))
+            });
+            let block = block.await?;
+            let _memory = access.access.node.memory_budget().charge(block.bytes().len());
             let cid = block.cid(stored);
             store(&access, block, &cid, keep).await?;
             output.line(&json!({ "Cid": { "/": text.text(&cid) } })).await?;
@@ -40,9 +45,15 @@ pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
 pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     let shown = codec(&call.query, "output-codec", Codec::DAG_JSON)?;
     let place = follow(&call.access(), call.query.argument()?).await?;
-    let value = values::decode(place.cid.codec(), &bytes_of(call.node(), &place.cid).await?)?;
-    let steps: Vec<&str> = place.steps.iter().map(String::as_str).collect();
-    let bytes = values::encode(shown, value.resolve(&steps)?.value)?;
+    let (block, mut memory) = block_with_memory(&call.access(), &place.cid).await?;
+    let bytes = decode_aside(block.len(), move || -> Result<Vec<u8>, Failure> {
+        let value = values::decode(place.cid.codec(), &block)?;
+        let steps: Vec<&str> = place.steps.iter().map(String::as_str).collect();
+        Ok(values::encode(shown, value.resolve(&steps)?.value)?)
+    });
+    let bytes = bytes.await?;
+    memory.resize(bytes.capacity());
+    let bytes = memory.attach(bytes.into());
     // Kubo's command line would add a line feed to `application/json`.
     let text_type = if call.is_from_kubo() { "text/plain" } else { "application/json" };
     let content_type = if shown == Codec::DAG_JSON { text_type } else { "application/octet-stream" };
@@ -51,6 +62,19 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
         Ok(())
     })
     .await
+}
+
+/// Reads a block, and reserves memory for it and for its text. Holds nothing while it waits for the memory.
+async fn block_with_memory(access: &ReadAccess, cid: &Cid) -> Result<(Bytes, Reservation), Failure> {
+    let (budget, block) = (access.node.memory_budget(), bytes_of(&access.node, cid).await?);
+    let bytes = block.len() * MEMORY_PER_BYTE;
+    if let Some(memory) = budget.reserve_now(bytes) {
+        return Ok((block, memory));
+    }
+    drop(block);
+    let (memory, names) = (budget.reserve(bytes).await, Vec::from_iter(cid.multihash().copied()));
+    let found = access.get_blocks(&names).await?.pop().flatten();
+    Ok((found.ok_or_else(|| Failure::absent(cid))?.into_bytes(), memory))
 }
 
 pub(crate) async fn resolve(call: Call) -> Result<Response, Failure> {
@@ -64,17 +88,22 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
     let (text, access) = (call.cid_text()?, call.access());
     let paths = call.query.some_arguments()?;
     call.stream(Form::Lines, |output| async move {
-        let (mut all, mut unique_bytes, mut all_bytes, mut stats) = (BTreeSet::new(), 0, 0, Vec::new());
+        let (mut all, mut stats) = (CidMap::new(access.node.memory_budget()), Vec::new());
+        let (mut unique_blocks, mut unique_bytes, mut all_bytes) = (0_u64, 0_u64, 0_u64);
         for path in paths {
             let root = block_at(&access, &path).await?;
             let (mut blocks, mut bytes) = (0_u64, 0_u64);
-            let mut descent = Descent::new(access.node.clone(), vec![root.clone()], Repeats::Skipped, u64::MAX);
+            let mut descent = Descent::new(access.node.clone(), Repeats::Skipped, u64::MAX);
+            descent.begin(&root)?;
             while let Some(found) = descent.next().await? {
                 let size = size_of(&access.node, &found.cid).await?;
                 blocks += 1;
                 bytes += size;
                 let name = PinRoot::for_cid(&found.cid);
-                if all.insert((name.vertex().multihash, name.is_stand_in())) {
+                // A stored block counts once, whatever its codecs.
+                let codec = if name.is_stand_in() { Codec::CBOR } else { Codec::RAW };
+                if all.add(&Cid::v1(codec, name.vertex().multihash))? {
+                    unique_blocks += 1;
                     unique_bytes += size;
                 }
             }
@@ -83,7 +112,7 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
         }
         let ratio = if unique_bytes == 0 { 1.0 } else { all_bytes as f64 / unique_bytes as f64 };
         let stat = json!({
-            "UniqueBlocks": all.len(),
+            "UniqueBlocks": unique_blocks,
             "TotalSize": unique_bytes,
             "SharedSize": all_bytes - unique_bytes,
             "Ratio": ratio,
@@ -93,3 +122,6 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
     })
     .await
 }
+
+/// A block and its dag-json text usually take at most so many times the length of the block.
+const MEMORY_PER_BYTE: usize = 4;

@@ -1,128 +1,143 @@
 //! All that some roots lead to, depth first. Blocks without links are named, and not read.
 
-use std::collections::BTreeMap;
+use std::mem;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_catalog::{PinRoot, Vertex};
-use blockraft_graph::dag_pb::{PbLink, PbNode};
+use blockraft_catalog::PinRoot;
+use blockraft_files::{CidMap, LinkStack, decode_aside, decoding_cost};
+use blockraft_graph::dag_pb::PbNode;
 use blockraft_graph::links::{LinksLimits, links};
 use blockraft_node::Node;
+use bytes::Bytes;
+use tokio::task::coop::consume_budget;
 
 use crate::rpc::call::bytes_of;
 use crate::rpc::failure::Failure;
+use crate::rpc::repeat_limit::RepeatLimit;
 
-/// A walk as a sequence of links.
+/// A walk as a sequence of links. Its state moves to temporary files as it grows.
 pub(crate) struct Descent {
     node: Node,
-    /// The next link last.
-    pending: Vec<Found>,
-    /// The least depth at which each vertex was met; `None` if each link to a block is followed again.
-    seen: Option<BTreeMap<Vertex, u64>>,
+    /// Links with their depths. Below the links of a block is the previous `parent`, with [`RETURN`] as its depth.
+    pending: LinkStack,
+    /// The block that has the next link.
+    parent: Option<Cid>,
+    seen: Seen,
     depth_max: u64,
-    /// The length of the names of all pending links; `None` for a walk without names.
-    name_bytes: Option<usize>,
+    has_names: bool,
+}
+
+enum Seen {
+    /// The least depth at which each block was met.
+    Depths(CidMap),
+    /// Each link to a block is followed again.
+    Counted(RepeatLimit),
 }
 
 /// A link, or a root.
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
     pub(crate) cid: Cid,
-    /// The root of the walk that led here, by its place.
-    pub(crate) root: usize,
     /// The block with the link; `None` for a root.
     pub(crate) parent: Option<Cid>,
     /// The name of a dag-pb link, in a walk with names.
-    pub(crate) name: String,
-    depth: u64,
+    pub(crate) name: Bytes,
 }
 
 /// The treatment of a second link to a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Repeats {
     Skipped,
-    /// Small graphs can have very many paths: for answers that a client can break off.
+    /// Up to the [`RepeatLimit`].
     Followed,
 }
 
 impl Descent {
-    pub(crate) fn new(node: Node, roots: Vec<Cid>, repeats: Repeats, depth_max: u64) -> Self {
-        let root = |(root, cid)| Found { cid, root, parent: None, name: String::new(), depth: 0 };
-        let pending: Vec<Found> = roots.into_iter().enumerate().map(root).rev().collect();
-        Self { node, pending, seen: (repeats == Repeats::Skipped).then(BTreeMap::new), depth_max, name_bytes: None }
+    pub(crate) fn new(node: Node, repeats: Repeats, depth_max: u64) -> Self {
+        let seen = match repeats {
+            Repeats::Skipped => Seen::Depths(CidMap::new(node.memory_budget())),
+            Repeats::Followed => Seen::Counted(RepeatLimit::new(node.memory_budget())),
+        };
+        Self { node, pending: LinkStack::default(), parent: None, seen, depth_max, has_names: false }
     }
 
     pub(crate) fn with_names(self) -> Self {
-        Self { name_bytes: Some(0), ..self }
+        Self { has_names: true, ..self }
+    }
+
+    /// Makes `root` the next to be found. The walk still remembers the blocks below earlier roots.
+    pub(crate) fn begin(&mut self, root: &Cid) -> Result<(), Failure> {
+        Ok(self.pending.push(root, &[], 0)?)
     }
 
     /// The next link or root, in the order of the links.
     pub(crate) async fn next(&mut self) -> Result<Option<Found>, Failure> {
-        while let Some(found) = self.pending.pop() {
-            self.name_bytes = self.name_bytes.map(|bytes| bytes - found.name.len());
-            let mut is_new = true;
-            if let Some(seen) = &mut self.seen {
-                let vertex = PinRoot::for_cid(&found.cid).vertex();
-                let before = seen.get(&vertex).copied();
-                // Met nearer to the root, a block leads further within the limit.
-                if before.is_some_and(|depth| self.depth_max == u64::MAX || depth <= found.depth) {
-                    continue;
+        while let Some((cid, name, depth)) = self.pending.pop()? {
+            // Leaves and repeats need no read, so nothing else would let other tasks run.
+            consume_budget().await;
+            if depth == RETURN {
+                self.parent = Some(cid);
+                continue;
+            }
+            let before = match &mut self.seen {
+                Seen::Depths(depths) => depths.set_min(&key_of(&cid), depth)?,
+                Seen::Counted(limit) => limit.count(&cid).map(|()| None)?,
+            };
+            // Met nearer to the root, a block leads further within the limit.
+            if before.is_some_and(|before| self.depth_max == u64::MAX || before <= depth) {
+                continue;
+            }
+            let parent = self.parent.clone().filter(|_| depth != 0);
+            if !is_leaf(cid.codec()) && depth < self.depth_max {
+                if let Some(parent) = &parent {
+                    self.pending.push(parent, &[], RETURN)?;
                 }
-                seen.insert(vertex, found.depth);
-                is_new = before.is_none();
+                self.parent = Some(cid.clone());
+                push_links(&self.node, &mut self.pending, &cid, depth + 1, self.has_names).await?;
             }
-            if !is_leaf(found.cid.codec()) && found.depth < self.depth_max {
-                self.follow(&found).await?;
-            }
-            if is_new {
-                return Ok(Some(found));
+            if before.is_none() {
+                return Ok(Some(Found { cid, parent, name }));
             }
         }
         Ok(None)
     }
-
-    async fn follow(&mut self, found: &Found) -> Result<(), Failure> {
-        let bytes = bytes_of(&self.node, &found.cid).await?;
-        let below: Vec<(Cid, String)> = if found.cid.codec() == Codec::DAG_PB
-            && (self.seen.is_none() || self.name_bytes.is_some())
-        {
-            // `links` leaves out names and repeats.
-            let named = |link: PbLink| {
-                let name = link.name.filter(|_| self.name_bytes.is_some()).unwrap_or_default();
-                (link.cid, String::from_utf8_lossy(&name).into_owned())
-            };
-            PbNode::decode(&bytes)?.links.into_iter().map(named).collect()
-        } else {
-            links(found.cid.codec(), &bytes, LinksLimits::WIDE)?.into_iter().map(|cid| (cid, String::new())).collect()
-        };
-        if REMEMBERED_MAX < self.pending.len() + below.len() + self.seen.as_ref().map_or(0, BTreeMap::len) {
-            return Err(Failure::new(format!("the DAG has more than {REMEMBERED_MAX} links; ask for its parts")));
-        }
-        if let Some(name_bytes) = &mut self.name_bytes {
-            *name_bytes += below.iter().map(|(_, name)| name.len()).sum::<usize>();
-            if NAME_BYTES_MAX < *name_bytes {
-                return Err(Failure::new(format!(
-                    "more than {NAME_BYTES_MAX} bytes of names; ask for parts of the DAG"
-                )));
-            }
-        }
-        let link = |(cid, name)| Found {
-            cid,
-            name,
-            root: found.root,
-            parent: Some(found.cid.clone()),
-            depth: found.depth + 1,
-        };
-        self.pending.extend(below.into_iter().rev().map(link));
-        Ok(())
-    }
 }
 
-fn is_leaf(codec: Codec) -> bool {
+/// One CID for all spellings of `cid`.
+pub(crate) fn key_of(cid: &Cid) -> Cid {
+    let vertex = PinRoot::for_cid(cid).vertex();
+    Cid::v1(vertex.codec, vertex.multihash)
+}
+
+/// Pushes the links of `cid`, each with `number`, so that the first is on top.
+pub(crate) async fn push_links(
+    node: &Node,
+    pending: &mut LinkStack,
+    cid: &Cid,
+    number: u64,
+    has_names: bool,
+) -> Result<(), Failure> {
+    let (codec, bytes) = (cid.codec(), bytes_of(node, cid).await?);
+    let mut stack = mem::take(pending);
+    *pending = decode_aside(decoding_cost(codec, &bytes), move || -> Result<LinkStack, Failure> {
+        if codec == Codec::DAG_PB {
+            for link in PbNode::decode_shared(&bytes)?.links.into_iter().rev() {
+                stack.push(&link.cid, &link.name.filter(|_| has_names).unwrap_or_default(), number)?;
+            }
+        } else {
+            for cid in links(codec, &bytes, LinksLimits::WIDE)?.iter().rev() {
+                stack.push(cid, &[], number)?;
+            }
+        }
+        Ok(stack)
+    })
+    .await?;
+    Ok(())
+}
+
+/// Whether blocks of `codec` have no links.
+pub(crate) fn is_leaf(codec: Codec) -> bool {
     matches!(codec, Codec::RAW | Codec::CBOR | Codec::JSON)
 }
 
-/// The most links that a walk remembers: about 300 bytes each.
-const REMEMBERED_MAX: usize = 1 << 20;
-
-/// The most bytes of names that a walk remembers.
-const NAME_BYTES_MAX: usize = 64 << 20;
+const RETURN: u64 = u64::MAX;

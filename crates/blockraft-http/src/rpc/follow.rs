@@ -1,7 +1,7 @@
 //! Paths through directories and through the values of blocks.
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_files::{ResolvePathError, resolve};
+use blockraft_files::{ResolvePathError, decode_aside, resolve};
 use blockraft_graph::codec;
 use blockraft_graph::dag_pb::PbNode;
 use blockraft_graph::node::UnixFsNode;
@@ -74,21 +74,29 @@ pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<Place, Fai
             }
         }
         let steps: Vec<String> = names.iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect();
-        let value = codec::decode(cid.codec(), &bytes_of(&access.node, &cid).await?)?;
-        let inside: Vec<&str> = steps.iter().map(String::as_str).collect();
-        let found = match value.resolve(&inside) {
-            Ok(found) => found,
-            Err(missing) => {
-                return Err(
-                    failure.unwrap_or_else(|| Failure::new(format!("key not found: {:?} ({missing})", missing.step)))
-                );
-            }
-        };
-        let Value::Link(next) = found.value else { return Ok(Place { cid, steps }) };
-        names.drain(..steps.len() - found.rest.len());
-        cid = (**next).clone();
+        let (codec, bytes, inside) = (cid.codec(), bytes_of(&access.node, &cid).await?, steps.clone());
+        let link = decode_aside(bytes.len(), move || link_inside(codec, &bytes, &inside, failure)).await?;
+        let Some((next, taken)) = link else { return Ok(Place { cid, steps }) };
+        names.drain(..taken);
+        cid = next;
     }
     Ok(Place { cid, steps: Vec::new() })
+}
+
+/// The link behind the first steps, and their number; `None` if all lead to a value. `failure` replaces a missing key.
+fn link_inside(
+    codec: Codec,
+    bytes: &[u8],
+    steps: &[String],
+    failure: Option<Failure>,
+) -> Result<Option<(Cid, usize)>, Failure> {
+    let value = codec::decode(codec, bytes)?;
+    let steps: Vec<&str> = steps.iter().map(String::as_str).collect();
+    let found = value.resolve(&steps).map_err(|missing| {
+        failure.unwrap_or_else(|| Failure::new(format!("key not found: {:?} ({missing})", missing.step)))
+    })?;
+    let Value::Link(next) = found.value else { return Ok(None) };
+    Ok(Some(((**next).clone(), steps.len() - found.rest.len())))
 }
 
 /// The entry of a directory, or the link of a dag-pb node without UnixFS.
@@ -96,15 +104,15 @@ async fn link_named(access: &ReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid,
     let found = match resolve(access, ContentPath { root: cid.clone(), names: vec![name.clone()] }).await {
         Err(ResolvePathError::Path(ResolveError::Absent { .. })) => None,
         Err(ResolvePathError::Path(error)) => {
-            let bytes = bytes_of(&access.node, cid).await?;
-            if UnixFsNode::read(cid, &bytes).is_ok() {
-                return Err(error.into());
-            }
-            PbNode::decode_shared(&bytes)?
-                .links
-                .into_iter()
-                .find(|link| link.name.as_ref() == Some(name))
-                .map(|link| link.cid)
+            let (bytes, cid, name) = (bytes_of(&access.node, cid).await?, cid.clone(), name.clone());
+            let found = decode_aside(bytes.len(), move || -> Result<Option<Cid>, Failure> {
+                if UnixFsNode::read(&cid, &bytes).is_ok() {
+                    return Err(error.into());
+                }
+                let mut links = PbNode::decode_shared(&bytes)?.links.into_iter();
+                Ok(links.find(|link| link.name.as_ref() == Some(&name)).map(|link| link.cid))
+            });
+            found.await?
         }
         resolved => Some(resolved?),
     };

@@ -5,7 +5,8 @@ use std::mem;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use axum::response::Response;
-use blockraft_files::{Content, cat};
+use blockraft_blocks::Cid;
+use blockraft_files::{AccessError, Content, cat};
 use blockraft_graph::path::ContentPath;
 use bytes::Bytes;
 use flate2::Compression;
@@ -24,6 +25,7 @@ use crate::rpc::failure::Failure;
 use crate::rpc::follow::{block_at, immutable};
 use crate::rpc::output::{Form, Output};
 use crate::rpc::query::Query;
+use crate::rpc::repeat_limit::RepeatLimit;
 
 pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     let (access, path) = (call.access(), immutable(call.node(), call.query.argument()?).await?);
@@ -40,7 +42,11 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
         let precision = if is_archive { Precision::Seconds } else { Precision::Nanoseconds };
         // Other clients get the same archive each time.
         let unstored = if call.is_from_kubo() { SystemTime::now() } else { UNIX_EPOCH };
-        archive(root, name, Heads::new(precision, unstored), |_, _| Ok(())).map_err(failure)?.map_err(failure).boxed()
+        let mut limit = RepeatLimit::new(call.node().memory_budget());
+        let check = move |_: &[Bytes], cid: &Cid| {
+            limit.count(cid).map_err(|error| AccessError::new("writing an archive", error))
+        };
+        archive(root, name, Heads::new(precision, unstored), check).map_err(failure)?.map_err(failure).boxed()
     };
     let form = Form::Bytes(if compression.is_some() { "application/gzip" } else { "application/x-tar" });
     let answer = call.stream(form, move |output| async move {

@@ -68,21 +68,6 @@ pub(crate) fn whole_graphs(page: Page) -> Vec<Cid> {
     page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_graph)).map(|(cid, _)| cid).collect()
 }
 
-/// The roots of all recursive pins.
-pub(crate) async fn recursive_roots(pins: &PinSet) -> Result<Vec<Cid>, Failure> {
-    let (mut roots, mut pins) = (Vec::new(), KeptPins::new(pins));
-    while let Some(page) = pins.next_page().await? {
-        roots.extend(whole_graphs(page));
-        if ROOTS_MAX < roots.len() {
-            return Err(Failure::new(format!("more than {ROOTS_MAX} recursive pins; ask for type=recursive")));
-        }
-    }
-    Ok(roots)
-}
-
-/// The most roots that a listing remembers.
-const ROOTS_MAX: usize = 1 << 18;
-
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::Codec;

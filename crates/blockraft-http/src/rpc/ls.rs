@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_files::{Content, OpenError, list, open, open_with_metadata};
+use blockraft_files::{Content, OpenError, Reservation, decode_aside, decoding_cost, list, open, open_with_metadata};
 use blockraft_graph::dag_pb::{PbLink, PbNode};
 use blockraft_graph::entry::Entry;
 use blockraft_graph::metadata::Metadata;
@@ -90,7 +90,7 @@ impl Lister {
             Content::File { .. } | Content::Symlink { .. } => stream::iter(self.chunks(&cid).await?).map(Ok).boxed(),
         };
         if !self.is_streamed {
-            entries = sorted(entries).await?;
+            entries = sorted(entries, self.access.node.memory_budget().charge(0)).await?;
         }
         let mut skipped = 0..self.offset;
         let entries = entries.try_filter(move |_| ready(skipped.next().is_none()));
@@ -102,7 +102,9 @@ impl Lister {
         if cid.codec() == Codec::RAW {
             return Ok(Vec::new());
         }
-        let links = PbNode::decode_shared(&bytes_of(&self.access.node, cid).await?)?.links.into_iter();
+        let bytes = bytes_of(&self.access.node, cid).await?;
+        let node = decode_aside(decoding_cost(cid.codec(), &bytes), move || PbNode::decode_shared(&bytes)).await?;
+        let links = node.links.into_iter();
         let entry =
             |PbLink { name, cid, size }| Entry { name: name.unwrap_or_default(), cid, total_size: size.unwrap_or(0) };
         Ok(links.map(entry).collect())
@@ -146,7 +148,7 @@ impl Lister {
 type Entries = BoxStream<'static, Result<Entry, Failure>>;
 
 /// Sorts the entries that fit [`SORTED_BYTES_MAX`] by name. The others follow as they are stored.
-async fn sorted(mut entries: Entries) -> Result<Entries, Failure> {
+async fn sorted(mut entries: Entries, mut memory: Reservation) -> Result<Entries, Failure> {
     let (mut first, mut bytes) = (Vec::new(), 0);
     while bytes < SORTED_BYTES_MAX {
         let Some(entry) = entries.try_next().await? else {
@@ -154,11 +156,16 @@ async fn sorted(mut entries: Entries) -> Result<Entries, Failure> {
             break;
         };
         bytes += size_of::<Entry>() + entry.name.len();
+        memory.resize(bytes);
         // The name would keep its whole block in memory.
         first.push(Entry { name: Bytes::copy_from_slice(&entry.name), ..entry });
     }
     first.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok(stream::iter(first).map(Ok).chain(entries).boxed())
+    let first = stream::iter(first).map(move |entry| {
+        let _held = &memory;
+        Ok(entry)
+    });
+    Ok(first.chain(entries).boxed())
 }
 
 /// RFC 3339 has no text for years beyond 9999.

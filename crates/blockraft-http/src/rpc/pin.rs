@@ -8,15 +8,17 @@ use std::time::Duration;
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, ORDER_NOTE, PinRoot, Vertex};
+use blockraft_files::{CidMap, LinkStack};
 use blockraft_node::swarm::SHARED_PREFIX;
 use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
+use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
 
 use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{Call, json};
 use crate::rpc::cid_text::{CidText, cid_of};
-use crate::rpc::descent::{Descent, Repeats};
+use crate::rpc::descent::{Descent, Repeats, key_of};
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
 use crate::rpc::kept_pins::{KeptPins, whole_graphs};
@@ -308,7 +310,7 @@ impl Wanted {
 
 impl Listing {
     async fn all(&self, lines: &mut Lines) -> Result<(), Failure> {
-        let (mut roots, mut told) = (Vec::new(), BTreeSet::new());
+        let (mut roots, mut told) = (LinkStack::default(), CidMap::new(self.node.memory_budget()));
         // Blocks below a root have no names.
         let finds_indirect = matches!(self.wanted, Wanted::All | Wanted::Indirect) && self.names.take("");
         let mut pins = KeptPins::new(&self.set);
@@ -317,24 +319,24 @@ impl Listing {
                 let row = self.row(pins);
                 // A CID has one type in a listing of all types.
                 if finds_indirect && (row.is_some() || pins.iter().any(|pin| pin.is_complete)) {
-                    told.insert(vertex_of(root));
-                    roots.extend(pins.iter().any(PinInfo::keeps_graph).then(|| root.clone()));
+                    told.add(&key_of(root))?;
+                    if pins.iter().any(PinInfo::keeps_graph) {
+                        roots.push(root, &[], 0)?;
+                    }
                 }
                 if let Some(Row { kind, name }) = row {
                     lines.pin(&self.text.text(root), &kind, &name).await?;
                 }
             }
-            if PINS_MAX < told.len() {
-                return Err(Failure::new(format!("more than {PINS_MAX} pins; ask for type=recursive")));
-            }
         }
-        let mut descent = Descent::new(self.node.clone(), roots, Repeats::Skipped, u64::MAX);
+        let mut descent = Descent::new(self.node.clone(), Repeats::Skipped, u64::MAX);
+        // From one stack to another, so that the first root is on top.
+        while let Some((root, ..)) = roots.pop()? {
+            descent.begin(&root)?;
+            consume_budget().await;
+        }
         while let Some(found) = descent.next().await? {
-            let vertex = vertex_of(&found.cid);
-            // The walk repeats identity CIDs.
-            let is_inline = found.cid.multihash().is_none() && told.len() <= 2 * PINS_MAX;
-            let is_new = if is_inline { told.insert(vertex) } else { !told.contains(&vertex) };
-            if is_new {
+            if told.get(&key_of(&found.cid))?.is_none() {
                 lines.pin(&self.text.text(&found.cid), "indirect", "").await?;
             }
         }
@@ -423,9 +425,6 @@ pub(crate) const fn name_of(extent: PinExtent) -> &'static str {
         PinExtent::Recursive => "recursive",
     }
 }
-
-/// The most pins that a listing of indirect ones remembers.
-const PINS_MAX: usize = 1 << 20;
 
 /// The time between two lines about the progress of a pin.
 const PROGRESS_PERIOD: Duration = Duration::from_millis(500);

@@ -4,11 +4,10 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::{FOLDERS_PIN, Vertex};
 use blockraft_node::{Node, PinError, PinExtent, PinOptions, PinSet};
-use tokio::sync::Semaphore;
 
 use crate::rpc::descent::{Descent, Repeats};
 use crate::rpc::failure::Failure;
-use crate::rpc::kept_pins::recursive_roots;
+use crate::rpc::kept_pins::{KeptPins, whole_graphs};
 
 /// The options for a pin by Kubo's rules.
 pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOptions, Failure> {
@@ -48,14 +47,18 @@ pub(crate) async fn root_above(
             return Ok(found.map(|pin| pin.cid.clone()));
         }
     }
-    // A walk remembers many links.
-    let _walk = WALKS.acquire().await;
-    let mut roots = recursive_roots(pins).await?;
-    roots.retain(|root| passes(root, PinExtent::Recursive));
-    let mut descent = Descent::new(node.clone(), roots.clone(), Repeats::Skipped, u64::MAX);
-    while let Some(found) = descent.next().await? {
-        if found.cid.target() == cid.target() {
-            return Ok(roots.get(found.root).cloned());
+    let (mut pins, mut descent) = (KeptPins::new(pins), Descent::new(node.clone(), Repeats::Skipped, u64::MAX));
+    while let Some(page) = pins.next_page().await? {
+        for root in whole_graphs(page) {
+            if !passes(&root, PinExtent::Recursive) {
+                continue;
+            }
+            descent.begin(&root)?;
+            while let Some(found) = descent.next().await? {
+                if found.cid.target() == cid.target() {
+                    return Ok(Some(root));
+                }
+            }
         }
     }
     Ok(None)
@@ -63,5 +66,3 @@ pub(crate) async fn root_above(
 
 /// The most pins of a block that are asked before a walk.
 const HOLDERS_MAX: usize = 100;
-
-static WALKS: Semaphore = Semaphore::const_new(4);

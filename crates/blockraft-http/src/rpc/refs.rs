@@ -37,14 +37,18 @@ pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
         roots.push(root);
     }
     call.stream(Form::Lines, |output| async move {
-        let mut descent = Descent::new(access.node, roots, unique, depth_max);
+        let mut descent = Descent::new(access.node, unique, depth_max);
         if form.contains(LINK_NAME) {
             descent = descent.with_names();
         }
-        while let Some(found) = descent.next().await? {
-            let Some(parent) = found.parent else { continue };
-            let shown = form.replace("<src>", &text.text(&parent)).replace("<dst>", &text.text(&found.cid));
-            output.line(&json!({ "Ref": shown.replace(LINK_NAME, &found.name), "Err": "" })).await?;
+        for root in roots {
+            descent.begin(&root)?;
+            while let Some(found) = descent.next().await? {
+                let Some(parent) = found.parent else { continue };
+                let shown = form.replace("<src>", &text.text(&parent)).replace("<dst>", &text.text(&found.cid));
+                let shown = shown.replace(LINK_NAME, &String::from_utf8_lossy(&found.name));
+                output.line(&json!({ "Ref": shown, "Err": "" })).await?;
+            }
         }
         Ok(())
     })

@@ -3,18 +3,20 @@
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::mutable::{Draft, FolderError, FolderPath, Stat};
-use blockraft_files::{CatError, EntryKind, FetchError, cat};
+use blockraft_files::{CatError, CidMap, EntryKind, FetchError, LinkStack, cat};
+use blockraft_node::Node;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
+use tokio::task::coop::consume_budget;
 
 use crate::empty_folder::ReadAccess;
 use crate::rpc::block::size_of;
 use crate::rpc::call::{Call, json};
 use crate::rpc::cid_text::CidText;
-use crate::rpc::descent::{Descent, Repeats};
+use crate::rpc::descent::{is_leaf, push_links};
 use crate::rpc::failure::Failure;
 use crate::rpc::files::arguments::{path_at, path_or_root, stored_content};
 use crate::rpc::files::change::{failure, refusal, with_cure};
@@ -57,18 +59,33 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
     }
     if call.query.flag("with-local", false)? {
         // The folders hold whole graphs. Content elsewhere fails at its first absent block.
-        let bytes = if elsewhere.is_some() { local_bytes(&call, stat.cid).await? } else { stat.total_size };
+        let bytes =
+            if elsewhere.is_some() { bytes_on_all_paths(call.node(), &stat.cid).await? } else { stat.total_size };
         (answer["WithLocality"], answer["Local"], answer["SizeLocal"]) = (true.into(), true.into(), bytes.into());
     }
     Ok(json(&answer))
 }
 
-async fn local_bytes(call: &Call, root: Cid) -> Result<u64, Failure> {
-    let (mut descent, mut bytes) = (Descent::new(call.node().clone(), vec![root], Repeats::Followed, u64::MAX), 0_u64);
-    while let Some(found) = descent.next().await? {
-        bytes = bytes.saturating_add(size_of(call.node(), &found.cid).await?);
+/// The bytes below `root`, where a block counts once for each path to it, as in Kubo. Each block is read once.
+async fn bytes_on_all_paths(node: &Node, root: &Cid) -> Result<u64, Failure> {
+    let (mut pending, mut sums, mut sum) = (LinkStack::default(), CidMap::new(node.memory_budget()), 0_u64);
+    pending.push(root, &[], 0)?;
+    while let Some((cid, mark, outer_sum)) = pending.pop()? {
+        consume_budget().await;
+        if !mark.is_empty() {
+            sums.set_min(&cid, sum)?;
+            sum = sum.saturating_add(outer_sum);
+        } else if is_leaf(cid.codec()) {
+            sum = sum.saturating_add(size_of(node, &cid).await?);
+        } else if let Some(known) = sums.get(&cid)? {
+            sum = sum.saturating_add(known);
+        } else {
+            pending.push(&cid, b"summed", sum)?;
+            sum = size_of(node, &cid).await?;
+            push_links(node, &mut pending, &cid, 0, false).await?;
+        }
     }
-    Ok(bytes)
+    Ok(sum)
 }
 
 pub(crate) async fn flush(call: Call) -> Result<Response, Failure> {
@@ -86,8 +103,10 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
     })?;
     // Go writes an empty list as null.
     let answer = if entries.is_empty() { "null".to_owned() } else { format!("[{entries}]") };
+    let answer = format!("{{\"Entries\":{answer}}}\n");
+    let answer = call.node().memory_budget().charge(answer.len()).attach(answer.into());
     call.stream(Form::Lines, |output| async move {
-        output.bytes(format!("{{\"Entries\":{answer}}}\n")).await;
+        output.bytes(answer).await;
         Ok(())
     })
     .await

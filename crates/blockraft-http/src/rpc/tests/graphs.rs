@@ -1,5 +1,6 @@
 //! Values, links and CAR files.
 
+use blockraft_graph::dag_pb::{PbLink, PbNode};
 use serde_json::{Value, json};
 
 use crate::rpc::tests::client::{Served, serve};
@@ -123,3 +124,60 @@ async fn a_broken_export_has_all_blocks_in_front_of_the_gap() {
     // The last section: a length, a CID of 36 bytes and 5 bytes of CBOR.
     assert_eq!((broken.status, broken.is_whole, &broken.body[..]), (200, false, &whole[..whole.len() - 42]));
 }
+
+/// Stores a directory with entries in the order of their names, and returns its CID and the length of its block.
+async fn put_directory(served: &Served, entries: &[(String, String)]) -> (String, u64) {
+    let link = |(name, cid): &(String, String)| PbLink {
+        name: Some(name.clone().into()),
+        cid: cid.parse().unwrap(),
+        size: None,
+    };
+    let node = PbNode { links: entries.iter().map(link).collect(), data: Some(vec![8, 1].into()) }.encode();
+    let put = served.upload("block/put?cid-codec=dag-pb", &[("", &node[..])]).await.json();
+    (put["Key"].as_str().unwrap().to_owned(), node.len() as u64)
+}
+
+#[tokio::test]
+async fn the_local_size_counts_every_path_without_following_each() {
+    let served = serve().await;
+    let (mut root, mut bytes) = put_directory(&served, &[]).await;
+    for _ in 0..40 {
+        let (cid, own) = put_directory(&served, &["a", "b"].map(|name| (name.to_owned(), root.clone()))).await;
+        (root, bytes) = (cid, own + 2 * bytes);
+    }
+    let stat = served.post(&format!("files/stat?arg=/ipfs/{root}&with-local=true")).await.json();
+    assert_eq!(stat["SizeLocal"], bytes);
+}
+
+#[tokio::test]
+async fn nested_directories_keep_their_order_with_and_without_spare_memory() {
+    let served = serve().await;
+    let (mut root, mut paths, mut edges) = (INLINED.to_owned(), Vec::<String>::new(), Vec::<String>::new());
+    for _ in 0..3 {
+        // Long names, so that the waiting entries reach the temporary file.
+        let files = (0..60).map(|number| (format!("f{number:02}{}", "x".repeat(3_000)), INLINED.to_owned()));
+        let entries: Vec<_> = [("d".to_owned(), root)].into_iter().chain(files).collect();
+        root = put_directory(&served, &entries).await.0;
+        let own = entries.iter().map(|(name, _)| format!("{root} {name}"));
+        edges = own.clone().take(1).chain(edges).chain(own.skip(1)).collect();
+        let below = paths.iter().map(|path| format!("/d{path}"));
+        let own = entries.iter().map(|(name, _)| format!("/{name}"));
+        paths = own.clone().take(1).chain(below).chain(own.skip(1)).collect();
+    }
+    let mut cars = Vec::new();
+    served.node.memory_budget().set_total(64 << 20);
+    for used in [0, 24 << 20] {
+        let _others = served.node.memory_budget().charge(used);
+        let refs = served.post(&format!("refs?arg={root}&recursive=true&format=%3Csrc%3E+%3Clinkname%3E")).await;
+        assert!(refs.lines().iter().map(|line| line["Ref"].as_str().unwrap()).eq(edges.iter().map(String::as_str)));
+        let archive = served.post(&format!("get?arg={root}")).await.body;
+        let mut archive = tar::Archive::new(archive.as_slice());
+        let found = archive.entries().unwrap().skip(1).map(|entry| entry.unwrap().path_bytes().into_owned());
+        assert!(found.eq(paths.iter().map(|path| format!("{root}{path}").into_bytes())));
+        cars.push(served.post(&format!("dag/export?arg={root}")).await);
+    }
+    assert!(cars.iter().all(|car| car.is_whole && car.body == cars[0].body));
+}
+
+/// An empty file as an identity CID.
+const INLINED: &str = "bafkqaaa";

@@ -1,0 +1,118 @@
+//! The entries that an archive has yet to write, from the root down to the current directory.
+
+use std::collections::VecDeque;
+use std::io;
+
+use blockraft_blocks::Cid;
+use blockraft_files::{AccessError, BlockAccess, LinkStack, ListError, Reservation, list};
+use blockraft_graph::entry::Entry;
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt, TryStreamExt};
+use tokio::task::coop::consume_budget;
+
+use crate::read_ahead::{EntryAccess, entries_ahead, read_roots};
+
+/// Only the innermost directory stays decoded in memory. The entries of the others wait in a [`LinkStack`].
+pub(super) struct OpenDirectories<A> {
+    access: A,
+    directories: Vec<Directory<A>>,
+    /// The entries of the innermost directory, unless it has been suspended.
+    listing: Option<BoxStream<'static, Result<Entry, ListError>>>,
+    suspended: LinkStack,
+}
+
+/// An entry with the access to its blocks, or the error in its place.
+type Listed<A> = Result<(Entry, EntryAccess<A>), ListError>;
+
+struct Directory<A> {
+    /// The next entries, and the memory of their roots.
+    ahead: VecDeque<Listed<A>>,
+    memory: Reservation,
+    /// The number of entries in the stack, and the error behind them.
+    suspended: u64,
+    error: Option<ListError>,
+}
+
+impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
+    pub(super) fn new(access: A) -> Self {
+        Self { access, directories: Vec::new(), listing: None, suspended: LinkStack::default() }
+    }
+
+    /// The number of open directories.
+    pub(super) const fn depth(&self) -> usize {
+        self.directories.len()
+    }
+
+    /// Enters a directory. The current one, if any, must be [suspended](Self::suspend).
+    pub(super) fn open(&mut self, access: EntryAccess<A>, cid: Cid) {
+        // A shared name would keep its whole block in memory.
+        let detach = |entry: Entry| Entry { name: Bytes::copy_from_slice(&entry.name), ..entry };
+        self.listing = Some(list(access, cid).map_ok(detach).fuse().boxed());
+        let memory = Reservation::default();
+        self.directories.push(Directory { ahead: VecDeque::new(), memory, suspended: 0, error: None });
+    }
+
+    /// Moves the remaining entries of the current directory to the stack.
+    pub(super) async fn suspend(&mut self) -> Result<(), AccessError> {
+        let (Some(mut listing), Some(directory)) = (self.listing.take(), self.directories.last_mut()) else {
+            return Ok(());
+        };
+        let mut reversed = LinkStack::default();
+        while let Some(entry) = listing.next().await {
+            match entry {
+                Ok(entry) => reversed.push(&entry.cid, &entry.name, entry.total_size).map_err(stack_failed)?,
+                Err(error) => directory.error = Some(error),
+            }
+            consume_budget().await;
+        }
+        while let Some((cid, name, size)) = reversed.pop().map_err(stack_failed)? {
+            self.suspended.push(&cid, &name, size).map_err(stack_failed)?;
+            directory.suspended += 1;
+            consume_budget().await;
+        }
+        Ok(())
+    }
+
+    /// The next entry of the innermost directory that has one.
+    pub(super) async fn next(&mut self) -> Result<Option<Listed<A>>, AccessError> {
+        loop {
+            // Inlined and prefetched entries come without a wait.
+            consume_budget().await;
+            let depth = self.directories.len().saturating_sub(1);
+            let Some(directory) = self.directories.last_mut() else { return Ok(None) };
+            if let Some(listed) = directory.ahead.pop_front() {
+                return Ok(Some(listed));
+            }
+            directory.memory.resize(0);
+            let ((count, memory), mut entries) = (entries_ahead(&self.access.memory_budget(), depth), Vec::new());
+            if let Some(listing) = &mut self.listing {
+                let mut next = listing.next().await;
+                while let Some(entry) = next {
+                    entries.push(entry);
+                    next = if entries.len() < count { listing.next().now_or_never().flatten() } else { None };
+                }
+            }
+            while entries.len() < count
+                && 0 < directory.suspended
+                && let Some((cid, name, total_size)) = self.suspended.pop().map_err(stack_failed)?
+            {
+                directory.suspended -= 1;
+                entries.push(Ok(Entry { name, cid, total_size }));
+            }
+            if !entries.is_empty() {
+                directory.memory = memory;
+                directory.ahead = read_roots(self.access.clone(), entries).await.into();
+            } else if let Some(error) = directory.error.take() {
+                return Ok(Some(Err(error)));
+            } else {
+                self.directories.pop();
+                self.listing = None;
+            }
+        }
+    }
+}
+
+fn stack_failed(error: io::Error) -> AccessError {
+    AccessError::new("writing an archive", error)
+}

@@ -1,0 +1,55 @@
+//! Ends walks that follow every path: a DAG of 51 blocks can have 2^50 paths.
+
+use std::io;
+
+use blockraft_blocks::Cid;
+use blockraft_files::{CidMap, MemoryBudget};
+
+/// Allows any number of different CIDs, and repeats in proportion to them.
+pub(crate) struct RepeatLimit {
+    /// The steps that aren't recorded, so that most walks need no record. Twice as many are always allowed.
+    free_steps: u64,
+    steps: u64,
+    different: u64,
+    seen: CidMap,
+}
+
+impl RepeatLimit {
+    pub(crate) fn new(budget: &MemoryBudget) -> Self {
+        Self { free_steps: FREE_STEPS, steps: 0, different: 0, seen: CidMap::new(budget) }
+    }
+
+    /// Counts a step to `cid`.
+    pub(crate) fn count(&mut self, cid: &Cid) -> io::Result<()> {
+        self.steps += 1;
+        if self.free_steps < self.steps {
+            self.different += u64::from(self.seen.add(cid)?);
+        }
+        if 2 * self.free_steps + STEPS_PER_CID * self.different < self.steps {
+            let advice = "use `refs --unique` or `dag export`, which skip repeats";
+            return Err(io::Error::other(format!("the DAG has too many paths to the same blocks; {advice}")));
+        }
+        Ok(())
+    }
+}
+
+const FREE_STEPS: u64 = 4 << 20;
+const STEPS_PER_CID: u64 = 64;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::{Block, Codec, HashCode};
+    use blockraft_files::MemoryBudget;
+
+    use super::RepeatLimit;
+
+    #[test]
+    fn repeats_end_a_walk_and_different_blocks_do_not() {
+        let is_allowed = |different: u32| {
+            let mut limit = RepeatLimit { free_steps: 100, ..RepeatLimit::new(&MemoryBudget::default()) };
+            let cid = |step: u32| Block::hash(HashCode::Sha2_256, (step % different).to_string()).cid(Codec::RAW);
+            (0..1_000).all(|step| limit.count(&cid(step)).is_ok())
+        };
+        assert_eq!((is_allowed(5), is_allowed(1_000)), (false, true));
+    }
+}
