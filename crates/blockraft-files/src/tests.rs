@@ -10,5 +10,6 @@ mod mutable;
 mod mutated;
 mod reads;
 mod second_runs;
+mod spilling;
 mod store;
 mod threads;
