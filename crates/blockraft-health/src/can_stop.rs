@@ -45,6 +45,9 @@ pub fn can_stop(seen: &Observations, node: NodeId, committed: LogIndex) -> StopV
     let (mut fit, mut reasons) = (Vec::new(), Vec::new());
     for other in voters(leader).filter(|other| *other != node) {
         let mut own: Vec<String> = member_problems(seen, other).iter().map(ToString::to_string).collect();
+        if seen.report(other).and_then(|report| report.health).is_some_and(|health| health.is_shutting_down) {
+            own.push(format!("node {other} is shutting down"));
+        }
         if own.is_empty() {
             own.extend(lag(seen.group(other), leader, committed).map(|lag| format!("node {other} {lag}")));
         }

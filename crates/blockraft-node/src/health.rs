@@ -1,5 +1,6 @@
 //! The health of this node's disk and copies, and the members without room.
 
+use core::sync::atomic::Ordering;
 use core::time::Duration;
 
 use blockraft_exchange::status::{SnapshotImportStatus, StoreStatus};
@@ -22,11 +23,22 @@ impl Node {
         health.free_bytes = free_bytes.ok().flatten();
         self.shared.reader.scrub.borrow().report(&mut health);
         health.store = self.store_health();
+        health.is_shutting_down = self.is_shutting_down();
         let exchange = self.shared.exchange.borrow();
         health.lacks_copies |= awaits_copies.unwrap_or(true);
         health.snapshot_blocks =
             (exchange.import == SnapshotImportStatus::Running).then(|| self.shared.gauges.snapshot_blocks());
         health
+    }
+
+    /// From now on, the node isn't ready, and `can-stop` doesn't rely on it. It continues to work as a full member.
+    #[doc(hidden)]
+    pub fn announce_shutdown(&self) {
+        self.shared.is_shutting_down.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_shutting_down(&self) -> bool {
+        self.shared.is_shutting_down.load(Ordering::Relaxed)
     }
 
     pub(crate) fn store_health(&self) -> StoreHealth {

@@ -1,7 +1,7 @@
 //! A running node: the API for its owner and its clients.
 
 use core::fmt;
-use core::sync::atomic::{AtomicU64, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -101,6 +101,7 @@ pub(crate) struct Shared {
     pub(crate) report_mail: Arc<ReportMail>,
     /// The latest result of asking all members for their reports.
     pub(crate) cluster_health: tokio::sync::Mutex<Option<Arc<ClusterHealth>>>,
+    pub(crate) is_shutting_down: AtomicBool,
     pub(crate) tasks: Tasks,
     /// Set once a stop has closed the parts, which a later node may open again.
     pub(crate) closed: OnceCell<()>,

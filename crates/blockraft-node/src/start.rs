@@ -410,6 +410,7 @@ impl Wiring {
             folders_turn: Arc::default(),
             charging: Default::default(),
             swarm: Attachment::default(),
+            is_shutting_down: false.into(),
             settings: Default::default(),
             report_mail,
             cluster_health: Default::default(),

@@ -52,7 +52,9 @@ impl Node {
         };
         // The status is a few ticks old.
         facts.group.leader = self.current_leader();
-        if facts.group.leader.is_some() && facts.superseded_by.is_none() {
+        if self.is_shutting_down() {
+            facts.read = Err("the node is shutting down".to_owned());
+        } else if facts.group.leader.is_some() && facts.superseded_by.is_none() {
             let (read, is_replaced, stalled) = futures::join!(
                 timeout_at(deadline, self.count(Consistency::Linearizable)),
                 timeout_at(deadline, self.is_replaced()),

@@ -18,8 +18,9 @@ fn verdict(kinds: &[MemberKind], fault: Fault) -> StopVerdict {
 
 #[test]
 fn a_fault_forbids_the_stop_if_a_majority_needs_the_faulty_member() {
-    let faults: [(&str, Fault); 11] = [
+    let faults: [(&str, Fault); 12] = [
         ("does not respond", stop),
+        ("is shutting down", |it, node| health(it, node).is_shutting_down = true),
         ("disk is full", |it, node| health(it, node).store = StoreHealth::Full),
         ("has stalled", |it, node| health(it, node).store = StoreHealth::Stalled),
         ("not a full copy", |it, node| health(it, node).lacks_copies = true),

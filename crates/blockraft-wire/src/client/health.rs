@@ -28,6 +28,8 @@ pub struct NodeHealth {
     pub scrub_blocks: Option<u64>,
     /// The blocks taken from the snapshot that the node is importing; `None` without an import.
     pub snapshot_blocks: Option<u64>,
+    /// Whether the node is finishing its requests in order to stop.
+    pub is_shutting_down: bool,
 }
 
 /// Whether a block store takes writes.
@@ -66,7 +68,7 @@ struct Numbers(#[serde(deserialize_with = "bounded::vec::<_, _, NUMBERS_MAX>")] 
 
 impl From<NodeHealth> for Numbers {
     fn from(health: NodeHealth) -> Self {
-        Self(vec![
+        let mut numbers = vec![
             Some(health.store as u64),
             health.free_bytes,
             Some(health.damaged),
@@ -76,7 +78,9 @@ impl From<NodeHealth> for Numbers {
             health.last_scrub,
             health.scrub_blocks,
             health.snapshot_blocks,
-        ])
+        ];
+        numbers.extend(health.is_shutting_down.then_some(Some(1)));
+        Self(numbers)
     }
 }
 
@@ -94,6 +98,7 @@ impl From<Numbers> for NodeHealth {
             last_scrub: at(6),
             scrub_blocks: at(7),
             snapshot_blocks: at(8),
+            is_shutting_down: at(9) == Some(1),
         }
     }
 }
