@@ -1,17 +1,16 @@
 //! Connections of HTTP clients, with bounds on their number, on headers, and on the patience with slow clients.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::io;
 use std::net::IpAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
-use axum::http::Request;
+use axum::http::{HeaderValue, Request, header};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
@@ -26,6 +25,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::admission::Remote;
 use crate::caller::Reach;
 use crate::crowd::Crowd;
+use crate::drain::{Drain, DrainedListener};
 use crate::held::Held;
 use crate::http2;
 use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, WRITE_PATIENCE};
@@ -40,14 +40,36 @@ pub(crate) struct Door {
     pub(crate) tls: Option<Tls>,
 }
 
-/// Serves all clients of an address. Dropping the future closes all connections.
-pub(crate) async fn serve(listener: TcpListener, door: Door, router: Router) -> Infallible {
+/// Serves all clients of an address until it is drained. Dropping the future closes all connections.
+pub(crate) async fn serve(listener: TcpListener, door: Door, router: Router, drain: Drain) {
+    let (mut listener, mut connections) = (drain.listener(listener), JoinSet::new());
+    let serving = async {
+        accept_all(&mut listener, door, router, &drain, &mut connections).await;
+        while connections.join_next().await.is_some() {}
+    };
+    tokio::select! {
+        biased;
+        () = serving => return,
+        () = drain.timed_out() => {}
+    }
+    let advice = "if requests need more time, raise drain_timeout_seconds and your supervisor's stop timeout";
+    tracing::warn!(connections = connections.len(), advice, "http_requests_cut_off");
+    connections.shutdown().await;
+}
+
+/// Starts a task for each connection, until the listener closes.
+async fn accept_all(
+    listener: &mut DrainedListener,
+    door: Door,
+    router: Router,
+    drain: &Drain,
+    connections: &mut JoinSet<()>,
+) {
     // All programs of this machine have one address.
     let of_a_client = if door.reach == Reach::Loopback { CONNECTIONS_MAX } else { ADDRESS_CONNECTIONS_MAX };
     let (mut room, requests) = (Room::new(Bounds { all: CONNECTIONS_MAX, of_a_client }), Crowd::default());
-    let mut connections = JoinSet::new();
-    loop {
-        let (stream, from) = match listener.accept().await {
+    while let Some(accepted) = listener.accept().await {
+        let (stream, from) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(error = &error as &dyn std::error::Error, "http_accept_failed");
@@ -57,11 +79,14 @@ pub(crate) async fn serve(listener: TcpListener, door: Door, router: Router) -> 
         };
         // Further clients wait in the queue of the system.
         let Some(seat) = room.admit(from.ip()).await else { continue };
-        let (router, door, requests) = (router.clone(), door.clone(), requests.clone());
+        let (router, door, requests, drain) = (router.clone(), door.clone(), requests.clone(), drain.clone());
         connections.spawn(async move {
+            let guest = seat.guest();
             let ended = tokio::select! {
-                ended = converse(stream, door, router, seat.guest(), (requests, from.ip())) => ended,
+                biased;
+                ended = converse(stream, door, router, seat.guest(), (requests, from.ip()), &drain) => ended,
                 () = seat.is_needed() => Ok(()),
+                () = drain.unused(&guest) => Ok(()),
             };
             if let Err(error) = ended {
                 tracing::debug!(error = &*error, "http_connection_failed");
@@ -77,6 +102,7 @@ async fn converse(
     router: Router,
     guest: Arc<Guest>,
     client: (Crowd, IpAddr),
+    drain: &Drain,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     // Small answers would wait for the client's acknowledgement otherwise.
     let _unchanged = stream.set_nodelay(true);
@@ -87,12 +113,14 @@ async fn converse(
         Reach::Elsewhere => HEADER_BYTES_MAX,
     };
     let remote = (door.reach == Reach::Elsewhere).then_some(Remote(client.1));
-    let Some(tls) = door.tls else { return Ok(one_by_one(stream, router, guest, remote, header_bytes_max).await?) };
+    let Some(tls) = door.tls else {
+        return Ok(one_by_one(stream, router, guest, remote, header_bytes_max, drain).await?);
+    };
     let stream = timeout(HEADER_PATIENCE, TlsAcceptor::from(tls.config()).accept(stream)).await??;
     if stream.get_ref().1.alpn_protocol() == Some(HTTP_2) {
-        Ok(http2::converse(stream, router, guest, client).await?)
+        Ok(http2::converse(stream, router, guest, client, drain).await?)
     } else {
-        Ok(one_by_one(stream, router, guest, remote, header_bytes_max).await?)
+        Ok(one_by_one(stream, router, guest, remote, header_bytes_max, drain).await?)
     }
 }
 
@@ -103,29 +131,45 @@ async fn one_by_one<S>(
     guest: Arc<Guest>,
     remote: Option<Remote>,
     header_bytes_max: usize,
+    drain: &Drain,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let service = TowerToHyperService::new(router);
+    let (watched, draining) = (Arc::clone(&guest), drain.clone());
     let answer = service_fn(move |mut request: Request<Incoming>| {
         if let Some(remote) = remote {
             request.extensions_mut().insert(remote);
         }
         let answered = guest.begin().map(|running| (service.call(request), running));
+        let drain = draining.clone();
         async move {
             // The connection is about to be closed.
             let Some((answered, running)) = answered else { return pending().await };
-            answered.await.map(|response| response.map(|body| Body::new(Held { body, _until_end: running })))
+            answered.await.map(|mut response| {
+                if drain.has_begun() {
+                    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+                }
+                response.map(|body| Body::new(Held { body, _until_end: running }))
+            })
         }
     });
-    http1::Builder::new()
+    let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_PATIENCE)
         .max_headers(HEADERS_MAX)
         .max_buf_size(header_bytes_max)
-        .serve_connection(TokioIo::new(stream), answer)
-        .await
+        .serve_connection(TokioIo::new(stream), answer);
+    let mut connection = pin!(connection);
+    // hyper's graceful shutdown closes an idle connection immediately, even if a request is about to arrive.
+    tokio::select! {
+        biased;
+        ended = connection.as_mut() => return ended,
+        () = drain.idle(&watched) => {}
+    }
+    connection.as_mut().graceful_shutdown();
+    connection.await
 }
 
 /// A stream that fails when the client takes no bytes for too long.

@@ -26,10 +26,11 @@ use tokio::time::timeout;
 
 use crate::admission::{Crowded, Remote};
 use crate::crowd::{Counted, Crowd};
+use crate::drain::Drain;
 use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, WRITE_PATIENCE};
 use crate::room::{Guest, Running};
 
-/// Serves a client until the client disconnects, or sends no request for too long.
+/// Serves a client until the client disconnects or sends no request for too long, or the server is drained.
 ///
 /// All connections of an address share `requests`.
 pub(crate) async fn converse<S>(
@@ -37,6 +38,7 @@ pub(crate) async fn converse<S>(
     router: Router,
     guest: Arc<Guest>,
     (requests, address): (Crowd, IpAddr),
+    drain: &Drain,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -77,8 +79,9 @@ where
         () = idle(&mut watched, HEADER_PATIENCE) => {}
         // Such a client could hold many answers in memory, with a new request now and then.
         _ = stalls.wait_for(|load| load.has_stalled) => {}
+        () = drain.begun() => {}
     }
-    if !watched.borrow().has_begun {
+    if !drain.has_begun() && !watched.borrow().has_begun {
         return Ok(());
     }
     // The client hears that it has to connect again. Requests under way, and the last bytes of answers, get their time.

@@ -30,6 +30,7 @@ mod console;
 mod cors;
 mod crowd;
 mod deploy;
+mod drain;
 mod dropped_log_lines;
 mod empty_folder;
 mod expiry;
@@ -62,6 +63,8 @@ pub use active_denylist::ActiveDenylist;
 pub use add_defaults::{AddDefaults, ParseAddDefaultsError};
 pub use api_origin::{ApiOrigin, ParseApiOriginError};
 pub use denylist::Denylist;
+#[doc(hidden)]
+pub use drain::Drain;
 #[doc(hidden)]
 pub use dropped_log_lines::count_dropped_log_line;
 pub use gateway_url::GatewayUrl;

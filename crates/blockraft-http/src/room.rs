@@ -160,6 +160,14 @@ impl Drop for Seat {
 }
 
 impl Guest {
+    /// The number of the current idle period; `None` from the start of a request until its response is sent.
+    pub(crate) fn idle_turn(&self) -> Option<u64> {
+        match *self.standing.lock() {
+            Standing::Idle(turn) => Some(turn),
+            Standing::Busy(_) | Standing::Gone => None,
+        }
+    }
+
     /// Begins a request. `None` if the connection has to give way: the request must have no effect.
     pub(crate) fn begin(self: &Arc<Self>) -> Option<Running> {
         let mut standing = self.standing.lock();

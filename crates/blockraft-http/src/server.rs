@@ -19,6 +19,7 @@ use crate::bandwidth::Bandwidth;
 use crate::buffering::Buffers;
 use crate::caller::Reach;
 use crate::connections::Door;
+use crate::drain::Drain;
 use crate::hosts::Hosts;
 use crate::no_quorum::with_verdict;
 use crate::position::{carried, told};
@@ -34,6 +35,7 @@ use crate::{
 pub struct Server {
     served: Arc<Served>,
     buffers: Buffers,
+    drain: Drain,
     api: Option<Listener>,
     gateway: Option<Listener>,
 }
@@ -132,6 +134,7 @@ impl Server {
                 bandwidth: Bandwidth::since(Instant::now()).into(),
             }),
             buffers: Buffers::default(),
+            drain: Drain::default(),
             api,
             gateway,
         })
@@ -167,6 +170,13 @@ impl Server {
         self.served.member_names.clone()
     }
 
+    /// The handle for a graceful shutdown. Only for `blockraft-server`, which drains before it stops the node.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn drain(&self) -> Drain {
+        self.drain.clone()
+    }
+
     /// Serves until the node stops.
     pub async fn run(self) {
         let [api, gateway] =
@@ -175,12 +185,13 @@ impl Server {
         let traffic = &self.served.traffic;
         let (api, gateway) = (traffic.around(api, Route::at_api), traffic.around(gateway, |_| Route::Gateway));
         let tls = self.served.config.tls.clone();
-        let serve = async |listener: Option<Listener>, router: Router| match listener {
-            Some(Listener { socket, reach }) => {
+        let drain = self.drain.clone();
+        let serve = async |listener: Option<Listener>, router: Router| {
+            if let Some(Listener { socket, reach }) = listener {
                 let tls = tls.clone().filter(|_| reach == Reach::Elsewhere);
-                match connections::serve(socket, Door { reach, tls }, router).await {}
+                connections::serve(socket, Door { reach, tls }, router, drain.clone()).await;
             }
-            None => std::future::pending().await,
+            std::future::pending::<()>().await;
         };
         tokio::select! {
             _ = routing::announce(&self.served) => {}

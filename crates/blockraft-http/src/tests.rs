@@ -12,6 +12,7 @@ mod content;
 mod crowd;
 mod denylist;
 mod denylist_lines;
+mod drain;
 pub(crate) mod fake_swarm;
 mod fetching;
 mod hosts;

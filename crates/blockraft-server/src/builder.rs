@@ -381,7 +381,7 @@ impl ServerBuilder {
             supervisor.serve_clients(clients);
             let http = http_server::start(&node, &path, &beside, denylist, hosts, is_default).await;
             let http = http.or_kind(ErrorKind::Network)?;
-            supervisor.http = http.threads;
+            (supervisor.http, supervisor.http_drain) = (http.threads, http.drain);
             lacks_gateway.send_replace(http.gateway.is_none());
             Ok((http.api, http.gateway))
         };
@@ -389,7 +389,7 @@ impl ServerBuilder {
         let (http_api, http_gateway) = listening.as_ref().copied().unwrap_or_default();
         let client_dir = path.parent().map(|parent| parent.join(ADMIN_FOLDER)).filter(|dir| dir.is_dir());
         let (stops, has_stopped) = watch::channel(false);
-        let supervisor = tokio::spawn(supervisor.run(stops));
+        let supervisor = tokio::spawn(supervisor.run(stops, beside.drain_timeout));
         let server = Server { node, cluster, id, address, http_api, http_gateway, client_dir, has_stopped, supervisor };
         if let Err(error) = listening {
             return server.shutdown().await.and(Err(error));

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use blockraft_http::{ActiveDenylist, Hosts, HttpConfig, Server, Tls};
+use blockraft_http::{ActiveDenylist, Drain, Hosts, HttpConfig, Server, Tls};
 use blockraft_input::text;
 use blockraft_node::Node;
 use blockraft_transport_quic::pki::files::read_secret;
@@ -27,6 +27,7 @@ pub(crate) struct Http {
     pub(crate) api: Option<SocketAddr>,
     pub(crate) gateway: Option<SocketAddr>,
     pub(crate) threads: Option<SideThreads>,
+    pub(crate) drain: Drain,
 }
 
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
@@ -43,20 +44,20 @@ pub(crate) async fn start(
         false => bind(node, beside, denylist).await?,
     };
     server.follow_hosts(hosts);
-    let names = server.member_names();
+    let (names, drain) = (server.member_names(), server.drain());
     let (api, gateway) = (server.api_address(), server.gateway_address());
     let serving = node.task_watch().endless("http", server.run());
     if api.or(gateway).is_none() {
         // The other members may still name a gateway of an earlier start. The server corrects that, and ends with the node.
         tokio::spawn(serving);
-        return Ok(Http { api, gateway, threads: None });
+        return Ok(Http { api, gateway, threads: None, drain });
     }
     let threads = SideThreads::run(serving).context("starting the threads for HTTP")?;
     threads.handle().spawn(name_members(node.clone(), data_dir.to_owned(), names));
     if let Some(certificate) = certificate {
         threads.handle().spawn(node.task_watch().endless("http certificate", certificate.keep()));
     }
-    Ok(Http { api, gateway, threads: Some(threads) })
+    Ok(Http { api, gateway, threads: Some(threads), drain })
 }
 
 /// Keeps the members' names up to date, since a replacement gives a name another id.

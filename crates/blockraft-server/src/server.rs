@@ -85,7 +85,9 @@ impl Server {
         drop(self.has_stopped.clone().wait_for(|has_stopped| *has_stopped).await);
     }
 
-    /// Answers the pending requests, hands leadership over, and closes the stores, in a bounded time.
+    /// Lets running requests finish, transfers leadership, and closes the stores, in a bounded time.
+    ///
+    /// HTTP and native requests get up to `drain_timeout_seconds`. Calls of the [node](Self::node) aren't waited for.
     ///
     /// Afterwards the data directory can be opened again. Drop all clones of the [node](Self::node) and its swarm first:
     /// they keep the directory locked, and delay this call by up to ten seconds.

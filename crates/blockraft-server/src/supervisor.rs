@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::anyhow;
+use blockraft_http::Drain;
 use blockraft_node::{Node, Standing, StopReason};
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
@@ -36,6 +37,7 @@ pub(crate) struct Supervisor {
     service: Service,
     pub(crate) tasks: Tasks,
     pub(crate) http: Option<SideThreads>,
+    pub(crate) http_drain: Drain,
     pub(crate) swarm: Option<RunningSwarm>,
     directory: Arc<DataDir>,
     pending_addresses: watch::Receiver<Whereabouts>,
@@ -78,7 +80,16 @@ impl Supervisor {
             shown_certificate::keep(path.to_owned(), renew_from, Arc::downgrade(quic), directory.credentials.clone()),
         );
         tasks.spawn_finite("promotion", newcomer::become_voter(node.clone(), file.node, path.to_owned()));
-        Self { assembled, service, tasks, http: None, swarm: None, directory, pending_addresses }
+        Self {
+            assembled,
+            service,
+            tasks,
+            http: None,
+            http_drain: Drain::default(),
+            swarm: None,
+            directory,
+            pending_addresses,
+        }
     }
 
     /// Begins to answer native clients.
@@ -95,8 +106,17 @@ impl Supervisor {
     }
 
     /// Serves until the receivers of `has_stopped` are gone, or the node has to stop. The stores close once both holds.
-    pub(crate) async fn run(mut self, has_stopped: watch::Sender<bool>) -> Result<(), ServerError> {
-        let ended = self.serve(has_stopped.closed()).await;
+    pub(crate) async fn run(
+        mut self,
+        has_stopped: watch::Sender<bool>,
+        drain_timeout: Duration,
+    ) -> Result<(), ServerError> {
+        // The drain is part of serving, so a failure ends it at once.
+        let drained = async {
+            has_stopped.closed().await;
+            self.drain(drain_timeout).await;
+        };
+        let ended = self.serve(drained).await;
         if let Err(error) = &ended {
             rollback_verdict::keep(&self.directory.rollback_verdict(), error.causes());
         }
@@ -121,7 +141,19 @@ impl Supervisor {
         ended
     }
 
-    async fn serve(&self, told_to_stop: impl Future<Output = ()>) -> Result<(), ServerError> {
+    /// Lets the clients' running requests finish, while the node remains a full member.
+    async fn drain(&self, time_max: Duration) {
+        info!(timeout = ?time_max, "draining");
+        let begun = Instant::now();
+        self.assembled.node.announce_shutdown();
+        self.http_drain.run(time_max).await;
+        // Native clients fail over between any two requests. They are served until now, in case no other member is up.
+        if !self.service.drain(time_max.saturating_sub(begun.elapsed()).max(LAST_ANSWERS_TIMEOUT)).await {
+            warn!("native_requests_cut_off");
+        }
+    }
+
+    async fn serve(&self, drained: impl Future<Output = ()>) -> Result<(), ServerError> {
         let Assembled { node, policy, quic, catalog_health, .. } = &self.assembled;
         let id = self.directory.identity.node;
         let damaged = async {
@@ -141,7 +173,7 @@ impl Supervisor {
             why = policy.disowned(node.roles()) => Err(ended_by_others(id, why)),
             failed = quic.failed() => Err(ErrorKind::Network.because(failed)),
             reason = node.stopped() => return report(reason).map_err(explained),
-            () = told_to_stop => Ok(()),
+            () = drained => Ok(()),
             gone = self.assembled.file_watch.store_is_gone(node) => Err(gone),
             Some(damage) = damaged => Err(ErrorKind::CatalogDamaged.because(damage)),
         };

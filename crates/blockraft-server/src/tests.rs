@@ -9,6 +9,7 @@ mod counting;
 mod custom_stores;
 mod custom_transport;
 mod damages;
+mod drain;
 mod lifecycle;
 mod losses;
 pub(crate) mod mutated;

@@ -1,6 +1,7 @@
 //! The service: requests in, answers out.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use blockraft_node::Node;
@@ -28,6 +29,7 @@ use crate::swarm;
 pub struct Service {
     served: Served,
     requests: Arc<Semaphore>,
+    is_finishing: Arc<AtomicBool>,
     room: Arc<AnswerRoom>,
 }
 
@@ -47,7 +49,7 @@ impl Service {
     pub fn new(node: Node, about: About) -> Self {
         let served = Served { node, about: Arc::new(about), names: Names::default(), read_failures: Arc::default() };
         let requests = Arc::new(Semaphore::new(REQUESTS_MAX));
-        Self { served, requests, room: Arc::new(AnswerRoom::new()) }
+        Self { served, requests, is_finishing: Arc::default(), room: Arc::new(AnswerRoom::new()) }
     }
 
     /// Serves until the listener is closed, as happens when the node's transport closes.
@@ -62,7 +64,8 @@ impl Service {
     /// For short questions outside of the native protocol, whose heads begin with `bR`.
     pub async fn run_with(self, listener: ClientListener, other: impl Fn(&[u8]) -> Option<Bytes> + Send) {
         while let Some(ClientRequest { client, header, body, responder }) = listener.accept().await {
-            let Ok(place) = Arc::clone(&self.requests).try_acquire_owned() else {
+            let place = Arc::clone(&self.requests).try_acquire_owned().ok();
+            let Some(place) = place.filter(|_| !self.is_finishing.load(Ordering::SeqCst)) else {
                 responder.refuse();
                 continue;
             };
@@ -84,9 +87,15 @@ impl Service {
     /// Accepts no further requests, so that clients turn to other nodes, and waits until accepted ones are answered,
     /// for `patience` at most.
     pub async fn finish(&self, patience: Duration) {
+        self.drain(patience).await;
+    }
+
+    /// As [`finish`](Self::finish), and tells whether all requests have ended. Either may be called again.
+    #[doc(hidden)]
+    pub async fn drain(&self, time_max: Duration) -> bool {
+        self.is_finishing.store(true, Ordering::SeqCst);
         let all = u32::try_from(REQUESTS_MAX).unwrap_or(u32::MAX);
-        let _answered_or_late = timeout(patience, self.requests.acquire_many(all)).await;
-        self.requests.close();
+        timeout(time_max, self.requests.acquire_many(all)).await.is_ok()
     }
 
     /// Answers a client's request; malformed bytes get a refusal.

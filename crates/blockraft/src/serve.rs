@@ -83,8 +83,8 @@ impl ServeOptions {
 
 /// Runs a node until SIGINT or SIGTERM, and calls `ready` once the node listens.
 ///
-/// The first signal hands leadership over before the node stops, a second one ends the node at once. A signal before
-/// the node listens ends the process with exit code 0.
+/// After the first signal, the node finishes its running requests and transfers leadership. A second one ends the node
+/// at once. A signal before the node listens ends the process with exit code 0.
 ///
 /// # Errors
 ///

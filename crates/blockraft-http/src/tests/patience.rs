@@ -15,13 +15,14 @@ use tokio::time::timeout;
 
 use crate::caller::Reach;
 use crate::connections::{Door, serve};
+use crate::drain::Drain;
 use crate::tests::client::request;
 use crate::tests::site::Site;
 
 async fn connect(router: Router) -> TcpStream {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(listener, Door { reach: Reach::Loopback, tls: None }, router));
+    tokio::spawn(serve(listener, Door { reach: Reach::Loopback, tls: None }, router, Drain::default()));
     TcpStream::connect(address).await.unwrap()
 }
 

@@ -18,6 +18,7 @@ use tokio::time::timeout;
 
 use crate::caller::Reach;
 use crate::connections::{Door, serve};
+use crate::drain::Drain;
 use crate::tests::secure::{Secure, certificate, connect, token};
 use crate::{Scope, Tls};
 
@@ -155,7 +156,7 @@ async fn behind_tls(router: Router) -> (std::net::SocketAddr, rustls_pki_types::
     let door = Door { reach: Reach::Elsewhere, tls: Some(Tls::new(&certificate, &key).unwrap()) };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(listener, door, router));
+    tokio::spawn(serve(listener, door, router, Drain::default()));
     (address, trusted)
 }
 

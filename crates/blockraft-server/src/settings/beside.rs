@@ -18,6 +18,8 @@ use crate::settings::swarm::SwarmSettings;
 pub(crate) struct Beside {
     /// The folder with the authority's key, from which the node renews its certificate.
     pub(crate) renew_from: Option<PathBuf>,
+    /// How long a shutdown waits for running requests.
+    pub(crate) drain_timeout: Duration,
     /// Whether the file has a setting for HTTP beside version and denylist. Otherwise a lone node uses the default
     /// addresses.
     pub(crate) names_http: bool,
@@ -113,6 +115,7 @@ impl Beside {
         let cache_bytes = keys.database_cache_bytes.unwrap_or(2 * RocksTableOptions::default().cache_bytes as u64);
         Ok(Self {
             renew_from: path(&mut keys.renew_from),
+            drain_timeout: seconds_or(&mut keys.drain_timeout_seconds, DRAIN_TIMEOUT),
             names_http: given
                 .iter()
                 .any(|key| key.starts_with("http_") && !["http_kubo_version", "http_denylist"].contains(key)),
@@ -201,6 +204,9 @@ pub(super) fn cold(keys: &mut Keys, mut policy: ColdPolicy) -> ColdPolicy {
 fn period_or(field: &mut Option<u64>, default: Option<Duration>) -> Option<Duration> {
     Some(seconds_or(field, default.unwrap_or_default())).filter(|period| !period.is_zero())
 }
+
+/// With the later steps of a shutdown and a `preStop` pause of five seconds, this fits the 60 seconds of the manifests.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// In place of the parser's error, which would quote a password.
 const URL: &str = "must be https://HOST or http://HOST:PORT, without user or path, with a host of at most 120 bytes";

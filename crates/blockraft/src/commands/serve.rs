@@ -274,7 +274,8 @@ The cluster forms once all members have started. A member that lost its volume w
 Each setting of blockraft.toml has an environment variable that overrides it, such as BLOCKRAFT_HTTP_API for http_api. \
 `blockraft config show` lists the settings, and `blockraft config check` validates them before a restart.
 
-On SIGINT, SIGTERM or SIGHUP, a leader transfers leadership before it stops. A supervisor should not restart a node \
+On SIGINT, SIGTERM or SIGHUP, the node lets running requests finish for up to drain_timeout_seconds (20), transfers \
+leadership and stops. A second SIGINT or SIGTERM stops it at once. A supervisor should not restart a node \
 after these exit codes:
   6  the node was removed from its cluster (1 if too few members are up to confirm that)
   7  the data directory was restored from an old copy, or the disk lost synced writes
