@@ -254,8 +254,8 @@ mod tests {
         assert_eq!(without(false), "");
         assert_eq!(
             without(true),
-            "deny package test-rest tutorial programs s3 cluster drill clients doc seeds seeded api dependents bucket \
-             drills ipfrs"
+            "deny package test-rest tutorial programs s3 cluster drill restarts clients doc seeds seeded api dependents \
+             bucket drills ipfrs"
         );
     }
 

@@ -43,6 +43,8 @@ commands! {
     Cluster(Trial),
     /// Run the disaster recovery procedures of the manual
     Drill(Trial),
+    /// Restart three nodes behind nginx, and check that no request fails
+    Restarts(Trial),
     Sim(sim::Sim),
     /// Measure speed and memory against baselines
     Bench(Trial),

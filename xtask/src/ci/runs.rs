@@ -77,6 +77,11 @@ fn run_over_custom_transport(trial: &mut Command) -> Result<()> {
     Ok(())
 }
 
+pub(crate) fn restarts(workspace: &Workspace) -> Result<()> {
+    trial(workspace, "restarts")?;
+    trial(workspace, "restarts --control")
+}
+
 pub(crate) fn clients(workspace: &Workspace) -> Result<()> {
     trial(workspace, "clients")
 }

@@ -100,6 +100,12 @@ pub(crate) const STEPS: &[Step] = &[
         run: runs::drill,
     },
     Step {
+        name: "restarts",
+        about: "no request fails behind nginx while the nodes restart one after another",
+        when: When::Waiting,
+        run: runs::restarts,
+    },
+    Step {
         name: "clients",
         about: "unmodified IPFS clients get correct responses, also while the leader is killed",
         when: When::Waiting,

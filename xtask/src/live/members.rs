@@ -493,7 +493,7 @@ pub const GATEWAY: &str = "http_gateway";
 pub const NODES: usize = 3;
 
 const START_TIME_MAX: Duration = Duration::from_secs(60);
-const STOP_TIME_MAX: Duration = Duration::from_secs(15);
+const STOP_TIME_MAX: Duration = Duration::from_secs(60);
 const STATUS_TIME_MAX: Duration = Duration::from_secs(20);
 
 #[cfg(test)]

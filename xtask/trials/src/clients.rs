@@ -21,7 +21,7 @@ mod folders;
 pub(crate) mod kubo;
 #[cfg(test)]
 mod manual;
-mod nginx;
+pub(crate) mod nginx;
 mod options;
 mod page;
 mod registry;
@@ -34,7 +34,7 @@ mod sequences;
 mod side;
 mod swarm;
 mod tally;
-mod tools;
+pub(crate) mod tools;
 mod upload;
 mod writers;
 
@@ -212,9 +212,8 @@ impl Clients {
             let ended = Ended::of(|| nginx::check(workspace, programs, &kubo, &program, &folder.join("nginx")));
             rows.push(Row { scenario: "behind nginx", client: "Kubo and curl", place: 0, ended });
         } else {
-            let lacking = "nginx or curl is missing (on Debian: apt-get install nginx curl)";
-            ensure!(!self.kubo, "{lacking}");
-            println!("skipped: {lacking}");
+            ensure!(!self.kubo, "{}", tools::NO_NGINX);
+            println!("skipped: {}", tools::NO_NGINX);
         }
         let cluster = folder.join("upload");
         for round in 1..=self.rounds.get() {

@@ -6,6 +6,7 @@ mod clients;
 mod cluster;
 mod drill;
 mod lines;
+mod restarts;
 mod s3;
 
 mod examples;
@@ -25,6 +26,7 @@ enum Command {
     #[command(after_help = examples::BENCH)]
     Bench(Box<bench::Bench>),
     Drill(drill::Drills),
+    Restarts(restarts::Restarts),
     Upkeep(bench::upkeep::Upkeep),
     Lines(lines::Lines),
     #[command(after_help = examples::CLIENTS)]
@@ -40,6 +42,7 @@ fn main() -> ExitCode {
         Command::Cluster(cluster) => cluster.run(workspace),
         Command::Bench(bench) => bench.run(workspace),
         Command::Drill(drills) => drills.run(workspace),
+        Command::Restarts(restarts) => restarts.run(workspace),
         Command::Upkeep(upkeep) => upkeep.run(workspace),
         Command::Lines(lines) => lines.run(workspace),
         Command::Clients(clients) => clients.run(workspace),

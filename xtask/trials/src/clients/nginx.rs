@@ -15,6 +15,28 @@ use xtask::workspace::Workspace;
 
 use crate::clients::kubo::{Kubo, output};
 
+/// The configuration that the manual shows.
+pub(crate) struct Manual {
+    /// The node's settings, without its addresses.
+    pub(crate) settings: String,
+    /// The `location` block, which passes requests to [`MANUAL_API`].
+    pub(crate) location: String,
+    /// The `upstream` block for several nodes.
+    pub(crate) upstream: String,
+}
+
+impl Manual {
+    pub(crate) fn read(workspace: &Workspace) -> Result<Self> {
+        let page = fs::read_to_string(workspace.root().join(MANUAL)).with_context(|| format!("can't read {MANUAL}"))?;
+        let location = fence(&page, SECTION, "nginx")?.to_owned();
+        ensure!(location.contains(MANUAL_API), "the manual's nginx no longer passes requests to {MANUAL_API}");
+        let settings: Vec<&str> =
+            fence(&page, SECTION, "toml")?.lines().filter(|line| !line.contains("127.0.0.1")).collect();
+        let upstream = fence(&page, CLUSTER_SECTION, "nginx")?.to_owned();
+        Ok(Self { settings: settings.join("\n"), location, upstream })
+    }
+}
+
 /// Runs `nginx.sh` against the first node of a new cluster in `folder`.
 pub(crate) fn check(
     workspace: &Workspace,
@@ -23,17 +45,15 @@ pub(crate) fn check(
     program: &Path,
     folder: &Path,
 ) -> Result<()> {
-    let manual = fs::read_to_string(workspace.root().join(MANUAL)).with_context(|| format!("can't read {MANUAL}"))?;
-    let location = fence(&manual, "nginx")?;
-    ensure!(location.contains(MANUAL_API), "the manual's nginx no longer passes requests to {MANUAL_API}");
-    let settings: Vec<&str> = fence(&manual, "toml")?.lines().filter(|line| !line.contains("127.0.0.1")).collect();
-    let members = Members::open(programs, folder, &settings.join("\n"))?;
+    let manual = Manual::read(workspace)?;
+    let members = Members::open(programs, folder, &manual.settings)?;
     let token = members.blockraft(["token", "add", "nginx", "--scope", "admin"])?;
 
     let upstreams = [members.api(0)?, members.gateway(0)?];
-    let locations = [location, DEFAULTS, BARE].map(|text| upstreams.each_ref().map(|to| text.replace(MANUAL_API, to)));
+    let locations = [manual.location.as_str(), DEFAULTS, BARE]
+        .map(|text| upstreams.each_ref().map(|to| text.replace(MANUAL_API, to)));
     let addresses = free_addresses(locations.as_flattened().len())?;
-    let _nginx = start(program, folder, &addresses, locations.as_flattened())?;
+    let _nginx = start(program, folder, "", &addresses, locations.as_flattened())?;
     let mut script = kubo.shell(&workspace.root().join(SCRIPT));
     script.current_dir(folder).arg(token.trim()).args(addresses.iter().map(|address| address.port().to_string()));
     output(script).map(drop).with_context(|| {
@@ -41,17 +61,24 @@ pub(crate) fn check(
     })
 }
 
-/// The first code of a language in the manual's section.
-fn fence<'a>(manual: &'a str, language: &str) -> Result<&'a str> {
-    let section = manual.split_once(SECTION).map_or("", |(_, section)| section);
+/// The first code of a language in a section of the manual.
+fn fence<'a>(manual: &'a str, heading: &str, language: &str) -> Result<&'a str> {
+    let section = manual.split_once(heading).map_or("", |(_, section)| section);
     let code = section.split_once(&format!("```{language}")).and_then(|(_, rest)| rest.split("```").next());
-    code.with_context(|| format!("{MANUAL} has no {language} below {SECTION:?}"))
+    code.with_context(|| format!("{MANUAL} has no {language} below {heading:?}"))
 }
 
-/// Starts nginx as a single process.
-fn start(program: &Path, folder: &Path, addresses: &[SocketAddr], locations: &[String]) -> Result<Daemon> {
+/// Starts nginx as a single process, with a server for each address and location.
+pub(crate) fn start(
+    program: &Path,
+    folder: &Path,
+    upstreams: &str,
+    addresses: &[SocketAddr],
+    locations: &[String],
+) -> Result<Daemon> {
     let mut lines = vec!["daemon off; master_process off; pid nginx.pid; events {} http { access_log off;".to_owned()];
     lines.extend(["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|kind| format!("{kind}_temp_path {kind};")));
+    lines.push(upstreams.to_owned());
     lines.extend(addresses.iter().zip(locations).map(|(at, location)| format!("server {{ listen {at}; {location} }}")));
     fs::write(folder.join("nginx.conf"), lines.join("\n") + "}\n").context("can't write nginx.conf")?;
     let mut command = signal::bound_to_parent(program);
@@ -62,7 +89,8 @@ fn start(program: &Path, folder: &Path, addresses: &[SocketAddr], locations: &[S
 
 const MANUAL: &str = "docs/use/remote-access.md";
 const SECTION: &str = "## Behind nginx";
-const MANUAL_API: &str = "http://127.0.0.1:5001";
+const CLUSTER_SECTION: &str = "### Several nodes";
+pub(crate) const MANUAL_API: &str = "http://127.0.0.1:5001";
 
 /// The least that lets uploads pass. The version is named, since later releases of nginx may have another default.
 const DEFAULTS: &str =
@@ -73,5 +101,5 @@ const BARE: &str = "location / { proxy_pass http://127.0.0.1:5001; proxy_http_ve
     proxy_request_buffering off; client_max_body_size 0; }";
 
 const SCRIPT: &str = "tests/clients/rpc/nginx.sh";
-const LOG: &str = "nginx.log";
+pub(crate) const LOG: &str = "nginx.log";
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -35,3 +35,5 @@ fn unpacked(name: &str, package: &str) -> Result<Option<PathBuf>> {
     let find = || ["usr/bin", "usr/sbin"].iter().map(|below| folder.join(below).join(name)).find(|path| path.is_file());
     Ok(find().or_else(|| apt::unpack(package, &folder).ok().and_then(|()| find())))
 }
+
+pub(crate) const NO_NGINX: &str = "nginx or curl is missing (on Debian: apt-get install nginx curl)";
