@@ -1,8 +1,7 @@
-//! Admission of requests: a limit on concurrent requests, and a check of the header `Host`.
+//! Admission of requests: a fair share of the request slots for each client, and a check of the header `Host`.
 
-use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 
 use axum::Router;
 use axum::body::{Body, HttpBody};
@@ -11,57 +10,99 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse;
+use blockraft_catalog::imports::IMPORTS_MAX;
 use tokio::sync::Semaphore;
 
-use crate::caller::is_loopback;
-use crate::crowd::Crowd;
+use crate::caller::{Caller, is_loopback};
+use crate::crowd::{Client, Counted, Crowd};
 use crate::held::Held;
 use crate::patience::Hurried;
 use crate::rpc::upload::drain_refused;
+use crate::served::Served;
+use crate::source::Source;
 
-/// Marks a request of an address that has too many under way. The routes refuse such a request in their own form.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Crowded;
+/// The purpose of a group of routes with its own request slots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// Health checks and metrics, which are also served beyond the connection limit.
+    Probes,
+    Users,
+}
 
-/// The address of a client on another machine.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Remote(pub(crate) IpAddr);
+/// The request slots of a group of routes.
+pub(crate) struct Slots {
+    served: Arc<Served>,
+    purpose: Purpose,
+    requests: Crowd,
+    /// Those of the requests that [`is_upload`] matches.
+    uploads: Crowd,
+    /// For refused uploads that are being read.
+    drains: Arc<Semaphore>,
+}
 
-/// Refuses requests beyond `requests_max` at a time, and [`Crowded`] ones, and counts them in `overloads`.
-///
-/// A request ends with the last byte of its answer. The last quarter of the places is for addresses with few requests,
-/// and for uploads without long pauses. The last sixteenth is for requests without a body.
-pub(crate) fn bounded(router: Router, requests_max: usize, overloads: Arc<AtomicU64>) -> Router {
-    let crowd = Crowd::default();
-    let room = Arc::new(Semaphore::new(requests_max));
-    let drains = Arc::new(Semaphore::new(DRAINS_MAX));
+/// Refuses requests beyond their client's share of the slots, and counts them. A request ends with the last byte of its
+/// response. The layer belongs inside the one that finds the [`Caller`].
+pub(crate) fn bounded(router: Router, slots: &Arc<Slots>) -> Router {
+    let slots = Arc::clone(slots);
     router.layer(from_fn(move |mut request: Request, next: Next| {
-        let (free, drains) = (room.available_permits(), Arc::clone(&drains));
-        let is_short = free <= requests_max / 4;
-        if is_short {
-            request.extensions_mut().insert(Hurried);
-        }
-        let most = if is_short { FEW_REQUESTS } else { usize::MAX };
-        let is_reserved = free <= requests_max / 16 && !request.body().is_end_stream();
-        let counted = request.extensions().get::<Remote>().map(|remote| crowd.admit(remote.0, most));
-        let is_crowded = request.extensions().get::<Crowded>().is_some() || matches!(counted, Some(None));
-        let place = if is_crowded || is_reserved { None } else { Arc::clone(&room).try_acquire_owned().ok() };
-        let place = place.map(|place| (place, counted));
-        if place.is_none() {
-            overloads.fetch_add(1, Ordering::Relaxed);
+        let source = Source::of(request.extensions());
+        let (taken, drains) = (slots.take(&mut request, source), Arc::clone(&slots.drains));
+        if taken.is_none() {
+            slots.served.overloads.fetch_add(1, Ordering::Relaxed);
         }
         async move {
-            let Some(place) = place else {
+            let Some(taken) = taken else {
                 let (parts, body) = request.into_parts();
-                if let Ok(_drain) = drains.try_acquire_owned() {
+                if !source.is_overflow
+                    && let Ok(_drain) = drains.try_acquire_owned()
+                {
                     drain_refused(&parts.headers, body).await;
                 }
                 let refusal = "too many concurrent requests; retry later\n";
                 return (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "1")], refusal).into_response();
             };
-            next.run(request).await.map(|body| Body::new(Held { body, _until_end: place }))
+            next.run(request).await.map(|body| Body::new(Held { body, _until_end: taken }))
         }
     }))
+}
+
+impl Slots {
+    pub(crate) fn new(served: &Arc<Served>, purpose: Purpose) -> Arc<Self> {
+        let (requests, uploads, drains) = (Crowd::default(), Crowd::default(), Arc::new(Semaphore::new(DRAINS_MAX)));
+        Arc::new(Self { served: Arc::clone(served), purpose, requests, uploads, drains })
+    }
+
+    /// Takes the slots that a request needs, and marks it as [`Hurried`] if one of them is reserved.
+    fn take(&self, request: &mut Request, source: Source) -> Option<(Counted, Option<Counted>)> {
+        if source.is_overflow && self.purpose == Purpose::Users {
+            return None;
+        }
+        let client = Client::of(request.extensions().get::<Caller>(), source.address);
+        let requests_max = self.served.config.requests_max;
+        let slot = self.requests.admit(&client, requests_max)?;
+        let upload = if is_upload(request) {
+            let members = self.served.node.memberships().borrow().membership.members().count();
+            Some(self.uploads.admit(&client, uploads_max(requests_max, members))?)
+        } else {
+            None
+        };
+        if slot.is_reserved || upload.as_ref().is_some_and(|upload| upload.is_reserved) {
+            request.extensions_mut().insert(Hurried);
+        }
+        Some((slot, upload))
+    }
+}
+
+/// Whether a request has a body, or may keep an import open as long as an upload does.
+fn is_upload(request: &Request) -> bool {
+    let command = request.uri().path().strip_prefix("/api/v0/").unwrap_or_default();
+    !request.body().is_end_stream()
+        || ["pin/add", "pin/update", "files/read"].iter().any(|name| command.starts_with(name))
+}
+
+/// The whole cluster has one limit on open imports, so each member takes its part. Uploads leave some slots to reads.
+fn uploads_max(requests_max: usize, members: usize) -> usize {
+    (requests_max - requests_max / 16).min(IMPORTS_MAX / members.max(1))
 }
 
 /// Whether `Host` names this machine or is absent. Browsers always send `Host`.
@@ -72,8 +113,30 @@ pub(crate) fn is_local(headers: &HeaderMap) -> bool {
         .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| is_loopback(&host)))
 }
 
-/// The requests that an address may have under way when places are short.
-const FEW_REQUESTS: usize = 4;
+/// The most refused uploads that are read at a time. Together with the request slots, they must leave connections free.
+const DRAINS_MAX: usize = 128;
 
-/// The most refused uploads that are read at a time. Each keeps a connection from other clients.
-const DRAINS_MAX: usize = 256;
+#[cfg(test)]
+mod tests {
+    use blockraft_catalog::imports::IMPORTS_MAX;
+
+    use super::{DRAINS_MAX, uploads_max};
+    use crate::HttpConfig;
+    use crate::crowd::Usage;
+
+    /// The slots that a client gets while it is alone.
+    fn share(capacity: usize) -> usize {
+        (0..=capacity).take_while(|&own| Usage { own, all: own, capacity }.allows_another()).count()
+    }
+
+    #[test]
+    fn the_default_limits_fit_a_busy_client_and_leave_connections_and_imports_to_others() {
+        let HttpConfig { requests_max, connections_max, .. } = HttpConfig::new("1.2.3");
+        assert!(400 <= share(requests_max) && 200 <= share(uploads_max(requests_max, 3)));
+        assert!(share(requests_max) + DRAINS_MAX < share(connections_max));
+        assert!(requests_max + DRAINS_MAX < connections_max);
+        for members in 1..=15 {
+            assert!(members * uploads_max(requests_max, members) <= IMPORTS_MAX, "{members} members");
+        }
+    }
+}

@@ -4,8 +4,8 @@ use axum::http::request::Parts;
 use axum::http::{Extensions, Method, StatusCode};
 use blockraft_node::request_record::{Log, RequestRecord};
 
-use crate::admission::Remote;
 use crate::caller::Caller;
+use crate::source::Source;
 use crate::token::Scope;
 
 /// A record for the request log; absent while that log is off.
@@ -36,7 +36,8 @@ pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
 }
 
 pub(crate) fn begin(log: Log, request: &Extensions, action: impl FnOnce() -> String) -> RequestRecord {
-    RequestRecord::begin(log, request.get::<Remote>().map(|remote| remote.0), action)
+    let source = Source::of(request);
+    RequestRecord::begin(log, source.is_remote.then_some(source.address), action)
 }
 
 pub(crate) fn name(record: &RequestRecord, caller: &Caller) {

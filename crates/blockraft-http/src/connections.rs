@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::future::pending;
 use std::io;
-use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -17,20 +16,22 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use crate::admission::Remote;
 use crate::caller::Reach;
-use crate::crowd::Crowd;
+use crate::header_timer::HeaderTimer;
 use crate::held::Held;
 use crate::http2;
 use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, WRITE_PATIENCE};
-use crate::room::{Bounds, Guest, Room};
+use crate::room::{Allowance, Guest, Kind, Room};
+use crate::served::HttpConfig;
+use crate::source::Peer;
 use crate::tls::{HTTP_2, Tls};
+use crate::trusted_proxy::{TrustedProxy, is_trusted};
 
 /// The kind of connections to an address.
 #[derive(Clone, Debug)]
@@ -38,13 +39,29 @@ pub(crate) struct Door {
     pub(crate) reach: Reach,
     /// `None` for plain HTTP.
     pub(crate) tls: Option<Tls>,
+    pub(crate) proxies: Arc<[TrustedProxy]>,
+    pub(crate) idle_timeout: Duration,
+    /// Without the overflow connections.
+    pub(crate) connections_max: usize,
+}
+
+impl Door {
+    pub(crate) fn new(reach: Reach, config: &HttpConfig) -> Self {
+        Self {
+            reach,
+            tls: config.tls.clone().filter(|_| reach == Reach::Elsewhere),
+            proxies: config.trusted_proxies.as_slice().into(),
+            // hyper adds it to the current time, which must not overflow.
+            idle_timeout: config.idle_timeout.min(Duration::from_secs(u32::MAX.into())),
+            connections_max: config.connections_max,
+        }
+    }
 }
 
 /// Serves all clients of an address. Dropping the future closes all connections.
 pub(crate) async fn serve(listener: TcpListener, door: Door, router: Router) -> Infallible {
-    // All programs of this machine have one address.
-    let of_a_client = if door.reach == Reach::Loopback { CONNECTIONS_MAX } else { ADDRESS_CONNECTIONS_MAX };
-    let (mut room, requests) = (Room::new(Bounds { all: CONNECTIONS_MAX, of_a_client }), Crowd::default());
+    let mut room = Room::new(door.connections_max, Kind::Regular);
+    let mut overflow = Room::new(OVERFLOW_CONNECTIONS_MAX, Kind::Overflow);
     let mut connections = JoinSet::new();
     loop {
         let (stream, from) = match listener.accept().await {
@@ -55,12 +72,20 @@ pub(crate) async fn serve(listener: TcpListener, door: Door, router: Router) -> 
                 continue;
             }
         };
-        // Further clients wait in the queue of the system.
-        let Some(seat) = room.admit(from.ip()).await else { continue };
-        let (router, door, requests) = (router.clone(), door.clone(), requests.clone());
+        let allowance = if is_trusted(&door.proxies, from.ip()) { Allowance::All } else { Allowance::Share };
+        let mut seat = room.admit(from.ip(), allowance).await;
+        if seat.is_none() {
+            // Lets earlier overflow connections respond before they are replaced.
+            yield_now().await;
+            seat = overflow.admit(from.ip(), Allowance::All).await;
+        }
+        let Some(seat) = seat else { continue };
+        let (proxies, is_overflow) = (Arc::clone(&door.proxies), seat.guest().is_overflow());
+        let peer = Peer { address: from.ip(), reach: door.reach, proxies, is_overflow };
+        let (router, door) = (router.clone(), door.clone());
         connections.spawn(async move {
             let ended = tokio::select! {
-                ended = converse(stream, door, router, seat.guest(), (requests, from.ip())) => ended,
+                ended = converse(stream, door, router, seat.guest(), peer) => ended,
                 () = seat.is_needed() => Ok(()),
             };
             if let Err(error) = ended {
@@ -76,23 +101,31 @@ async fn converse(
     door: Door,
     router: Router,
     guest: Arc<Guest>,
-    client: (Crowd, IpAddr),
+    peer: Peer,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     // Small answers would wait for the client's acknowledgement otherwise.
     let _unchanged = stream.set_nodelay(true);
     let stalled = Box::pin(sleep(WRITE_PATIENCE));
-    let stream = Impatient { stream, guest: Arc::clone(&guest), stalled, is_stalled: false, lingering: None };
-    let header_bytes_max = match door.reach {
-        Reach::Loopback => LOCAL_HEADER_BYTES_MAX,
-        Reach::Elsewhere => HEADER_BYTES_MAX,
-    };
-    let remote = (door.reach == Reach::Elsewhere).then_some(Remote(client.1));
-    let Some(tls) = door.tls else { return Ok(one_by_one(stream, router, guest, remote, header_bytes_max).await?) };
-    let stream = timeout(HEADER_PATIENCE, TlsAcceptor::from(tls.config()).accept(stream)).await??;
-    if stream.get_ref().1.alpn_protocol() == Some(HTTP_2) {
-        Ok(http2::converse(stream, router, guest, client).await?)
+    let header_timer = Some(HeaderTimer::new(guest.idle_period()));
+    let mut stream =
+        Impatient { stream, guest: Arc::clone(&guest), stalled, is_stalled: false, lingering: None, header_timer };
+    let Some(tls) = &door.tls else { return Ok(one_by_one(stream, router, guest, peer, door.idle_timeout).await?) };
+    let mut first = [0];
+    timeout(HEADER_PATIENCE, stream.stream.peek(&mut first)).await??;
+    // A request begins with its method, and a TLS handshake with the byte 22.
+    if first.iter().all(u8::is_ascii_uppercase) {
+        let head = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\ncontent-length";
+        stream.write_all(format!("{head}: {}\r\n\r\n{NEEDS_TLS}", NEEDS_TLS.len()).as_bytes()).await?;
+        return Ok(stream.shutdown().await?);
+    }
+    let mut stream = timeout(HEADER_PATIENCE, TlsAcceptor::from(tls.config()).accept(stream)).await??;
+    let is_http_2 = stream.get_ref().1.alpn_protocol() == Some(HTTP_2);
+    // HTTP/2 exchanges frames while idle. There, unfinished headers block the keepalive pings.
+    stream.get_mut().0.header_timer = (!is_http_2).then(|| HeaderTimer::new(guest.idle_period()));
+    if is_http_2 {
+        Ok(http2::converse(stream, router, guest, peer, door.idle_timeout).await?)
     } else {
-        Ok(one_by_one(stream, router, guest, remote, header_bytes_max).await?)
+        Ok(one_by_one(stream, router, guest, peer, door.idle_timeout).await?)
     }
 }
 
@@ -101,17 +134,20 @@ async fn one_by_one<S>(
     stream: S,
     router: Router,
     guest: Arc<Guest>,
-    remote: Option<Remote>,
-    header_bytes_max: usize,
+    peer: Peer,
+    idle_timeout: Duration,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
+    let header_bytes_max = match peer.reach {
+        Reach::Loopback => LOCAL_HEADER_BYTES_MAX,
+        Reach::Elsewhere => HEADER_BYTES_MAX,
+    };
+    let is_overflow = peer.is_overflow;
     let service = TowerToHyperService::new(router);
     let answer = service_fn(move |mut request: Request<Incoming>| {
-        if let Some(remote) = remote {
-            request.extensions_mut().insert(remote);
-        }
+        peer.mark(&mut request);
         let answered = guest.begin().map(|running| (service.call(request), running));
         async move {
             // The connection is about to be closed.
@@ -121,14 +157,16 @@ where
     });
     http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_PATIENCE)
+        .header_read_timeout(idle_timeout)
+        .keep_alive(!is_overflow)
+        .max_header_size(header_bytes_max)
         .max_headers(HEADERS_MAX)
         .max_buf_size(header_bytes_max)
         .serve_connection(TokioIo::new(stream), answer)
         .await
 }
 
-/// A stream that fails when the client takes no bytes for too long.
+/// A stream that fails when the client takes no bytes for too long, or sends its headers too slowly.
 struct Impatient {
     stream: TcpStream,
     guest: Arc<Guest>,
@@ -136,6 +174,7 @@ struct Impatient {
     is_stalled: bool,
     /// The time limit for the client's last bytes, once our half is closed.
     lingering: Option<Pin<Box<Sleep>>>,
+    header_timer: Option<HeaderTimer>,
 }
 
 impl Impatient {
@@ -154,12 +193,13 @@ impl Impatient {
 }
 
 impl AsyncRead for Impatient {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let Self { stream, guest, header_timer, .. } = self.get_mut();
+        let read = Pin::new(stream).poll_read(context, buffer);
+        match header_timer {
+            Some(timer) => timer.check(context, guest.idle_period(), read),
+            None => read,
+        }
     }
 }
 
@@ -207,11 +247,10 @@ impl AsyncWrite for Impatient {
     }
 }
 
-/// The most connections of one client from elsewhere.
-pub(crate) const ADDRESS_CONNECTIONS_MAX: usize = 64;
+/// The most further connections of a listener, each for one health check or one response with status 429.
+const OVERFLOW_CONNECTIONS_MAX: usize = 128;
 
-/// The most connections to an address.
-pub(crate) const CONNECTIONS_MAX: usize = 1024;
+const NEEDS_TLS: &str = "this port requires HTTPS: use https://, or with `ipfs`, --api /dns4/HOST/tcp/PORT/https\n";
 
 /// How long a client may go on sending after the last answer.
 const LINGER_TIME_MAX: Duration = Duration::from_secs(5);

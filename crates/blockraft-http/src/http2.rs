@@ -2,7 +2,6 @@
 
 use std::future::pending;
 use std::io;
-use std::net::IpAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -24,33 +23,28 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::admission::{Crowded, Remote};
-use crate::crowd::{Counted, Crowd};
 use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, WRITE_PATIENCE};
 use crate::room::{Guest, Running};
+use crate::source::Peer;
 
 /// Serves a client until the client disconnects, or sends no request for too long.
-///
-/// All connections of an address share `requests`.
 pub(crate) async fn converse<S>(
     stream: S,
     router: Router,
     guest: Arc<Guest>,
-    (requests, address): (Crowd, IpAddr),
+    peer: Peer,
+    idle_timeout: Duration,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let (load, mut watched) = watch::channel(Load::default());
+    let is_overflow = peer.is_overflow;
     let service = TowerToHyperService::new(router);
     let answer = service_fn(move |mut request: Request<Incoming>| {
         let running = guest.begin();
-        request.extensions_mut().insert(Remote(address));
-        let counted = requests.admit(address, ADDRESS_REQUESTS_MAX);
-        if counted.is_none() {
-            request.extensions_mut().insert(Crowded);
-        }
-        let place = running.map(|running| Place::take(&load, running, counted));
+        peer.mark(&mut request);
+        let place = running.map(|running| Place::take(&load, running));
         let answered = (request.headers().len() <= HEADERS_MAX).then(|| service.call(request));
         async move {
             // The connection is about to be closed.
@@ -74,9 +68,10 @@ where
     let mut stalls = watched.clone();
     tokio::select! {
         ended = connection.as_mut() => return ended,
-        () = idle(&mut watched, HEADER_PATIENCE) => {}
+        () = unused(&mut watched, idle_timeout) => {}
         // Such a client could hold many answers in memory, with a new request now and then.
-        _ = stalls.wait_for(|load| load.has_stalled) => {}
+        // The client of an overflow connection needs to connect again to get a regular one.
+        _ = stalls.wait_for(|load| load.has_stalled || (is_overflow && load.has_begun)) => {}
     }
     if !watched.borrow().has_begun {
         return Ok(());
@@ -86,6 +81,14 @@ where
     tokio::select! {
         ended = connection.as_mut() => ended,
         () = idle(&mut watched, WRITE_PATIENCE) => Ok(()),
+    }
+}
+
+/// Waits until the first request is late, or the connection has been idle for `idle_timeout` after it.
+async fn unused(load: &mut watch::Receiver<Load>, idle_timeout: Duration) {
+    let has_begun = timeout(HEADER_PATIENCE, load.wait_for(|load| load.has_begun)).await.is_ok();
+    if has_begun {
+        idle(load, idle_timeout).await;
     }
 }
 
@@ -113,16 +116,15 @@ struct Load {
 struct Place {
     load: watch::Sender<Load>,
     running: Option<Running>,
-    _counted: Option<Counted>,
 }
 
 impl Place {
-    fn take(load: &watch::Sender<Load>, running: Running, counted: Option<Counted>) -> Self {
+    fn take(load: &watch::Sender<Load>, running: Running) -> Self {
         load.send_modify(|load| {
             load.running += 1;
             load.has_begun = true;
         });
-        Self { load: load.clone(), running: Some(running), _counted: counted }
+        Self { load: load.clone(), running: Some(running) }
     }
 }
 
@@ -212,10 +214,6 @@ impl HttpBody for Forwarded {
 
 /// The most requests of a connection at a time.
 const STREAMS_MAX: u32 = 64;
-
-/// The most requests of an address at a time, over all connections: a client alone can't fill an open gateway, and two
-/// clients behind one address don't get in each other's way.
-const ADDRESS_REQUESTS_MAX: usize = 2 * STREAMS_MAX as usize;
 
 /// Bytes of a request that may arrive before a command takes them.
 const STREAM_WINDOW: u32 = 256 << 10;

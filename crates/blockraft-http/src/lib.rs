@@ -35,6 +35,7 @@ mod empty_folder;
 mod expiry;
 mod fetching;
 mod gateway;
+mod header_timer;
 mod health;
 mod held;
 mod http2;
@@ -55,7 +56,9 @@ mod routing;
 mod rpc;
 mod settings_gate;
 mod site_check;
+mod source;
 mod traffic;
+mod trusted_proxy;
 mod visibility;
 
 pub use active_denylist::ActiveDenylist;
@@ -72,6 +75,7 @@ pub use server::Server;
 pub use site_check::redirects_warnings;
 pub use tls::Tls;
 pub use token::{Scope, Token, TokenName};
+pub use trusted_proxy::{ParseTrustedProxyError, TrustedProxy};
 
 #[cfg(test)]
 mod tests;

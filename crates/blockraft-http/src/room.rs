@@ -1,31 +1,45 @@
 //! Room for connections. Where none is left, an idle connection gives way to a new one.
 //!
 //! The client with the most connections loses the one that has been idle for longest. So a flood from some addresses
-//! leaves the connections from other addresses alone.
+//! leaves the connections from other addresses alone. A new connection never waits for a request to end: if it can't
+//! get a place, it becomes an overflow connection, which serves one health check or refuses one request.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::mem;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
-use crate::crowd::client_of;
+use crate::crowd::{Usage, client_of};
 
 /// The connections to one address of the server.
 #[derive(Debug)]
 pub(crate) struct Room {
-    bounds: Bounds,
+    capacity: usize,
+    kind: Kind,
     shared: Arc<Shared>,
 }
 
-/// The most connections.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Bounds {
-    pub(crate) all: usize,
-    pub(crate) of_a_client: usize,
+/// Which connections a [`Room`] holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Regular,
+    /// These count as idle even during their request, so there is always a place for a new one.
+    Overflow,
+}
+
+/// How many connections an address may have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Allowance {
+    /// One client's share.
+    Share,
+    /// All that are free.
+    All,
 }
 
 /// The place of a connection, until the value is dropped.
@@ -38,6 +52,7 @@ pub(crate) struct Seat {
 #[derive(Debug)]
 pub(crate) struct Guest {
     client: IpAddr,
+    kind: Kind,
     standing: Mutex<Standing>,
     farewell: Arc<Farewell>,
     shared: Arc<Shared>,
@@ -52,8 +67,6 @@ pub(crate) struct Running {
 #[derive(Debug, Default)]
 struct Shared {
     taken: Mutex<Taken>,
-    /// Hears of each connection that ends or becomes idle.
-    eased: Notify,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,8 +98,8 @@ struct Taken {
 #[derive(Debug, Default)]
 struct Connections {
     all: usize,
-    /// By turn, so the first has been idle for longest.
-    idle: BTreeMap<u64, Arc<Farewell>>,
+    /// By turn, so the first has been idle for longest. Each with the time when it became idle.
+    idle: BTreeMap<u64, (Instant, Arc<Farewell>)>,
 }
 
 /// What a new connection finds.
@@ -94,32 +107,26 @@ enum Way {
     Free,
     /// The place of an idle connection.
     Behind(Arc<Farewell>),
-    /// No place that the client may take: the client has too many connections.
+    /// No place that the client may take.
     Closed,
-    /// Requests on all connections.
-    Full,
 }
 
 impl Room {
-    pub(crate) fn new(bounds: Bounds) -> Self {
-        Self { bounds, shared: Arc::default() }
+    pub(crate) fn new(capacity: usize, kind: Kind) -> Self {
+        Self { capacity, kind, shared: Arc::default() }
     }
 
-    /// Waits for a place. `None` if the client has too many connections.
-    pub(crate) async fn admit(&mut self, address: IpAddr) -> Option<Seat> {
-        let client = client_of(address);
-        loop {
-            let way = self.shared.taken.lock().way_for(client, self.bounds);
-            match way {
-                Way::Free => break,
-                Way::Behind(farewell) => {
-                    farewell.told.notify_one();
-                    farewell.gone.notified().await;
-                    break;
-                }
-                Way::Closed => return None,
-                Way::Full => self.shared.eased.notified().await,
+    /// Takes a place, after an idle connection has left if need be. `None` if the client can't have one.
+    pub(crate) async fn admit(&mut self, address: IpAddr, allowance: Allowance) -> Option<Seat> {
+        let (client, kind) = (client_of(address), self.kind);
+        let way = self.shared.taken.lock().way_for(client, allowance, self.capacity, kind);
+        match way {
+            Way::Free => {}
+            Way::Behind(farewell) => {
+                farewell.told.notify_one();
+                farewell.gone.notified().await;
             }
+            Way::Closed => return None,
         }
         let farewell = Arc::<Farewell>::default();
         let mut taken = self.shared.taken.lock();
@@ -127,7 +134,7 @@ impl Room {
         taken.clients.entry(client).or_default().all += 1;
         let standing = Mutex::new(taken.rest(client, &farewell));
         drop(taken);
-        Some(Seat { guest: Arc::new(Guest { client, standing, farewell, shared: Arc::clone(&self.shared) }) })
+        Some(Seat { guest: Arc::new(Guest { client, kind, standing, farewell, shared: Arc::clone(&self.shared) }) })
     }
 }
 
@@ -144,7 +151,7 @@ impl Seat {
 
 impl Drop for Seat {
     fn drop(&mut self) {
-        let Guest { client, standing, farewell, shared } = &*self.guest;
+        let Guest { client, standing, farewell, shared, .. } = &*self.guest;
         let standing = mem::replace(&mut *standing.lock(), Standing::Gone);
         let mut taken = shared.taken.lock();
         if let Standing::Idle(turn) = standing
@@ -155,15 +162,27 @@ impl Drop for Seat {
         } else {
             taken.leave(*client);
         }
-        shared.eased.notify_one();
     }
 }
 
 impl Guest {
+    pub(crate) fn is_overflow(&self) -> bool {
+        self.kind == Kind::Overflow
+    }
+
+    /// The number of the current idle period; `None` from the start of a request until its response is sent.
+    pub(crate) fn idle_period(&self) -> Option<u64> {
+        match *self.standing.lock() {
+            Standing::Idle(turn) => Some(turn),
+            Standing::Busy(_) | Standing::Gone => None,
+        }
+    }
+
     /// Begins a request. `None` if the connection has to give way: the request must have no effect.
     pub(crate) fn begin(self: &Arc<Self>) -> Option<Running> {
         let mut standing = self.standing.lock();
         *standing = match *standing {
+            Standing::Idle(turn) if self.is_overflow() => Standing::Idle(turn),
             Standing::Idle(turn) if self.shared.taken.lock().wake(self.client, turn) => Standing::Busy(1),
             Standing::Busy(requests) => Standing::Busy(requests + 1),
             Standing::Idle(_) | Standing::Gone => return None,
@@ -176,7 +195,6 @@ impl Guest {
         let mut standing = self.standing.lock();
         if *standing == Standing::Busy(0) {
             *standing = self.shared.taken.lock().rest(self.client, &self.farewell);
-            self.shared.eased.notify_one();
         }
     }
 }
@@ -200,23 +218,24 @@ impl Drop for Running {
 
 impl Taken {
     /// Finds a place, and takes the place from an idle connection if need be.
-    fn way_for(&mut self, client: IpAddr, bounds: Bounds) -> Way {
+    fn way_for(&mut self, client: IpAddr, allowance: Allowance, capacity: usize, kind: Kind) -> Way {
         let own = self.clients.get(&client).map_or(0, |connections| connections.all);
-        if own < bounds.of_a_client && self.all < bounds.all {
+        let is_free = match allowance {
+            Allowance::Share => Usage { own, all: self.all, capacity }.allows_another(),
+            Allowance::All => self.all < capacity,
+        };
+        if is_free {
             return Way::Free;
         }
-        let mut has_idle = false;
         let loser = self.clients.iter().filter_map(|(other, connections)| {
-            let (since, _) = connections.idle.first_key_value()?;
-            has_idle = true;
-            let may_lose = *other == client || (own < bounds.of_a_client && own < connections.all);
-            may_lose.then_some((connections.all, Reverse(*since), *other))
+            let (turn, (since, _)) = connections.idle.first_key_value()?;
+            let may_replace_own = || kind == Kind::Overflow || OWN_IDLE_MIN <= since.elapsed();
+            let may_lose = own < connections.all || (*other == client && may_replace_own());
+            may_lose.then_some((connections.all, Reverse(*turn), *other))
         });
-        let Some((_, Reverse(since), loser)) = loser.max() else {
-            return if has_idle || self.all < bounds.all { Way::Closed } else { Way::Full };
-        };
-        let farewell = self.clients.get_mut(&loser).and_then(|connections| connections.idle.remove(&since));
-        farewell.map_or(Way::Closed, |farewell| {
+        let Some((_, Reverse(turn), loser)) = loser.max() else { return Way::Closed };
+        let idle = self.clients.get_mut(&loser).and_then(|connections| connections.idle.remove(&turn));
+        idle.map_or(Way::Closed, |(_, farewell)| {
             self.leave(loser);
             Way::Behind(farewell)
         })
@@ -224,7 +243,7 @@ impl Taken {
 
     fn rest(&mut self, client: IpAddr, farewell: &Arc<Farewell>) -> Standing {
         self.turn += 1;
-        self.clients.entry(client).or_default().idle.insert(self.turn, Arc::clone(farewell));
+        self.clients.entry(client).or_default().idle.insert(self.turn, (Instant::now(), Arc::clone(farewell)));
         Standing::Idle(self.turn)
     }
 
@@ -243,6 +262,9 @@ impl Taken {
         }
     }
 }
+
+/// A client replaces its own connection only after this time, or a burst would close connections before their request.
+const OWN_IDLE_MIN: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests;

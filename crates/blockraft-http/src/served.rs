@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::time::Duration;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_node::{Identity, Node};
@@ -22,6 +23,7 @@ use crate::hosts::Hosts;
 use crate::pinning::filling::Filling;
 use crate::tls::Tls;
 use crate::traffic::Traffic;
+use crate::trusted_proxy::TrustedProxy;
 
 /// Where the server listens, and how it names itself.
 #[derive(Clone, Debug)]
@@ -35,8 +37,14 @@ pub struct HttpConfig {
     pub release: String,
     /// The version that Kubo's own command line is told instead, if any.
     pub release_for_kubo: Option<String>,
-    /// The most concurrent requests, for RPC and gateway each. Further requests get status 429.
+    /// The most concurrent requests, for RPC and gateway each. One client (an owner, a token or an address) can use
+    /// three quarters of them. Further requests get status 429.
     pub requests_max: usize,
+    /// The proxies whose `X-Forwarded-For` is taken as the client's address, and which may use all connections. They get
+    /// no permissions.
+    pub trusted_proxies: Vec<TrustedProxy>,
+    /// How long a connection stays open after a response. It should be longer than a load balancer's idle timeout.
+    pub idle_timeout: Duration,
     /// Blocks and paths without service by the gateway, until [`Server::denylist`](crate::Server::denylist) replaces them.
     pub denylist: Denylist,
     /// The certificate for addresses that other machines can reach.
@@ -61,6 +69,8 @@ pub struct HttpConfig {
     pub api_origins: Vec<ApiOrigin>,
     /// The defaults of the RPC's `add`.
     pub add_defaults: AddDefaults,
+    /// The most connections of each listener, without the overflow connections.
+    pub(crate) connections_max: usize,
 }
 
 /// What every handler works with.
@@ -127,7 +137,9 @@ impl HttpConfig {
             gateway: None,
             release: release.into(),
             release_for_kubo: None,
-            requests_max: 256,
+            requests_max: 640,
+            trusted_proxies: Vec::new(),
+            idle_timeout: Duration::from_secs(75),
             denylist: Denylist::default(),
             tls: None,
             public_reads: false,
@@ -139,6 +151,7 @@ impl HttpConfig {
             gateway_url: None,
             api_origins: Vec::new(),
             add_defaults: AddDefaults::default(),
+            connections_max: 896,
         }
     }
 }

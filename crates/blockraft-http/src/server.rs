@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use crate::access::{Audience, guarded};
 use crate::active_denylist::ActiveDenylist;
+use crate::admission::{Purpose, Slots};
 use crate::api_origin::admitting;
 use crate::bandwidth::Bandwidth;
 use crate::buffering::Buffers;
@@ -174,11 +175,10 @@ impl Server {
         let api = admitting(api, &self.served.config.api_origins);
         let traffic = &self.served.traffic;
         let (api, gateway) = (traffic.around(api, Route::at_api), traffic.around(gateway, |_| Route::Gateway));
-        let tls = self.served.config.tls.clone();
+        let config = &self.served.config;
         let serve = async |listener: Option<Listener>, router: Router| match listener {
             Some(Listener { socket, reach }) => {
-                let tls = tls.clone().filter(|_| reach == Reach::Elsewhere);
-                match connections::serve(socket, Door { reach, tls }, router).await {}
+                match connections::serve(socket, Door::new(reach, config), router).await {}
             }
             None => std::future::pending().await,
         };
@@ -192,15 +192,20 @@ impl Server {
 
     fn api_routes(&self) -> Router {
         let reach = self.api.as_ref().map_or(Reach::Loopback, |api| api.reach);
-        // Health and metrics answer under any load of the RPC.
-        // The page holds no data, and asks for a token where one is needed.
-        let open = self.ready(health::routes().merge(page::routes()));
+        // Health and metrics have their own slots, so they respond under any load. The page holds no data, and asks for a
+        // token where one is needed.
+        let (probes, users) =
+            (|| Slots::new(&self.served, Purpose::Probes), || Slots::new(&self.served, Purpose::Users));
+        let open = self.ready(health::routes(), &probes()).merge(self.ready(page::routes(), &users()));
         let open = guarded(open, &self.served, reach, Audience::Everybody);
-        let closed =
-            self.ready(self.at_api(rpc::routes().merge(crate::deploy::routes()))).merge(self.ready(
-                metrics::routes().merge(overview::routes()).merge(references::routes()).merge(console::routes()),
-            ));
-        let pins = guarded(self.ready(self.at_api(pinning::routes())), &self.served, reach, Audience::Holders);
+        // All routes that owners may use share their slots, so that an owner has one share of the connections too.
+        let shared = users();
+        let closed = self
+            .ready(self.at_api(rpc::routes().merge(crate::deploy::routes())).merge(references::routes()), &shared)
+            .merge(self.ready(metrics::routes(), &probes()))
+            .merge(self.ready(overview::routes().merge(console::routes()), &users()));
+        let pins = self.ready(self.at_api(pinning::routes()), &shared);
+        let pins = guarded(pins, &self.served, reach, Audience::Holders);
         open.merge(guarded(closed, &self.served, reach, Audience::Holders)).merge(pinning::explained(pins))
     }
 
@@ -212,17 +217,13 @@ impl Server {
     fn gateway_routes(&self) -> Router {
         let reach = self.gateway.as_ref().map_or(Reach::Loopback, |gateway| gateway.reach);
         let routes = gateway::by_host(gateway::routes().merge(routing::routes()), &self.served);
-        let routes = self.ready(carried(routes, &self.served));
+        let routes = self.ready(carried(routes, &self.served), &Slots::new(&self.served, Purpose::Users));
         let routes = gated(guarded(routes, &self.served, reach, Audience::Readers), self.served.node.clone());
         cors::readable(routes, &self.served.config)
     }
 
-    /// Gives routes the shared state, and a separate bound on concurrent requests.
-    fn ready(&self, routes: Router<Arc<Served>>) -> Router {
-        admission::bounded(
-            self.buffers.around(routes.with_state(Arc::clone(&self.served))),
-            self.served.config.requests_max,
-            Arc::clone(&self.served.overloads),
-        )
+    /// Gives routes the shared state, and makes their requests take `slots`.
+    fn ready(&self, routes: Router<Arc<Served>>, slots: &Arc<Slots>) -> Router {
+        admission::bounded(self.buffers.around(routes.with_state(Arc::clone(&self.served))), slots)
     }
 }

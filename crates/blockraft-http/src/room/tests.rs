@@ -3,13 +3,11 @@ use std::net::IpAddr;
 use futures::FutureExt;
 use futures::future::join;
 
-use crate::room::{Bounds, Room, Seat};
+use crate::room::{Allowance, Kind, OWN_IDLE_MIN, Room, Seat};
 
-const BOUNDS: Bounds = Bounds { all: 4, of_a_client: 3 };
-
-/// A connection that gets a place at once.
+/// The outcome for a connection that replaces no other.
 fn admit(room: &mut Room, client: &str) -> Option<Seat> {
-    room.admit(address(client)).now_or_never().expect("an immediate answer")
+    room.admit(address(client), Allowance::Share).now_or_never().expect("an immediate answer")
 }
 
 /// A connection for which `leaver` has to give way.
@@ -19,7 +17,7 @@ async fn displace(room: &mut Room, client: &str, leaver: Seat) -> Option<Seat> {
         assert!(leaver.guest().begin().is_none(), "a request came too late");
         drop(leaver);
     };
-    join(room.admit(address(client)), leave).await.0
+    join(room.admit(address(client), Allowance::Share), leave).await.0
 }
 
 fn address(client: &str) -> IpAddr {
@@ -28,9 +26,9 @@ fn address(client: &str) -> IpAddr {
 
 #[tokio::test]
 async fn the_client_with_the_most_connections_loses_the_longest_idle_one() {
-    let mut room = Room::new(BOUNDS);
-    let honest = admit(&mut room, "10.0.0.1").unwrap();
+    let mut room = Room::new(4, Kind::Regular);
     let [first, second, third] = [(); 3].map(|()| admit(&mut room, "10.0.0.2").unwrap());
+    let honest = admit(&mut room, "10.0.0.1").unwrap();
     // The first one is idle for a shorter time than the second after a request.
     drop(first.guest().begin().unwrap());
     first.guest().rest();
@@ -43,26 +41,37 @@ async fn the_client_with_the_most_connections_loses_the_longest_idle_one() {
     assert!(taken.all == 0 && taken.clients.is_empty());
 }
 
-#[tokio::test]
-async fn a_client_with_its_share_takes_places_from_nobody_else() {
-    let mut room = Room::new(BOUNDS);
-    let _other = admit(&mut room, "2001:db8:1::1").unwrap();
+#[tokio::test(start_paused = true)]
+async fn a_client_with_its_share_replaces_only_its_own_long_idle_connections() {
+    let mut room = Room::new(4, Kind::Regular);
     let [first, second, third] = ["1", "2", "3"].map(|end| admit(&mut room, &format!("2001:db8::{end}")).unwrap());
+    assert!(admit(&mut room, "2001:db8::4").is_none());
+    let _other = admit(&mut room, "2001:db8:1::1").unwrap();
+    tokio::time::advance(OWN_IDLE_MIN).await;
     let fourth = displace(&mut room, "2001:db8::4", first).await.unwrap();
     let _requests = [second, third, fourth].map(|seat| (seat.guest().begin().unwrap(), seat));
     assert!(admit(&mut room, "2001:db8::5").is_none());
 }
 
 #[tokio::test]
-async fn a_new_connection_waits_while_all_others_have_requests() {
-    let mut room = Room::new(BOUNDS);
+async fn no_connection_gives_way_before_its_response_is_sent() {
+    let mut room = Room::new(4, Kind::Regular);
     let seats = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"].map(|client| admit(&mut room, client).unwrap());
     let requests = seats.each_ref().map(|seat| seat.guest().begin().unwrap());
-    assert!(room.admit(address("10.0.0.5")).now_or_never().is_none());
+    assert!(admit(&mut room, "10.0.0.5").is_none());
     drop(requests);
     // The last bytes of the answers are under way.
-    assert!(room.admit(address("10.0.0.5")).now_or_never().is_none());
+    assert!(admit(&mut room, "10.0.0.5").is_none());
     let [first, ..] = seats;
     first.guest().rest();
     assert!(displace(&mut room, "10.0.0.5", first).await.is_some());
+}
+
+#[tokio::test]
+async fn a_request_never_keeps_an_overflow_connection_from_giving_way() {
+    let mut room = Room::new(1, Kind::Overflow);
+    let first = admit(&mut room, "10.0.0.1").unwrap();
+    let _request = first.guest().begin().unwrap();
+    let leave = async move { first.is_needed().await };
+    assert!(join(room.admit(address("10.0.0.1"), Allowance::All), leave).await.0.is_some());
 }

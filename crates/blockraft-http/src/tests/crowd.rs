@@ -11,12 +11,10 @@ use tokio::time::timeout;
 
 use crate::HttpConfig;
 use crate::caller::Reach;
-use crate::connections::{ADDRESS_CONNECTIONS_MAX, CONNECTIONS_MAX};
 use crate::patience::HEADER_PATIENCE;
 use crate::tests::client::{exchange, request};
-use crate::tests::secure::{Secure, upload};
+use crate::tests::secure::upload;
 use crate::tests::site::Site;
-use crate::tests::tls::{self, asked, converse};
 
 #[tokio::test]
 async fn ten_thousand_idle_connections_crowd_out_no_honest_client() {
@@ -37,31 +35,7 @@ async fn ten_thousand_idle_connections_crowd_out_no_honest_client() {
     // Idle connections end by themselves after that time.
     let idle = timeout(HEADER_PATIENCE, flood).await.expect("an answer while the idle connections could last");
     let kept = idle.iter().filter(|connection| is_open(connection)).count();
-    assert!(kept <= CONNECTIONS_MAX - 2, "{kept} idle connections");
-}
-
-#[tokio::test]
-async fn a_client_with_its_share_of_idle_connections_gets_new_ones() {
-    let mut config = HttpConfig::new("1.2.3");
-    config.insecure = true;
-    let site = Site::reached_from(Reach::Elsewhere, 1, config).await;
-    let mut clients = Vec::new();
-    for _ in 0..=ADDRESS_CONNECTIONS_MAX {
-        let mut client = TcpStream::connect(site.gateway).await.unwrap();
-        ask(&mut client).await;
-        clients.push(client);
-    }
-    let ended = timeout(Duration::from_secs(2), clients[0].read_u8()).await.expect("a closed connection");
-    assert!(ended.is_err());
-    ask(&mut clients[1]).await;
-
-    let secure = Secure::new(|config| config.public_reads = true).await;
-    let mut clients = Vec::new();
-    for _ in 0..=ADDRESS_CONNECTIONS_MAX {
-        let (client, connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
-        assert_eq!(tls::ask(&client, asked("/ipfs/bafkqaaa")).await.unwrap().status(), 200);
-        clients.push((client, connection));
-    }
+    assert!(kept <= ALL_CONNECTIONS - 2, "{kept} idle connections");
 }
 
 #[tokio::test]
@@ -90,14 +64,17 @@ async fn stalled_uploads_on_loopback_leave_places_and_soon_give_more_back() {
     let site = Site::of(1, config).await;
     let form = ["Content-Length: 99", "Content-Type: multipart/form-data; boundary=line", "Expect: 100-continue"];
     let mut slow = Vec::new();
-    for _ in 0..16 {
-        let mut client = TcpStream::connect(site.api).await.unwrap();
+    for number in 0..16 {
+        // The first address takes its share, and each later upload has its own.
+        let address = [127, 0, 0, if number < 12 { 1 } else { number }].into();
+        let mut client = TcpStream::from_std(connect_from(address, site.api).await).unwrap();
         client.write_all(request("POST", "/api/v0/block/put", &form).as_bytes()).await.unwrap();
         // The server asks for the upload, or refuses the request.
         timeout(Duration::from_secs(30), client.read_u8()).await.unwrap().unwrap();
         slow.push(client);
     }
-    let (mut honest, mut status) = (TcpStream::connect(site.api).await.unwrap(), [0; 12]);
+    let (mut honest, mut status) =
+        (TcpStream::from_std(connect_from([127, 0, 1, 1].into(), site.api).await).unwrap(), [0; 12]);
     honest.write_all(request("POST", "/api/v0/version", &[]).as_bytes()).await.unwrap();
     timeout(Duration::from_secs(30), honest.read_exact(&mut status)).await.unwrap().unwrap();
     assert_eq!(&status, b"HTTP/1.1 200");
@@ -131,13 +108,13 @@ fn idle_connections() -> usize {
     let raised = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
     let files = if raised.is_ok() { limit.maximum } else { limit.current };
     let files = files.map_or(usize::MAX, |files| usize::try_from(files).unwrap());
-    let number = files.saturating_sub(CONNECTIONS_MAX + FILES_OF_OTHER_TESTS).min(10_000);
-    assert!(CONNECTIONS_MAX < number, "{files} open files are too few for this test");
+    let number = files.saturating_sub(ALL_CONNECTIONS + FILES_OF_OTHER_TESTS).min(10_000);
+    assert!(ALL_CONNECTIONS < number, "{files} open files are too few for this test");
     println!("{number} idle connections; the limit is {files} open files");
     number
 }
 
-async fn connect_from(client: IpAddr, server: SocketAddr) -> Idle {
+pub(super) async fn connect_from(client: IpAddr, server: SocketAddr) -> Idle {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind((client, 0).into()).unwrap();
     socket.connect(server).await.unwrap().into_std().unwrap()
@@ -147,4 +124,5 @@ fn is_open(mut connection: &Idle) -> bool {
     connection.read(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
 }
 
+const ALL_CONNECTIONS: usize = 1024;
 const FILES_OF_OTHER_TESTS: usize = 1000;

@@ -13,6 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+use crate::HttpConfig;
 use crate::caller::Reach;
 use crate::connections::{Door, serve};
 use crate::tests::client::request;
@@ -21,7 +22,7 @@ use crate::tests::site::Site;
 async fn connect(router: Router) -> TcpStream {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(listener, Door { reach: Reach::Loopback, tls: None }, router));
+    tokio::spawn(serve(listener, Door::new(Reach::Loopback, &HttpConfig::new("1.2.3")), router));
     TcpStream::connect(address).await.unwrap()
 }
 

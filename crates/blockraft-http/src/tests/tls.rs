@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use crate::caller::Reach;
 use crate::connections::{Door, serve};
 use crate::tests::secure::{Secure, certificate, connect, token};
-use crate::{Scope, Tls};
+use crate::{HttpConfig, Scope, Tls};
 
 pub(crate) type Connection = JoinHandle<Result<(), h2::Error>>;
 
@@ -86,7 +86,8 @@ async fn long_headers_are_refused_behind_tls() {
 
 #[tokio::test]
 async fn two_clients_behind_one_address_dont_get_in_each_others_way() {
-    let secure = Secure::new(|config| config.public_reads = true).await;
+    // One address gets 128 of these slots.
+    let secure = Secure::new(|config| (config.public_reads, config.requests_max) = (true, 170)).await;
     // Longer than what a client takes unasked.
     let cid = secure.site.add_block(blockraft_blocks::Codec::RAW, vec![7; 256 << 10]).await;
     let target = format!("/ipfs/{cid}?format=raw");
@@ -152,7 +153,8 @@ async fn new_clients_see_a_renewed_certificate() {
 /// A server behind TLS alone, and the certificate that it shows.
 async fn behind_tls(router: Router) -> (std::net::SocketAddr, rustls_pki_types::CertificateDer<'static>) {
     let (trusted, certificate, key) = certificate();
-    let door = Door { reach: Reach::Elsewhere, tls: Some(Tls::new(&certificate, &key).unwrap()) };
+    let tls = Some(Tls::new(&certificate, &key).unwrap());
+    let door = Door { tls, ..Door::new(Reach::Elsewhere, &HttpConfig::new("1.2.3")) };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(serve(listener, door, router));
@@ -185,7 +187,7 @@ async fn idle_clients_lose_their_connections() {
 
     let (client, connection) = converse(connect(address, &trusted, "h2").await).await;
     assert_eq!(ask(&client, asked("/")).await.unwrap().status(), 200);
-    let _ended = timeout(Duration::from_secs(30), connection).await.expect("a closed connection");
+    let _ended = timeout(Duration::from_secs(90), connection).await.expect("a closed connection");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,49 @@
+//! Where a request comes from: the peer of its connection, or the client behind a trusted proxy.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use axum::http::{Extensions, Request};
+
+use crate::caller::Reach;
+use crate::trusted_proxy::{TrustedProxy, forwarded_address};
+
+/// The other end of a connection.
+#[derive(Clone, Debug)]
+pub(crate) struct Peer {
+    pub(crate) address: IpAddr,
+    pub(crate) reach: Reach,
+    pub(crate) proxies: Arc<[TrustedProxy]>,
+    /// Whether the connection is beyond the connection limit.
+    pub(crate) is_overflow: bool,
+}
+
+/// Where a request comes from.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Source {
+    /// The forwarded address, or else the peer's.
+    pub(crate) address: IpAddr,
+    /// Whether the client may be on another machine.
+    pub(crate) is_remote: bool,
+    pub(crate) is_overflow: bool,
+}
+
+impl Peer {
+    /// Adds the [`Source`] to a request.
+    pub(crate) fn mark<B>(&self, request: &mut Request<B>) {
+        let forwarded = forwarded_address(&self.proxies, self.address, request.headers());
+        request.extensions_mut().insert(Source {
+            address: forwarded.unwrap_or(self.address),
+            is_remote: forwarded.is_some() || self.reach == Reach::Elsewhere,
+            is_overflow: self.is_overflow,
+        });
+    }
+}
+
+impl Source {
+    /// A request that came through no connection counts as local.
+    pub(crate) fn of(request: &Extensions) -> Self {
+        let local = Self { address: Ipv4Addr::LOCALHOST.into(), is_remote: false, is_overflow: false };
+        request.get::<Self>().copied().unwrap_or(local)
+    }
+}
