@@ -90,6 +90,8 @@ async fn bind(
     (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
     config.public_shared = beside.http_public_shared;
     config.tokens_on_loopback = beside.http_tokens_on_loopback;
+    config.trusted_proxies.clone_from(&beside.http_trusted_proxies);
+    config.idle_timeout = beside.http_idle_timeout.unwrap_or(config.idle_timeout);
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
     (config.hosts, config.cors) = (beside.http_hosts.clone(), beside.http_cors);
     config.add_defaults = beside.http_add_defaults;

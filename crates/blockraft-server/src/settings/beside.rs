@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use blockraft_catalog_rocksdb::RocksTableOptions;
-use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, Hosts};
+use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, Hosts, HttpConfig, TrustedProxy};
 use blockraft_node::{ColdPolicy, CollectionMode, CollectionPolicy, ScrubPolicy};
 
 use crate::settings::forms::Endpoint;
@@ -43,6 +43,10 @@ pub(crate) struct Beside {
     pub(crate) http_insecure: bool,
     /// Whether programs on this machine need tokens too.
     pub(crate) http_tokens_on_loopback: bool,
+    /// The proxies that may state their clients' addresses.
+    pub(crate) http_trusted_proxies: Vec<TrustedProxy>,
+    /// How long an idle connection stays open, if the setting was given.
+    pub(crate) http_idle_timeout: Option<Duration>,
     /// The list of content that the gateway and the swarm refuse.
     pub(crate) http_denylist: Option<PathBuf>,
     /// The web sites, and the domains with a subdomain for each root.
@@ -74,18 +78,16 @@ impl Beside {
         // Any setting for HTTP ends the default addresses of a lone node, so one of these alone would end the gateway.
         let needs =
             |key, unless: bool, needed| (key, given.contains(&key) && keys.http_gateway.is_none() && !unless, needed);
-        Mistake::unused(&[
-            needs(
-                "http_denylist",
-                swarm.is_some(),
-                "http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"",
-            ),
-            needs(
-                "http_tokens_on_loopback",
-                keys.http_api.is_some(),
-                "an address, for example http_api = \"127.0.0.1:5001\"",
-            ),
-        ])?;
+        Mistake::unused(&[needs(
+            "http_denylist",
+            swarm.is_some(),
+            "http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"",
+        )])?;
+        Mistake::unused(
+            &["http_tokens_on_loopback", "http_trusted_proxies", "http_idle_timeout_seconds"].map(|key| {
+                needs(key, keys.http_api.is_some(), "an address, for example http_api = \"127.0.0.1:5001\"")
+            }),
+        )?;
         Mistake::unused(&["http_api_origins", "http_add_defaults"].map(|key| {
             (
                 key,
@@ -111,6 +113,7 @@ impl Beside {
         };
         let url = keys.http_gateway_url.as_deref().map(str::parse::<GatewayUrl>).transpose();
         let cache_bytes = keys.database_cache_bytes.unwrap_or(2 * RocksTableOptions::default().cache_bytes as u64);
+        let idle_seconds = keys.http_idle_timeout_seconds.unwrap_or_else(|| HttpConfig::new("").idle_timeout.as_secs());
         Ok(Self {
             renew_from: path(&mut keys.renew_from),
             names_http: given
@@ -125,6 +128,8 @@ impl Beside {
             http_public_shared: or_default(&mut keys.http_public_shared),
             http_insecure: or_default(&mut keys.http_insecure),
             http_tokens_on_loopback: or_default(&mut keys.http_tokens_on_loopback),
+            http_trusted_proxies: proxies(keys)?,
+            http_idle_timeout: keys.http_idle_timeout_seconds.replace(idle_seconds).map(Duration::from_secs),
             http_denylist: path(&mut keys.http_denylist),
             http_api_origins: origins(keys)?,
             http_add_defaults: AddDefaults::parse(or_default(&mut keys.http_add_defaults).iter().map(String::as_str))
@@ -148,6 +153,14 @@ impl Beside {
 fn origins(keys: &mut Keys) -> Result<Vec<ApiOrigin>, Mistake> {
     let invalid = |error| Mistake::new("http_api_origins", format!("is invalid: {error}"));
     or_default(&mut keys.http_api_origins).iter().map(|text| text.parse::<ApiOrigin>().map_err(invalid)).collect()
+}
+
+fn proxies(keys: &mut Keys) -> Result<Vec<TrustedProxy>, Mistake> {
+    let parse = |text: &String| {
+        let invalid = |error| Mistake::new("http_trusted_proxies", format!("has the invalid item {text:?}: {error}"));
+        text.parse::<TrustedProxy>().map_err(invalid)
+    };
+    or_default(&mut keys.http_trusted_proxies).iter().map(parse).collect()
 }
 
 fn hosts(keys: &mut Keys) -> Result<Hosts, Mistake> {

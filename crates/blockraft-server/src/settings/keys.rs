@@ -99,6 +99,10 @@ pub(super) struct Keys {
     #[serde(deserialize_with = "forms::flag")]
     pub(super) http_cors: Option<bool>,
     #[serde(deserialize_with = "forms::list")]
+    pub(super) http_trusted_proxies: Option<Vec<String>>,
+    #[serde(deserialize_with = "forms::seconds::<_, 1, SECONDS_MAX>")]
+    pub(super) http_idle_timeout_seconds: Option<u64>,
+    #[serde(deserialize_with = "forms::list")]
     pub(super) http_api_origins: Option<Vec<String>>,
     #[serde(deserialize_with = "forms::list")]
     pub(super) http_add_defaults: Option<Vec<String>>,

@@ -146,6 +146,15 @@ fn tokens_on_loopback_need_an_address_and_exclude_insecure() {
 }
 
 #[test]
+fn settings_for_a_proxy_are_checked_and_need_an_address() {
+    for text in ["http_trusted_proxies = ['10.0.0.0/8', '::1']", "http_idle_timeout_seconds = 90"] {
+        assert!(read(text).is_err(), "{text}");
+        assert!(read(&format!("http_api = '127.0.0.1:1'\n{text}")).is_ok(), "{text}");
+    }
+    assert!(read("http_api = '127.0.0.1:1'\nhttp_trusted_proxies = ['proxy.example']").is_err());
+}
+
+#[test]
 fn a_denylist_is_relative_to_the_settings_file_and_needs_a_gateway() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("blockraft.toml");

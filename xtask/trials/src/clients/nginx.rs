@@ -26,7 +26,7 @@ pub(crate) fn check(
     let manual = fs::read_to_string(workspace.root().join(MANUAL)).with_context(|| format!("can't read {MANUAL}"))?;
     let location = fence(&manual, "nginx")?;
     ensure!(location.contains(MANUAL_API), "the manual's nginx no longer passes requests to {MANUAL_API}");
-    let settings: Vec<&str> = fence(&manual, "toml")?.lines().filter(|line| !line.contains("127.0.0.1")).collect();
+    let settings: Vec<&str> = fence(&manual, "toml")?.lines().filter(|line| !line.contains("127.0.0.1:")).collect();
     let members = Members::open(programs, folder, &settings.join("\n"))?;
     let token = members.blockraft(["token", "add", "nginx", "--scope", "admin"])?;
 
