@@ -84,9 +84,9 @@ impl Drain {
 }
 
 async fn stays_idle(guest: &Guest) -> bool {
-    let turn = guest.idle_turn();
+    let period = guest.idle_period();
     sleep(IDLE_GRACE).await;
-    turn.is_some() && turn == guest.idle_turn()
+    period.is_some() && period == guest.idle_period()
 }
 
 impl DrainedListener {

@@ -18,7 +18,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::Tls;
 use crate::caller::Reach;
 use crate::connections::{Door, serve};
 use crate::drain::Drain;
@@ -26,13 +25,15 @@ use crate::tests::client::{Answer, Ending};
 use crate::tests::secure::{certificate, connect};
 use crate::tests::site::Site;
 use crate::tests::tls::converse;
+use crate::{HttpConfig, Tls};
 
 /// Starts a server that streams each request's body back.
 async fn echo_server(tls: Option<Tls>) -> (SocketAddr, Drain) {
     let (listener, drain) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Drain::default());
     let address = listener.local_addr().unwrap();
     let router = Router::new().route("/", post(|body: Body| async move { body }));
-    tokio::spawn(serve(listener, Door { reach: Reach::Loopback, tls }, router, drain.clone()));
+    let door = Door { tls, ..Door::new(Reach::Loopback, &HttpConfig::new("1.2.3")) };
+    tokio::spawn(serve(listener, door, router, drain.clone()));
     (address, drain)
 }
 

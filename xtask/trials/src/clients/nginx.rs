@@ -31,7 +31,7 @@ impl Manual {
         let location = fence(&page, SECTION, "nginx")?.to_owned();
         ensure!(location.contains(MANUAL_API), "the manual's nginx no longer passes requests to {MANUAL_API}");
         let settings: Vec<&str> =
-            fence(&page, SECTION, "toml")?.lines().filter(|line| !line.contains("127.0.0.1")).collect();
+            fence(&page, SECTION, "toml")?.lines().filter(|line| !line.contains("127.0.0.1:")).collect();
         let upstream = fence(&page, CLUSTER_SECTION, "nginx")?.to_owned();
         Ok(Self { settings: settings.join("\n"), location, upstream })
     }
