@@ -30,11 +30,13 @@ mod console;
 mod cors;
 mod crowd;
 mod deploy;
+mod drain;
 mod dropped_log_lines;
 mod empty_folder;
 mod expiry;
 mod fetching;
 mod gateway;
+mod header_timer;
 mod health;
 mod held;
 mod http2;
@@ -55,13 +57,17 @@ mod routing;
 mod rpc;
 mod settings_gate;
 mod site_check;
+mod source;
 mod traffic;
+mod trusted_proxy;
 mod visibility;
 
 pub use active_denylist::ActiveDenylist;
 pub use add_defaults::{AddDefaults, ParseAddDefaultsError};
 pub use api_origin::{ApiOrigin, ParseApiOriginError};
 pub use denylist::Denylist;
+#[doc(hidden)]
+pub use drain::Drain;
 #[doc(hidden)]
 pub use dropped_log_lines::count_dropped_log_line;
 pub use gateway_url::GatewayUrl;
@@ -72,6 +78,7 @@ pub use server::Server;
 pub use site_check::redirects_warnings;
 pub use tls::Tls;
 pub use token::{Scope, Token, TokenName};
+pub use trusted_proxy::{ParseTrustedProxyError, TrustedProxy};
 
 #[cfg(test)]
 mod tests;

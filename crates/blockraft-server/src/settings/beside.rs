@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use blockraft_catalog_rocksdb::RocksTableOptions;
-use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, Hosts};
+use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, Hosts, HttpConfig, TrustedProxy};
 use blockraft_node::{ColdPolicy, CollectionMode, CollectionPolicy, ScrubPolicy};
 
 use crate::settings::forms::Endpoint;
@@ -19,6 +19,8 @@ use crate::settings::swarm::SwarmSettings;
 pub(crate) struct Beside {
     /// The folder with the authority's key, from which the node renews its certificate.
     pub(crate) renew_from: Option<PathBuf>,
+    /// How long a shutdown waits for running requests.
+    pub(crate) drain_timeout: Duration,
     /// Whether the file has a setting for HTTP beside version and denylist. Otherwise a lone node uses the default
     /// addresses.
     pub(crate) names_http: bool,
@@ -44,6 +46,10 @@ pub(crate) struct Beside {
     pub(crate) http_insecure: bool,
     /// Whether programs on this machine need tokens too.
     pub(crate) http_tokens_on_loopback: bool,
+    /// The proxies that may state their clients' addresses.
+    pub(crate) http_trusted_proxies: Vec<TrustedProxy>,
+    /// How long an idle connection stays open, if the setting was given.
+    pub(crate) http_idle_timeout: Option<Duration>,
     /// The list of content that the gateway and the swarm refuse.
     pub(crate) http_denylist: Option<PathBuf>,
     /// The web sites, and the domains with a subdomain for each root.
@@ -82,18 +88,16 @@ impl Beside {
         // Any setting for HTTP ends the default addresses of a lone node, so one of these alone would end the gateway.
         let needs =
             |key, unless: bool, needed| (key, given.contains(&key) && keys.http_gateway.is_none() && !unless, needed);
-        Mistake::unused(&[
-            needs(
-                "http_denylist",
-                swarm.is_some(),
-                "http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"",
-            ),
-            needs(
-                "http_tokens_on_loopback",
-                keys.http_api.is_some(),
-                "an address, for example http_api = \"127.0.0.1:5001\"",
-            ),
-        ])?;
+        Mistake::unused(&[needs(
+            "http_denylist",
+            swarm.is_some(),
+            "http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"",
+        )])?;
+        Mistake::unused(
+            &["http_tokens_on_loopback", "http_trusted_proxies", "http_idle_timeout_seconds"].map(|key| {
+                needs(key, keys.http_api.is_some(), "an address, for example http_api = \"127.0.0.1:5001\"")
+            }),
+        )?;
         Mistake::unused(&["http_api_origins", "http_add_defaults"].map(|key| {
             (
                 key,
@@ -120,8 +124,10 @@ impl Beside {
         let url = keys.http_gateway_url.as_deref().map(str::parse::<GatewayUrl>).transpose();
         let cache_bytes = keys.database_cache_bytes.unwrap_or(2 * RocksTableOptions::default().cache_bytes as u64);
         let transfer_bytes = keys.transfer_memory_bytes.unwrap_or_else(default_transfer_bytes);
+        let idle_seconds = keys.http_idle_timeout_seconds.unwrap_or_else(|| HttpConfig::new("").idle_timeout.as_secs());
         Ok(Self {
             renew_from: path(&mut keys.renew_from),
+            drain_timeout: seconds_or(&mut keys.drain_timeout_seconds, DRAIN_TIMEOUT),
             names_http: given
                 .iter()
                 .any(|key| key.starts_with("http_") && !["http_kubo_version", "http_denylist"].contains(key)),
@@ -134,6 +140,8 @@ impl Beside {
             http_public_shared: or_default(&mut keys.http_public_shared),
             http_insecure: or_default(&mut keys.http_insecure),
             http_tokens_on_loopback: or_default(&mut keys.http_tokens_on_loopback),
+            http_trusted_proxies: proxies(keys)?,
+            http_idle_timeout: keys.http_idle_timeout_seconds.replace(idle_seconds).map(Duration::from_secs),
             http_denylist: path(&mut keys.http_denylist),
             http_api_origins: origins(keys)?,
             http_add_defaults: AddDefaults::parse(or_default(&mut keys.http_add_defaults).iter().map(String::as_str))
@@ -158,6 +166,14 @@ impl Beside {
 fn origins(keys: &mut Keys) -> Result<Vec<ApiOrigin>, Mistake> {
     let invalid = |error| Mistake::new("http_api_origins", format!("is invalid: {error}"));
     or_default(&mut keys.http_api_origins).iter().map(|text| text.parse::<ApiOrigin>().map_err(invalid)).collect()
+}
+
+fn proxies(keys: &mut Keys) -> Result<Vec<TrustedProxy>, Mistake> {
+    let parse = |text: &String| {
+        let invalid = |error| Mistake::new("http_trusted_proxies", format!("has the invalid item {text:?}: {error}"));
+        text.parse::<TrustedProxy>().map_err(invalid)
+    };
+    or_default(&mut keys.http_trusted_proxies).iter().map(parse).collect()
 }
 
 fn hosts(keys: &mut Keys) -> Result<Hosts, Mistake> {
@@ -211,6 +227,9 @@ pub(super) fn cold(keys: &mut Keys, mut policy: ColdPolicy) -> ColdPolicy {
 fn period_or(field: &mut Option<u64>, default: Option<Duration>) -> Option<Duration> {
     Some(seconds_or(field, default.unwrap_or_default())).filter(|period| !period.is_zero())
 }
+
+/// With the later steps of a shutdown and a `preStop` pause of five seconds, this fits the 60 seconds of the manifests.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// In place of the parser's error, which would quote a password.
 const URL: &str = "must be https://HOST or http://HOST:PORT, without user or path, with a host of at most 120 bytes";

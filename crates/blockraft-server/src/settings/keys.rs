@@ -79,6 +79,8 @@ pub(super) struct Keys {
     pub(super) bucket_scrub_period_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::bytes::<_, 1, ANY>")]
     pub(super) bucket_scrub_bytes_per_second: Option<u64>,
+    #[serde(deserialize_with = "forms::seconds::<_, 1, 86_400>")]
+    pub(super) drain_timeout_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::path", serialize_with = "lossy")]
     pub(super) renew_from: Option<PathBuf>,
     #[serde(deserialize_with = "forms::endpoint")]
@@ -101,6 +103,10 @@ pub(super) struct Keys {
     pub(super) http_tokens_on_loopback: Option<bool>,
     #[serde(deserialize_with = "forms::flag")]
     pub(super) http_cors: Option<bool>,
+    #[serde(deserialize_with = "forms::list")]
+    pub(super) http_trusted_proxies: Option<Vec<String>>,
+    #[serde(deserialize_with = "forms::seconds::<_, 1, SECONDS_MAX>")]
+    pub(super) http_idle_timeout_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::list")]
     pub(super) http_api_origins: Option<Vec<String>>,
     #[serde(deserialize_with = "forms::list")]
