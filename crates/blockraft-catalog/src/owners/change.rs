@@ -1,7 +1,7 @@
 //! The commands for the record of an owner.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::SessionId;
+use blockraft_types::{ImportId, LogIndex, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::commands::names::{NAMES_MAX, Names, TooManyNames};
@@ -19,12 +19,13 @@ pub enum OwnerChange {
     /// Remove the owner. `NotAllowed` while the owner has pins or uploads.
     Remove,
     /// Count blocks as uploads, before their put. `OverQuota` unless all fit. Pinned blocks, and those that the owner
-    /// has paid for, are free. Needs no turn.
+    /// has paid for, are free. Needs no turn. The charges can't be discarded, so the command also acknowledges the blocks
+    /// of an [`Upload`](Self::Upload).
     Charge(Uploads),
     /// Like [`Charge`](Self::Charge), for an upload that can be [discarded](Self::Discard).
     Upload {
-        /// A number that tells the owner's uploads apart. It is odd if the upload keeps an import open until it has pinned
-        /// all its blocks: see [`abandoned_uploads`](crate::CatalogReader::abandoned_uploads).
+        /// A number that tells the owner's uploads apart. It is odd if the upload keeps an import open until its blocks are
+        /// pinned or acknowledged: see [`abandoned_uploads`](crate::CatalogReader::abandoned_uploads).
         upload: u64,
         /// The session of the puts. Each put in it must be announced by this command.
         session: SessionId,
@@ -39,6 +40,25 @@ pub enum OwnerChange {
         names: Names,
     },
 }
+
+impl OwnerChange {
+    /// The number of the upload that keeps `import` open.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn upload_of(import: ImportId) -> u64 {
+        (import.opened.0 << IMPORT_NUMBER_BITS) | (u64::from(import.number) % (1 << IMPORT_NUMBER_BITS)) | 1
+    }
+}
+
+/// Whether `import` may belong to an upload with an odd number, whose block was last charged at `announced`.
+pub(crate) fn may_keep(import: ImportId, upload: u64, announced: LogIndex) -> bool {
+    // Release 0.4.0 draws random numbers, which almost never name an earlier entry.
+    let names_import = (1..=announced.0).contains(&(upload >> IMPORT_NUMBER_BITS));
+    if names_import { OwnerChange::upload_of(import) == upload } else { import.opened <= announced }
+}
+
+/// An upload's number ends with so many bits of its import's number. All releases must agree on this.
+const IMPORT_NUMBER_BITS: u32 = 24;
 
 /// The parts of an [`OwnerRecord`](crate::OwnerRecord) to change. The default changes none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -9,19 +9,19 @@ use blockraft_types::LogIndex;
 
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::names::Names;
-use crate::owners::change::OwnerChange;
+use crate::owners::change::{OwnerChange, may_keep};
 use crate::owners::charges::{CHARGES, Charges};
 use crate::owners::owner::Owner;
 use crate::owners::pin_usage::RootSizes;
 use crate::owners::record::{OWNERS, OwnerRecord};
-use crate::owners::waste::{HAS_ORIGINS, Origin, Waste, garbage_of};
+use crate::owners::waste::{HAS_ORIGINS, Origin, WASTE, Waste, garbage_of};
 use crate::pins::gradual_pin::{GradualPin, Holding};
 use crate::pins::pin_reader::PinPage;
 use crate::pins::totals::version_in;
 use crate::reader::{AsOf, CatalogReader, RowPage};
 use crate::storage::moment::{RowError, record_in, row_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
-use crate::storage::record::DecodeRecordError;
+use crate::storage::record::{DecodeRecordError, decode};
 
 type OwnerPage = PinPage<(Owner, OwnerRecord), Owner>;
 
@@ -91,8 +91,30 @@ impl<T: Table> CatalogReader<T> {
         })
     }
 
-    /// The changes that discard uploads whose import has ended without a pin, as after a crash of their node. Reads the same
-    /// page as [`refundable`](Self::refundable). `through` must have been applied.
+    /// Those of `names` that an upload pays for and hasn't acknowledged, with the bytes paid.
+    #[doc(hidden)]
+    pub fn charges_of_upload(
+        &self,
+        owner: &Owner,
+        upload: u64,
+        names: &[Multihash],
+    ) -> Result<AsOf<Vec<(Multihash, u32)>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let mut value = Vec::new();
+        for name in names {
+            let record = view.get(&Charges::key(keys, name)).map_err(|source| RowError::Table { source })?;
+            let charges = record.as_deref().map(Charges::from_record).transpose();
+            let Some(charges) = charges.map_err(|source| RowError::Pin { source })? else { continue };
+            if charges.uploads.get(owner).is_some_and(|uploads| uploads.contains(&upload)) {
+                value.extend(charges.payers.get(owner).map(|length| (*name, *length)));
+            }
+        }
+        Ok(AsOf { position, value })
+    }
+
+    /// The changes that discard what uploads have neither pinned nor acknowledged when their import ended, as after a crash
+    /// of their node. Reads the same page as [`refundable`](Self::refundable), and only charges up to `through`.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -101,7 +123,9 @@ impl<T: Table> CatalogReader<T> {
         after: Option<Multihash>,
         through: LogIndex,
     ) -> Result<Vec<(Owner, OwnerChange)>, RowError> {
-        let through = self.imports()?.value.iter().map(|(import, _)| import.opened.previous()).fold(through, Ord::min);
+        let AsOf { position, value: imports } = self.imports()?;
+        // The import of a later charge may be missing from the list.
+        let through = through.min(position.index);
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let after = after.map(|after| Charges::key(keys, &after));
@@ -109,7 +133,8 @@ impl<T: Table> CatalogReader<T> {
         let (mut blocks, mut changes) = (BTreeMap::<_, Vec<Multihash>>::new(), Vec::new());
         for (name, charges) in charged.items.iter().filter(|(_, found)| found.announced <= through) {
             for (owner, uploads) in &charges.uploads {
-                for upload in uploads.iter().filter(|upload| *upload % 2 == 1) {
+                let is_open = |upload| imports.iter().any(|(import, _)| may_keep(import, upload, charges.announced));
+                for upload in uploads.iter().filter(|upload| **upload % 2 == 1 && !is_open(**upload)) {
                     blocks.entry((owner, *upload)).or_default().push(*name);
                 }
             }
@@ -128,6 +153,23 @@ impl<T: Table> CatalogReader<T> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: record_in(view.as_ref(), &Waste::key(keys, owner))?.unwrap_or_default() })
+    }
+
+    /// The [garbage](Waste::garbage_bytes) of all owners.
+    #[doc(hidden)]
+    pub fn total_garbage_bytes(&self) -> Result<u64, RowError> {
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let (prefix, mut after, mut total) = (keys.ledger(WASTE), None, 0_u64);
+        loop {
+            let listed = page(view.as_ref(), &prefix, after, LIST_LIMIT_MAX, |key, record| {
+                let waste: Waste = decode(record)?;
+                Ok((key.to_vec(), waste.garbage_bytes))
+            })?;
+            total = listed.items.iter().fold(total, |total, (_, bytes)| total.saturating_add(*bytes));
+            let Some(last) = listed.next else { return Ok(total) };
+            after = Some([prefix.as_slice(), last.as_slice()].concat());
+        }
     }
 
     /// The next [`LIST_LIMIT_MAX`] blocks of an owner's [garbage](Waste::garbage_bytes).
@@ -161,6 +203,16 @@ impl<T: Table> CatalogReader<T> {
             |key: Vec<u8>| view.get(&key).map(|record| record.is_some()).map_err(|source| RowError::Table { source });
         let has_origins = has(keys.ledger(HAS_ORIGINS))?;
         names.iter().map(|name| Ok(has_origins && (has(Origin::key(keys, name))? || !has(keys.row(name))?))).collect()
+    }
+
+    /// The least size of a pin that has stopped at its owner's quota: what it holds, and the block that didn't fit.
+    #[doc(hidden)]
+    pub fn least_pin_bytes(&self, pin: &GradualPin) -> Result<u64, RowError> {
+        let next = pin.stopped_at.as_deref().filter(|name| pin.blocks == 0 || **name != pin.root.multihash);
+        let Some(name) = next else { return Ok(pin.bytes) };
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        Ok(pin.bytes.saturating_add(row_in(view.as_ref(), keys, name)?.map_or(0, |row| u64::from(row.length))))
     }
 
     /// Whether a pin [has stopped at its owner's quota](GradualPin::is_over_quota), and still can't go on.

@@ -450,6 +450,27 @@ fn an_upload_is_abandoned_once_its_import_has_ended_without_the_expected_pin() {
 }
 
 #[test]
+fn an_upload_is_abandoned_with_its_own_import_except_for_acknowledged_blocks() {
+    let mut scene = Scene::new();
+    scene.ask(RaiseVersion(ClusterVersion::Hosting));
+    let [_older, import] = [(); 2].map(|()| match scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) {
+        GraphOutcome::ImportOpened { import } => import,
+        outcome => panic!("{outcome:?}"),
+    });
+    let number = OwnerChange::upload_of(import);
+    assert_eq!([scene.ask(upload("a", number, &[2, 3])), scene.ask(charge("a", &[3]))], [Done; 2]);
+    let left = |scene: &Scene| scene.catalog.reader().charges_of_upload(&owner("a"), number, &[name(2), name(3)]);
+    assert_eq!(left(&scene).unwrap().value, [(name(2), 102)]);
+    let abandoned = |scene: &Scene| scene.catalog.reader().abandoned_uploads(None, scene.log.position.index).unwrap();
+    assert_eq!(abandoned(&scene), []);
+    scene.basic(Command::EndImport { import });
+    let names = Names::new(vec![name(2)]).unwrap();
+    assert_eq!(abandoned(&scene), [(owner("a"), OwnerChange::Discard { upload: number, names })]);
+    scene.ask(discard("a", number));
+    assert_eq!(scene.catalog.reader().owner(&owner("a")).unwrap().value.unwrap().usage.uploaded_bytes, 103);
+}
+
+#[test]
 fn commands_and_records_of_uploads_are_written_as_ever() {
     let mut scene = Scene::new();
     scene.ask(RaiseVersion(ClusterVersion::Hosting));
