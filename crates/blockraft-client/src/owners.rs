@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_types::NodeId;
-use blockraft_wire::client::owner::GRANTS_MAX;
+use blockraft_wire::client::owner::{GRANTS_MAX, OWNERS_MAX};
 use blockraft_wire::client::{
     GraphAnswer, GraphChange, GraphOperation, ListedOwner, OwnRemoval, OwnerUpdate, UnpinNames, UnpinOptions,
 };
@@ -56,6 +56,25 @@ impl Client {
             Answered { answer: GraphAnswer::Owners(owners), .. } => Ok(owners),
             Answered { answer, node } => Err(refusal(answer, node)),
         }
+    }
+
+    /// The bytes of garbage of each owner on a [page](Self::owners). Garbage uses disk space, but no quota.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`]; [`GraphError::TooOld`] if the node runs release 0.4.0 or earlier.
+    pub async fn owner_garbage(&self, page: &[ListedOwner]) -> Result<Vec<u64>, GraphError> {
+        let mut all = Vec::new();
+        for owners in page.chunks(OWNERS_MAX) {
+            let names = owners.iter().map(|owner| owner.name.clone()).collect();
+            match self.ask_graph(GraphOperation::OwnerGarbage(names)).await? {
+                Answered { answer: GraphAnswer::OwnerGarbage(bytes), .. } if bytes.len() == owners.len() => {
+                    all.extend(bytes);
+                }
+                Answered { answer, node } => return Err(refusal(answer, node)),
+            }
+        }
+        Ok(all)
     }
 }
 

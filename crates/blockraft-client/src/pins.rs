@@ -231,6 +231,7 @@ impl Client {
                 | GraphOperation::References { .. }
                 | GraphOperation::KeptVersions(_)
                 | GraphOperation::Owners { .. }
+                | GraphOperation::OwnerGarbage(_)
                 | GraphOperation::Imports
                 | GraphOperation::Cover { .. }
                 | GraphOperation::Survey { .. }

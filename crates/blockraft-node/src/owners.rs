@@ -51,6 +51,15 @@ impl Node {
         self.shared.reader.look_up(consistency, move |rows| rows.owner(&owner)).await
     }
 
+    /// The bytes of an owner's garbage in this node's replica.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn owner_garbage_bytes(&self, owner: &Owner) -> Result<u64, ReadError> {
+        let owner = owner.clone();
+        self.shared.reader.read_aside(move |rows| Ok(rows.waste(&owner)?.value.garbage_bytes)).await
+    }
+
     /// A page of at most `limit` owners, in the order of their names.
     ///
     /// # Errors

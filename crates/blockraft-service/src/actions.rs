@@ -103,7 +103,7 @@ fn graph(operation: &GraphOperation) -> Action<'_> {
         }
         GraphOperation::Reference { name, .. } => about("ref/get", Object::Name(name)),
         GraphOperation::References { prefix, .. } => about("ref/ls", Object::Name(prefix)),
-        GraphOperation::Owners { .. } => plain("owner/ls"),
+        GraphOperation::Owners { .. } | GraphOperation::OwnerGarbage(_) => plain("owner/ls"),
         GraphOperation::SearchPins(..) => plain("pin/ls"),
         GraphOperation::KeptVersions(name) => about("ref/get", Object::Name(name)),
         GraphOperation::Imports => plain("import/ls"),

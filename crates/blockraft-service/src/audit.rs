@@ -121,7 +121,10 @@ impl Records {
             GraphAnswer::Unpinned { existed: false } | GraphAnswer::PinsRemoved { widest: None } => "absent",
             GraphAnswer::OwnPinsRemoved(removal) => removal.widest.map_or("absent", |_| DONE),
             GraphAnswer::OwnerAbsent => "absent",
-            GraphAnswer::OwnerChanged | GraphAnswer::Owners(_) | GraphAnswer::PinRows(_) => DONE,
+            GraphAnswer::OwnerChanged
+            | GraphAnswer::Owners(_)
+            | GraphAnswer::OwnerGarbage(_)
+            | GraphAnswer::PinRows(_) => DONE,
             GraphAnswer::ExpirySet { existed: false } => "absent",
             GraphAnswer::ExpirySet { .. } | GraphAnswer::KeptVersions(_) => DONE,
             GraphAnswer::PinGoesOn => "not yet",

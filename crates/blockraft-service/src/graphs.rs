@@ -63,6 +63,7 @@ pub(crate) async fn perform(
         GraphOperation::Survey { after, limit } => survey(served, after, limit).await,
         GraphOperation::Cover { multihash, after } => pin_lists::cover(served, multihash, after).await,
         GraphOperation::PinNoted { root, extent, name, notes } => pin(served, root, extent, name, notes).await,
+        GraphOperation::OwnerGarbage(names) => owners::garbage(served, &names).await,
         GraphOperation::Owners { after } => owners::list(served, after.as_deref()).await,
         // Operations of later releases.
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),

@@ -84,6 +84,20 @@ pub(crate) async fn list(served: &Served, after: Option<&str>) -> Done {
     Ok((page.position, GraphAnswer::Owners(owners)))
 }
 
+pub(crate) async fn garbage(served: &Served, names: &[String]) -> Done {
+    // Brings this node's replica up to date.
+    let page = served.node.owners(None, 1, Consistency::Linearizable).await;
+    let (position, mut bytes) = (page.map_err(|error| unread(served, &error))?.position, Vec::new());
+    for name in names {
+        let owner = match parse(name) {
+            Ok(owner) => owner,
+            Err(error) => return refused(served, error),
+        };
+        bytes.push(served.node.owner_garbage_bytes(&owner).await.map_err(|error| unread(served, &error))?);
+    }
+    Ok((position, GraphAnswer::OwnerGarbage(bytes)))
+}
+
 fn checked(told: wire::OwnerUpdate) -> Result<OwnerUpdate, PinError> {
     let labels = |names: Vec<String>| {
         let labels: Result<Vec<Label>, _> = names.into_iter().map(Label::new).collect();

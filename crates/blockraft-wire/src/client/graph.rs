@@ -172,6 +172,8 @@ pub enum GraphOperation {
     SearchPins(PinSearch, Option<String>),
     /// Read how many versions the reference with this name keeps.
     KeptVersions(#[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")] String),
+    /// Read the garbage of at most [`OWNERS_MAX`] owners.
+    OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<String>),
 }
 
 /// A block, read under one codec, as a CID names it.
@@ -350,6 +352,8 @@ pub enum GraphAnswer {
         /// Whether there is such a pin.
         existed: bool,
     },
+    /// The bytes of each owner's garbage, in the order of the request.
+    OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<u64>),
 }
 
 /// The result of a collection of one page.

@@ -132,7 +132,11 @@ impl Archive {
     fn assert_recorded_responses(&self, server: &Server, client: &str, list_pins: &str) {
         let run = |line: &str| self.run(&format!("{line} --client {client} --node {}", server.id().0));
         assert_eq!(self.state(server, client) + &added_state(&run), self.text("state.txt"), "node {}", server.id());
-        assert_eq!(run("owner ls --json").text(), self.text("owners.json"));
+        let parse = |line: &str| serde_json::from_str::<serde_json::Map<String, Value>>(line).unwrap();
+        let mut owners = Vec::from_iter(run("owner ls --json").text().lines().map(parse));
+        // Releases up to 0.4.0 don't print this field.
+        assert!(owners.iter_mut().all(|owner| owner.remove("garbage_bytes").is_some_and(|bytes| bytes.is_u64())));
+        assert_eq!(owners, Vec::from_iter(self.text("owners.json").lines().map(parse)));
         assert_eq!(run(list_pins).text(), self.text("pins.json"));
         assert_eq!(run("config get http_denylist").text(), self.text("denylist.txt"));
     }

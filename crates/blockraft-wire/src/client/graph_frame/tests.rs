@@ -133,6 +133,7 @@ fn changes_in_a_session_are_written_as_ever() {
 fn requests_about_owners_searches_and_versions_have_golden_bytes() {
     let search = PinSearch { text: "t".into(), is_stuck: true, after: Some("a".into()) };
     for (operation, golden) in [
+        (GraphOperation::OwnerGarbage(vec!["o".into()]), &[23, 1, 1, b'o'][..]),
         (GraphOperation::Owners { after: Some("o".into()) }, &[20, 1, 1, b'o'][..]),
         (GraphOperation::SearchPins(search, Some("o".into())), &[21, 1, b't', 1, 1, 1, b'a', 1, 1, b'o']),
         (GraphOperation::KeptVersions("r".into()), &[22, 1, b'r']),
@@ -171,6 +172,7 @@ fn answers_about_owners_searches_and_versions_have_golden_bytes() {
     let page = [&[27, 1][..], &row_bytes, &[1, 1, b'a']].concat();
     let removal = OwnRemoval { widest: Some(PinExtent::Direct), spared: vec!["o".into()] };
     for (answer, golden) in [
+        (GraphAnswer::OwnerGarbage(vec![5]), &[30, 1, 5][..]),
         (GraphAnswer::Owners(vec![owner]), &[23, 1, 1, b'o', 1, 9, 1, 1, 1, b'r', 2, 3, 4][..]),
         (GraphAnswer::OwnerChanged, &[24]),
         (GraphAnswer::OwnerAbsent, &[25]),
