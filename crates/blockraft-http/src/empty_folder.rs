@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, HashCode, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node::{Consistency, Node};
+use blockraft_node::{Consistency, Node, Upload};
 
 use crate::node_access::NodeAccess;
 
@@ -46,13 +46,12 @@ impl BlockAccess for ReadAccess {
 }
 
 /// Stores the empty folder if `cid` names it and the block is absent.
-pub(crate) async fn store(access: &impl BlockAccess, cid: &Cid) -> Result<(), AccessError> {
-    if let Some(block) = cid.multihash().and_then(block)
-        && access.has_blocks(&[*block.multihash()]).await? != [true]
-    {
-        access.put_blocks(vec![block]).await?;
+pub(crate) async fn store(upload: Upload, cid: &Cid) -> Result<(), AccessError> {
+    let Some(block) = cid.multihash().and_then(block) else { return Ok(()) };
+    if upload.has_blocks(&[*block.multihash()]).await? != [true] {
+        upload.put_blocks(vec![block]).await?;
     }
-    Ok(())
+    upload.finish(Ok(())).await
 }
 
 /// `None` for any other block.

@@ -37,7 +37,7 @@ impl BlockAccess for NodeAccess {
 }
 
 /// The outcomes of puts, or the first error.
-pub(crate) fn outcomes(written: Vec<Result<Written, WriteError>>) -> Result<Vec<PutOutcome>, AccessError> {
+fn outcomes(written: Vec<Result<Written, WriteError>>) -> Result<Vec<PutOutcome>, AccessError> {
     let outcome = |written: Result<Written, WriteError>| {
         let written = written.map_err(|source| AccessError::new("putting blocks", source))?;
         Ok(if written.outcome == Outcome::Created { PutOutcome::Created } else { PutOutcome::AlreadyPresent })

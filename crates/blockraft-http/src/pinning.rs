@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get};
 use axum::{Extension, Router};
 use blockraft_catalog::PinId;
-use blockraft_node::{ChargeError, Node, PinSet};
+use blockraft_node::{Node, PinSet};
 use tokio::time::timeout;
 
 use crate::audit::Audited;
@@ -155,9 +155,7 @@ async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusa
     let order = Posted::parse(&bytes, node, caller)?;
     if let Some(account) = caller.account(node) {
         account.pay_for_roots(std::slice::from_ref(&order.cid)).await.map_err(|error| match error {
-            ChargeError::UsedUp { .. } | ChargeError::OverQuota | ChargeError::TooMuchGarbage => {
-                Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string())
-            }
+            error if error.is_refusal() => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
             error => error.into(),
         })?;
     }

@@ -9,17 +9,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_catalog::{
-    ForeignRecord, GraphOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
+    AsOf, CatalogReader, GraphOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_types::{LogIndex, SessionId};
-use thiserror::Error;
+use blockraft_types::{ImportId, LogIndex, SessionId};
 use tokio::sync::{Mutex, RwLock};
 use tokio::time::sleep;
 
 use crate::answer::Written;
-use crate::gc::owner_garbage::{WASTE_QUOTAS_MAX, WasteLevel};
+use crate::charge_error::ChargeError;
+use crate::gc::owner_garbage::WasteLevel;
 use crate::node::Node;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
@@ -44,10 +44,19 @@ struct OwnerAccount {
     owner: Owner,
     /// The number of the upload since the last acknowledgement, once it may have charges.
     upload: parking_lot::Mutex<Option<u64>>,
+    /// The blocks that were charged since then. Beyond [`NAMES_MAX`], the list is incomplete, and the catalog is scanned.
+    names: parking_lot::Mutex<BTreeSet<Multihash>>,
     /// Each put holds a read lock, so that a refund comes after all puts.
     has_failed: RwLock<bool>,
     has_collected: AtomicBool,
     ends_with_pin: AtomicBool,
+}
+
+/// What becomes of the charges of an upload.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Settlement {
+    Acknowledge,
+    Discard,
 }
 
 /// Refunds the uploads of a request whose future is dropped.
@@ -76,55 +85,6 @@ struct Ledger {
     token: Token,
 }
 
-/// The reason why bytes were neither charged nor stored.
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum ChargeError {
-    /// The quota has no room for the bytes.
-    #[error("the token's quota of {quota} bytes is used up: {used} bytes are stored, and {wanted} more were requested")]
-    UsedUp {
-        /// The quota.
-        quota: u64,
-        /// The bytes charged so far.
-        used: u64,
-        /// The bytes that didn't fit.
-        wanted: u64,
-    },
-    /// The usage couldn't be read.
-    #[error("reading the token's usage")]
-    Read(#[from] ReadError),
-    /// A newer release wrote the usage.
-    #[error("reading the token's usage")]
-    Foreign(#[from] ForeignRecord),
-    /// The charge isn't known to have happened.
-    #[error("updating the token's usage")]
-    Write(#[from] WriteError),
-    /// Other charges came first too often.
-    #[error("too many writes with the token at a time")]
-    Contended,
-    /// The token doesn't exist any more.
-    #[error("the token was removed meanwhile")]
-    Ended,
-    /// The node is stopping.
-    #[error("the node is stopping")]
-    Stopping,
-    /// The quota of the owner has no room for the blocks.
-    #[error(
-        "the owner's quota has no room for the blocks: remove pins, or ask the operator to raise the quota; \
-         `ipfs repo stat` shows the usage"
-    )]
-    OverQuota,
-    /// The owner doesn't exist.
-    #[error("the owner doesn't exist: make it with `blockraft owner set`")]
-    OwnerAbsent,
-    /// The owner stores too much outside its quota, and that can't be deleted now.
-    #[error(
-        "the owner's failed pin requests and garbage exceed {WASTE_QUOTAS_MAX} times its quota: remove the failed pin \
-         requests, or retry when the uploads and pins that delay garbage collection have finished"
-    )]
-    TooMuchGarbage,
-}
-
 impl Account {
     /// The account of a token with an owner or a quota.
     #[must_use]
@@ -144,6 +104,7 @@ impl Account {
             node: node.clone(),
             owner,
             upload: parking_lot::Mutex::default(),
+            names: parking_lot::Mutex::default(),
             has_failed: RwLock::default(),
             has_collected: AtomicBool::default(),
             ends_with_pin: AtomicBool::default(),
@@ -172,6 +133,7 @@ impl Account {
     pub fn acknowledge(&self) {
         if let Payer::Owner(account) = &self.0 {
             *account.upload.lock() = None;
+            account.names.lock().clear();
         }
     }
 
@@ -183,11 +145,45 @@ impl Account {
         }
     }
 
-    async fn refund(self: Arc<Self>) {
+    /// The owner that pays, unless a token does.
+    pub(crate) const fn owner(&self) -> Option<&Owner> {
+        match &self.0 {
+            Payer::Owner(account) => Some(&account.owner),
+            Payer::Token(_) => None,
+        }
+    }
+
+    /// Ties an owner's charges to an import, before the first put. The leader discards those that outlast it.
+    pub(crate) fn tie_to(&self, import: ImportId) {
+        if let Payer::Owner(account) = &self.0 {
+            *account.upload.lock() = Some(OwnerChange::upload_of(import));
+        }
+    }
+
+    /// Settles the charges that are [tied](Self::tie_to) to `import`, and accepts no more puts. Returns false if the import
+    /// didn't belong to this upload alone until the end. Then the leader may have discarded charges, or will do so.
+    pub(crate) async fn settle(&self, import: ImportId, settlement: Settlement) -> Result<bool, ChargeError> {
+        let Payer::Owner(account) = &self.0 else { return Ok(true) };
+        *account.has_failed.write().await = true;
+        let upload = OwnerChange::upload_of(import);
+        match settlement {
+            Settlement::Acknowledge if !account.imports_of(upload).await?.contains(&import) => Ok(false),
+            Settlement::Acknowledge => {
+                account.settle(upload, settlement).await?;
+                Ok(account.imports_of(upload).await?.contains(&import))
+            }
+            // Two imports of one log entry may, very rarely, give the same number.
+            Settlement::Discard if account.imports_of(upload).await?.iter().any(|open| *open != import) => Ok(false),
+            Settlement::Discard => account.settle(upload, settlement).await.map(|()| true),
+        }
+    }
+
+    /// Refunds what isn't tied to an import.
+    pub(crate) async fn refund(self: Arc<Self>) {
         let Payer::Owner(account) = &self.0 else { return };
         *account.has_failed.write().await = true;
         let Some(upload) = account.upload.lock().take() else { return };
-        if account.discard(upload).await.is_err() {
+        if account.settle(upload, Settlement::Discard).await.is_err() {
             // The request may have failed for lack of a quorum. Its response doesn't wait for one.
             runtime::spawn(self.keep_discarding(upload));
         }
@@ -198,7 +194,7 @@ impl Account {
         for _ in 0..REFUND_ATTEMPTS_MAX {
             let attempt = async {
                 sleep(REFUND_PAUSE).await;
-                account.discard(upload).await
+                account.settle(upload, Settlement::Discard).await
             };
             tokio::select! {
                 biased;
@@ -221,6 +217,23 @@ impl Account {
     ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
         // A call may end while blocks are under way, and the account has to learn their fate all the same.
         runtime::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| ChargeError::Stopping)?
+    }
+
+    /// Like [`put_many`](Self::put_many), but a refusal gives the sizes.
+    pub(crate) async fn put_or_explain(
+        self: &Arc<Self>,
+        blocks: Vec<Block>,
+    ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+        let wanted: u64 = blocks.iter().map(|block| block.bytes().len() as u64).sum();
+        let written = self.put_many(blocks).await;
+        if let (Err(ChargeError::OverQuota), Payer::Owner(account)) = (&written, &self.0)
+            && let Ok(answer) = account.node.owner(&account.owner, Consistency::Linearizable).await
+            && let Some(record) = answer.value
+            && let Some(quota) = record.quota
+        {
+            return Err(ChargeError::QuotaExceeded { quota, used: record.usage.bytes(), wanted });
+        }
+        written
     }
 
     /// Stores and charges the [`StandIn`] of each identity CID among `roots`. Call this method before pinning them: a pin
@@ -272,13 +285,17 @@ impl OwnerAccount {
             return Err(ChargeError::Stopping);
         }
         let (own, session) = if shared.releases.knows_hosting() {
-            self.limit_waste().await?;
             (&shared.upload_session, Some(self.node.own_session(&shared.upload_session).await?.session()))
         } else {
             (&shared.put_session, None)
         };
         let mut through = None;
-        let written = match self.charge(&sizes, session, &mut through).await {
+        let admitted = async {
+            self.charge(&sizes, session, &mut through).await?;
+            // Only blocks that fit in the quota may cause a deletion.
+            if session.is_some() { self.limit_waste().await } else { Ok(()) }
+        };
+        let written = match admitted.await {
             Ok(()) => Ok(self.node.put_in_own_session(own, blocks).await),
             Err(error) => Err(error),
         };
@@ -302,34 +319,67 @@ impl OwnerAccount {
         match self.node.waste_level(&self.owner).await? {
             WasteLevel::Tolerated => return Ok(()),
             WasteLevel::High if self.has_collected.swap(true, Ordering::Relaxed) => return Ok(()),
-            WasteLevel::High | WasteLevel::OverLimit => {}
+            WasteLevel::RequestsOverLimit => return Err(ChargeError::TooMuchGarbage),
+            WasteLevel::High | WasteLevel::GarbageOverLimit => {}
         }
         if let Err(error) = Box::pin(self.node.collect_garbage_of(&self.owner)).await {
             tracing::debug!(error = &error as &dyn std::error::Error, "collection_paused");
         }
         match self.node.waste_level(&self.owner).await? {
             WasteLevel::Tolerated | WasteLevel::High => Ok(()),
-            WasteLevel::OverLimit => Err(ChargeError::TooMuchGarbage),
+            WasteLevel::GarbageOverLimit => Err(ChargeError::GarbageDelayed),
+            WasteLevel::RequestsOverLimit => Err(ChargeError::TooMuchGarbage),
         }
     }
 
-    /// The catalog knows the blocks of an upload, so that the node needs no memory for their names.
-    async fn discard(&self, upload: u64) -> Result<(), ChargeError> {
+    /// The catalog knows the blocks of a large upload, so that the node needs no memory for their names.
+    async fn settle(&self, upload: u64, settlement: Settlement) -> Result<(), ChargeError> {
+        let known = Vec::from_iter(self.names.lock().iter().copied());
         let (reader, mut after) = (&self.node.shared.reader, None);
         loop {
             let consistency = if after.is_none() { Consistency::Linearizable } else { Consistency::Local };
-            let owner = self.owner.clone();
-            let page =
-                reader.look_up(consistency, move |rows| rows.blocks_of_upload(&owner, upload, after)).await?.value;
-            for names in Vec::from_iter(Names::lists(&page.items)) {
-                let discard = RequestCommand::Owner(self.owner.clone(), OwnerChange::Discard { upload, names });
-                self.node.request(None, discard).await?;
+            let (owner, known) = (self.owner.clone(), (known.len() <= NAMES_MAX).then(|| known.clone()));
+            let page = reader.look_up(consistency, move |rows| {
+                let (names, next) = match known {
+                    Some(names) => (names, None),
+                    None => rows.blocks_of_upload(&owner, upload, after).map(|it| (it.value.items, it.value.next))?,
+                };
+                let AsOf { position, value } = rows.charges_of_upload(&owner, upload, &names)?;
+                Ok(AsOf { position, value: (value, next) })
+            });
+            let (sizes, next) = page.await?.value;
+            let names = Vec::from_iter(sizes.iter().map(|(name, _)| *name));
+            let changes = match settlement {
+                Settlement::Acknowledge => Vec::from_iter(Uploads::lists(&sizes).map(OwnerChange::Charge)),
+                Settlement::Discard => {
+                    Vec::from_iter(Names::lists(&names).map(|names| OwnerChange::Discard { upload, names }))
+                }
+            };
+            for change in changes {
+                self.change(change).await?;
             }
-            after = page.next;
+            after = next;
             if after.is_none() {
                 return Ok(());
             }
         }
+    }
+
+    /// The open imports that give the number `upload`.
+    async fn imports_of(&self, upload: u64) -> Result<Vec<ImportId>, ReadError> {
+        let open = self.node.shared.reader.look_up(Consistency::Linearizable, CatalogReader::imports).await?.value;
+        Ok(open.iter().map(|(import, _)| import).filter(|import| OwnerChange::upload_of(*import) == upload).collect())
+    }
+
+    async fn change(&self, change: OwnerChange) -> Result<LogIndex, ChargeError> {
+        let (outcome, position) = self.node.request(None, RequestCommand::Owner(self.owner.clone(), change)).await?;
+        match outcome {
+            GraphOutcome::Done => {}
+            GraphOutcome::OverQuota => return Err(ChargeError::OverQuota),
+            GraphOutcome::OwnerAbsent => return Err(ChargeError::OwnerAbsent),
+            _ => return Err(foreign_outcome().into()),
+        }
+        Ok(position.index)
     }
 
     /// Sets `through` to the entry of the last charge, also if a later one fails.
@@ -344,17 +394,15 @@ impl OwnerAccount {
                 Some(session) => {
                     let parity = u64::from(self.ends_with_pin.load(Ordering::Relaxed));
                     let upload = *self.upload.lock().get_or_insert_with(|| (runtime::random() << 1) | parity);
+                    let mut names = self.names.lock();
+                    if names.len() <= NAMES_MAX {
+                        names.extend(blocks.as_slice().iter().map(|(name, _)| *name));
+                    }
                     OwnerChange::Upload { upload, session, blocks }
                 }
                 None => OwnerChange::Charge(blocks),
             };
-            let charge = RequestCommand::Owner(self.owner.clone(), charge);
-            match self.node.request(None, charge).await? {
-                (GraphOutcome::Done, position) => *through = Some(position.index),
-                (GraphOutcome::OverQuota, _) => return Err(ChargeError::OverQuota),
-                (GraphOutcome::OwnerAbsent, _) => return Err(ChargeError::OwnerAbsent),
-                _ => return Err(foreign_outcome().into()),
-            }
+            *through = Some(self.change(charge).await?);
         }
         Ok(())
     }
@@ -469,6 +517,9 @@ impl Ledger {
 
 /// The most bytes that a call charges ahead of its blocks. A crash of the node loses them to the token.
 const AHEAD_BYTES_MAX: u64 = 8 << 20;
+
+/// The names that an account remembers, apart from those of its last charge.
+const NAMES_MAX: usize = 1_024;
 
 /// Stand-ins that are charged and put together.
 const STAND_INS_MAX: usize = 256;

@@ -60,7 +60,7 @@ impl Status {
         let (is_queued, lacking) = match node.pin_set().state(id).await? {
             PinState::Queued => (true, Vec::new()),
             PinState::Pinning => (false, Vec::new()),
-            PinState::OverQuota => return Ok(Self::unfit(&PinError::OverQuota)),
+            PinState::OverQuota => return Ok(Self::Unfit { reason: node.pin_set().quota_refusal(id).await? }),
             PinState::Lacks(lacking) => (false, lacking),
             // The answer describes `pin`, which was read before any later change.
             _ => return Ok(Self::Pinning),

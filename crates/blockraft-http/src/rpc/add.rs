@@ -10,7 +10,7 @@ use blockraft_files::{
 };
 use blockraft_graph::directory::symlink_with;
 use blockraft_node::swarm::{SHARED_PREFIX, Sharing};
-use blockraft_node::{Node, PinExtent, PinOptions};
+use blockraft_node::{Node, PinExtent, PinOptions, UploadKind};
 use bytes::Bytes;
 
 use crate::rpc::add_limits::{PartCount, check_directories, clean_path};
@@ -22,9 +22,8 @@ use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::files::destination::Destination;
 use crate::rpc::output::Output;
-use crate::rpc::paid_access::PaidAccess;
 use crate::rpc::part_headers::{PartKind, PartStat};
-use crate::rpc::pinned_upload::PinnedUpload;
+use crate::rpc::payer::Payer;
 use crate::rpc::pins;
 use crate::rpc::upload::Upload;
 use crate::token::Scope;
@@ -41,7 +40,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
             Scope::Pin
         )));
     }
-    let (access, destination) = (call.pinning_access(keep)?, Destination::open(&call).await?);
+    let (payer, destination) = (call.payer(keep)?, Destination::open(&call).await?);
     let adding = Adding {
         node: call.node().clone(),
         options: tree_options(
@@ -58,7 +57,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
         needs_names: destination.is_some(),
         pin: pins::options(PinExtent::Recursive, Some(pin_name))?,
     };
-    call.receive(|mut upload, output| async move { adding.run(access, destination, &mut upload, output).await }).await
+    call.receive(|mut upload, output| async move { adding.run(payer, destination, &mut upload, output).await }).await
 }
 
 struct Adding {
@@ -93,7 +92,7 @@ impl Adding {
     /// Files are told of only when all blocks are stored, and pinned if wished.
     async fn run(
         &self,
-        access: PaidAccess,
+        payer: Payer,
         destination: Option<Destination>,
         upload: &mut Upload,
         output: Output,
@@ -103,21 +102,20 @@ impl Adding {
             let output = Arc::clone(&output);
             async move { self.read(&sink, upload, output).await }
         };
-        let account = access.account.clone();
-        let added = if self.keep && !self.only_hash {
-            let pinned = PinnedUpload::new(access);
-            let read = async { write(&pinned, &|_| {}, produce).await?.0 }.await;
-            pinned.finish(read, &self.pin).await?
-        } else {
-            let access: &dyn BlockAccess = if self.only_hash { &HashOnly } else { &access };
-            write(access, &|_| {}, produce).await?.0?.0
+        let pins = self.keep && !self.only_hash;
+        let blocks = payer.upload(if pins { UploadKind::Pinned } else { UploadKind::Unpinned });
+        let stored = async {
+            let access: &dyn BlockAccess = if self.only_hash { &HashOnly } else { &blocks };
+            let (added, roots) = write(access, &|_| {}, produce).await?.0?;
+            if pins {
+                blocks.pin(roots, &self.pin).await??;
+            }
+            Ok::<_, Failure>(added)
         };
+        let stored = stored.await;
+        let added = blocks.finish(stored).await?;
         if let Some(destination) = destination {
             destination.take(&added.entries).await?;
-        }
-        // The client may disconnect once it has read the CID that it needs.
-        if let Some(account) = account {
-            account.acknowledge();
         }
         for AddedEntry { path, cid, total_size, .. } in added.entries.iter().filter(|_| !self.silent) {
             output.line(&Line::new(path, added.stat_of(path)).added(self.text.text(cid), *total_size)).await?;

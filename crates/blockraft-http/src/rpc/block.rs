@@ -2,8 +2,9 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_files::BlockAccess;
 use blockraft_graph::dag_jose;
-use blockraft_node::{DeleteOutcome, Node, PinExtent};
+use blockraft_node::{DeleteOutcome, Node, PinExtent, UploadKind};
 use serde_json::json;
 
 use crate::empty_folder;
@@ -12,7 +13,7 @@ use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
 use crate::rpc::output::Form;
-use crate::rpc::paid_access::PaidAccess;
+use crate::rpc::payer::Payer;
 use crate::rpc::pin::name_of;
 use crate::rpc::pins;
 use crate::rpc::query::Query;
@@ -21,12 +22,12 @@ use crate::token::Scope;
 
 pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     let (form, text, keep) = (BlockForm::of(&call.query)?, call.cid_text()?, call.query.flag("pin", false)?);
-    let access = call.pinning_access(keep)?;
+    let (payer, node) = (call.payer(keep)?, call.node().clone());
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
-            let block = Block::hash(form.hash, whole(&access.access.node, part).await?);
+            let block = Block::hash(form.hash, whole(&node, part).await?);
             let (cid, size) = (form.cid(&block), block.bytes().len());
-            store(&access, block, &cid, keep).await?;
+            store(&payer, block, &cid, keep).await?;
             output.line(&json!({ "Key": text.text(&cid), "Size": size })).await?;
         }
         Ok(())
@@ -47,20 +48,18 @@ pub(crate) async fn whole(node: &Node, part: Part) -> Result<bytes::Bytes, Failu
 }
 
 /// Puts a block, and pins it recursively if wished.
-pub(crate) async fn store(access: &PaidAccess, block: Block, cid: &Cid, keep: bool) -> Result<(), Failure> {
-    if !keep {
-        access.put(block).await?;
-        if let Some(account) = &access.account {
-            account.acknowledge();
+pub(crate) async fn store(payer: &Payer, block: Block, cid: &Cid, keep: bool) -> Result<(), Failure> {
+    let upload = payer.upload(if keep { UploadKind::Pinned } else { UploadKind::Unpinned });
+    let stored = async {
+        upload.put_blocks(vec![block]).await?;
+        if keep {
+            let options = pins::options(PinExtent::Recursive, None)?;
+            upload.pin(vec![cid.clone()], &options).await??;
         }
-        return Ok(());
-    }
-    let options = pins::options(PinExtent::Recursive, None)?;
-    if access.try_put_leaf(&block, cid, &options).await? {
-        return Ok(());
-    }
-    let put = async { access.put(block).await.map(|()| ((), vec![cid.clone()])) };
-    blockraft_files::keep(access.pins.clone(), &options, put).await
+        Ok::<_, Failure>(())
+    };
+    let stored = stored.await;
+    upload.finish(stored).await
 }
 
 /// The choices behind the CID of a block.
@@ -137,7 +136,7 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
     let cid = block_at(&call.access(), call.query.argument()?).await?;
     // A writer may skip the upload of a block that it finds here, and then link to the block.
     if call.caller.may(Scope::Write) {
-        let _is_readable_anyway = empty_folder::store(&call.paid_access(), &cid).await;
+        let _is_readable_anyway = empty_folder::store(call.unpinned_upload(), &cid).await;
     }
     Ok(json(&json!({ "Key": text.text(&cid), "Size": size_of(call.node(), &cid).await? })))
 }

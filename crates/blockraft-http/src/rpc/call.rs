@@ -10,7 +10,7 @@ use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
 use blockraft_node::request_record::RequestRecord;
 use blockraft_node::swarm::Swarm;
-use blockraft_node::{Account, Consistency, Node, PinSet};
+use blockraft_node::{Account, Consistency, Node, PinSet, UploadKind};
 use bytes::Bytes;
 use futures::FutureExt;
 use serde_json::Value;
@@ -26,7 +26,7 @@ use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
 use crate::rpc::json::json as answer;
 use crate::rpc::output::{Form, LateFailure, Output, stream};
-use crate::rpc::paid_access::PaidAccess;
+use crate::rpc::payer::Payer;
 use crate::rpc::query::Query;
 use crate::rpc::revocation::until_revoked;
 use crate::rpc::upload::{Pieces, Upload};
@@ -40,7 +40,7 @@ pub(crate) struct Call {
     /// For the audit log. Its objects are the arguments.
     pub(crate) record: RequestRecord,
     pub(crate) deadline: Deadline,
-    account: Option<Arc<Account>>,
+    pub(crate) account: Option<Arc<Account>>,
     late: LateFailure,
     headers: HeaderMap,
     pub(crate) body: Pieces,
@@ -104,23 +104,19 @@ impl Call {
         ReadAccess { node: self.served.node.clone(), consistency: Consistency::default() }
     }
 
-    /// Access for storing blocks, which the caller's quota pays for.
-    pub(crate) fn paid_access(&self) -> PaidAccess {
-        PaidAccess {
-            access: self.access().stored(),
-            account: self.account.clone(),
-            pins: self.caller.pins(self.node()),
-        }
+    /// Stores blocks without a pin, which the caller's quota pays for.
+    pub(crate) fn unpinned_upload(&self) -> blockraft_node::Upload {
+        blockraft_node::Upload::new(self.caller.pins(self.node()), self.account.clone(), UploadKind::Unpinned)
     }
 
-    /// Likewise, for an upload that ends with pins if `pins` holds.
-    pub(crate) fn pinning_access(&self, pins: bool) -> Result<PaidAccess, Failure> {
+    /// The caller's pins and account, for uploads that end with pins if `pins` holds.
+    pub(crate) fn payer(&self, pins: bool) -> Result<Payer, Failure> {
         if !pins && let Some(name) = expiry::OPTIONS.iter().find(|name| self.query.bytes(name).next().is_some()) {
             return Err(Failure::bad_request(format!(
                 "option {name} needs a pin; ask for one, or leave the option out"
             )));
         }
-        Ok(PaidAccess { pins: self.pins()?, ..self.paid_access() })
+        Ok(Payer { pins: self.pins()?, account: self.account.clone() })
     }
 
     /// The pins of the caller.
@@ -161,7 +157,7 @@ impl Call {
         let (late, deadline, record) = (self.late, self.deadline.clone(), self.record);
         let (upload, rest) = (Upload::of(&self.headers, self.body.clone())?, self.body);
         stream(late, Form::Lines, |output| {
-            let command = Account::refund_on_failure(self.account, Box::pin(deadline.bound(command(upload, output))));
+            let command = Box::pin(deadline.bound(command(upload, output)));
             async move {
                 let done = command.await;
                 record.end(|| outcome(&done));

@@ -3,12 +3,12 @@
 use std::collections::HashSet;
 
 use axum::response::Response;
-use blockraft_files::{Keeping, export as write_car, import as read_car};
+use blockraft_files::{export as write_car, import as read_car};
 use blockraft_graph::car::CarOptions;
-use blockraft_node::{BucketPhase, PinExtent};
+use blockraft_node::{BucketPhase, PinExtent, UploadKind};
 use bytes::BytesMut;
 use futures::future::join;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, duplex};
 
 use crate::rpc::block::size_of;
@@ -17,7 +17,6 @@ use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::follow::block_at;
 use crate::rpc::output::{Form, Output};
-use crate::rpc::paid_access::PaidAccess;
 use crate::rpc::pins;
 use crate::rpc::upload::Upload;
 use crate::rpc::uploaded_names::UploadedNames;
@@ -30,42 +29,50 @@ pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
     if is_partial && pin_roots {
         return Err(Failure::bad_request("option pin-roots is not supported together with local-only"));
     }
+    let blocks = call.payer(pin_roots)?.upload(if pin_roots { UploadKind::PartlyPinned } else { UploadKind::Unpinned });
+    let stats = call.query.flag("stats", false)?;
     let importing = Importing {
-        access: call.pinning_access(pin_roots)?,
+        block_bytes_max: call.node().block_limits().block_bytes_max() as usize,
         text: call.cid_text()?,
         pin_roots,
         may_pin_any: call.caller.may(Scope::Pin),
         silent: call.query.flag("silent", false)?,
-        stats: call.query.flag("stats", false)?,
     };
     call.receive(|mut upload, output| async move {
-        let keeping = if pin_roots { Some(Keeping::begin(importing.access.pins.clone()).await?) } else { None };
-        let imported = importing.run(&mut upload, &output).await;
-        if let Some(keeping) = keeping {
-            keeping.end().await;
+        let imported = importing.run(&blocks, &mut upload, &output).await;
+        let line = blocks.finish(imported).await?;
+        if stats {
+            output.line(&line).await?;
         }
-        imported
+        Ok(())
     })
     .await
 }
 
 struct Importing {
-    access: PaidAccess,
+    block_bytes_max: usize,
     text: CidText,
     pin_roots: bool,
     /// Whether the caller may pin roots whose blocks aren't in the upload.
     may_pin_any: bool,
     silent: bool,
-    stats: bool,
 }
 
 impl Importing {
-    async fn run(&self, upload: &mut Upload, output: &Output) -> Result<(), Failure> {
+    /// Returns the line with the statistics.
+    async fn run(
+        &self,
+        access: &blockraft_node::Upload,
+        upload: &mut Upload,
+        output: &Output,
+    ) -> Result<Value, Failure> {
+        if self.pin_roots {
+            access.open_import().await?;
+        }
         let (mut roots, mut blocks, mut bytes) = (Vec::new(), 0, 0);
-        let block_bytes_max = self.access.access.node.block_limits().block_bytes_max() as usize;
-        let (uploaded, mut own) = (UploadedNames::new(self.access.clone()), HashSet::new());
+        let (uploaded, mut own) = (UploadedNames::new(access), HashSet::new());
         while let Some(part) = upload.next().await? {
-            let options = CarOptions { block_bytes_max, ..CarOptions::default() };
+            let options = CarOptions { block_bytes_max: self.block_bytes_max, ..CarOptions::default() };
             let imported = read_car(&uploaded, part.into_read(|_| {}), options, &|_| {}).await?;
             blocks += imported.written.blocks();
             bytes += imported.written.bytes;
@@ -81,11 +88,10 @@ impl Importing {
                 return Err(Failure::new(format!("more than {ROOTS_MAX} roots in one upload")));
             }
         }
-        let (set, options) = (&self.access.pins, pins::options(PinExtent::Recursive, None)?);
+        let options = pins::options(PinExtent::Recursive, None)?;
         for root in roots.iter().filter(|_| self.pin_roots) {
             let pinned = if self.may_pin_any || own.contains(&root.to_bytes()) || uploaded.contains(root) {
-                self.access.pay_for_roots(std::slice::from_ref(root)).await?;
-                set.add(root, &options).await.map_err(|error| pins::failure(root, error))
+                access.pin(vec![root.clone()], &options).await?.map_err(|error| pins::failure(root, error))
             } else {
                 Err(Failure::new("pinning a root without its block in the upload needs a token with the scope pin"))
             };
@@ -95,10 +101,7 @@ impl Importing {
                 output.line(&json!({ "Root": root })).await?;
             }
         }
-        if self.stats {
-            output.line(&json!({ "Stats": { "BlockCount": blocks, "BlockBytesCount": bytes } })).await?;
-        }
-        Ok(())
+        Ok(json!({ "Stats": { "BlockCount": blocks, "BlockBytesCount": bytes } }))
     }
 }
 

@@ -17,7 +17,7 @@ use crate::rpc::output::Form;
 
 pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     let (text, keep) = (call.cid_text()?, call.query.flag("pin", false)?);
-    let access = call.pinning_access(keep)?;
+    let (payer, node) = (call.payer(keep)?, call.node().clone());
     let input = codec(&call.query, "input-codec", Codec::DAG_JSON)?;
     let stored = codec(&call.query, "store-codec", Codec::DAG_CBOR)?;
     let hash: HashCode = match call.query.text("hash") {
@@ -26,10 +26,10 @@ pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     };
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
-            let value = values::decode(input, &whole(&access.access.node, part).await?)?;
+            let value = values::decode(input, &whole(&node, part).await?)?;
             let block = Block::hash(hash, values::encode(stored, &value)?);
             let cid = block.cid(stored);
-            store(&access, block, &cid, keep).await?;
+            store(&payer, block, &cid, keep).await?;
             output.line(&json!({ "Cid": { "/": text.text(&cid) } })).await?;
         }
         Ok(())

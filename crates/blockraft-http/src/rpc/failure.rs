@@ -140,10 +140,8 @@ fn fault_of(error: &(dyn Error + 'static)) -> Option<Fault> {
 fn is_used_up(error: &(dyn Error + 'static)) -> bool {
     let cause = error.downcast_ref().map_or(error, |access: &AccessError| &*access.source);
     let cause = cause.downcast_ref().map_or(cause, |shared: &Arc<dyn Error + Send + Sync>| &**shared);
-    matches!(
-        cause.downcast_ref(),
-        Some(ChargeError::UsedUp { .. } | ChargeError::OverQuota | ChargeError::TooMuchGarbage)
-    ) || matches!(cause.downcast_ref(), Some(PinError::OverQuota))
+    cause.downcast_ref::<ChargeError>().is_some_and(ChargeError::is_refusal)
+        || matches!(cause.downcast_ref(), Some(PinError::OverQuota))
 }
 
 /// The absent block behind an error of `blockraft-files`.

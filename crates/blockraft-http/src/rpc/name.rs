@@ -31,7 +31,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
     let keys = swarm.keys().await?;
     let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;
     let cid = block_at(&call.access(), path).await?;
-    empty_folder::store(&call.paid_access(), &cid).await?;
+    empty_folder::store(call.unpinned_upload(), &cid).await?;
     if needs_block
         && let Some(name) = cid.multihash()
         && !node.has(*name, Consistency::default()).await?.value

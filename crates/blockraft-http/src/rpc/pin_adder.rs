@@ -6,7 +6,7 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
 use blockraft_node::swarm::{FetchError, FetchRequest};
-use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState};
+use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState, UploadKind};
 use futures::TryFutureExt;
 use tokio::time::sleep;
 
@@ -15,13 +15,13 @@ use crate::fetching::{awaited, request_of};
 use crate::rpc::call::Call;
 use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
-use crate::rpc::paid_access::PaidAccess;
+use crate::rpc::payer::Payer;
 use crate::rpc::pins::failure;
 
 /// Sets pins for one call.
 pub(crate) struct PinAdder {
     set: PinSet,
-    access: PaidAccess,
+    payer: Payer,
     /// `None` if the call fetches nothing.
     request: Option<FetchRequest>,
     deadline: Deadline,
@@ -32,7 +32,7 @@ impl PinAdder {
         let fetches =
             call.node().fetches() && !call.query.flag("offline", false)? && !call.query.flag("local", false)?;
         let request = fetches.then(|| request_of(&call.caller));
-        Ok(Self { set: call.pins()?, access: call.paid_access(), request, deadline: call.deadline.clone() })
+        Ok(Self { set: call.pins()?, payer: call.payer(true)?, request, deadline: call.deadline.clone() })
     }
 
     pub(crate) fn expiring(self, time: Option<u64>) -> Self {
@@ -41,8 +41,10 @@ impl PinAdder {
 
     /// Waits until the pin is complete. A fetch goes on if the future is dropped.
     pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), Failure> {
-        empty_folder::store(&self.access, root).await?;
-        self.access.pay_for_roots(std::slice::from_ref(root)).await?;
+        empty_folder::store(self.payer.upload(UploadKind::Unpinned), root).await?;
+        if let Some(account) = &self.payer.account {
+            account.pay_for_roots(std::slice::from_ref(root)).await?;
+        }
         let mut added = self.set.add(root, options).await;
         if let (Err(PinError::Incomplete { .. }), Some(request)) = (&added, &self.request) {
             let fetched = Box::pin(self.fetch(root, options, request.clone())).map_err(|error| match error {

@@ -6,13 +6,12 @@ use std::mem::take;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
+use blockraft_node::Upload;
 use parking_lot::Mutex;
 
-use crate::rpc::paid_access::PaidAccess;
-
 /// An access that remembers the last [`NAMES_MIN`] blocks at least. An import puts the first 16 roots of a file last.
-pub(crate) struct UploadedNames {
-    access: PaidAccess,
+pub(crate) struct UploadedNames<'a> {
+    access: &'a Upload,
     names: Mutex<Names>,
 }
 
@@ -22,8 +21,8 @@ struct Names {
     older: HashSet<Multihash>,
 }
 
-impl UploadedNames {
-    pub(crate) fn new(access: PaidAccess) -> Self {
+impl<'a> UploadedNames<'a> {
+    pub(crate) fn new(access: &'a Upload) -> Self {
         Self { access, names: Mutex::default() }
     }
 
@@ -44,7 +43,7 @@ impl UploadedNames {
 }
 
 #[async_trait]
-impl BlockAccess for UploadedNames {
+impl BlockAccess for UploadedNames<'_> {
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         self.remember(&blocks);
         self.access.put_blocks(blocks).await

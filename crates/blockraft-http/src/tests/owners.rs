@@ -155,12 +155,41 @@ async fn the_oldest_garbage_is_deleted_unless_somebody_else_has_stored_it() {
     assert_eq!(present[..7], [true, true, true, false, false, false, false]);
 }
 
+/// Uploads, pins and unpins a block of ten bytes.
+async fn leave_garbage(user: &User<'_>, number: usize) {
+    let answer = user.call("block/put", format!("{number:10}").as_bytes()).await;
+    let cid = read(&answer, 200)["Key"].as_str().unwrap().to_owned();
+    read(&user.call(&format!("pin/add?arg={cid}&recursive=false"), b"").await, 200);
+    read(&user.call(&format!("pin/rm?arg={cid}"), b"").await, 200);
+}
+
+#[tokio::test]
+async fn garbage_behind_a_foreign_import_refuses_no_upload_and_a_refused_upload_deletes_none() {
+    let site = Site::new().await;
+    let (node, owner) = (&site.access.node, "alice".parse::<Owner>().unwrap());
+    node.require_version(ClusterVersion::Hosting).await.unwrap();
+    let (alice, import) = (User::new(&site, "alice", quota(10)).await, node.open_import().await.unwrap());
+    for number in 0..7 {
+        leave_garbage(&alice, number).await;
+    }
+    import.end().await.unwrap();
+    let refused = alice.call("block/put", &[0; 11]).await;
+    assert!(refused.text().contains("up to 11 B, and 0 B of 10 B are used"), "{}", refused.text());
+    node.set_owner(None, owner.clone(), quota(0)).await.unwrap();
+    read(&alice.call("block/put", b"x").await, 507);
+    read(&alice.call("block/put", b"").await, 200);
+    assert_eq!(node.owner_garbage_bytes(&owner).await.unwrap(), 70);
+    node.set_owner(None, owner.clone(), quota(10)).await.unwrap();
+    read(&alice.call("block/put", b"x").await, 200);
+    assert!(node.owner_garbage_bytes(&owner).await.unwrap() <= 10);
+}
+
 #[tokio::test]
 async fn an_order_beyond_the_quota_fails_and_goes_on_when_there_is_room() {
     let site = Site::new().await;
     let alice = User::new(&site, "alice", quota(4)).await;
     let id = alice.order(&json!({ "cid": site.add_block(Codec::RAW, "five!").await.to_string() })).await;
-    alice.until(&id, "quota has no room").await;
+    alice.until(&id, "quota has no room for the pin (it needs at least 5 B, and 0 B of 4 B are used)").await;
     alice.until(&id, "\"failed\"").await;
     site.access.node.set_owner(None, "alice".parse().unwrap(), quota(5)).await.unwrap();
     alice.until(&id, "\"pinned\"").await;

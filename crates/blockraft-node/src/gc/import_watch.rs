@@ -1,18 +1,20 @@
 //! Expires abandoned imports.
 
 use core::time::Duration;
+use std::error::Error;
 use std::sync::Arc;
 
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, Command, ImportHolder, Imports};
+use blockraft_catalog::{CatalogReader, Command, ImportHolder, Imports, RequestCommand, RowError};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, LogIndex, Role};
 use blockraft_wire::client::OpenImport;
 use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval};
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
 use crate::driver::NodeDriver;
+use crate::runtime;
 use crate::write::writer::Writer;
 
 pub use blockraft_member::import_watch::ImportWatch;
@@ -90,12 +92,43 @@ pub(crate) async fn watch_imports(
         if driver.roles().borrow().role != Role::Leader {
             continue;
         }
+        let mut through = None;
         for (import, last_kept) in due {
             info!(%import, "import_abandoned");
             // After a failure, the next look finds the import again.
-            if let Err(WriteError::Stopping) = writer.command(Command::ExpireImport { import, last_kept }).await {
-                return;
+            match writer.command(Command::ExpireImport { import, last_kept }).await {
+                Ok((written, _)) => through = Some(written.position.index),
+                Err(WriteError::Stopping) => return,
+                Err(_) => {}
             }
+        }
+        if let Some(through) = through
+            && let Err(error) = Box::pin(refund_abandoned_uploads(&writer, &rows, through)).await
+        {
+            debug!(%error, "uploads_not_refunded");
+        }
+    }
+}
+
+/// After a failure or a change of leader, the keeper's periodic sweep refunds the rest.
+async fn refund_abandoned_uploads(
+    writer: &Writer,
+    rows: &CatalogReader<Arc<dyn Table>>,
+    through: LogIndex,
+) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let mut after = None;
+    loop {
+        let rows = rows.clone();
+        let read = move || {
+            Ok::<_, RowError>((rows.abandoned_uploads(after, through)?, rows.refundable(after, through)?.value.next))
+        };
+        let (discards, next) = runtime::spawn_blocking(read).await??;
+        for (owner, discard) in discards {
+            writer.run_in(None, RequestCommand::Owner(owner, discard).into()).await?;
+        }
+        after = next;
+        if after.is_none() {
+            return Ok(());
         }
     }
 }

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use blockraft_blocks::Multihash;
 use blockraft_catalog::{AsOf, CatalogReader, Owner, RowPage, Waste};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::LogIndex;
 
-use crate::gc::sweep::CollectError;
+use crate::gc::sweep::{CollectError, Collected};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
+use crate::request_record::{Log, RequestRecord};
 
 /// How an owner's [waste](blockraft_catalog::Waste) compares with its quota.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,8 +18,10 @@ pub(crate) enum WasteLevel {
     Tolerated,
     /// The older garbage should be deleted.
     High,
-    /// The owner may not upload.
-    OverLimit,
+    /// The owner may not upload until its garbage is deleted.
+    GarbageOverLimit,
+    /// The owner may not upload until it removes incomplete pin requests.
+    RequestsOverLimit,
 }
 
 impl Node {
@@ -27,6 +31,10 @@ impl Node {
         let needs_ages = quota < waste.garbage_bytes && self.shared.reader.rows.collects_since().is_none();
         Ok(match level(quota, waste) {
             WasteLevel::Tolerated if needs_ages => WasteLevel::High,
+            WasteLevel::GarbageOverLimit => {
+                let total = self.shared.reader.read_aside(CatalogReader::total_garbage_bytes).await?;
+                if SHARED_GARBAGE_BYTES < total { WasteLevel::GarbageOverLimit } else { WasteLevel::High }
+            }
             level => level,
         })
     }
@@ -42,15 +50,15 @@ impl Node {
         reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
         let Some(through) = self.excess_through(owner).await? else { return Ok(()) };
         loop {
-            let owner = owner.clone();
+            let name = owner.clone();
             let AsOf { position, value: RowPage { mut rows, next } } =
-                reader.read_aside(move |rows| rows.garbage(&owner, after)).await?;
+                reader.read_aside(move |rows| rows.garbage(&name, after)).await?;
             // The catalog would spare the blocks of imports too. Leaving them out saves log entries.
             let imports = reader.read_aside(CatalogReader::imports).await?.value;
             let through = imports.iter().map(|(import, _)| import.opened.previous()).fold(through, Ord::min);
             rows.retain(|(_, row)| row.created.index <= through);
             if !rows.is_empty() {
-                self.collect_page(after, AsOf { position, value: RowPage { rows, next } }).await?;
+                self.delete_garbage(owner, after, AsOf { position, value: RowPage { rows, next } }).await?;
                 // The next check has to see the deletion.
                 reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
             }
@@ -59,6 +67,30 @@ impl Node {
                 return Ok(());
             }
         }
+    }
+
+    async fn delete_garbage(
+        &self,
+        owner: &Owner,
+        after: Option<Multihash>,
+        page: AsOf<RowPage>,
+    ) -> Result<(), CollectError> {
+        let record = RequestRecord::begin(Log::Audit, None, || "owner/gc".to_owned());
+        record.by(|| "cluster".to_owned());
+        record.affects([owner]);
+        let collected = self.collect_page(after, page).await;
+        match &collected {
+            Ok(Collected { blocks, bytes, .. }) => {
+                record.about(|| [format!("{blocks} blocks"), format!("{bytes} bytes")]);
+                record.end(|| "done".to_owned());
+            }
+            // The outcome is logged as unknown.
+            Err(CollectError::Write(_)) => {}
+            Err(CollectError::Held | CollectError::Pinning | CollectError::Suspect | CollectError::Read(_)) => {
+                record.discard();
+            }
+        }
+        collected.map(drop)
     }
 
     /// The age, as a log index, of the newest garbage that has to be deleted.
@@ -88,19 +120,27 @@ impl Node {
         }
     }
 
-    /// An owner without a quota gets the largest possible one.
+    /// An owner without a quota gets the largest possible one. So does an owner with a quota of 0 or below its usage: it
+    /// can add nothing, and must not lose its garbage by trying.
     async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, Waste), ReadError> {
         let owner = owner.clone();
         let read =
             self.shared.reader.read_aside(move |rows| Ok((rows.owner(&owner)?.value, rows.waste(&owner)?.value)));
-        read.await.map(|(record, waste)| (record.and_then(|record| record.quota).unwrap_or(u64::MAX), waste))
+        let (record, waste) = read.await?;
+        let quota = record.and_then(|record| record.quota.filter(|quota| record.usage.bytes().max(1) <= *quota));
+        Ok((quota.unwrap_or(u64::MAX), waste))
     }
 }
 
 const fn level(quota: u64, waste: Waste) -> WasteLevel {
-    if quota.saturating_mul(WASTE_QUOTAS_MAX) < waste.garbage_bytes.saturating_add(waste.requested_bytes) {
-        WasteLevel::OverLimit
-    } else if quota.saturating_mul(GARBAGE_QUOTAS_MAX) < waste.garbage_bytes {
+    let waste_max = quota.saturating_mul(WASTE_QUOTAS_MAX);
+    if waste_max < waste.requested_bytes {
+        WasteLevel::RequestsOverLimit
+    } else if quota.saturating_mul(DELAYED_QUOTAS_MAX) < waste.garbage_bytes {
+        WasteLevel::GarbageOverLimit
+    } else if quota.saturating_mul(GARBAGE_QUOTAS_MAX) < waste.garbage_bytes
+        || waste_max < waste.garbage_bytes.saturating_add(waste.requested_bytes)
+    {
         WasteLevel::High
     } else {
         WasteLevel::Tolerated
@@ -113,5 +153,12 @@ const GARBAGE_QUOTAS_MAX: u64 = 2;
 /// The most log entries whose garbage is kept, which bounds the memory of a deletion.
 const AGES_MAX: usize = 1 << 16;
 
-/// The most garbage and incomplete pin requests with which an owner may upload, in multiples of its quota.
+/// The most incomplete pin requests with which an owner may upload, in multiples of its quota. Garbage is deleted so that
+/// both together stay below it.
 pub(crate) const WASTE_QUOTAS_MAX: u64 = 4;
+
+/// The garbage, in multiples of the quota, with which an owner may upload while open imports or pins delay its deletion.
+pub(crate) const DELAYED_QUOTAS_MAX: u64 = 16;
+
+/// While all owners together have no more garbage, nobody is refused for it. Small quotas would be exceeded too soon.
+const SHARED_GARBAGE_BYTES: u64 = 4 << 30;

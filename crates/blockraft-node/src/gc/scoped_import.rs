@@ -1,9 +1,12 @@
 //! An import that ends with its upload.
 
 use core::time::Duration;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_catalog::ImportHolder;
 use blockraft_member::write_error::WriteError;
+use blockraft_types::ImportId;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing::info;
@@ -16,7 +19,9 @@ use crate::task_handle::Task;
 /// An import that this node ends when the value is dropped. If the node dies, the import expires after 30 seconds.
 #[derive(Debug)]
 pub struct ScopedImport {
+    pub(crate) id: ImportId,
     in_use: oneshot::Sender<()>,
+    expires: Arc<AtomicBool>,
     task: Task<()>,
 }
 
@@ -24,17 +29,27 @@ impl ScopedImport {
     /// A task owns the import, so that the import also ends if the caller leaves before the import is open.
     pub(crate) async fn open(node: Node) -> Result<Self, ImportError> {
         let ((tell, opened), (in_use, unused)) = (oneshot::channel(), oneshot::channel());
+        let expires = Arc::new(AtomicBool::new(false));
+        let must_expire = Arc::clone(&expires);
         let task = runtime::spawn(async move {
             let opened = node.open_import_for(ImportHolder::Node, None).await;
             let _caller_has_left = tell.send(opened.clone());
             let Ok(import) = opened.map(|id| node.kept(id)) else { return };
             let _dropped = unused.await;
+            if must_expire.load(Ordering::Relaxed) {
+                return;
+            }
             if let Err(ImportError::Write(error)) = import.end().await {
                 info!(error = &error as &dyn core::error::Error, "import_not_ended");
             }
         });
-        opened.await.map_err(|_| WriteError::Stopping)??;
-        Ok(Self { in_use, task })
+        let id = opened.await.map_err(|_| WriteError::Stopping)??;
+        Ok(Self { id, in_use, expires, task })
+    }
+
+    /// Lets the import expire instead of ending it. The leader then refunds its upload.
+    pub(crate) fn let_expire(&self) {
+        self.expires.store(true, Ordering::Relaxed);
     }
 
     pub(crate) async fn end(self) {

@@ -5,6 +5,7 @@ use core::time::Duration;
 use blockraft_catalog::{
     GraphCommand, GraphOutcome, Label, Lack, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
 };
+use blockraft_input::size::human;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 
@@ -104,6 +105,25 @@ impl PinSet {
         let mut pin = pin.filter(|pin| self.sees(pin));
         self.restore_cids(pin.as_mut_slice()).await?;
         Ok(pin)
+    }
+
+    /// Explains [`PinState::OverQuota`], with the sizes.
+    #[doc(hidden)]
+    pub async fn quota_refusal(&self, id: PinId) -> Result<String, ReadError> {
+        let pin = self.node.gradual_pin(id, Consistency::Local).await?.value;
+        let sizes = self.node.shared.reader.read_aside(move |rows| {
+            let Some(pin) = &pin else { return Ok(None) };
+            let Some(owner) = &pin.owner else { return Ok(None) };
+            let (needed, record) = (rows.least_pin_bytes(pin)?, rows.owner(owner)?.value);
+            Ok(record.and_then(|record| Some([needed, record.usage.bytes(), record.quota?].map(human))))
+        });
+        Ok(match sizes.await? {
+            Some([needed, used, quota]) => format!(
+                "the owner's quota has no room for the pin (it needs at least {needed}, and {used} of {quota} are \
+                 used): remove other pins, or have the quota raised"
+            ),
+            None => PinError::OverQuota.to_string(),
+        })
     }
 
     /// The state of a pin in this node's replica.

@@ -96,9 +96,7 @@ impl PinSet {
         // The fetch comes first: its record goes when the pin is complete.
         let fetch = self.fetch_state(id, Consistency::Local).await?;
         Ok(match (self.state(id).await?, fetch) {
-            (PinState::OverQuota, _) => {
-                Some("the owner's quota has no room; remove pins, or raise the quota".to_owned())
-            }
+            (PinState::OverQuota, _) => Some(self.quota_refusal(id).await?),
             (PinState::Queued | PinState::Complete | PinState::Gone, _) => None,
             (_, Some(fetch)) if fetch.node.is_some() => None,
             (PinState::Lacks(_), Some(fetch)) => Some(format!(

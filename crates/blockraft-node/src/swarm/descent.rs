@@ -15,7 +15,7 @@ use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::account::ChargeError;
+use crate::charge_error::ChargeError;
 use crate::pins::linking::links_of;
 use crate::swarm::fetch::{End, Fetch, failed, usual};
 use crate::swarm::seam::Fetched;
@@ -147,7 +147,7 @@ impl Fetch<'_> {
             let is_paid = unpaid.is_empty();
             let blocks = core::mem::take(if is_paid { &mut paid } else { &mut unpaid });
             let written = match self.account.as_ref().filter(|_| !is_paid) {
-                Some(account) => account.put_many(blocks.clone()).await,
+                Some(account) => account.put_or_explain(blocks.clone()).await,
                 None => Ok(self.node.put_many_once(blocks.clone()).await),
             };
             let written = match written {

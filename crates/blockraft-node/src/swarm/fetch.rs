@@ -14,7 +14,8 @@ use blockraft_wire::client::graph::PinExtent;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::account::{Account, ChargeError};
+use crate::account::Account;
+use crate::charge_error::ChargeError;
 use crate::node::Node;
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::PinError;

@@ -12,7 +12,7 @@ use crate::patience::UPLOAD_PATIENCE;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::output::{Form, LateFailure, stream};
-use crate::rpc::paid_access::PaidAccess;
+use crate::rpc::payer::Payer;
 use crate::rpc::pins;
 use crate::rpc::query::Query;
 use crate::rpc::upload::{Pieces, Upload};
@@ -24,8 +24,7 @@ async fn reported_files_do_not_become_garbage_when_the_response_breaks_off() {
     let node = &site.access.node;
     node.require_version(ClusterVersion::Hosting).await.unwrap();
     node.set_owner(None, owner.clone(), OwnerUpdate::default()).await.unwrap();
-    let account = Some(Account::of_owner(node, owner.clone()));
-    let access = PaidAccess { access: site.access.clone(), pins: node.pin_set(), account: account.clone() };
+    let payer = Payer { pins: node.pin_set(), account: Some(Account::of_owner(node, owner.clone())) };
     let adding = Adding {
         node: node.clone(),
         options: TreeOptions::default(),
@@ -42,11 +41,10 @@ async fn reported_files_do_not_become_garbage_when_the_response_breaks_off() {
     let body = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\ntext\r\n--b--\r\n";
     let mut upload = Upload::of(&headers, Pieces::of(Body::from(body), UPLOAD_PATIENCE)).unwrap();
     let response = stream(LateFailure::Break, Form::Lines, |output| {
-        let request = Box::pin(async move {
-            adding.run(access, None, &mut upload, output).await?;
+        Box::pin(async move {
+            adding.run(payer, None, &mut upload, output).await?;
             Err(Failure::new("the client is gone"))
-        });
-        Account::refund_on_failure(account, request)
+        })
     });
     to_bytes(response.await.unwrap().into_body(), usize::MAX).await.unwrap_err();
     let record = node.owner(&owner, Consistency::Linearizable).await.unwrap().value.unwrap();

@@ -33,7 +33,7 @@ pub(crate) async fn cp(call: Call) -> Result<Response, Failure> {
             if let Some(name) = source.names().last().filter(|_| to.has_slash()) {
                 to = to.join(name.clone());
             }
-            empty_folder::store(&call.paid_access(), &cid).await?;
+            empty_folder::store(call.unpinned_upload(), &cid).await?;
             Source::Content(Stat::read(&call.access(), &cid).await.map_err(refusal).map_err(unread)?)
         }
         None => Source::Path(source.clone()),

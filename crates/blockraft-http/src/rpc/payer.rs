@@ -1,0 +1,18 @@
+//! The pins and the account that a caller's uploads use.
+
+use std::sync::Arc;
+
+use blockraft_node::{Account, PinSet, Upload, UploadKind};
+
+/// Starts the uploads of a call.
+pub(crate) struct Payer {
+    pub(crate) pins: PinSet,
+    /// `None` without an owner and a quota.
+    pub(crate) account: Option<Arc<Account>>,
+}
+
+impl Payer {
+    pub(crate) fn upload(&self, kind: UploadKind) -> Upload {
+        Upload::new(self.pins.clone(), self.account.clone(), kind)
+    }
+}

@@ -1,0 +1,260 @@
+//! The rules of an upload: when it opens an import, who pays, and what a failure leaves behind.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
+use blockraft_catalog::Outcome;
+use blockraft_files::{AccessError, BlockAccess, Keeping};
+use blockraft_member::consistency::Consistency;
+use blockraft_member::write_error::WriteError;
+use blockraft_wire::client::PinOptions;
+use futures::TryStreamExt;
+use parking_lot::Mutex;
+use tokio::sync::OnceCell;
+
+use crate::account::{Account, Settlement};
+use crate::answer::Written;
+use crate::gc::import::ImportError;
+use crate::pins::graph::PinError;
+use crate::pins::pin_set::PinSet;
+use crate::runtime;
+use crate::task_handle::Task;
+
+/// Stores the blocks of one request. Only for the node's front ends.
+///
+/// A single first block may be held back, because one block needs no import. Report blocks as stored only after
+/// [`finish`](Self::finish), or after [`pin`](Self::pin) for their root. An unpinned upload without an owner holds nothing
+/// back, and needs neither call.
+///
+/// An owner pays only for uploads that have finished. Dropping the value refunds the upload in the background, and if the
+/// node stops first, the leader does so when the import expires.
+#[derive(Debug)]
+pub struct Upload {
+    pins: PinSet,
+    /// `None` without an owner and a quota, and after the end.
+    account: Option<Arc<Account>>,
+    kind: UploadKind,
+    first: Mutex<First>,
+    keeping: OnceCell<Keeping<PinSet>>,
+}
+
+/// What keeps the blocks of an upload after its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UploadKind {
+    /// Pins, which cover all blocks.
+    Pinned,
+    /// Pins, which may fail or leave blocks out. An owner pays for those blocks as uploads.
+    PartlyPinned,
+    /// Nothing.
+    Unpinned,
+}
+
+/// The state of the first block.
+#[derive(Debug)]
+enum First {
+    Awaited,
+    Held(Block),
+    PassedOn,
+}
+
+impl Upload {
+    /// An upload that sets its pins in `pins`, and charges `account`. Several uploads may share an account.
+    #[must_use]
+    pub fn new(pins: PinSet, account: Option<Arc<Account>>, kind: UploadKind) -> Self {
+        let owner = account.as_ref().and_then(|account| account.owner()).cloned();
+        let first = match kind {
+            UploadKind::Pinned => First::Awaited,
+            UploadKind::Unpinned if owner.is_some() => First::Awaited,
+            UploadKind::Unpinned | UploadKind::PartlyPinned => First::PassedOn,
+        };
+        // An owner's account follows the charges of one upload.
+        let account = owner.map(|owner| Account::of_owner(&pins.node, owner)).or(account);
+        Self { pins, account, kind, first: Mutex::new(first), keeping: OnceCell::new() }
+    }
+
+    /// Opens the import now, instead of with the first blocks.
+    ///
+    /// # Errors
+    /// The cluster can't be reached, or has too many imports.
+    pub async fn open_import(&self) -> Result<(), AccessError> {
+        self.keeping().await.map(|_| ())
+    }
+
+    /// Pins roots, after the last put.
+    ///
+    /// # Errors
+    /// The outer error if blocks weren't stored, and the inner one if a pin failed.
+    pub async fn pin(&self, roots: Vec<Cid>, options: &PinOptions) -> Result<Result<(), PinError>, AccessError> {
+        if let Some(block) = self.take_held() {
+            // A quota needs the outcome of an ordinary put.
+            if let ([root], None) = (roots.as_slice(), &self.account)
+                && self.pins.try_put_leaf(block.clone(), root, options).await.map_err(not_put)?
+            {
+                return Ok(Ok(()));
+            }
+            self.put_in_import(vec![block]).await?;
+        }
+        let keeping = self.keeping().await?;
+        if let Some(account) = &self.account {
+            account.pay_for_roots(&roots).await.map_err(not_put)?;
+        }
+        Ok(keeping.pin(roots, options).try_collect::<()>().await)
+    }
+
+    /// Acknowledges the blocks if the request has succeeded so far, and otherwise refunds them. Ends the import.
+    ///
+    /// # Errors
+    /// The error of `result`, or a failure to store or acknowledge blocks.
+    pub async fn finish<T, E: From<AccessError>>(mut self, result: Result<T, E>) -> Result<T, E> {
+        let result = match result {
+            Ok(value) => Box::pin(self.acknowledge()).await.map(|()| value).map_err(E::from),
+            Err(error) => Err(error),
+        };
+        if result.is_ok() {
+            self.account = None;
+        }
+        if let Some(task) = self.end() {
+            let _node_is_stopping = task.await;
+        }
+        result
+    }
+
+    async fn acknowledge(&self) -> Result<(), AccessError> {
+        // No part of one block can be left behind, so it needs no import. Without one, its charge is final.
+        if let Some(block) = self.take_held() {
+            self.put(vec![block]).await?;
+        }
+        let (Some(account), Some(keeping)) = (&self.account, self.keeping.get()) else { return Ok(()) };
+        if self.kind == UploadKind::Pinned {
+            return Ok(());
+        }
+        let attempt = "finishing the upload";
+        match account.settle(keeping.import().id, Settlement::Acknowledge).await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(AccessError::new(attempt, ImportError::Expired)),
+            Err(error) => Err(AccessError::new(attempt, error)),
+        }
+    }
+
+    /// Refunds the account, if it is still set, and then ends the import.
+    fn end(&mut self) -> Option<Task<()>> {
+        let (account, keeping) = (self.account.take().filter(|account| account.owner().is_some()), self.keeping.take());
+        if (account.is_none() && keeping.is_none()) || !runtime::can_spawn() {
+            return None;
+        }
+        Some(runtime::spawn(async move {
+            match (account, &keeping) {
+                (Some(account), Some(keeping)) => {
+                    let is_refunded =
+                        matches!(account.settle(keeping.import().id, Settlement::Discard).await, Ok(true));
+                    if !is_refunded {
+                        keeping.import().let_expire();
+                    }
+                }
+                (Some(account), None) => account.refund().await,
+                (None, _) => {}
+            }
+            if let Some(keeping) = keeping {
+                keeping.end().await;
+            }
+        }))
+    }
+
+    fn take_held(&self) -> Option<Block> {
+        match core::mem::replace(&mut *self.first.lock(), First::PassedOn) {
+            First::Held(block) => Some(block),
+            First::Awaited | First::PassedOn => None,
+        }
+    }
+
+    /// Blocks that a read finds must stay until they are pinned, and the read must find those that were put.
+    async fn prepare_read(&self) -> Result<(), AccessError> {
+        if self.kind != UploadKind::Unpinned {
+            self.keeping().await?;
+        }
+        let is_held = matches!(*self.first.lock(), First::Held(_));
+        if is_held && let Some(block) = self.take_held() {
+            self.put_in_import(vec![block]).await?;
+        }
+        Ok(())
+    }
+
+    /// The import protects the blocks until they are pinned, and marks an owner's upload as running.
+    async fn put_in_import(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        if self.kind != UploadKind::Unpinned || self.account.as_ref().is_some_and(|account| account.owner().is_some()) {
+            self.keeping().await?;
+        }
+        self.put(blocks).await
+    }
+
+    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        let written = match &self.account {
+            Some(account) => account.put_or_explain(blocks).await.map_err(not_put)?,
+            None => self.pins.node.put_many_once(blocks).await,
+        };
+        let outcome = |written: Result<Written, WriteError>| {
+            let is_new = written.map_err(not_put)?.outcome == Outcome::Created;
+            Ok(if is_new { PutOutcome::Created } else { PutOutcome::AlreadyPresent })
+        };
+        written.into_iter().map(outcome).collect()
+    }
+
+    async fn keeping(&self) -> Result<&Keeping<PinSet>, AccessError> {
+        let opened = self.keeping.get_or_try_init(|| async {
+            let keeping = Keeping::begin(self.pins.clone()).await?;
+            if let Some(account) = &self.account {
+                account.tie_to(keeping.import().id);
+            }
+            Ok::<_, PinError>(keeping)
+        });
+        opened.await.map_err(|error| AccessError::new("opening an import", error))
+    }
+}
+
+#[async_trait]
+impl BlockAccess for Upload {
+    async fn put_blocks(&self, mut blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        let count = blocks.len();
+        {
+            let mut first = self.first.lock();
+            match (core::mem::replace(&mut *first, First::PassedOn), blocks.as_slice()) {
+                (First::Awaited, [block]) => {
+                    *first = First::Held(block.clone());
+                    return Ok(vec![PutOutcome::Created]);
+                }
+                (First::Held(block), _) => blocks.push(block),
+                (First::Awaited | First::PassedOn, _) => {}
+            }
+        }
+        let mut outcomes = self.put_in_import(blocks).await?;
+        outcomes.truncate(count);
+        Ok(outcomes)
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        self.prepare_read().await?;
+        let failed = |source| AccessError::new("getting blocks", source);
+        let found = self.pins.node.get_many(names.to_vec(), Consistency::default()).await.map_err(failed)?;
+        found.value.into_iter().map(|found| found.map_err(failed)).collect()
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        self.prepare_read().await?;
+        let found = self.pins.node.has_many(names, Consistency::default()).await;
+        found.map(|answer| answer.value).map_err(|source| AccessError::new("looking for blocks", source))
+    }
+}
+
+impl Drop for Upload {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+fn not_put(source: impl std::error::Error + Send + Sync + 'static) -> AccessError {
+    AccessError::new("putting blocks", source)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,84 @@
+//! What an owner pays for an upload, however it ends.
+
+use core::time::Duration;
+
+use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_catalog::{ClusterVersion, Owner, OwnerUpdate};
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_member::consistency::Consistency;
+use blockraft_wire::client::PinOptions;
+
+use super::{Upload, UploadKind};
+use crate::account::Account;
+use crate::node::Node;
+use crate::pins::graph::tests::{block, lone_node};
+use crate::testing::settle::until;
+use crate::testing::virtual_time;
+
+fn alice() -> Owner {
+    Owner::new("alice").unwrap()
+}
+
+async fn node() -> Node {
+    let (node, mut update) = (lone_node(Duration::from_secs(8)).await, OwnerUpdate::default());
+    update.quota = Some(Some(10_000));
+    node.require_version(ClusterVersion::Hosting).await.unwrap();
+    node.set_owner(None, alice(), update).await.unwrap();
+    node
+}
+
+async fn upload(node: &Node, kind: UploadKind, blocks: Vec<Block>) -> Upload {
+    let upload = Upload::new(node.pin_set().of_owner(alice()), Some(Account::of_owner(node, alice())), kind);
+    upload.put_blocks(blocks).await.unwrap();
+    upload
+}
+
+async fn finish(upload: Upload) -> Result<(), AccessError> {
+    upload.finish(Ok(())).await
+}
+
+async fn charged(node: &Node) -> u64 {
+    node.owner(&alice(), Consistency::Linearizable).await.unwrap().value.unwrap().usage.uploaded_blocks
+}
+
+/// Leaves the charges and the import behind, as a crash does.
+fn crash(mut upload: Upload) {
+    upload.account = None;
+    upload.keeping.get().unwrap().import().let_expire();
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_crashed_upload_is_refunded_when_its_import_expires_and_other_uploads_are_not() {
+    let node = node().await;
+    let older = upload(&node, UploadKind::Unpinned, vec![block(1), block(2)]).await;
+    finish(upload(&node, UploadKind::Unpinned, vec![block(3), block(4)]).await).await.unwrap();
+    finish(upload(&node, UploadKind::Unpinned, vec![block(5)]).await).await.unwrap();
+    let crashed = upload(&node, UploadKind::Unpinned, (2..8).map(block).collect()).await;
+    assert_eq!(charged(&node).await, 7);
+    crash(crashed);
+    until(async || charged(&node).await == 5).await;
+    drop(older);
+    until(async || node.imports().await.unwrap().value.is_empty()).await;
+    assert_eq!(charged(&node).await, 3);
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn blocks_outside_the_pins_are_acknowledged() {
+    let node = node().await;
+    let partly = upload(&node, UploadKind::PartlyPinned, vec![block(1), block(2)]).await;
+    partly.pin(vec![block(1).cid(Codec::RAW)], &PinOptions::default()).await.unwrap().unwrap();
+    finish(partly).await.unwrap();
+    crash(upload(&node, UploadKind::PartlyPinned, vec![block(3)]).await);
+    until(async || charged(&node).await == 1).await;
+    assert_eq!(node.owner_garbage_bytes(&alice()).await.unwrap(), 300);
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn an_upload_of_many_blocks_fails_and_is_refunded_if_its_import_has_ended() {
+    let node = node().await;
+    let blocks = (0..1_100_u16).map(|number| Block::hash(HashCode::Blake3, number.to_be_bytes().to_vec()));
+    let late = upload(&node, UploadKind::Unpinned, blocks.collect()).await;
+    node.end_import(late.keeping.get().unwrap().import().id).await.unwrap();
+    finish(late).await.unwrap_err();
+    assert_eq!(charged(&node).await, 0);
+}
