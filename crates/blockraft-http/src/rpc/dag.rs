@@ -18,7 +18,7 @@ use crate::rpc::output::Form;
 
 pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     let (text, keep) = (call.cid_text()?, call.query.flag("pin", false)?);
-    let access = call.pinning_access(keep)?;
+    let (payer, node) = (call.payer(keep)?, call.node().clone());
     let input = codec(&call.query, "input-codec", Codec::DAG_JSON)?;
     let stored = codec(&call.query, "store-codec", Codec::DAG_CBOR)?;
     let hash: HashCode = match call.query.text("hash") {
@@ -27,14 +27,14 @@ pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     };
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
-            let bytes = whole(&access.access.node, part).await?;
+            let bytes = whole(&node, part).await?;
             let block = decode_aside(bytes.len(), move || -> Result<Block, Failure> {
                 Ok(Block::hash(hash, values::encode(stored, &values::decode(input, &bytes)?)?))
             });
             let block = block.await?;
-            let _memory = access.access.node.memory_budget().charge(block.bytes().len());
+            let _memory = node.memory_budget().charge(block.bytes().len());
             let cid = block.cid(stored);
-            store(&access, block, &cid, keep).await?;
+            store(&payer, block, &cid, keep).await?;
             output.line(&json!({ "Cid": { "/": text.text(&cid) } })).await?;
         }
         Ok(())
