@@ -5,7 +5,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, Command, ImportHolder, Imports, RequestCommand, RowError};
+use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, Imports, RequestCommand, RowError};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, LogIndex, Role};
 use blockraft_wire::client::OpenImport;
@@ -71,6 +71,8 @@ pub(crate) async fn watch_imports(
     let lease = leases.of(ImportHolder::Node);
     let mut looks = interval((lease / LOOKS_PER_LEASE).max(Duration::from_millis(1)));
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // An earlier leader may have expired an import, and stopped before the refund.
+    let mut is_refund_due = true;
     loop {
         tokio::select! {
             biased;
@@ -80,7 +82,7 @@ pub(crate) async fn watch_imports(
         let open = match rows.imports() {
             Ok(open) => open.value,
             Err(error) => {
-                warn!(error = &error as &dyn std::error::Error, "imports_unreadable");
+                warn!(error = &error as &dyn Error, "imports_unreadable");
                 continue;
             }
         };
@@ -90,32 +92,36 @@ pub(crate) async fn watch_imports(
         }
         let due = leases.look(&open);
         if driver.roles().borrow().role != Role::Leader {
+            is_refund_due = true;
             continue;
         }
-        let mut through = None;
         for (import, last_kept) in due {
             info!(%import, "import_abandoned");
+            is_refund_due = true;
             // After a failure, the next look finds the import again.
-            match writer.command(Command::ExpireImport { import, last_kept }).await {
-                Ok((written, _)) => through = Some(written.position.index),
-                Err(WriteError::Stopping) => return,
-                Err(_) => {}
+            if let Err(WriteError::Stopping) = writer.command(Command::ExpireImport { import, last_kept }).await {
+                return;
             }
         }
-        if let Some(through) = through
-            && let Err(error) = Box::pin(refund_abandoned_uploads(&writer, &rows, through)).await
-        {
-            debug!(%error, "uploads_not_refunded");
+        if is_refund_due {
+            match Box::pin(refund_abandoned_uploads(&writer, &rows)).await {
+                Ok(()) => is_refund_due = false,
+                Err(error) => debug!(%error, "uploads_not_refunded"),
+            }
         }
     }
 }
 
-/// After a failure or a change of leader, the keeper's periodic sweep refunds the rest.
+/// The keeper's periodic sweep refunds the uploads whose import has ended in another way.
 async fn refund_abandoned_uploads(
     writer: &Writer,
     rows: &CatalogReader<Arc<dyn Table>>,
-    through: LogIndex,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let AsOf { position, value: owners } = rows.owners(None, 1)?;
+    if owners.items.is_empty() {
+        return Ok(());
+    }
+    let through = position.index;
     let mut after = None;
     loop {
         let rows = rows.clone();
