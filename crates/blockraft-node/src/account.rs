@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use crate::answer::Written;
 use crate::charge_error::ChargeError;
-use crate::gc::owner_garbage::WasteLevel;
+use crate::gc::owner_garbage::{SHARED_GARBAGE_BYTES, WasteLevel};
 use crate::node::Node;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
@@ -316,7 +316,7 @@ impl OwnerAccount {
 
     /// Garbage below the limit is collected once per request, since open imports may protect it for a long time.
     async fn limit_waste(&self) -> Result<(), ChargeError> {
-        match self.node.waste_level(&self.owner).await? {
+        match self.node.waste_level(&self.owner, SHARED_GARBAGE_BYTES).await? {
             WasteLevel::Tolerated => return Ok(()),
             WasteLevel::High if self.has_collected.swap(true, Ordering::Relaxed) => return Ok(()),
             WasteLevel::RequestsOverLimit => return Err(ChargeError::TooMuchGarbage),
@@ -325,7 +325,7 @@ impl OwnerAccount {
         if let Err(error) = Box::pin(self.node.collect_garbage_of(&self.owner)).await {
             tracing::debug!(error = &error as &dyn std::error::Error, "collection_paused");
         }
-        match self.node.waste_level(&self.owner).await? {
+        match self.node.waste_level(&self.owner, SHARED_GARBAGE_BYTES).await? {
             WasteLevel::Tolerated | WasteLevel::High => Ok(()),
             WasteLevel::GarbageOverLimit => Err(ChargeError::GarbageDelayed),
             WasteLevel::RequestsOverLimit => Err(ChargeError::TooMuchGarbage),

@@ -60,6 +60,11 @@ impl Failure {
         Self { message: format!("{subject}: {}", self.message), ..self }
     }
 
+    /// Adds a detail in parentheses.
+    pub(crate) fn noting(self, detail: &str) -> Self {
+        Self { message: format!("{} ({detail})", self.message), ..self }
+    }
+
     /// An absent block. Clients look for the words of a Kubo that asks no network.
     pub(crate) fn absent(cid: &Cid) -> Self {
         Self::new(format!("block was not found locally (offline): ipld: could not find {cid}"))

@@ -55,6 +55,11 @@ impl PinAdder {
             // Kubo's rules for the other pins of the root apply once the pin is complete.
             added = self.set.add(root, options).await;
         }
+        if matches!(added, Err(PinError::OverQuota))
+            && let Some(usage) = self.set.quota_usage().await
+        {
+            return Err(failure(root, PinError::OverQuota).noting(&usage));
+        }
         added.map(drop).map_err(|error| failure(root, error))
     }
 

@@ -10,7 +10,9 @@ use futures::FutureExt;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tracing::Level;
 
+use crate::tests::audit::Trace;
 use crate::tests::client::{Answer, exchange};
 use crate::tests::cold_site::until;
 use crate::tests::fake_swarm::{FakeSwarm, remote};
@@ -165,6 +167,7 @@ async fn leave_garbage(user: &User<'_>, number: usize) {
 
 #[tokio::test]
 async fn garbage_behind_a_foreign_import_refuses_no_upload_and_a_refused_upload_deletes_none() {
+    let (trace, _traced) = Trace::at(Level::INFO);
     let site = Site::new().await;
     let (node, owner) = (&site.access.node, "alice".parse::<Owner>().unwrap());
     node.require_version(ClusterVersion::Hosting).await.unwrap();
@@ -179,9 +182,13 @@ async fn garbage_behind_a_foreign_import_refuses_no_upload_and_a_refused_upload_
     read(&alice.call("block/put", b"x").await, 507);
     read(&alice.call("block/put", b"").await, 200);
     assert_eq!(node.owner_garbage_bytes(&owner).await.unwrap(), 70);
+    let deletions = || Vec::from_iter(trace.lines("audited").into_iter().filter(|line| line.contains("owner/gc")));
+    assert_eq!(deletions(), [""; 0]);
     node.set_owner(None, owner.clone(), quota(10)).await.unwrap();
     read(&alice.call("block/put", b"x").await, 200);
-    assert!(node.owner_garbage_bytes(&owner).await.unwrap() <= 10);
+    assert_eq!(node.owner_garbage_bytes(&owner).await.unwrap(), 10);
+    let line = r#"who="cluster" action="owner/gc" objects=["6 blocks", "60 bytes"] outcome="done" owners=["alice"]"#;
+    assert_eq!(deletions(), [line]);
 }
 
 #[tokio::test]

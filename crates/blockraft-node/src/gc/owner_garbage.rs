@@ -25,7 +25,8 @@ pub(crate) enum WasteLevel {
 }
 
 impl Node {
-    pub(crate) async fn waste_level(&self, owner: &Owner) -> Result<WasteLevel, ReadError> {
+    /// No garbage is over the limit while all owners together have at most `shared_bytes`.
+    pub(crate) async fn waste_level(&self, owner: &Owner, shared_bytes: u64) -> Result<WasteLevel, ReadError> {
         let (quota, waste) = self.quota_and_waste(owner).await?;
         // Unpinning resets a block's age only after the cluster's first GC command, so that command comes early.
         let needs_ages = quota < waste.garbage_bytes && self.shared.reader.rows.collects_since().is_none();
@@ -33,7 +34,7 @@ impl Node {
             WasteLevel::Tolerated if needs_ages => WasteLevel::High,
             WasteLevel::GarbageOverLimit => {
                 let total = self.shared.reader.read_aside(CatalogReader::total_garbage_bytes).await?;
-                if SHARED_GARBAGE_BYTES < total { WasteLevel::GarbageOverLimit } else { WasteLevel::High }
+                if shared_bytes < total { WasteLevel::GarbageOverLimit } else { WasteLevel::High }
             }
             level => level,
         })
@@ -161,4 +162,4 @@ pub(crate) const WASTE_QUOTAS_MAX: u64 = 4;
 pub(crate) const DELAYED_QUOTAS_MAX: u64 = 16;
 
 /// While all owners together have no more garbage, nobody is refused for it. Small quotas would be exceeded too soon.
-const SHARED_GARBAGE_BYTES: u64 = 4 << 30;
+pub(crate) const SHARED_GARBAGE_BYTES: u64 = 4 << 30;

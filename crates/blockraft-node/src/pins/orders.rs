@@ -107,6 +107,13 @@ impl PinSet {
         Ok(pin)
     }
 
+    /// The usage and the quota of this set's owner in words, to explain [`PinError::OverQuota`].
+    #[doc(hidden)]
+    pub async fn quota_usage(&self) -> Option<String> {
+        let record = self.node.owner(self.owner.as_ref()?, Consistency::Linearizable).await.ok()?.value?;
+        Some(format!("{} of {} are used", human(record.usage.bytes()), human(record.quota?)))
+    }
+
     /// Explains [`PinState::OverQuota`], with the sizes.
     #[doc(hidden)]
     pub async fn quota_refusal(&self, id: PinId) -> Result<String, ReadError> {

@@ -10,6 +10,7 @@ use blockraft_wire::client::PinOptions;
 
 use super::{Upload, UploadKind};
 use crate::account::Account;
+use crate::gc::owner_garbage::WasteLevel;
 use crate::node::Node;
 use crate::pins::graph::tests::{block, lone_node};
 use crate::testing::settle::until;
@@ -81,4 +82,21 @@ async fn an_upload_of_many_blocks_fails_and_is_refunded_if_its_import_has_ended(
     node.end_import(late.keeping.get().unwrap().import().id).await.unwrap();
     finish(late).await.unwrap_err();
     assert_eq!(charged(&node).await, 0);
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn delayed_garbage_is_over_the_limit_only_beyond_sixteen_quotas_and_the_shared_allowance() {
+    let (node, mut update) = (node().await, OwnerUpdate::default());
+    update.quota = Some(Some(1_200));
+    node.set_owner(None, alice(), update).await.unwrap();
+    let (_foreign, owner) = (node.open_import().await.unwrap(), alice());
+    for quotas in 0..17 {
+        assert_ne!(node.waste_level(&owner, 0).await.unwrap(), WasteLevel::GarbageOverLimit);
+        let failed = upload(&node, UploadKind::Unpinned, (4 * quotas..4 * quotas + 4).map(block).collect()).await;
+        failed.finish::<(), _>(Err(AccessError::new("reading", core::fmt::Error))).await.unwrap_err();
+    }
+    assert_eq!(charged(&node).await, 0);
+    assert_eq!(node.waste_level(&owner, 17 * 1_200).await.unwrap(), WasteLevel::High);
+    assert_eq!(node.waste_level(&owner, 17 * 1_200 - 1).await.unwrap(), WasteLevel::GarbageOverLimit);
+    finish(upload(&node, UploadKind::Unpinned, vec![block(100)]).await).await.unwrap();
 }

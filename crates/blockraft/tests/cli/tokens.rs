@@ -1,6 +1,7 @@
 use serde_json::json;
 
-use crate::harness::LoneNode;
+use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::http_client::HttpClient;
 
 #[test]
 fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
@@ -35,6 +36,20 @@ fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
     run("pin rm CID --owner alice", 0, "unpinned");
     run("owner rm alice", 0, "removed");
     run("owner rm alice", 3, "no such owner");
+}
+
+#[test]
+fn an_owner_is_listed_with_its_garbage_and_a_refused_pin_with_the_usage() {
+    let (node, http) = LoneNode::start_with_http();
+    let token = node.run(&["token", "add", "laptop", "--owner", "alice", "--quota", "8"]);
+    let alice = HttpClient::at(http.address).with_token(token.text().trim());
+    alice.upload("block/put?pin=true", b"five!").done();
+    let refused = alice.rpc(&format!("pin/add?arg={}", node.put(b"four")));
+    assert!(refused.status == 507 && refused.text().contains("(5 B of 8 B are used)"), "{}", refused.text());
+    let pinned = node.run(&["pin", "ls", "--quiet", "--owner", "alice"]);
+    node.done(&["pin", "rm", "--owner", "alice", pinned.text().trim()]);
+    wait_until("the garbage", PATIENCE, || node.done(&["owner", "ls"])[0]["garbage_bytes"] == 5);
+    assert_eq!(node.run(&["owner", "ls"]).text(), "alice  0 B of 8 B used  0 pins  5 B garbage\n");
 }
 
 #[test]
