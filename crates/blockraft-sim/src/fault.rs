@@ -75,11 +75,13 @@ pub enum Fault {
     Clone,
     /// The members that a forced recovery has removed return as a majority.
     OldMajority,
+    /// Nodes are killed or shut down during the uploads of owners, in a scenario of its own.
+    InterruptedUploads,
 }
 
 impl Fault {
     /// All kinds.
-    pub const ALL: [Self; 35] = [
+    pub const ALL: [Self; 36] = [
         Self::Loss,
         Self::Duplication,
         Self::Straggling,
@@ -115,9 +117,10 @@ impl Fault {
         Self::LostBlocks,
         Self::Clone,
         Self::OldMajority,
+        Self::InterruptedUploads,
     ];
 
-    /// The kinds that strike only the second cluster of a run.
+    /// The kinds of the scenarios about identity and health, which strike only the second cluster of a run.
     pub const OF_SCENARIOS: [Self; 3] = [Self::LostBlocks, Self::Clone, Self::OldMajority];
 
     /// The name on the command line.
@@ -159,6 +162,7 @@ impl Fault {
             Self::LostBlocks => "lost-blocks",
             Self::Clone => "clone",
             Self::OldMajority => "old-majority",
+            Self::InterruptedUploads => "interrupted-uploads",
         }
     }
 

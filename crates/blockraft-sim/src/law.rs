@@ -104,6 +104,8 @@ pub enum Law {
     AllowedStopIsSafe,
     /// The clone of a connected member exits, and the member keeps working.
     CloneExits,
+    /// An upload that fits in its owner's quota isn't refused, whatever other owners do.
+    UploadWithinQuotaIsAccepted,
 }
 
 /// A law was broken.

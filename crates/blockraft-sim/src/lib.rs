@@ -61,7 +61,8 @@
 //!    recomputed.
 //! 4. Every existing block is read from every member.
 //! 5. About one run in four ends with a *scenario*: a new cluster of three to five nodes, with the production identity
-//!    checks, meets [lost blocks, a clone, or a returning old majority](fault::Fault::OF_SCENARIOS).
+//!    checks, meets [lost blocks, a clone, or a returning old majority](fault::Fault::OF_SCENARIOS). A few
+//!    other runs end with a new cluster of three nodes whose [uploads are interrupted](fault::Fault::InterruptedUploads).
 //!
 //! The [invariants](law::Law) are checked after every event. The same seed gives the same [trace
 //! hash](run::Report::hash) on every build of the same sources.
@@ -126,8 +127,8 @@
 //! Forced recovery: unlike in production, the recovered node stays connected to the other members, but clients don't
 //! use it. It is removed permanently when it adopts the others' history or when the fault phase ends.
 //!
-//! Scenarios: the only other faults are power cuts and cut links, while `can-stop` is asked. Nodes have no bucket and no
-//! pins, and save no high-water marks. A clone starts while its original is connected to all members. `can-stop` judges
+//! Scenarios: the only other faults are power cuts and cut links, while `can-stop` is asked. Nodes have no bucket, pin
+//! only uploads, and save no high-water marks. A clone starts while its original is connected to all members. `can-stop` judges
 //! the reports that a member collects, not those of a client. The handshake is that of custom transports, not QUIC's.
 //!
 //! Buckets: corrupt and lost packs are restored when the fault phase ends. Objects from before a forced recovery

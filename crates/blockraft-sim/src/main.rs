@@ -409,9 +409,11 @@ fn runs_for(known: &Known, mut limits: Limits) -> Limits {
         "CloneAdmitted" => &[Fault::Clone],
         "StartSkipsSearch" => &[Fault::LostBlocks],
         "StopIgnoresMissingCopies" | "StopIgnoresQuorum" => &[Fault::LostBlocks, Fault::PowerCut],
+        _ if known.source.starts_with("upload ") => &[Fault::InterruptedUploads],
         // No scenario catches the others, so it would only cost time.
         _ => {
-            limits.without = Fault::OF_SCENARIOS.into_iter().fold(limits.without, Faults::with);
+            limits.without =
+                Fault::OF_SCENARIOS.into_iter().fold(limits.without.with(Fault::InterruptedUploads), Faults::with);
             &Fault::ALL
         }
     };

@@ -325,9 +325,25 @@ marks! {
     SettingWritten = "a setting was written",
     /// A change of a setting lost a race.
     SettingOvertaken = "a change of a setting lost a race",
+    /// A node was killed during an owner's upload that had stored blocks.
+    KilledAmidUpload = "a node was killed during a charged upload",
+    /// A node shut down during an owner's upload that had stored blocks.
+    ShutDownAmidUpload = "a node shut down during a charged upload",
+    /// A quota refused an upload that had stored blocks.
+    RefusedAmidUpload = "a quota refused the rest of an upload",
+    /// An upload succeeded although its owner's excess garbage couldn't be deleted.
+    UploadedDespiteGarbage = "an upload succeeded while excess garbage had to stay",
+    /// An upload made the node delete its owner's garbage.
+    OwnerGarbageDeleted = "an owner's garbage was deleted",
 }
 
 impl Mark {
+    /// Whether only the [scenario with uploads](crate::fault::Fault::InterruptedUploads) meets the situation.
+    #[must_use]
+    pub fn needs_uploads(self) -> bool {
+        (Self::KilledAmidUpload..=Self::OwnerGarbageDeleted).contains(&self)
+    }
+
     /// Whether only worlds with [owners](crate::limits::Limits::owners) meet the situation.
     #[must_use]
     pub fn needs_owners(self) -> bool {

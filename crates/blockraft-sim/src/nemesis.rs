@@ -175,6 +175,7 @@ impl Nemesis {
             | Fault::LostBlocks
             | Fault::Clone
             | Fault::OldMajority
+            | Fault::InterruptedUploads
             | Fault::LateBirth => {}
         }
         if members.iter().all(|member| !member.is_up()) {

@@ -1,4 +1,4 @@
-//! The last part of some runs: a second cluster meets faults that involve the identity of nodes or the health verdict.
+//! The last part of some runs: a second cluster meets faults that involve node identity, the health verdict or uploads.
 //!
 //! The network of the first cluster has one process per node and no handshake, and its checkers know one history. Here,
 //! processes dial each other and pass the production identity checks.
@@ -8,6 +8,8 @@ mod faults;
 mod links;
 mod record;
 mod server;
+mod tenant;
+mod uploads;
 
 use core::cell::RefCell;
 use std::rc::Rc;
@@ -32,9 +34,15 @@ pub(crate) fn run(seed: u64, limits: &Limits, lines: Lines, now: Time) -> Option
     let has_scenario = chance.permille(SCENARIO_PERMILLE);
     let drawn = Fault::OF_SCENARIOS.into_iter().filter(|_| chance.permille(700)).fold(Faults::NONE, Faults::with);
     let drawn = drawn.minus(limits.without);
-    if !has_scenario || nodes < 3 || drawn == Faults::NONE {
+    let has_faults = has_scenario && drawn != Faults::NONE;
+    // Excluding the other scenarios selects this one.
+    let is_selected = Fault::OF_SCENARIOS.into_iter().all(|fault| limits.without.has(fault));
+    let has_uploads = (is_selected || !has_scenario && Chance::new(seed, 51).permille(UPLOADS_PERMILLE))
+        && !limits.without.has(Fault::InterruptedUploads);
+    if nodes < 3 || !(has_faults || has_uploads) {
         return None;
     }
+    let nodes = if has_uploads { 3 } else { nodes };
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("a runtime without I/O needs no resources");
     // Without a subscriber on this thread, `tracing` may disable the events that another thread's run checks.
@@ -42,7 +50,13 @@ pub(crate) fn run(seed: u64, limits: &Limits, lines: Lines, now: Time) -> Option
     let (record, end) = runtime.block_on(simulation::run(seed, async {
         let record = Rc::new(RefCell::new(Record::new(chance, lines, now)));
         record.borrow_mut().say(format_args!("a scenario begins, with a new cluster of {nodes} nodes"));
-        play(&mut Cluster::new(nodes, &record), drawn, limits.without).await;
+        let mut cluster = Cluster::new(nodes, &record);
+        if has_uploads {
+            uploads::play(&mut cluster).await;
+        } else {
+            play(&mut cluster, drawn, limits.without).await;
+        }
+        drop(cluster);
         let end = record.borrow().now();
         (record, end)
     }));
@@ -65,3 +79,6 @@ async fn play(cluster: &mut Cluster, drawn: Faults, without: Faults) -> Option<(
 }
 
 const SCENARIO_PERMILLE: u64 = 250;
+
+/// Among the runs without another scenario.
+const UPLOADS_PERMILLE: u64 = 20;

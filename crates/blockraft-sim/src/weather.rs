@@ -136,7 +136,7 @@ impl Weather {
         // Operators' mistakes come from a sequence of their own, so that other draws don't shift.
         let operators = &mut Chance::new(seed, 12);
         let is_drawn_here = |fault: &Fault| {
-            !matches!(fault, Fault::Shutdown | Fault::LateNotice | Fault::Lingering)
+            !matches!(fault, Fault::Shutdown | Fault::LateNotice | Fault::Lingering | Fault::InterruptedUploads)
                 && !Fault::OF_SCENARIOS.contains(fault)
         };
         for fault in Fault::ALL.into_iter().filter(is_drawn_here) {

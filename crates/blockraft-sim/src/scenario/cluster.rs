@@ -25,6 +25,10 @@ pub(super) struct Cluster {
     pub(super) disks: Vec<Disks>,
     /// The latest process of each member, unless it was stopped.
     pub(super) servers: Vec<Option<Rc<Server>>>,
+    /// For the processes that start from now on.
+    pub(super) import_lease: Option<Duration>,
+    /// Likewise.
+    pub(super) keeper_wait_max: Duration,
     log_entries_max: u64,
 }
 
@@ -36,6 +40,8 @@ impl Cluster {
             links: Arc::default(),
             disks: (0..nodes).map(|_| Disks::default()).collect(),
             servers: vec![None; nodes],
+            import_lease: None,
+            keeper_wait_max: Duration::MAX,
             log_entries_max: record.borrow_mut().chance.between(8, 80),
         };
         cluster.links.lock().latency = cluster.millis(1, 20);
@@ -67,7 +73,10 @@ impl Cluster {
         let compaction = &mut config.driver.replica.compaction;
         (compaction.entries_max, compaction.entries_kept) = (self.log_entries_max, self.log_entries_max / 2);
         self.record.borrow_mut().say(format_args!("node {} starts", place + 1));
-        Server::start(config, disks, &self.links, &self.record)
+        config.limits.import_lease = self.import_lease.unwrap_or(config.limits.import_lease);
+        let server = Server::start(config, disks, &self.links, &self.record);
+        server.process.set_keeper_wait_max(self.keeper_wait_max);
+        server
     }
 
     /// Starts a member, unless it runs.

@@ -1,15 +1,18 @@
 //! A process that runs a node behind the production identity checks, as `blockraft-server` does, with one client.
 
-use core::cell::{OnceCell, RefCell};
+use core::cell::{Cell, OnceCell, RefCell};
+use core::future::pending;
 use core::time::Duration;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use blockraft_blocks::{Block, HashCode, MemoryStore};
-use blockraft_catalog::MemoryTable;
+use blockraft_catalog::{MemoryTable, SessionLimits};
+use blockraft_keeper::Rows;
 use blockraft_log::MemoryDisk;
 use blockraft_node::simulation::{self, Process};
-use blockraft_node::{Node, NodeConfig, Parts, WIRE_VERSIONS, start_with_loop_task};
+use blockraft_node::start::start_inspected;
+use blockraft_node::{Node, NodeConfig, Parts, WIRE_VERSIONS};
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, Transport};
@@ -36,8 +39,11 @@ pub(super) struct Server {
     pub(super) process: Process,
     /// Set when the node has started.
     pub(super) node: OnceCell<Node>,
+    /// Set when the node has opened its catalog.
+    pub(super) rows: OnceLock<Rows>,
     /// Set when the process has exited.
     pub(super) exit: OnceCell<Disowned>,
+    is_shutting_down: Cell<bool>,
     peer: Peer,
     policy: Arc<WatchedPolicy>,
     links: Arc<Mutex<Links>>,
@@ -57,7 +63,9 @@ impl Server {
         let server = Rc::new(Self {
             process: Process::new(config.seed),
             node: OnceCell::new(),
+            rows: OnceLock::new(),
             exit: OnceCell::new(),
+            is_shutting_down: Cell::new(false),
             peer,
             policy: Arc::new(policy),
             links: Arc::clone(links),
@@ -95,6 +103,12 @@ impl Server {
         self.process.crash();
     }
 
+    /// Shuts the node down. Its clients keep running until the process is killed.
+    pub(super) async fn shut_down(&self, node: &Node) {
+        self.is_shutting_down.set(true);
+        node.shutdown().await;
+    }
+
     /// Whether a peer has lately refused the process as removed.
     pub(super) fn has_heard_of_removal(&self) -> bool {
         self.policy.removal.lock().is_some_and(|at| at.elapsed() < REPORT_IS_RECENT)
@@ -113,11 +127,17 @@ impl Server {
     }
 
     async fn serve(self: Rc<Self>, config: NodeConfig, parts: Parts) -> Result<Disowned, (Law, String)> {
-        let policy = &self.policy.members;
+        let (policy, rows) = (&self.policy.members, &self.rows);
+        let starting = async move {
+            start_inspected(config, parts, SessionLimits::FORMAT, &|assembly| {
+                rows.get_or_init(|| assembly.rows.clone());
+            })
+            .await
+        };
         let node = tokio::select! {
             biased;
             by = policy.refused_as(IdentityRefusal::Superseded) => return Ok(Disowned::Superseded { by }),
-            started = Box::pin(start_with_loop_task(config, parts)) => started,
+            started = Box::pin(starting) => started,
         };
         let node = node.map_err(|error| (Law::Starts, format!("doesn't start: {error:?}")))?;
         policy.report_removals_to(node.removal_fence());
@@ -134,7 +154,12 @@ impl Server {
         tokio::select! {
             biased;
             why = policy.disowned(node.roles()) => Ok(why),
-            reason = node.stopped() => Err((Law::NoPanic, format!("stopped: {reason:?}"))),
+            reason = node.stopped() => {
+                if self.is_shutting_down.get() {
+                    pending::<()>().await;
+                }
+                Err((Law::NoPanic, format!("stopped: {reason:?}")))
+            }
         }
     }
 

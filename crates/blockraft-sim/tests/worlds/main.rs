@@ -35,7 +35,7 @@ fn sixty_more_seeds_violate_no_invariant_and_meet_most_situations() {
     let sum = campaign(10, 70, Times::Once).run(|_| {});
     assert_eq!(sum.failures, []);
     assert_eq!(sum.seeds, 60);
-    let has_own_test = |mark: &Mark| OF_POINTS.contains(mark) || mark.needs_owners();
+    let has_own_test = |mark: &Mark| OF_POINTS.contains(mark) || mark.needs_owners() || mark.needs_uploads();
     let missing: Vec<&str> = sum.missing().filter(|mark| !has_own_test(mark)).map(Mark::name).collect();
     assert!(missing.len() < 12, "{missing:?}");
     assert!(sum.committed > 1_000, "{sum:?}");
@@ -193,6 +193,37 @@ fn an_ignored_fence_a_wrong_permission_to_stop_or_an_admitted_clone_is_a_violati
     ] {
         let breach = |seed| run(seed, &short_runs(), Planted::bug(bug), Lines::Dropped).breach;
         assert!((0..200).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
+    }
+}
+
+/// Short runs that all end with the scenario of uploads.
+fn runs_with_uploads() -> Limits {
+    let without = Fault::OF_SCENARIOS.into_iter().fold(Limits::default().without, |all, fault| all.with(fault));
+    Limits { without, nodes: Some(3), ..short_runs() }
+}
+
+#[test]
+fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twice() {
+    let sum = Campaign { limits: runs_with_uploads(), ..campaign(0, 6, Times::Twice) }.run(|_| {});
+    assert_eq!(sum.failures, []);
+    for mark in Mark::ALL.iter().filter(|mark| mark.needs_uploads()) {
+        assert!(0 < sum.marks.count(*mark), "{mark:?}");
+    }
+}
+
+/// Negative controls for the invariants of uploads.
+#[cfg(seeded_bugs)]
+#[test]
+fn a_missing_refund_a_missing_acknowledgement_or_a_refusal_for_delayed_garbage_is_a_violation() {
+    use blockraft_sim::law::Law;
+
+    for (bug, law, text) in [
+        ("AbandonedUploadStaysCharged", Law::UsageIsTrue, "pays too much"),
+        ("UploadNotAcknowledged", Law::UsageIsTrue, "pays too little"),
+        ("DelayedGarbageRefusesUpload", Law::UploadWithinQuotaIsAccepted, ""),
+    ] {
+        let breach = |seed| run(seed, &runs_with_uploads(), Planted::bug(bug), Lines::Dropped).breach;
+        assert!((0..20).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
     }
 }
 

@@ -1,0 +1,173 @@
+//! A scenario in which owners with small quotas upload beside a slow upload, while nodes are killed and shut down.
+
+use core::time::Duration;
+use std::rc::Rc;
+
+use blockraft_keeper::Rows;
+use blockraft_node::simulation::Task;
+use blockraft_node::{ClusterVersion, Node, OwnerUpdate, UploadKind};
+use futures::FutureExt;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
+
+use crate::fault::Fault;
+use crate::law::Law;
+use crate::marks::Mark;
+use crate::scenario::cluster::{Cluster, POLL_INTERVAL};
+use crate::scenario::server::Server;
+use crate::scenario::tenant::{Ending, Plan, Tenant};
+
+/// Returns `None` after a violation.
+pub(super) async fn play(cluster: &mut Cluster) -> Option<()> {
+    cluster.import_lease = Some(IMPORT_LEASE);
+    cluster.heal().await?;
+    let tenants = ["slow", "alice", "bob", "carol"].map(|name| Tenant::new(name, &cluster.record));
+    for (place, tenant) in cluster.places().cycle().zip(&tenants) {
+        let is_created = async || create_owner(cluster, place, tenant).await;
+        cluster.expect(Law::Progress, "an owner can't be created", is_created).await?;
+    }
+    let [slow, busy @ ..] = &tenants;
+
+    // Its import delays the deletion of all newer garbage.
+    let (slow_place, (resume, resumed)) = (cluster.any_place(), oneshot::channel::<()>());
+    let plan = Plan { kind: UploadKind::Unpinned, blocks: 2, ending: Ending::Finished };
+    let slow_upload = spawn(cluster, slow_place, |node| Rc::clone(slow).upload(node, plan, resumed.map(drop)));
+    for _ in 0..SLOW_ROUNDS {
+        round(cluster, busy, Some(slow_place)).await?;
+    }
+    drop(resume);
+    join(slow_upload).await;
+    for _ in 0..LATER_ROUNDS {
+        round(cluster, busy, None).await?;
+    }
+    check(cluster, &tenants).await
+}
+
+async fn create_owner(cluster: &Cluster, place: usize, tenant: &Tenant) -> bool {
+    let (owner, mut update) = (tenant.owner.clone(), OwnerUpdate::default());
+    update.quota = Some(Some(tenant.quota()));
+    let create = async move |_: &Server, node: &Node| {
+        node.require_version(ClusterVersion::Hosting).await.is_ok() && node.set_owner(None, owner, update).await.is_ok()
+    };
+    cluster.on(place, create).await == Some(true)
+}
+
+/// Each tenant sends a request. Sometimes the node of one is interrupted, unless it is the `spared` one.
+async fn round(cluster: &mut Cluster, tenants: &[Rc<Tenant>], spared: Option<usize>) -> Option<()> {
+    let places = Vec::from_iter(tenants.iter().map(|_| cluster.any_place()));
+    let mut requests = Vec::new();
+    for (tenant, place) in tenants.iter().zip(&places) {
+        tenant.is_amid_upload.set(false);
+        requests.extend(spawn(cluster, *place, |node| Rc::clone(tenant).act(node)));
+    }
+    let exposed = Vec::from_iter(tenants.iter().zip(places).filter(|(_, place)| Some(*place) != spared));
+    if let Some((_, first)) = exposed.first()
+        && cluster.permille(250)
+    {
+        // Usually the fault comes early if an upload has stored blocks and waits for its client.
+        let (deadline, is_aimed) = (Instant::now() + cluster.millis(0, 600), cluster.permille(700));
+        let waiting = || exposed.iter().find(|(tenant, _)| tenant.is_amid_upload.get()).map(|(_, place)| *place);
+        while Instant::now() < deadline && !(is_aimed && waiting().is_some()) {
+            sleep(Duration::from_millis(10)).await;
+        }
+        let (victim, is_clean) = (waiting().unwrap_or(*first), cluster.permille(500));
+        let mark = if is_clean { Mark::ShutDownAmidUpload } else { Mark::KilledAmidUpload };
+        cluster.record.borrow_mut().marks.extend(waiting().map(|_| mark));
+        cluster.record.borrow_mut().strike(Fault::InterruptedUploads, victim);
+        if is_clean {
+            cluster.on(victim, async |server, node| server.shut_down(node).await).await;
+            // Some requests learn of the shutdown before the process exits.
+            sleep(cluster.millis(0, 300)).await;
+        }
+        cluster.stop(victim);
+        cluster.disks[victim].blocks.reopen();
+        sleep(cluster.millis(0, 1_000)).await;
+        cluster.heal().await?;
+    }
+    join(requests).await;
+    cluster.record.borrow().breach.is_none().then_some(())
+}
+
+/// Starts a request in the process of a member, if its node runs.
+fn spawn<F>(cluster: &Cluster, place: usize, request: impl FnOnce(Node) -> F) -> Option<Task<Option<()>>>
+where
+    F: Future<Output = Option<()>> + 'static,
+{
+    let server = cluster.servers[place].as_ref()?;
+    Some(server.process.spawn(request(server.node.get()?.clone())))
+}
+
+async fn join(requests: impl IntoIterator<Item = Task<Option<()>>>) {
+    for request in requests {
+        let _ends_with_its_process = request.await;
+    }
+}
+
+/// Each owner must come to pay for its acknowledged blocks and no others, and these must be readable.
+async fn check(cluster: &mut Cluster, tenants: &[Rc<Tenant>]) -> Option<()> {
+    let mut settled = settle(cluster, tenants, 2 * IMPORT_LEASE).await;
+    if settled.is_err() {
+        // Some refunds are left to the keeper. Its sweep may come early only now that no put is under way.
+        cluster.keeper_wait_max = Duration::from_secs(2);
+        cluster.places().for_each(|place| cluster.stop(place));
+        cluster.heal().await?;
+        settled = settle(cluster, tenants, 5 * IMPORT_LEASE).await;
+    }
+    if let Err(what) = settled.and_then(|()| each_catalog(cluster, recount)) {
+        cluster.record.borrow_mut().violate(Law::UsageIsTrue, what);
+        return None;
+    }
+    let mut names = Vec::new();
+    for tenant in tenants {
+        names.extend(tenant.acknowledged.borrow().iter().map(|block| *block.multihash()));
+    }
+    let what = "a block of an acknowledged upload can't be read";
+    cluster.expect(Law::NothingLost, what, async || cluster.serves(&mut names).await).await
+}
+
+/// Waits until all refunds are done, and every catalog has the expected usages.
+async fn settle(cluster: &Cluster, tenants: &[Rc<Tenant>], time_max: Duration) -> Result<(), String> {
+    let deadline = Instant::now() + time_max;
+    loop {
+        let settled = each_catalog(cluster, |rows| compare_usage(rows, tenants));
+        if settled.is_ok() || deadline <= Instant::now() {
+            return settled;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn each_catalog(cluster: &Cluster, check: impl Fn(&Rows) -> anyhow::Result<()>) -> Result<(), String> {
+    cluster.places().try_for_each(|place| {
+        let rows = cluster.servers[place].as_ref().and_then(|server| server.rows.get());
+        let rows = rows.ok_or_else(|| format!("node {} doesn't run", place + 1))?;
+        check(rows).map_err(|error| format!("node {}: {error}", place + 1))
+    })
+}
+
+fn compare_usage(rows: &Rows, tenants: &[Rc<Tenant>]) -> anyhow::Result<()> {
+    let imports = rows.imports()?;
+    anyhow::ensure!(imports.value.is_empty(), "an import stays open");
+    let abandoned = rows.abandoned_uploads(None, imports.position.index)?;
+    anyhow::ensure!(abandoned.is_empty(), "abandoned uploads stay charged: {abandoned:?}");
+    for tenant in tenants {
+        let (owner, expected) = (&tenant.owner, tenant.usage());
+        let used = rows.owner(owner)?.value.map_or(0, |record| record.usage.bytes());
+        anyhow::ensure!(*expected.start() <= used, "{owner} pays too little: {used} bytes, not {expected:?}");
+        anyhow::ensure!(used <= *expected.end(), "{owner} pays too much: {used} bytes, not {expected:?}");
+    }
+    Ok(())
+}
+
+fn recount(rows: &Rows) -> anyhow::Result<()> {
+    let (recount, underflows) = (rows.export()?.recount(&|| true)?, rows.underflows());
+    anyhow::ensure!(recount.faults + underflows == 0, "{recount:?}, and {underflows} underflows");
+    Ok(())
+}
+
+const IMPORT_LEASE: Duration = Duration::from_secs(8);
+
+/// Enough for more than two quotas of garbage.
+const SLOW_ROUNDS: usize = 10;
+
+const LATER_ROUNDS: usize = 5;
