@@ -12,7 +12,7 @@ use crate::cluster::model::endpoint::{Endpoint, Unavailable, first, text, unless
 use crate::cluster::model::graph::Graph;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::pin;
-use crate::cluster::model::world::{Case, Fact, Feature, Script, World};
+use crate::cluster::model::world::{Case, Fact, Feature, REFUSED_OWNER, Script, World};
 
 /// Each case has owners of its own, and leaves pins for the recount.
 pub(crate) const FEATURE: Feature = Feature {
@@ -24,6 +24,7 @@ pub(crate) const FEATURE: Feature = Feature {
         |case| upgraded(case, limited),
         |case| upgraded(case, deployed),
         |case| upgraded(case, nearly_full),
+        |case| upgraded(case, unpinned),
         |case| upgraded(case, after_upgrade),
     ],
     key: "owner",
@@ -108,12 +109,23 @@ fn nearly_full(case: &mut Case<'_>) -> Result<()> {
     ann.request_pin(case, &large, &[&plain, &named])?;
     ann.renew(case)?;
     case.reach(&[&plain, &named])?;
-    ann.exceed_quota(case)?;
+    ann.exceed_quota(case, ADD)?;
     let is_disturbed = case.is_under_load && case.world.has_faults;
     ann.add(case, ADD, small.bytes(), &[&plain, &named, &last]).map_err(|error| {
         // A fault can keep the node from refunding the refused upload.
         if is_disturbed && format!("{error:#}").contains("quota") { error.context(Unavailable) } else { error }
     })
+}
+
+/// One owner's uploads without a pin succeed. Those of another are refused midway, unless a fault interrupts them first.
+fn unpinned(case: &mut Case<'_>) -> Result<()> {
+    let (ann, bob) = (User::new(case, REFUSED_OWNER, " --quota 10000")?, User::new(case, "bob", " --quota 1GiB")?);
+    let leaves = Vec::from_iter((0..400).map(|leaf| Graph::leaf(format!("{leaf:4}{:27};", case.name))));
+    let (car, import) = (Graph::above(&case.name, &leaves).car(), "dag/import?pin-roots=false");
+    case.world.records().owners.insert(ann.name.clone(), car.len());
+    ensure!(unless(&["quota"], ann.upload(case, import, &car))?.is_none(), "the quota doesn't hold");
+    ann.exceed_quota(case, &format!("{ADD}&pin=false"))?;
+    bob.add(case, import, &car, &[])
 }
 
 /// Leaves usage that the older release has counted: two pins of one root, and a refused upload.
@@ -127,7 +139,7 @@ fn before_upgrade(case: &mut Case<'_>) -> Result<()> {
     let (plain, named) = (ann.pin(case, &file, ""), ann.pin(case, &file, &case.name));
     ann.add(case, ADD, file.bytes(), &[&plain])?;
     ann.request_pin(case, &file, &[&plain, &named])?;
-    ann.exceed_quota(case)?;
+    ann.exceed_quota(case, ADD)?;
     case.world.records().notes.insert(EARLY_TOKEN, (Instant::now()..Instant::now(), ann.token));
     Ok(())
 }
@@ -254,10 +266,10 @@ impl User {
     }
 
     /// Uploads a DAG of about 30,000 bytes. Its first batch of blocks has 8,192 bytes, and is charged before the refusal.
-    fn exceed_quota(&self, case: &mut Case<'_>) -> Result<()> {
+    fn exceed_quota(&self, case: &mut Case<'_>, add: &str) -> Result<()> {
         let file: Vec<u8> = (0..400).flat_map(|chunk| format!("{chunk:4}{:28}", case.name).into_bytes()).collect();
         case.world.records().owners.insert(self.name.clone(), file.len());
-        let upload = self.upload(case, &format!("{ADD}&chunker=size-32&max-file-links=400"), &file);
+        let upload = self.upload(case, &format!("{add}&chunker=size-32&max-file-links=400"), &file);
         ensure!(unless(&["quota"], upload)?.is_none(), "the quota doesn't hold");
         Ok(())
     }

@@ -15,7 +15,7 @@ use crate::cluster::model::endpoint::{Endpoint, unless};
 use crate::cluster::model::graph::{Graph, raw};
 use crate::cluster::model::history::{self, Facts, History};
 use crate::cluster::model::pin;
-use crate::cluster::model::world::World;
+use crate::cluster::model::world::{REFUSED_OWNER, World};
 use crate::s3::tenant::Tenant;
 
 /// Judges all nodes, and returns a summary.
@@ -24,6 +24,7 @@ pub(crate) fn cluster(world: &World) -> Result<String> {
     facts(world, at, None)?;
     let incomplete = world.remove_open_pins(at)?;
     ensure!(incomplete.is_empty(), "no request explains these incomplete pins: {incomplete:?}");
+    refunds(world, at)?;
     at.cli("imports end --all")?;
     for history in &mut world.records().histories {
         history.keys().iter().filter(|key| key.starts_with("block ")).for_each(|key| history.allow_without(key));
@@ -40,6 +41,24 @@ pub(crate) fn cluster(world: &World) -> Result<String> {
         found.len(),
         at.stored()?.len()
     ))
+}
+
+/// Refused and interrupted uploads must be refunded without GC, which would remove their charges anyway.
+fn refunds(world: &World, at: &Endpoint) -> Result<()> {
+    // That feature also ends the imports of stopped nodes, which leaves their refunds to a sweep minutes later.
+    if world.collects() || !world.records().owners.keys().any(|name| name.starts_with(REFUSED_OWNER)) {
+        return Ok(());
+    }
+    let end = Instant::now() + REFUND_TIME_MAX;
+    loop {
+        let mut charged = at.cli("owner ls")?;
+        charged.retain(|it| it["name"].as_str().is_some_and(|name| name.starts_with(REFUSED_OWNER)) && it["used"] != 0);
+        if charged.is_empty() {
+            return Ok(());
+        }
+        ensure!(Instant::now() < end, "failed uploads stay charged: {charged:?}");
+        wait::pause(Duration::from_secs(1));
+    }
 }
 
 /// The node must have exactly the `expected` facts, and exactly the blocks that these reach.
@@ -178,3 +197,6 @@ pub(crate) const PAUSED: &[&str] = &["being pinned", "being imported or pinned",
 
 const EXAMPLES_MAX: usize = 3;
 const COLLECTION_TIME_MAX: Duration = Duration::from_secs(90);
+
+/// Three times the lease of a node's import.
+const REFUND_TIME_MAX: Duration = Duration::from_secs(90);

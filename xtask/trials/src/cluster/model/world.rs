@@ -104,6 +104,9 @@ pub(crate) struct Case<'a> {
     feature: &'static str,
 }
 
+/// The names of owners without a successful upload begin with this word.
+pub(crate) const REFUSED_OWNER: &str = "refused";
+
 /// A key with its value.
 pub(crate) type Fact = (String, String);
 
