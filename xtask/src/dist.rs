@@ -3,6 +3,7 @@
 //! Two runs on one machine and one commit give the same bytes: every file has the time of the commit and the owner root,
 //! and no file names a path of the machine.
 
+mod baseline_cpu;
 mod check;
 mod debian;
 mod files;
@@ -29,13 +30,21 @@ use crate::workspace::Workspace;
 /// Build a tarball and a Debian package of `blockraft` in target/packages
 #[derive(Debug, Args)]
 pub(crate) struct Dist {
-    /// Also install the Debian package in an empty Debian system, run a node there, and remove the package (as root)
+    /// Also run the program on an emulated x86-64-v2 CPU. Then install the Debian package in an empty Debian system, run a
+    /// node there, and remove the package (as root)
     #[arg(long)]
     check: bool,
+
+    /// Build nothing, and only run this `blockraft` program on the emulated CPU (needs qemu-x86_64)
+    #[arg(long, value_name = "FILE", conflicts_with = "check")]
+    check_cpu: Option<PathBuf>,
 }
 
 impl Dist {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
+        if let Some(program) = &self.check_cpu {
+            return baseline_cpu::check(program, Scratch::claim(None, "dist")?.path());
+        }
         for tool in ["tar", "xz", "gzip"] {
             ensure!(process::exists(tool), "{tool} is missing, so no package can be made on this machine");
         }
@@ -53,7 +62,11 @@ impl Dist {
         ensure!(process::exists("dpkg-deb"), "dpkg-deb is missing, so there is a tarball and no Debian package");
         let package = debian::make(&release, &program, &manual, &texts, scratch.path(), &folder)?;
         announce(&package)?;
-        if self.check { check::install_and_remove(&package, scratch.path()) } else { Ok(()) }
+        if self.check {
+            baseline_cpu::check(&program.path, scratch.path())?;
+            check::install_and_remove(&package, scratch.path())?;
+        }
+        Ok(())
     }
 }
 

@@ -65,14 +65,14 @@ fn folder_name(sys_version: &str, compiler: &Compiler) -> String {
 }
 
 /// RocksDB checks every record with CRC32C. Without these flags, the checksum is computed in software.
+///
+/// Packages run on other machines, so the flags don't depend on this CPU. RocksDB detects Arm's extensions at run time, but
+/// not those of x86-64, where common virtual CPUs lack PCLMULQDQ.
 fn compiler_flags() -> String {
     let mut flags = std::env::var("CXXFLAGS").unwrap_or_default();
-    #[cfg(target_arch = "x86_64")]
-    if std::arch::is_x86_feature_detected!("sse4.2") && std::arch::is_x86_feature_detected!("pclmulqdq") {
-        flags.push_str(" -msse4.2 -mpclmul");
-    }
-    #[cfg(target_arch = "aarch64")]
-    if std::arch::is_aarch64_feature_detected!("crc") && std::arch::is_aarch64_feature_detected!("aes") {
+    if cfg!(target_arch = "x86_64") {
+        flags.push_str(" -msse4.2");
+    } else if cfg!(target_arch = "aarch64") {
         flags.push_str(" -march=armv8-a+crc+crypto");
     }
     flags.trim().to_owned()
