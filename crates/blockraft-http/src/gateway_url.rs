@@ -35,6 +35,12 @@ impl GatewayUrl {
         self.host.parse().ok()
     }
 
+    /// The URL as text, always with the port.
+    pub(crate) fn origin(&self) -> String {
+        let (scheme, Self { host, port, .. }) = (if self.has_tls { "https" } else { "http" }, self);
+        if host.contains(':') { format!("{scheme}://[{host}]:{port}") } else { format!("{scheme}://{host}:{port}") }
+    }
+
     /// The protocol of the host in a multiaddress.
     pub(crate) fn family(&self) -> &'static str {
         match self.address() {

@@ -22,6 +22,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::caller::Caller;
+use crate::gateway_url::GatewayUrl;
 use crate::served::{HttpConfig, Served};
 use crate::token::Scope;
 
@@ -100,11 +101,10 @@ pub(crate) async fn last_backup(node: &Node) -> Option<u64> {
 /// The gateway for links of the page; `None` if the gateway is off, or if links would need a token.
 fn gateway(config: &HttpConfig) -> Option<String> {
     let address = config.gateway.filter(|_| !config.public_shared)?;
-    if address.ip().is_loopback() {
-        return Some(format!("http://{address}"));
-    }
-    let scheme = if config.tls.is_some() { "https" } else { "http" };
-    (config.public_reads || config.insecure).then(|| format!("{scheme}://{address}"))
+    let is_loopback = address.ip().is_loopback();
+    let scheme = if config.tls.is_some() && !is_loopback { "https" } else { "http" };
+    let url = config.gateway_url.as_ref().map_or_else(|| format!("{scheme}://{address}"), GatewayUrl::origin);
+    (is_loopback || config.public_reads || config.insecure).then_some(url)
 }
 
 /// The state of the node's block store in a word.

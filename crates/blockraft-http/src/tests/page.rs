@@ -76,6 +76,18 @@ async fn the_overview_tells_of_members_and_space() {
 }
 
 #[tokio::test]
+async fn the_overview_links_to_the_configured_gateway_url() {
+    for (url, link) in [("https://one.example", "https://one.example:443"), ("http://[::1]:8081", "http://[::1]:8081")]
+    {
+        let mut config = HttpConfig::new("1.2.3");
+        config.gateway_url = Some(url.parse().unwrap());
+        let site = Site::of(1, config).await;
+        let overview: Value = serde_json::from_slice(&site.ask_api("/overview", &[]).await.body).unwrap();
+        assert_eq!(overview["gateway"], link);
+    }
+}
+
+#[tokio::test]
 async fn files_are_saved_under_their_names_and_never_shown_by_the_api() {
     let site = Site::new().await;
     let file = site.add(b"<script>alert(1)</script>").await;
