@@ -112,6 +112,7 @@ const deploy = async (name, heading, headers) => {
     'index.html': `<!doctype html><link rel="stylesheet" href="s.css"><img id="logo" src="logo.svg"><h1>${heading}</h1>
       <form method="post" action="${call}"><button>Send</button></form><a href="${url}/overview?intruder" target="_top">Leave</a>
       <p style="background: url(${url}/overview?intruder)" onclick="this.textContent = 'ran'">inert</p>
+      <div><template shadowrootmode="open"><link rel="preconnect" href="${url}"><iframe hidden></iframe></template></div>
       <script>
         Promise.allSettled([fetch('${call}', { method: 'POST', mode: 'no-cors' }), fetch('${url}/overview?intruder')]).then(([, read]) => {
           document.querySelector('p').textContent = 'read ' + read.status + ', opener ' + opener
@@ -143,6 +144,8 @@ const assertPreviewed = async (cid, heading) => {
 const assertConfined = async () => {
   for (const text of ['inert', 'Send', 'Leave']) await previewed.getByText(text).click({ noWaitAfter: true })
   await previewed.getByText('inert').waitFor()
+  // A browser connects in advance for these elements, whatever the policy says. Locators also search shadow roots.
+  assert.equal(await previewed.locator('iframe, link[rel=preconnect], a[href^=http]').count(), 0)
   // Even a script in the outer frame would get nowhere.
   const outcomes = await sandbox.locator('body').evaluate((_, url) => Promise.all([
     async () => sessionStorage.length,

@@ -1,10 +1,13 @@
 // Runs in the preview frame, which has an opaque origin and no network: inlines a page's styles and images.
 //
-// The result goes into a further frame that runs no scripts. Safety rests on the sandbox and on the policy in page.rs,
-// not on the rewriting here.
+// The result goes into a further frame that runs no scripts. The sandbox and the policy in page.rs block all requests.
+// They don't stop a browser from connecting in advance, so the elements that cause such connections are removed here.
 
 const SITE = 'https://site.invalid'
 const CSS_URL = /url\(["']?([^"'()]+)["']?\)/g
+/** Selectors don't search a template, which can become a shadow root. */
+const REMOVED = 'script, base, iframe, frame, fencedframe, object, embed, template, source, meta[http-equiv]'
+const ANCHORS = ':is(a, area)[*|href]'
 /** A page can name one large file many times. */
 let inlineBytesLeft = 32 << 20
 const files = new Map()
@@ -17,6 +20,7 @@ window.addEventListener('message', async ({ source, data, ports }) => {
 })
 
 const make = (tag, properties) => Object.assign(document.createElement(tag), properties)
+const parse = (html) => new DOMParser().parseFromString(html, 'text/html')
 const textOf = (bytes) => new TextDecoder().decode(bytes)
 
 async function render (names) {
@@ -38,17 +42,25 @@ async function render (names) {
 }
 
 async function inlinePage (text, base) {
-  const page = new DOMParser().parseFromString(text, 'text/html')
+  const page = parse(text)
   const all = (selector) => page.querySelectorAll(selector)
-  for (const unused of all('script, base, iframe, source, meta[http-equiv], link:not([rel~=stylesheet])')) unused.remove()
-  for (const link of all('a[href], area[href]')) link.target = '_blank'
-  for (const link of all('link[href]')) link.href = await inline(link.getAttribute('href'), base, 'text/css')
+  for (const unused of all(`${REMOVED}, link:not([rel~=stylesheet][href])`)) unused.remove()
+  for (const anchor of all(ANCHORS)) {
+    anchor.setAttribute('href', 'data:,')
+    anchor.setAttribute('target', '_blank')
+  }
+  for (const link of all('link')) link.setAttribute('href', await inline(link.getAttribute('href'), base, 'text/css'))
   for (const style of all('style')) style.textContent = await inlineStyle(style.textContent, base)
   for (const image of all('img[src]')) {
     image.removeAttribute('srcset')
     image.src = await inline(image.getAttribute('src'), base)
   }
-  return `<!doctype html>${page.documentElement.outerHTML}`
+  const html = `<!doctype html>${page.documentElement.outerHTML}`
+  // Misnested markup can yield other elements when the frame parses it again.
+  if (parse(html).querySelector(`${REMOVED}, link:not([href^="data:"]), ${ANCHORS}:not([href="data:,"])`)) {
+    throw new Error('This page has malformed HTML that could open network connections.')
+  }
+  return html
 }
 
 async function inlineStyle (text, base) {
@@ -61,7 +73,7 @@ async function inlineStyle (text, base) {
 async function inline (address, base, type) {
   try {
     const url = new URL(address, base)
-    if (url.protocol === 'data:') return address
+    if (url.protocol === 'data:') return url.href
     if (url.origin !== SITE) return 'data:,'
     let content = await read(url)
     if ((inlineBytesLeft -= content.byteLength) < 0) return 'data:,'
