@@ -1,4 +1,4 @@
-# Three members on one host. docs/setup/containers.md says how to build the image and to make the secret.
+# Three members on one host, for Compose 2 or later. docs/setup/containers.md says how to build the image and to make the secret.
 name: blockraft
 
 x-member: &member
@@ -7,7 +7,7 @@ x-member: &member
   restart: unless-stopped
   stop_grace_period: 60s
   secrets: [cluster]
-  environment:
+  environment: &environment
     BLOCKRAFT_MEMBERS: node-1=node-1:4001,node-2=node-2:4001,node-3=node-3:4001
     BLOCKRAFT_SECRET_FILE: /run/secrets/cluster
     BLOCKRAFT_DATA: /data
@@ -26,16 +26,25 @@ services:
   node-1:
     <<: *member
     command: [serve, --name, node-1]
+    environment:
+      <<: *environment
+      BLOCKRAFT_HTTP_GATEWAY_URL: http://127.0.0.1:8080
     volumes: ["node-1:/data"]
     ports: ["127.0.0.1:5001:5001", "127.0.0.1:8080:8080"]
   node-2:
     <<: *member
     command: [serve, --name, node-2]
+    environment:
+      <<: *environment
+      BLOCKRAFT_HTTP_GATEWAY_URL: http://127.0.0.1:8081
     volumes: ["node-2:/data"]
     ports: ["127.0.0.1:5002:5001", "127.0.0.1:8081:8080"]
   node-3:
     <<: *member
     command: [serve, --name, node-3]
+    environment:
+      <<: *environment
+      BLOCKRAFT_HTTP_GATEWAY_URL: http://127.0.0.1:8082
     volumes: ["node-3:/data"]
     ports: ["127.0.0.1:5003:5001", "127.0.0.1:8082:8080"]
 

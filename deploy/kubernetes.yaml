@@ -17,6 +17,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      # Covers the preStop sleep, `drain_timeout_seconds` (20 by default), and about 30 seconds to stop the node.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
@@ -54,6 +55,8 @@ spec:
             - { name: BLOCKRAFT_HTTP_INSECURE, value: "true" }
             - { name: BLOCKRAFT_HTTP_API, value: "0.0.0.0:5001" }
             - { name: BLOCKRAFT_HTTP_GATEWAY, value: "0.0.0.0:8080" }
+            # Without a memory limit, the default would follow the host's memory instead of the request below.
+            - { name: BLOCKRAFT_TRANSFER_MEMORY_BYTES, value: "268435456" }
           ports:
             - { name: quic, containerPort: 4001, protocol: UDP }
             - { name: api, containerPort: 5001 }
@@ -71,6 +74,10 @@ spec:
             httpGet: { path: /ready, port: api }
             periodSeconds: 5
             timeoutSeconds: 5
+          # Services and load balancers keep sending requests for a moment after a pod starts to terminate.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
           resources:
             requests: { cpu: 500m, memory: 1Gi }
           securityContext:
@@ -116,6 +123,18 @@ spec:
     - { name: api, port: 5001 }
     - { name: gateway, port: 8080 }
 ---
+# Also reaches members that aren't ready, so reads and metrics work without a quorum. Such a member may miss takedowns.
+apiVersion: v1
+kind: Service
+metadata:
+  name: blockraft-all
+spec:
+  publishNotReadyAddresses: true
+  selector: { app.kubernetes.io/name: blockraft }
+  ports:
+    - { name: api, port: 5001 }
+    - { name: gateway, port: 8080 }
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -139,6 +158,11 @@ spec:
         - { port: 4001, protocol: UDP }
     - from:
         - podSelector:
+            matchLabels: { blockraft-client: "true" }
+        # In other namespaces, both the namespace and the pod need the label.
+        - namespaceSelector:
+            matchLabels: { blockraft-client: "true" }
+          podSelector:
             matchLabels: { blockraft-client: "true" }
       ports:
         - { port: 5001 }

@@ -9,7 +9,10 @@ tests:
       - { series: 'blockraft_blocks{job="saved", instance="a"}', values: 5+0x450 }
       - { series: 'blockraft_backup_timestamp_seconds{job="saved", instance="b"}', values: 0+300x450 }
     promql_expr_test:
-      - { expr: &firing 'count by (alertname, job) (ALERTS{alertstate="firing"})', eval_time: 35h, exp_samples: [] }
+      # These clusters have no series `up`, so BlockraftAllNodesDown always fires.
+      - expr: &firing 'count by (alertname, job) (ALERTS{alertstate="firing", alertname!="BlockraftAllNodesDown"})'
+        eval_time: 35h
+        exp_samples: []
       - expr: *firing
         eval_time: 37h
         exp_samples: [{ labels: '{alertname="BlockraftNeverBackedUp", job="never"}', value: 1 }]
@@ -36,6 +39,15 @@ tests:
       - { series: 'up{job="blockraft", instance="b"}', values: 1 1 1 0 0 }
     promql_expr_test:
       - { expr: &down 'count(ALERTS{alertstate="firing", alertname="BlockraftAllNodesDown"})', eval_time: 10m, exp_samples: [] }
+      - { expr: *down, eval_time: 20m, exp_samples: [{ labels: '{}', value: 1 }] }
+
+  # Service discovery removes the targets of deleted pods.
+  - interval: 5m
+    input_series:
+      - { series: 'up{job="blockraft", instance="a"}', values: 1 stale }
+      - { series: 'up{job="blockraft", instance="b"}', values: 1 1 1 stale }
+    promql_expr_test:
+      - { expr: *down, eval_time: 10m, exp_samples: [] }
       - { expr: *down, eval_time: 20m, exp_samples: [{ labels: '{}', value: 1 }] }
 
   - interval: 5m

@@ -12,12 +12,12 @@ groups:
           action: Restart the node; it catches up automatically. If its disk is lost, replace the member.
 
       - alert: BlockraftAllNodesDown
-        expr: max by (job) (up{job="blockraft"}) == 0
+        expr: max by (job) (up{job="blockraft"}) == 0 or absent(up{job="blockraft"})
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: No node is responding.
-          action: Start the members. If `blockraft status` can reach them, check the token that Prometheus uses and its network access.
+          action: Start the members. If `blockraft status` can reach them, check that Prometheus has targets in the job `blockraft`, a valid token and network access.
 
       - alert: BlockraftNoLeader
         expr: max by (job) (blockraft_leader_known) == 0

@@ -47,12 +47,7 @@ impl Deployment {
             Container {
                 host: text(name),
                 arguments: texts(field("command")),
-                variables: field("environment")
-                    .as_hash()
-                    .unwrap()
-                    .iter()
-                    .map(|(name, value)| (text(name), text(value)))
-                    .collect(),
+                variables: variables(field("environment")),
                 volume: text(&field("volumes")[0]).split_once(':').unwrap().1.to_owned(),
                 secret: format!("/run/secrets/{}", text(&field("secrets")[0])),
                 probes: vec![check.split_once(":5001").unwrap().1.to_owned()],
@@ -117,11 +112,11 @@ impl Deployment {
         let (mut deployment, file) = (Self::compose(), load("compose.tls.yaml"));
         for container in &mut deployment.containers {
             let service = &file[0]["services"][container.host.as_str()];
-            let mount = text(&service["volumes"][0]).split(':').nth(1).unwrap().to_owned();
-            for (name, value) in service["environment"].as_hash().unwrap() {
-                container.variables.push((text(name), text(value).replacen(&mount, "tls", 1)));
+            let mount = text(&service["<<"]["volumes"][0]).split(':').nth(1).unwrap().to_owned();
+            for (name, value) in variables(&service["environment"]) {
+                container.variables.push((name, value.replacen(&mount, "tls", 1)));
             }
-            let check = texts(&service["healthcheck"]["test"]).pop().unwrap();
+            let check = texts(&service["<<"]["healthcheck"]["test"]).pop().unwrap();
             container.probes = vec![check.strip_prefix("https://127.0.0.1:5001").unwrap().to_owned()];
         }
         deployment.with_certificate([0o755, 0o600])
@@ -287,6 +282,15 @@ impl DerefMut for Deployment {
 fn load(name: &str) -> Vec<Yaml> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy").join(name);
     YamlLoader::load_from_str(&fs::read_to_string(path).unwrap()).unwrap()
+}
+
+/// A Compose `environment`, including the variables that it merges in with `<<`.
+fn variables(environment: &Yaml) -> Vec<(String, String)> {
+    let entry = |(name, value): (&Yaml, &Yaml)| match name.as_str() {
+        Some("<<") => variables(value),
+        _ => vec![(text(name), text(value))],
+    };
+    environment.as_hash().unwrap().iter().flat_map(entry).collect()
 }
 
 fn text(value: &Yaml) -> String {
