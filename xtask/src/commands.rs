@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use crate::ci::dependents::readme;
 use crate::trials::Trial;
 use crate::workspace::Workspace;
-use crate::{api, arrows, ci, demo, dist, janitor, setup, sim, test, tidy};
+use crate::{api, arrows, ci, demo, dist, janitor, manifests, setup, sim, test, tidy};
 
 /// Build, test and benchmark blockraft
 #[derive(Debug, Parser)]
@@ -50,7 +50,10 @@ commands! {
     Upkeep(Trial),
     /// Put and get blocks over slow and lossy links
     Lines(Trial),
+    /// Measure memory and health checks under many HTTP downloads and uploads
+    Transfers(Trial),
     Dist(dist::Dist),
+    Manifests(manifests::Manifests),
     /// Test a cluster with Kubo and other IPFS clients
     Clients(Trial),
     /// Check buckets and backups against a real S3 server

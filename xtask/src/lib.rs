@@ -13,6 +13,7 @@ mod arrows;
 mod ci;
 mod demo;
 mod dist;
+mod manifests;
 mod sim;
 mod test;
 mod tidy;

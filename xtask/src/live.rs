@@ -13,5 +13,6 @@ pub mod programs;
 pub mod reply;
 pub mod scratch;
 pub mod signal;
+pub mod tls;
 pub mod wait;
 pub mod words;

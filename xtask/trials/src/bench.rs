@@ -32,6 +32,7 @@ mod stage;
 mod stall;
 mod svg;
 mod timed;
+pub(crate) mod transfers;
 pub(crate) mod upkeep;
 
 use std::fs;

@@ -27,6 +27,7 @@ enum Command {
     Drill(drill::Drills),
     Upkeep(bench::upkeep::Upkeep),
     Lines(lines::Lines),
+    Transfers(bench::transfers::Transfers),
     #[command(after_help = examples::CLIENTS)]
     Clients(clients::Clients),
     S3(s3::S3),
@@ -42,6 +43,7 @@ fn main() -> ExitCode {
         Command::Drill(drills) => drills.run(workspace),
         Command::Upkeep(upkeep) => upkeep.run(workspace),
         Command::Lines(lines) => lines.run(workspace),
+        Command::Transfers(transfers) => transfers.run(workspace),
         Command::Clients(clients) => clients.run(workspace),
         Command::S3(s3) => s3.run(workspace),
         Command::Janitor(janitor) => janitor.run(workspace),

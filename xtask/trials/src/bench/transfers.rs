@@ -1,0 +1,279 @@
+//! `cargo xtask transfers`: memory, health checks and elections while one node serves many downloads and uploads.
+//!
+//! Each transfer is a `curl` process with its own connection and loopback address. A download is slow because its pipe is
+//! read slowly: curl's `--limit-rate` reads in bursts of megabytes over HTTP/1.1, and is expensive over HTTP/2.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::thread::{self, ScopedJoinHandle};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use clap::{Args, ValueEnum};
+use xtask::live::daemon::Daemon;
+use xtask::live::members::{API, GATEWAY, Lifetime, Members, NODES};
+use xtask::live::programs::{Choice, Profile, Programs};
+use xtask::live::reply::{FORM, Reply, file_form};
+use xtask::live::scratch::Scratch;
+use xtask::live::{tls, wait};
+use xtask::workspace::Workspace;
+use xtask::{cache, process, tool};
+
+use crate::bench::process_table::resident_mib_max;
+use crate::bench::row::{Row, table};
+use crate::bench::stage::START_TIME_MAX;
+
+/// Run 200 slow downloads and 200 uploads against one of three nodes, and check memory, /health and elections
+/// (needs micromamba and openssl)
+#[derive(Debug, Args)]
+pub(crate) struct Transfers {
+    /// Measure only this protocol
+    #[arg(long, value_enum, value_name = "PROTOCOL")]
+    only: Option<Protocol>,
+
+    /// The nodes' `transfer_memory_bytes`, in MiB; raise it to see the memory check fail
+    #[arg(long, default_value_t = 256)]
+    budget_mib: u32,
+
+    /// Create the working directory here instead of in the system's temporary directory
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
+
+    #[command(flatten)]
+    choice: Choice,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Protocol {
+    /// HTTP/1.1 without TLS
+    Http1,
+    /// HTTP/2 with TLS
+    Http2,
+}
+
+impl Transfers {
+    pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
+        let curl = install_curl()?;
+        let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dist)?;
+        let mut exceeded = Vec::new();
+        for (protocol, title) in [(Protocol::Http1, "HTTP/1.1"), (Protocol::Http2, "HTTP/2 with TLS")] {
+            if self.only.is_none_or(|only| only == protocol) {
+                println!("{TRANSFERS} slow downloads and {TRANSFERS} uploads over {title}");
+                let scratch = Scratch::claim(self.dir.as_deref(), "transfers")?;
+                let members = self.start(&programs, protocol, scratch.path())?;
+                let rows = measure(&members, protocol, &curl, scratch.path())?;
+                print!("{}", table(&rows));
+                let over = rows.iter().filter(|row| row.limit.is_some_and(|limit| limit < row.value));
+                exceeded.extend(over.map(|row| format!("{} ({title})", row.name)));
+            }
+        }
+        ensure!(exceeded.is_empty(), "over the limit: {}", exceeded.join("; "));
+        Ok(())
+    }
+
+    fn start(&self, programs: &Programs, protocol: Protocol, directory: &Path) -> Result<Members> {
+        let mut members = Members::form(programs, &directory.join("cluster"), NODES, Lifetime::Ours)?;
+        let budget = format!("transfer_memory_bytes = {}\n", u64::from(self.budget_mib) << 20);
+        (0..NODES).try_for_each(|place| members.configure_http(place, &[API, GATEWAY], &budget))?;
+        if protocol == Protocol::Http2 {
+            tls::write_certificate(directory)?;
+            // A loopback listener would have no TLS. These listeners require a token.
+            let (api, gateway) = (members.api_address(0)?.port(), members.gateway_address(0)?.port());
+            let settings = format!(
+                "{budget}{API} = '0.0.0.0:{api}'\n{GATEWAY} = '0.0.0.0:{gateway}'\n\
+                 http_certificate = '{0}/tls.crt'\nhttp_key = '{0}/tls.key'\n",
+                directory.display()
+            );
+            members.configure(0, &settings)?;
+        }
+        members.gather(START_TIME_MAX).map(|()| members)
+    }
+}
+
+/// Debian 12's curl spins while HTTP/2 flow control holds back an upload, which would starve the nodes.
+fn install_curl() -> Result<PathBuf> {
+    let _lock = cache::lock("curl")?;
+    let prefix = cache::folder()?.join(format!("curl-{CURL_VERSION}"));
+    let program = prefix.join("bin/curl");
+    if !program.is_file() {
+        ensure!(process::exists("micromamba"), "micromamba is needed to install curl from conda-forge");
+        tool::install_prebuilt("curl", CURL_VERSION, &prefix)?;
+    }
+    Ok(program)
+}
+
+fn measure(members: &Members, protocol: Protocol, program: &Path, directory: &Path) -> Result<Vec<Row>> {
+    let mut content = vec![0; DOWNLOAD_BYTES];
+    File::open("/dev/urandom")?.read_exact(&mut content)?;
+    let file = directory.join("download");
+    fs::write(&file, &content)?;
+    let cid = members.blockraft(["add", "--quiet", &file.to_string_lossy()])?;
+    let token = members.blockraft(["token", "add", "transfers", "--scope", "admin"])?;
+    fs::write(directory.join("headers"), format!("Authorization: Bearer {}\nExpect:\n", token.trim()))?;
+    let client =
+        Client { program, protocol, directory, api: members.api_address(0)?, gateway: members.gateway_address(0)? };
+    client.health()?;
+
+    let (first_term, started) = (term(members)?, Instant::now());
+    // The shift is odd, so no two uploads have a block in common.
+    let upload_of = |number: usize| &content[(number + 1) * 4099..][..UPLOAD_BYTES];
+    let (downloads, uploads, health) = thread::scope(|scope| -> Result<_> {
+        // The transfers begin only when all processes exist, so that they overlap.
+        let downloads = (0..TRANSFERS).map(|number| client.download(number, cid.trim())).collect::<Result<Vec<_>>>()?;
+        let uploads = (0..TRANSFERS).map(|number| client.upload(number)).collect::<Result<Vec<_>>>()?;
+        let content = content.as_slice();
+        let downloads = Vec::from_iter(downloads.into_iter().map(|curl| scope.spawn(move || receive(curl, content))));
+        let uploads = uploads.into_iter().enumerate();
+        let uploads = Vec::from_iter(uploads.map(|(number, curl)| scope.spawn(move || send(curl, upload_of(number)))));
+        let mut health = Vec::new();
+        while !(downloads.iter().all(ScopedJoinHandle::is_finished)
+            && uploads.iter().all(ScopedJoinHandle::is_finished))
+        {
+            health.push(client.health());
+            wait::pause(HEALTH_INTERVAL);
+        }
+        Ok((join(downloads), join(uploads), health))
+    })?;
+    let seconds = started.elapsed().as_secs_f64();
+
+    // Reading from another node also checks the replication.
+    let other = members.gateway_address(1)?;
+    let read_back = |(number, cid): (usize, Result<String>)| -> Result<()> {
+        let reply = Reply::fetch(other, &format!("GET /ipfs/{}", cid?))?;
+        ensure!(reply.body == upload_of(number), "node 2 returned other bytes, with status {}", reply.status);
+        Ok(())
+    };
+    let uploads = Vec::from_iter(uploads.into_iter().enumerate().map(read_back));
+    let slowest = health.iter().flatten().copied().fold(0.0, f64::max);
+    let mut rows = vec![
+        Row::new("duration", seconds, "s"),
+        failures("downloads", &downloads),
+        failures("uploads", &uploads),
+        failures("health checks", &health),
+        Row::new(format!("slowest of {} health checks", health.len()), slowest * 1e3, "ms").within(HEALTH_MS_MAX),
+        Row::new("elections", term(members)?.abs_diff(first_term) as f64, "terms").within(0.0),
+    ];
+    for (place, id) in members.ids().into_iter().enumerate() {
+        let peak = resident_mib_max(id.context("a node isn't running")?)?;
+        rows.push(Row::new(format!("peak resident memory of node {}", place + 1), peak, "MiB").within(MEMORY_MIB_MAX));
+    }
+    Ok(rows)
+}
+
+/// Sends requests to the first node with `curl`, which prints its errors to the terminal.
+struct Client<'a> {
+    program: &'a Path,
+    protocol: Protocol,
+    directory: &'a Path,
+    api: SocketAddr,
+    gateway: SocketAddr,
+}
+
+impl Client<'_> {
+    fn download(&self, number: usize, cid: &str) -> Result<Daemon> {
+        let mut curl = self.curl(self.gateway, &format!("/ipfs/{cid}"));
+        Daemon::spawn(curl.args(["--interface", &format!("127.0.1.{}", number + 1)]).stdout(Stdio::piped()))
+    }
+
+    fn upload(&self, number: usize) -> Result<Daemon> {
+        let mut curl = self.curl(self.api, "/api/v0/add?cid-version=1");
+        curl.args(["--interface", &format!("127.0.2.{}", number + 1)]);
+        curl.args(["--request", "POST", "--header", FORM, "--upload-file", "-"]);
+        Daemon::spawn(curl.stdin(Stdio::piped()).stdout(Stdio::piped()))
+    }
+
+    /// The seconds that `/health` takes on a new connection.
+    fn health(&self) -> Result<f64> {
+        let mut curl = self.curl(self.api, "/health");
+        let said =
+            process::capture(curl.args(["--output", "/dev/null", "--write-out", "%{http_version} %{time_total}"]))?;
+        let version = if self.protocol == Protocol::Http2 { "2 " } else { "1.1 " };
+        Ok(said.strip_prefix(version).with_context(|| format!("curl used another HTTP version: {said}"))?.parse()?)
+    }
+
+    fn curl(&self, server: SocketAddr, path: &str) -> Command {
+        let (scheme, options) = match self.protocol {
+            Protocol::Http1 => ("http", "--http1.1"),
+            Protocol::Http2 => ("https", "--http2 --cacert tls.crt"),
+        };
+        let mut curl = Command::new(self.program);
+        curl.current_dir(self.directory).stdin(Stdio::null()).arg("--disable");
+        curl.args([
+            "--silent",
+            "--show-error",
+            "--fail",
+            "--noproxy",
+            "*",
+            "--max-time",
+            "600",
+            "--header",
+            "@headers",
+        ]);
+        curl.args(options.split(' ')).arg(format!("{scheme}://{server}{path}"));
+        curl
+    }
+}
+
+/// Reads a download slowly, and compares it with `expected`.
+fn receive(mut curl: Daemon, expected: &[u8]) -> Result<()> {
+    let mut output = curl.child.stdout.take().context("standard output is not a pipe")?;
+    let (mut buffer, mut due) = (vec![0; PIECE_BYTES], Instant::now());
+    for piece in expected.chunks_exact(PIECE_BYTES) {
+        output.read_exact(&mut buffer).context("the download is too short")?;
+        ensure!(buffer == piece, "the download has other bytes");
+        due += PIECE_INTERVAL;
+        wait::pause(due.saturating_duration_since(Instant::now()));
+    }
+    ensure!(output.read(&mut buffer)? == 0, "the download is too long");
+    ensure!(curl.child.wait()?.success(), "curl failed");
+    Ok(())
+}
+
+/// Uploads `content` at full speed, and returns its CID.
+fn send(mut curl: Daemon, content: &[u8]) -> Result<String> {
+    let mut input = curl.child.stdin.take().context("standard input is not a pipe")?;
+    input.write_all(&file_form(content)).context("the upload was cut off")?;
+    drop(input);
+    let response = io::read_to_string(curl.child.stdout.take().context("standard output is not a pipe")?)?;
+    ensure!(curl.child.wait()?.success(), "curl failed");
+    let added: serde_json::Value = serde_json::from_str(&response).unwrap_or_default();
+    Ok(added["Hash"].as_str().with_context(|| format!("unexpected response: {response}"))?.to_owned())
+}
+
+fn join<T>(threads: Vec<ScopedJoinHandle<'_, Result<T>>>) -> Vec<Result<T>> {
+    threads.into_iter().map(|thread| thread.join().ok().context("a thread panicked")?).collect()
+}
+
+/// Counts the errors, and prints the first.
+fn failures<T>(name: &str, results: &[Result<T>]) -> Row {
+    let errors = Vec::from_iter(results.iter().filter_map(|result| result.as_ref().err()));
+    if let Some(error) = errors.first() {
+        eprintln!("the first of the failed {name}: {error:#}");
+    }
+    Row::new(format!("failed {name}"), errors.len() as f64, "requests").within(0.0)
+}
+
+/// The highest term of any node.
+fn term(members: &Members) -> Result<u64> {
+    let reports = members.status()?;
+    ensure!(reports.iter().all(|report| report.role.is_some()), "a node doesn't respond: {reports:?}");
+    reports.iter().map(|report| report.term).max().context("no node reports its term")
+}
+
+const CURL_VERSION: &str = "8.23.0";
+
+/// The number of downloads, and also of uploads.
+const TRANSFERS: usize = 200;
+
+/// Much more than the socket buffers hold. A download takes 38 seconds.
+const DOWNLOAD_BYTES: usize = 12 << 20;
+const PIECE_BYTES: usize = 64 << 10;
+const PIECE_INTERVAL: Duration = Duration::from_millis(200);
+const UPLOAD_BYTES: usize = 4 << 20;
+
+const HEALTH_INTERVAL: Duration = Duration::from_millis(200);
+const HEALTH_MS_MAX: f64 = 1000.0;
+const MEMORY_MIB_MAX: f64 = 512.0;
