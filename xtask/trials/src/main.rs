@@ -29,6 +29,7 @@ enum Command {
     Restarts(restarts::Restarts),
     Upkeep(bench::upkeep::Upkeep),
     Lines(lines::Lines),
+    Transfers(bench::transfers::Transfers),
     #[command(after_help = examples::CLIENTS)]
     Clients(clients::Clients),
     S3(s3::S3),
@@ -45,6 +46,7 @@ fn main() -> ExitCode {
         Command::Restarts(restarts) => restarts.run(workspace),
         Command::Upkeep(upkeep) => upkeep.run(workspace),
         Command::Lines(lines) => lines.run(workspace),
+        Command::Transfers(transfers) => transfers.run(workspace),
         Command::Clients(clients) => clients.run(workspace),
         Command::S3(s3) => s3.run(workspace),
         Command::Janitor(janitor) => janitor.run(workspace),
