@@ -2,9 +2,9 @@
 //!
 //! Early versions write one array, and later ones an object a line. Depending on the version, a CID is a string or a
 //! link, a type is a number or a word, and all fields but the CID may be absent. The JSON lines of
-//! `ipfs pin ls --stream` and `ipfs pin remote ls` are read too.
+//! `ipfs pin ls --stream` and `ipfs pin remote ls` are read too, and so are the pins of a pinning service.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -41,14 +41,22 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
     let failed = |error: io::Error| Failure::failed(attempt, &error);
     let mut objects = JsonObjects::new(source).map_err(failed)?;
     let (mut pins, mut has_pin, mut count) = (PinList::new()?, false, 0);
-    let (mut banner_end, mut first_flaw) = (None, None);
+    let (mut banner_end, mut first_flaw, mut dropped) = (None, None, BTreeSet::<String>::new());
     while let Some((line, text)) = objects.next().map_err(failed)? {
         if count == 0 && is_banner(&text) {
             banner_end = Some(line);
             continue;
         }
         let mut pin = ForeignPin { line: Some(line), ..ForeignPin::default() };
-        pin.flaw = fill(&mut pin, &text).err();
+        match fill(&mut pin, &text) {
+            Ok(fields) => {
+                dropped.extend(fields.iter().map(|field| field.chars().take(FIELD_CHARS_MAX).collect::<String>()));
+            }
+            Err(flaw) => pin.flaw = Some(flaw),
+        }
+        while FIELDS_MAX < dropped.len() {
+            dropped.pop_last();
+        }
         first_flaw = first_flaw.or_else(|| Some(format!("line {line}: {}", escaped(pin.flaw.as_ref()?))));
         // A page of `/pins` takes all pins of its oldest millisecond, and many pins may share a whole second.
         pin.created = pin.created.map(|time| if time % 1_000 == 0 { time + count % 1_000 } else { time });
@@ -64,6 +72,11 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
     }
     if let Some(line) = banner_end {
         Output::new(Format::Text).warn(format_args!("{attempt}: skipped the text before the JSON, up to line {line}"));
+    }
+    if !dropped.is_empty() {
+        let more = if dropped.len() == FIELDS_MAX { ", and perhaps others" } else { "" };
+        let fields = escaped(Vec::from_iter(dropped).join(", "));
+        Output::new(Format::Text).warn(format_args!("{attempt}: these fields are not migrated: {fields}{more}"));
     }
     Ok(pins)
 }
@@ -84,7 +97,8 @@ fn other_format(text: &[u8]) -> Option<&'static str> {
         _ if starts_with_cid(text) => Some("this is a plain CID; convert a list of CIDs with `jq -R '{cid: .}'`"),
         Some(b"Keys") => Some("this is the output of `ipfs pin ls --enc=json`; repeat that with --stream --names"),
         Some(b"count" | b"results") => Some(
-            "this is a page of `GET /pins`; convert each page with `jq '.results[].pin | {cid, name, metadata: .meta}'`",
+            "this is a page of `GET /pins`; convert each page with \
+            `jq '.results[] | .pin + {timestamp: .created, expire_at: .info.expires}'`",
         ),
         _ => None,
     }
@@ -100,14 +114,19 @@ struct Exported {
     name: Option<String>,
     mode: Option<String>,
     metadata: Option<BTreeMap<String, Value>>,
+    /// The Pinning Service API's name for `metadata`.
+    meta: Option<BTreeMap<String, Value>>,
     timestamp: Option<String>,
     expire_at: Option<String>,
     /// Only in the output of `ipfs-cluster-ctl status`.
     peer_map: Option<Value>,
+    #[serde(flatten)]
+    others: BTreeMap<String, Value>,
 }
 
-fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<(), String> {
-    let exported: Exported = serde_json::from_slice(text).map_err(|error| match text {
+/// Returns the names of the fields that have content and aren't migrated.
+fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
+    let mut exported: Exported = serde_json::from_slice(text).map_err(|error| match text {
         _ if let Some(format) = other_format(text) => format.to_owned(),
         _ if text.len() == OBJECT_BYTES_MAX => format!("it has more than {OBJECT_BYTES_MAX} bytes; shorten it"),
         _ if error.is_eof() => "the text breaks off; export the pinset again".to_owned(),
@@ -119,10 +138,13 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<(), String> {
     }
     pin.cid = exported.cid.get("/").unwrap_or(&exported.cid).as_str().ok_or("it has no CID")?.to_owned();
     pin.name = exported.name.unwrap_or_default();
-    for (key, value) in exported.metadata.unwrap_or_default() {
+    for (key, value) in exported.metadata.into_iter().chain(exported.meta).flatten() {
         let Value::String(value) = value else {
             return Err(format!("the metadata value of {key:?} is not a string; put it in quotes"));
         };
+        if pin.meta.get(&key).is_some_and(|other| *other != value) {
+            return Err(format!("`meta` and `metadata` have different values for {key:?}; remove one"));
+        }
         pin.meta.insert(key, value);
     }
     let is_version = Label::new(&pin.name).is_ok_and(|name| name.kept_reference().is_some());
@@ -139,7 +161,24 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<(), String> {
     };
     pin.created = milliseconds("timestamp", exported.timestamp)?;
     pin.expires = milliseconds("expire_at", exported.expire_at)?;
-    Ok(())
+    if exported.mode.is_some() {
+        // IPFS Cluster derives the mode from it.
+        exported.others.remove("max_depth");
+    }
+    let filled = exported.others.into_iter().filter(|(_, value)| !is_empty(value)).map(|(field, _)| field);
+    // The key holds the expiry that was first requested. The pin may have been renewed since, so it isn't applied.
+    let drops_expiry = pin.expires.is_none() && pin.meta.contains_key(EXPIRY_KEY);
+    Ok(filled.chain(drops_expiry.then(|| format!("the expiry in {EXPIRY_KEY} (set expire_at)"))).collect())
+}
+
+fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.is_empty(),
+        Value::Bool(_) | Value::Number(_) => false,
+    }
 }
 
 /// Both the year 1 and the start of 1970 stand for no time.
@@ -149,3 +188,11 @@ fn milliseconds(field: &str, text: Option<String>) -> Result<Option<u64>, String
     let seconds = u64::try_from(seconds).ok().filter(|seconds| 0 < *seconds);
     Ok(seconds.map(|seconds| seconds * 1_000 + u64::from(nanoseconds / 1_000_000)))
 }
+
+/// The metadata key in which a pin request to a blockraft cluster states its expiry.
+const EXPIRY_KEY: &str = "blockraft.expires";
+
+/// The most fields that the warning names.
+const FIELDS_MAX: usize = 32;
+
+const FIELD_CHARS_MAX: usize = 64;

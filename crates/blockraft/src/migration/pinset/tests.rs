@@ -1,5 +1,6 @@
 //! Pinsets of all versions, as people save them.
 
+use blockraft_node::Order;
 use blockraft_test_inputs::check_parser;
 use serde_json::{Map, Value, json};
 
@@ -91,6 +92,34 @@ fn other_pin_lists_are_read_or_named() {
         let message = list(text.as_bytes(), "reading").unwrap_err().message;
         assert!(message.contains("line 1: ") && message.contains(cause), "{message}");
     }
+}
+
+#[test]
+fn each_field_is_kept_or_named() {
+    let read = |object: Value| {
+        let mut pin = ForeignPin::default();
+        fill(&mut pin, object.to_string().as_bytes()).map(|dropped| (json!(pin.meta), dropped.join(" ")))
+    };
+    for (object, meta, dropped) in [
+        (json!({ "cid": "a", "origins": [], "meta": { "k": "v" } }), json!({ "k": "v" }), ""),
+        (
+            json!({ "cid": "a", "meta": { "k": "v" }, "metadata": { "k": "v", "l": "w" } }),
+            json!({ "k": "v", "l": "w" }),
+            "",
+        ),
+        (json!({ "cid": "a", "mode": "direct", "max_depth": 0, "reference": null }), json!({}), ""),
+        (
+            json!({ "Cid": "a", "Status": "failed", "max_depth": 0, "origins": ["o"] }),
+            json!({}),
+            "Status max_depth origins",
+        ),
+    ] {
+        assert_eq!(read(object), Ok((meta, dropped.to_owned())));
+    }
+    assert!(read(json!({ "cid": "a", "meta": { (Order::EXPIRY_KEY): "1h" } })).unwrap().1.contains("expire_at"));
+    assert!(
+        read(json!({ "cid": "a", "meta": { "k": "v" }, "metadata": { "k": "w" } })).unwrap_err().contains("different")
+    );
 }
 
 #[test]
