@@ -1,6 +1,6 @@
 //! Puts blocks of another store, and remembers blocks that were left out.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use blockraft_blocks::{Block, Cid, Multihash};
@@ -26,9 +26,17 @@ pub(crate) struct Carrier<'a> {
     output: Output,
     done: Mutex<blockraft_files::Progress>,
     /// Blocks that were reported, and can't be taken over.
-    left_out: Mutex<BTreeSet<Multihash>>,
-    /// Those of them that the source's denylist blocks.
-    denied: Mutex<BTreeSet<Multihash>>,
+    left_out: Mutex<BTreeMap<Multihash, Cause>>,
+}
+
+/// Why a block was left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cause {
+    /// Every source said that it doesn't have the block.
+    Missing,
+    /// A source's denylist blocks it.
+    Denied,
+    Other,
 }
 
 /// Whether the cluster is changed.
@@ -55,16 +63,7 @@ impl Effect {
 impl<'a> Carrier<'a> {
     pub(crate) fn new(client: &'a Client, effect: Effect, block_max: usize, format: Format) -> Self {
         let (progress, output) = (Progress::new(None, format), Output::new(format));
-        Self {
-            client,
-            effect,
-            block_max,
-            progress,
-            output,
-            done: Mutex::default(),
-            left_out: Mutex::default(),
-            denied: Mutex::default(),
-        }
+        Self { client, effect, block_max, progress, output, done: Mutex::default(), left_out: Mutex::default() }
     }
 
     /// Keeps the blocks that `work` puts or finds from collection until its end.
@@ -121,36 +120,44 @@ impl<'a> Carrier<'a> {
 
     /// Reports a block that can't be taken over, once.
     pub(crate) fn leave_out(&self, name: Multihash, told: &dyn Display, reason: impl Display) {
-        if self.left_out.lock().insert(name) {
+        self.leave_out_for(Cause::Other, name, told, reason);
+    }
+
+    fn leave_out_for(&self, cause: Cause, name: Multihash, told: &dyn Display, reason: impl Display) {
+        if self.left_out.lock().insert(name, cause).is_none() {
             let fate = self.effect.choose("was left out", "would be left out");
             self.progress.suspend(|| self.output.complain(format_args!("{told} {fate}: {reason}")));
         }
     }
 
-    /// Reports a block that no Kubo returns.
-    pub(crate) fn leave_out_refused(&self, name: Multihash, cid: &Cid, reason: &str) {
-        // Kubo has no status or code for this case.
-        if reason.contains("blocked and cannot be provided") {
-            self.denied.lock().insert(name);
-        }
-        self.leave_out(name, cid, reason);
+    /// Reports a block that no Kubo returns, with the reason of each.
+    pub(crate) fn leave_out_refused(&self, name: Multihash, cid: &Cid, reasons: &[String]) {
+        // Kubo has no status or code for these cases.
+        let cause = if reasons.iter().any(|reason| reason.contains("blocked and cannot be provided")) {
+            Cause::Denied
+        } else if reasons.iter().all(|reason| reason.contains("not found locally")) {
+            Cause::Missing
+        } else {
+            Cause::Other
+        };
+        self.leave_out_for(cause, name, cid, reasons.join("; "));
     }
 
     pub(crate) fn has_denied_blocks(&self) -> bool {
-        !self.denied.lock().is_empty()
+        self.left_out.lock().values().any(|cause| *cause == Cause::Denied)
     }
 
     /// Why a DAG without this block has no pin.
     pub(crate) fn lack(&self, cid: &Cid) -> String {
-        if cid.multihash().is_some_and(|name| self.denied.lock().contains(name)) {
-            format!("Kubo's denylist blocks {cid}")
-        } else {
-            format!("blocks are missing, such as {cid}")
+        match cid.multihash().and_then(|name| self.left_out.lock().get(name).copied()) {
+            Some(Cause::Denied) => format!("Kubo's denylist blocks {cid}"),
+            Some(Cause::Other) => format!("block {cid} can't be copied; see the earlier error for that block"),
+            Some(Cause::Missing) | None => format!("blocks are missing, such as {cid}"),
         }
     }
 
     pub(crate) fn is_left_out(&self, name: &Multihash) -> bool {
-        self.left_out.lock().contains(name)
+        self.left_out.lock().contains_key(name)
     }
 
     /// The number of blocks that were left out.

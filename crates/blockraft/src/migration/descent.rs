@@ -117,8 +117,8 @@ impl<'a> Descent<'a> {
                     walk.follow(&cid, block.bytes());
                     blocks.push(block);
                 }
-                Err(Miss::Refused(reason)) => {
-                    self.carrier.leave_out_refused(name, &cid, &reason);
+                Err(Miss::Refused(reasons)) => {
+                    self.carrier.leave_out_refused(name, &cid, &reasons);
                     walk.obstacle.get_or_insert_with(|| self.carrier.lack(&cid));
                 }
                 Err(Miss::Postponed) => {
@@ -128,7 +128,7 @@ impl<'a> Descent<'a> {
                 }
                 Err(Miss::AllGone(reason)) => {
                     let message = format!("fetching block {cid}: {reason}");
-                    let hint = "start Kubo with `ipfs daemon`, and repeat the command: it goes on where it stopped";
+                    let hint = "fix that, and repeat the command: it continues where it stopped";
                     return Err(Failure { exit: Exit::Failed, message, hint: None }.hint(hint).into());
                 }
             }

@@ -139,9 +139,6 @@ fn unlisted(address: &str, error: &RpcError) -> Failure {
         RpcError::Unreachable { .. } | RpcError::Late => failure.hint(
             "is Kubo running? Start it with `ipfs daemon`; `ipfs config Addresses.API` tells its address. For a repository without a daemon, name its folder: --from ~/.ipfs",
         ),
-        RpcError::Refused { status: 404 | 405, .. } => {
-            failure.hint("this is not Kubo's RPC API, but may be its gateway: `ipfs config Addresses.API` prints the address")
-        }
         _ => failure,
     }
 }

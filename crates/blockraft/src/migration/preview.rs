@@ -1,11 +1,13 @@
 //! The blocks that the cluster would have after a migration, for a dry run.
 
+use std::io;
+
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Codec, Multihash, PutOutcome};
 use blockraft_client::Client;
 use blockraft_files::{AccessError, BlockAccess, HashOnly};
 
-use crate::migration::sources::{OnSilence, Search, Sources};
+use crate::migration::sources::{Miss, OnSilence, Search, Sources};
 
 /// Reads from the cluster and then from Kubo, and discards writes.
 pub(super) struct Preview<'a> {
@@ -23,7 +25,13 @@ impl BlockAccess for Preview<'_> {
         let (mut blocks, search) = (self.client.get_blocks(names).await?, Search::new(OnSilence::Wait));
         for (name, block) in names.iter().zip(&mut blocks) {
             if block.is_none() {
-                *block = self.sources.block(&Cid::v1(Codec::RAW, *name), &search).await.ok();
+                *block = match self.sources.block(&Cid::v1(Codec::RAW, *name), &search).await {
+                    Ok(block) => Some(block),
+                    Err(Miss::AllGone(reason)) => {
+                        return Err(AccessError::new("reading from Kubo", io::Error::other(reason)));
+                    }
+                    Err(Miss::Refused(_) | Miss::Postponed) => None,
+                };
             }
         }
         Ok(blocks)

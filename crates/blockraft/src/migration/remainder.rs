@@ -56,7 +56,7 @@ async fn of_kubo(rpc: &Rpc, roots: Option<&Roots>, keys: Keys, output: &Output) 
     });
     let settings = match settings {
         // An early Kubo has no such section.
-        Err(RpcError::Refused { status: 500, .. }) => Ok(()),
+        Err(RpcError::Refused { status: 500, message }) if message.contains("to get config value") => Ok(()),
         settings => settings.map(|settings| warn_of_settings(source, &settings["Value"], output)),
     };
     if let Some(roots) = roots {

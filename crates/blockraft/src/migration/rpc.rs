@@ -1,5 +1,6 @@
 //! A client for the RPC of a running Kubo.
 
+use std::error::Error as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -52,6 +53,12 @@ pub(crate) enum RpcError {
         /// The words of the server.
         message: String,
     },
+    /// The server is something else, as the text shows.
+    #[error("{0}; {advice}", advice = NOT_RPC)]
+    OtherServer(&'static str),
+    /// The root of MFS has a CID that the cluster can't store.
+    #[error("the root {0} has an invalid or unsupported CID")]
+    UnsupportedRoot(String),
     /// The answer ended too early.
     #[error("the answer broke off")]
     Broken(#[source] hyper::Error),
@@ -114,8 +121,23 @@ impl Rpc {
     }
 
     /// An error, with the address in front.
-    pub(crate) fn blame(&self, error: &(dyn std::error::Error + 'static)) -> String {
-        format!("{}: {}", self.address, causes(error))
+    pub(crate) fn blame(&self, error: &RpcError) -> String {
+        match error {
+            RpcError::Unreachable { .. } => format!("{}; check the address, and that Kubo is running", causes(error)),
+            error => format!("{}: {}", self.address, causes(error)),
+        }
+    }
+
+    /// Why the server supplies no blocks at all, if that is so. Any Kubo has the empty inline block.
+    pub(crate) async fn outage(&self) -> Option<RpcError> {
+        match self.body("block/get?arg=bafkqaaa&offline=true", 0).await.err()? {
+            RpcError::TooLong { .. } => {
+                Some(RpcError::OtherServer("the server sent other data than the requested block"))
+            }
+            // Kubo ran the command, or the server is busy.
+            RpcError::Refused { status: 429 | 500 | 503, .. } | RpcError::Late => None,
+            error => Some(error),
+        }
     }
 
     /// Calls a command, and returns the answer as a stream.
@@ -124,7 +146,16 @@ impl Rpc {
         let mut request = request.expect("the address was checked, and commands are plain ASCII");
         request.headers_mut().extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
         let answer = timeout(PATIENCE, self.client.request(request)).await.map_err(|_| RpcError::Late)?;
-        let answer = answer.map_err(|source| RpcError::Unreachable { address: self.address.clone(), source })?;
+        let answer = answer.map_err(|source| {
+            if source
+                .source()
+                .and_then(|cause| cause.downcast_ref::<hyper::Error>())
+                .is_some_and(hyper::Error::is_parse)
+            {
+                return RpcError::OtherServer("the server speaks TLS or another protocol, not plain HTTP");
+            }
+            RpcError::Unreachable { address: self.address.clone(), source }
+        })?;
         let status = answer.status();
         if status.is_success() {
             return Ok(answer.into_body());
@@ -134,66 +165,86 @@ impl Rpc {
         let told = told.as_ref().and_then(|told| told.get("Message")?.as_str());
         let message = told.map_or_else(|| format!("the server answered {status}"), |told| escaped(told).to_string());
         let advice = match (status.as_u16(), &self.authorization) {
-            (401 | 403, None) => "; pass credentials as http://USER:PASSWORD@HOST:PORT or http://TOKEN@HOST:PORT",
-            (401 | 403, Some(_)) => "; check the credentials, and their AllowedPaths in Kubo's API.Authorizations",
+            (401 | 403, None) => "pass credentials as http://USER:PASSWORD@HOST:PORT or http://TOKEN@HOST:PORT",
+            (401 | 403, Some(_)) => "check the credentials, and their AllowedPaths in Kubo's API.Authorizations",
+            _ if told.is_some() => "",
+            (400, _) if String::from_utf8_lossy(&text).contains("HTTPS") => {
+                "this port requires HTTPS, but only http:// works here: use Kubo's own port, or a tunnel"
+            }
+            (300..400 | 404 | 405, _) => NOT_RPC,
+            (502 | 504, _) => "check that Kubo is running behind this proxy",
             _ => "",
         };
-        Err(RpcError::Refused { status: status.as_u16(), message: message + advice })
+        let message = if advice.is_empty() { message } else { format!("{message}; {advice}") };
+        Err(RpcError::Refused { status: status.as_u16(), message })
     }
 
     /// The bytes of a block that the server has. The server doesn't ask its network.
     pub(crate) async fn block(&self, cid: &Cid, bytes_max: usize) -> Result<Bytes, RpcError> {
-        self.collect(self.call(&format!("block/get?arg={cid}&offline=true")).await?, bytes_max).await
+        self.body(&format!("block/get?arg={cid}&offline=true"), bytes_max).await
     }
 
-    /// The answer to a command; null if the server doesn't know the command.
+    /// The answer to a command; null if the server doesn't implement the command.
     pub(crate) async fn json(&self, command: &str) -> Result<Value, RpcError> {
-        match self.call(command).await {
-            Err(RpcError::Refused { status: 404 | 501, .. }) => Ok(Value::Null),
-            answer => Ok(serde_json::from_slice(&self.collect(answer?, JSON_BYTES_MAX).await?).unwrap_or_default()),
+        match self.body(command, JSON_BYTES_MAX).await {
+            Ok(text) if !text.is_empty() => serde_json::from_slice(&text).map_err(|_| NOT_JSON),
+            Ok(_) | Err(RpcError::Refused { status: 501, .. }) => Ok(Value::Null),
+            Err(RpcError::TooLong { .. }) => Err(RpcError::OtherServer("the response is too long")),
+            Err(error) => Err(error),
         }
     }
 
-    /// The root of Kubo's mutable files; `None` without files, or if the server doesn't know the command.
+    /// The root of Kubo's mutable files; `None` without files, or if the server doesn't implement the command.
     pub(crate) async fn mutable_root(&self) -> Result<Option<Cid>, RpcError> {
         let told = self.json("files/stat?arg=/&offline=true").await?;
-        let has_files = told.get("Blocks").and_then(Value::as_u64) != Some(0);
-        Ok(told.get("Hash").filter(|_| has_files).and_then(|root| root.as_str()?.parse().ok()))
+        if told.is_null() || told.get("Blocks").and_then(Value::as_u64) == Some(0) {
+            return Ok(None);
+        }
+        let root = told.get("Hash").and_then(Value::as_str).ok_or(RpcError::OtherServer("the response has no Hash"))?;
+        root.parse().map(Some).map_err(|_| RpcError::UnsupportedRoot(escaped(root).to_string()))
     }
 
     /// Writes all pins of one type, one JSON object a line.
     pub(crate) async fn pins(&self, kind: &str, file: &mut (impl AsyncWrite + Unpin)) -> Result<(), RpcError> {
         let mut answer = self.call(&format!("pin/ls?type={kind}&names=true&stream=true")).await?;
-        while let Some(frame) = timeout(PATIENCE, answer.frame()).await.map_err(|_| RpcError::Late)? {
-            match frame.map_err(RpcError::Broken)?.into_data() {
-                Ok(piece) => file.write_all(&piece).await?,
-                Err(frame) => {
-                    // Failures behind the first pin come in a trailer.
-                    let failure = frame.trailers_ref().and_then(|trailers| trailers.get("x-stream-error"));
-                    if let Some(failure) = failure {
-                        let message = escaped(String::from_utf8_lossy(failure.as_bytes())).to_string();
-                        return Err(RpcError::Refused { status: 500, message });
-                    }
-                }
+        let mut first = None;
+        while let Some(piece) = next_piece(&mut answer).await? {
+            first = first.or_else(|| piece.trim_ascii_start().first().copied());
+            if first.is_some_and(|byte| byte != b'{') {
+                return Err(NOT_JSON);
             }
+            file.write_all(&piece).await?;
         }
         file.flush().await?;
         Ok(())
     }
 
+    async fn body(&self, command: &str, bytes_max: usize) -> Result<Bytes, RpcError> {
+        self.collect(self.call(command).await?, bytes_max).await
+    }
+
     async fn collect(&self, mut body: Incoming, bytes_max: usize) -> Result<Bytes, RpcError> {
         let mut bytes = BytesMut::new();
-        while let Some(frame) = timeout(PATIENCE, body.frame()).await.map_err(|_| RpcError::Late)? {
+        while let Some(piece) = next_piece(&mut body).await? {
             self.heard.fetch_add(1, Ordering::Relaxed);
-            if let Ok(piece) = frame.map_err(RpcError::Broken)?.into_data() {
-                if bytes_max < bytes.len() + piece.len() {
-                    return Err(RpcError::TooLong { bytes_max });
-                }
-                bytes.extend_from_slice(&piece);
+            if bytes_max < bytes.len() + piece.len() {
+                return Err(RpcError::TooLong { bytes_max });
             }
+            bytes.extend_from_slice(&piece);
         }
         Ok(bytes.freeze())
     }
+}
+
+/// The next bytes of a response. Kubo reports a failure after the first bytes in a trailer.
+async fn next_piece(body: &mut Incoming) -> Result<Option<Bytes>, RpcError> {
+    let Some(frame) = timeout(PATIENCE, body.frame()).await.map_err(|_| RpcError::Late)? else { return Ok(None) };
+    let frame = frame.map_err(RpcError::Broken)?;
+    if let Some(failure) = frame.trailers_ref().and_then(|trailers| trailers.get("x-stream-error")) {
+        let message = escaped(String::from_utf8_lossy(failure.as_bytes())).to_string();
+        return Err(RpcError::Refused { status: 500, message });
+    }
+    Ok(Some(frame.into_data().unwrap_or_default()))
 }
 
 /// The header for `USER:PASSWORD` or `TOKEN` in a URL.
@@ -208,6 +259,11 @@ fn authorization(credentials: &str) -> Option<HeaderValue> {
     value.set_sensitive(true);
     Some(value)
 }
+
+const NOT_RPC: &str = "this is not Kubo's RPC API, but may be its gateway or another of its ports: \
+    `ipfs config Addresses.API` prints the address";
+
+const NOT_JSON: RpcError = RpcError::OtherServer("the response is not a JSON object");
 
 const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 

@@ -44,7 +44,7 @@ pub(crate) enum OnSilence {
 pub(crate) enum Miss {
     Postponed,
     /// With the answer of each Kubo.
-    Refused(String),
+    Refused(Vec<String>),
     AllGone(String),
 }
 
@@ -118,7 +118,7 @@ impl Sources {
             }
         }
         let are_gone = self.all.iter().all(|source| matches!(source.state(), State::Gone(_)));
-        Err(if are_gone { Miss::AllGone(reasons.join("; ")) } else { Miss::Refused(reasons.join("; ")) })
+        Err(if are_gone { Miss::AllGone(reasons.join("; ")) } else { Miss::Refused(reasons) })
     }
 
     /// The sources with their places, by the time that one more block would take.
@@ -166,25 +166,25 @@ impl Source {
             Err(RpcError::Unreachable { .. } | RpcError::Broken(_)) => self.rpc.block(cid, self.block_max).await,
             answer => answer,
         };
-        let is_gone = match &answer {
-            // A tunnel to a stopped Kubo accepts connections, and then closes them whatever the command.
-            Err(RpcError::Unreachable { source, .. }) => {
-                source.is_connect() || matches!(self.rpc.json("version").await, Err(RpcError::Unreachable { .. }))
-            }
-            Err(RpcError::Late) => self.rpc.heard() == heard,
-            _ => false,
+        let (is_gone, needs_check) = match &answer {
+            Err(RpcError::Unreachable { source, .. }) if source.is_connect() => (true, false),
+            Err(RpcError::Late) => (self.rpc.heard() == heard, false),
+            // Kubo ran the command, so the failure is about this block.
+            Err(RpcError::Refused { status: 500, .. }) => (false, false),
+            _ => (false, true),
         };
-        let block = match answer {
-            Ok(bytes) => Block::for_cid(cid, bytes).map_err(|error| self.rpc.blame(&error)),
-            Err(error @ RpcError::Unreachable { .. }) => Err(causes(&error)),
-            Err(error) => Err(self.rpc.blame(&error)),
-        };
+        let block = answer.map_err(|error| self.rpc.blame(&error)).and_then(|bytes| {
+            Block::for_cid(cid, bytes).map_err(|error| format!("{}: {}", self.rpc.address, causes(&error)))
+        });
         if block.is_ok() {
             *self.pace.lock() = start.elapsed();
         }
-        let state = match &block {
-            Err(reason) if is_gone => State::Gone(reason.clone()),
-            _ => State::Answering,
+        // A wrong port, wrong credentials or a tunnel to a stopped Kubo would fail every block in the same way.
+        let outage = if block.is_err() && needs_check { self.rpc.outage().await } else { None };
+        let (state, block) = match (outage.map(|error| self.rpc.blame(&error)), block) {
+            (Some(reason), _) => (State::Gone(reason.clone()), Err(reason)),
+            (None, Err(reason)) if is_gone => (State::Gone(reason.clone()), Err(reason)),
+            (None, block) => (State::Answering, block),
         };
         if core::mem::replace(&mut *self.state.lock(), state.clone()) != state {
             self.changes.send_replace(());

@@ -127,6 +127,8 @@ fn what_cannot_be_taken_over_is_named_and_the_rest_moves() {
         let line = moved.stderr.lines().find(|line| line.contains(&format!("{cid} was left out")));
         assert!(line.is_some_and(|line| line.contains(reason)), "{}", moved.stderr);
     }
+    let missing: Vec<&str> = moved.stderr.lines().filter(|line| line.contains("blocks are missing")).collect();
+    assert!(missing.len() == 1 && missing[0].contains(&cids[3]), "{}", moved.stderr);
     assert_eq!(node.run(&["get", &cids[0]]).stdout, b"good");
     let fetches = || mock.asked.lock().unwrap().iter().filter(|asked| asked.contains(&cids[0])).count();
     assert_eq!(fetches(), 1);

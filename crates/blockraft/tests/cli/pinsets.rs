@@ -151,6 +151,18 @@ fn blocks_count_once_although_their_kubo_falls_silent_in_between() {
 }
 
 #[test]
+fn a_wrong_port_is_not_reported_as_missing_blocks_and_dropped_fields_are_named() {
+    let (node, gateway) = (LoneNode::start(), Mock::start(|_| (404, b"404 page not found".to_vec())));
+    let empty = Mock::start(|_| (500, br#"{"Message":"block was not found locally"}"#.to_vec()));
+    let pins = [json!({ "cid": cid("own"), "origins": ["/dns/a.test"], "meta": { "customer": "7" } })];
+    for sources in [&[gateway.address][..], &[gateway.address, empty.address]] {
+        let Run { code, stderr, .. } = run(&node, &command(&node, &pins, sources));
+        assert!(code == 1 && stderr.contains("not Kubo's RPC") && !stderr.contains("blocks are missing"), "{stderr}");
+        assert!(stderr.contains("these fields are not migrated: origins\n"), "{stderr}");
+    }
+}
+
+#[test]
 fn a_block_of_many_pins_is_fetched_once() {
     let (node, kubo) = (LoneNode::start(), kubo([leaf("own")]));
     let pins = ["a", "b", "c"].map(|name| json!({ "cid": cid("own"), "name": name }));
