@@ -12,7 +12,7 @@ use crc_fast::{CrcAlgorithm, Digest};
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::disk::are_too_many_open;
+use crate::disk::{DiskFile, are_too_many_open};
 use crate::files::SegmentFiles;
 use crate::format::{Mark, RecordHeader, RecordKind};
 use crate::index::{Index, Location, Place};
@@ -230,22 +230,26 @@ impl Reader {
 
     /// Reads `length` bytes of the record's segment; `None` if they can't be read.
     fn read_at(&self, location: &Location, from: u64, length: usize) -> Result<Option<Vec<u8>>, ReadError> {
-        let mut bytes = vec![0; length];
-        Ok(self.read_into(location, from, &mut bytes)?.then_some(bytes))
+        let bytes = self.file_of(location)?.and_then(|file| file.read_to_vec_at(length, from).ok());
+        Ok(bytes.filter(|bytes| bytes.len() == length))
     }
 
     /// Fills `buffer` from the record's segment; false if the bytes can't be read.
     fn read_into(&self, location: &Location, from: u64, buffer: &mut [u8]) -> Result<bool, ReadError> {
-        let file = match self.files.open(location.segment) {
-            Ok(file) => file,
+        let Some(file) = self.file_of(location)? else { return Ok(false) };
+        Ok(file.read_at(buffer, from).is_ok_and(|read| read == buffer.len()))
+    }
+
+    /// The record's segment; `None` if it can't be opened.
+    fn file_of(&self, location: &Location) -> Result<Option<Arc<dyn DiskFile>>, ReadError> {
+        match self.files.open(location.segment) {
             // The limit of open files is no sign of damage.
             Err(error) if are_too_many_open(&error) => {
                 let attempt = format!("open segment {}", location.segment);
-                return Err(ReadError::Failed { attempt, source: Arc::new(error) });
+                Err(ReadError::Failed { attempt, source: Arc::new(error) })
             }
-            Err(_) => return Ok(false),
-        };
-        Ok(file.read_at(buffer, from).is_ok_and(|read| read == buffer.len()))
+            opened => Ok(opened.ok()),
+        }
     }
 
     /// Forgets damage in a copy that can be read again: the disk had failed for a while.

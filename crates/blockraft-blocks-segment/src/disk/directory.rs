@@ -2,13 +2,15 @@
 
 use core::ops::Range;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use rustix::buffer::spare_capacity;
+use rustix::io::{pread, pwritev, retry_on_intr};
 
 use super::seam::{Disk, DiskFile};
 use super::streaming::Streaming;
@@ -119,9 +121,28 @@ impl DiskFile for RealFile {
         Ok(done)
     }
 
+    fn read_to_vec_at(&self, length: usize, offset: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(length);
+        while bytes.len() < length {
+            let from = offset + bytes.len() as u64;
+            if retry_on_intr(|| pread(&self.file, spare_capacity(&mut bytes), from))? == 0 {
+                break;
+            }
+        }
+        bytes.truncate(length);
+        Ok(bytes)
+    }
+
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.file.write_all_at(bytes, offset)?;
-        self.streaming.lock().written(offset..offset + bytes.len() as u64, Instant::now());
+        self.write_parts_at(&[bytes], offset)
+    }
+
+    fn write_parts_at(&self, parts: &[&[u8]], offset: u64) -> io::Result<()> {
+        // `pwritev` passes on only as many parts as the system accepts in one call.
+        let end = write_all(parts, offset, |slices, from| Ok(retry_on_intr(|| pwritev(&self.file, slices, from))?))?;
+        if offset < end {
+            self.streaming.lock().written(offset..end, Instant::now());
+        }
         Ok(())
     }
 
@@ -149,6 +170,25 @@ impl DiskFile for RealFile {
     fn length(&self) -> io::Result<u64> {
         Ok(self.file.metadata()?.len())
     }
+}
+
+/// Repeats `write`, which may stop at any byte, until all parts are written. Returns the offset behind them.
+fn write_all(
+    parts: &[&[u8]],
+    mut offset: u64,
+    mut write: impl FnMut(&[IoSlice<'_>], u64) -> io::Result<usize>,
+) -> io::Result<u64> {
+    let mut slices: Vec<_> = parts.iter().filter(|part| !part.is_empty()).map(|part| IoSlice::new(part)).collect();
+    let mut rest = slices.as_mut_slice();
+    while !rest.is_empty() {
+        let written = write(rest, offset)?;
+        if written == 0 {
+            return Err(io::ErrorKind::WriteZero.into());
+        }
+        IoSlice::advance_slices(&mut rest, written);
+        offset += written as u64;
+    }
+    Ok(offset)
 }
 
 #[cfg(any(target_os = "linux", target_os = "android"))]

@@ -75,6 +75,18 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// The system's error.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
 
+    /// As [`read_at`](Self::read_at), into a new buffer of up to `length` bytes. The default zeroes the buffer first.
+    ///
+    /// # Errors
+    ///
+    /// The system's error.
+    fn read_to_vec_at(&self, length: usize, offset: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; length];
+        let read = self.read_at(&mut bytes, offset)?;
+        bytes.truncate(read);
+        Ok(bytes)
+    }
+
     /// Writes all of `bytes`, and makes the file longer if need be.
     ///
     /// # Errors
@@ -135,7 +147,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
 }
 
 /// Writes `parts` one behind the other, with a call for each part.
-pub(super) fn write_each(file: &(impl DiskFile + ?Sized), parts: &[&[u8]], mut offset: u64) -> io::Result<()> {
+fn write_each(file: &(impl DiskFile + ?Sized), parts: &[&[u8]], mut offset: u64) -> io::Result<()> {
     for part in parts {
         file.write_at(part, offset)?;
         offset += part.len() as u64;
