@@ -5,7 +5,7 @@ use blockraft_blocks::cid::ParseCidError;
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::protobuf::{Field, Fields, Value, WireError, push_bytes_field, push_varint_field};
+use crate::protobuf::{Field, Fields, Value, WireError, push_bytes_field, push_bytes_header, push_varint_field};
 
 /// A dag-pb node: links, and data for the format above (UnixFS).
 ///
@@ -149,6 +149,13 @@ impl NodeWriter {
         }
         self.bytes
     }
+}
+
+/// The beginning of a node without links, with capacity for the `data_bytes` that must follow.
+pub(crate) fn begin_leaf(data_bytes: usize) -> Vec<u8> {
+    let mut node = Vec::with_capacity(data_bytes + 8);
+    push_bytes_header(&mut node, DATA, data_bytes);
+    node
 }
 
 /// A valid link inside the bytes of its node.

@@ -131,9 +131,14 @@ pub(crate) fn push_varint_field(message: &mut Vec<u8>, number: u64, value: u64) 
 
 /// Writes a field with bytes.
 pub(crate) fn push_bytes_field(message: &mut Vec<u8>, number: u64, bytes: &[u8]) {
-    push_varint(message, number << 3 | 2);
-    push_varint(message, bytes.len() as u64);
+    push_bytes_header(message, number, bytes.len());
     message.extend_from_slice(bytes);
+}
+
+/// Writes the beginning of a field, which `length` bytes must follow.
+pub(crate) fn push_bytes_header(message: &mut Vec<u8>, number: u64, length: usize) {
+    push_varint(message, number << 3 | 2);
+    push_varint(message, length as u64);
 }
 
 /// Writes a number in the shortest form.

@@ -3,7 +3,10 @@
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::protobuf::{Field, Fields, Value, WireError, push_bytes_field, push_varint, push_varint_field};
+use crate::dag_pb::begin_leaf;
+use crate::protobuf::{
+    Field, Fields, Value, WireError, push_bytes_field, push_bytes_header, push_varint, push_varint_field,
+};
 
 /// The message of UnixFS: kind, bytes and sizes of a file, or the parameters of a sharded directory.
 ///
@@ -145,24 +148,40 @@ impl UnixFs {
     pub fn encode(&self) -> Vec<u8> {
         let data_bytes = self.data.as_ref().map_or(0, Bytes::len);
         let mut bytes = Vec::with_capacity(data_bytes + 5 * self.block_sizes.len() + 32);
-        push_varint_field(&mut bytes, KIND, self.kind.number());
+        self.encode_into(&mut bytes);
+        bytes
+    }
+
+    /// The bytes of a dag-pb node with this message and no links. The data is copied only once.
+    pub(crate) fn encode_as_leaf(&self) -> Vec<u8> {
+        let mut without_data = Self { data: None, ..self.clone() }.encode();
         if let Some(data) = &self.data {
-            push_bytes_field(&mut bytes, DATA, data);
+            push_bytes_header(&mut without_data, DATA, data.len());
+        }
+        let mut node = begin_leaf(without_data.len() + self.data.as_ref().map_or(0, Bytes::len));
+        self.encode_into(&mut node);
+        node
+    }
+
+    fn encode_into(&self, bytes: &mut Vec<u8>) {
+        push_varint_field(bytes, KIND, self.kind.number());
+        if let Some(data) = &self.data {
+            push_bytes_field(bytes, DATA, data);
         }
         if let Some(size) = self.file_size {
-            push_varint_field(&mut bytes, FILE_SIZE, size);
+            push_varint_field(bytes, FILE_SIZE, size);
         }
         for size in &self.block_sizes {
-            push_varint_field(&mut bytes, BLOCK_SIZES, *size);
+            push_varint_field(bytes, BLOCK_SIZES, *size);
         }
         if let Some(hash) = self.hash_type {
-            push_varint_field(&mut bytes, HASH_TYPE, hash);
+            push_varint_field(bytes, HASH_TYPE, hash);
         }
         if let Some(fanout) = self.fanout {
-            push_varint_field(&mut bytes, FANOUT, fanout);
+            push_varint_field(bytes, FANOUT, fanout);
         }
         if let Some(mode) = self.mode {
-            push_varint_field(&mut bytes, MODE, u64::from(mode));
+            push_varint_field(bytes, MODE, u64::from(mode));
         }
         if let Some(UnixFsTime { seconds, nanoseconds }) = self.modified {
             let mut time = Vec::with_capacity(16);
@@ -171,9 +190,8 @@ impl UnixFs {
                 push_varint(&mut time, NANOSECONDS << 3 | 5);
                 time.extend_from_slice(&nanoseconds.to_le_bytes());
             }
-            push_bytes_field(&mut bytes, MODIFIED, &time);
+            push_bytes_field(bytes, MODIFIED, &time);
         }
-        bytes
     }
 }
 

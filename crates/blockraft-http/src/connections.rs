@@ -12,6 +12,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
+use blockraft_files::MemoryBudget;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
@@ -29,6 +30,7 @@ use crate::crowd::Crowd;
 use crate::held::Held;
 use crate::http2;
 use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, WRITE_PATIENCE};
+use crate::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
 use crate::room::{Bounds, Guest, Room};
 use crate::tls::{HTTP_2, Tls};
 
@@ -38,6 +40,7 @@ pub(crate) struct Door {
     pub(crate) reach: Reach,
     /// `None` for plain HTTP.
     pub(crate) tls: Option<Tls>,
+    pub(crate) budget: MemoryBudget,
 }
 
 /// Serves all clients of an address. Dropping the future closes all connections.
@@ -87,12 +90,14 @@ async fn converse(
         Reach::Elsewhere => HEADER_BYTES_MAX,
     };
     let remote = (door.reach == Reach::Elsewhere).then_some(Remote(client.1));
-    let Some(tls) = door.tls else { return Ok(one_by_one(stream, router, guest, remote, header_bytes_max).await?) };
+    let Some(tls) = door.tls else {
+        return Ok(one_by_one(stream, router, guest, remote, header_bytes_max, door.budget).await?);
+    };
     let stream = timeout(HEADER_PATIENCE, TlsAcceptor::from(tls.config()).accept(stream)).await??;
     if stream.get_ref().1.alpn_protocol() == Some(HTTP_2) {
         Ok(http2::converse(stream, router, guest, client).await?)
     } else {
-        Ok(one_by_one(stream, router, guest, remote, header_bytes_max).await?)
+        Ok(one_by_one(stream, router, guest, remote, header_bytes_max, door.budget).await?)
     }
 }
 
@@ -103,6 +108,7 @@ async fn one_by_one<S>(
     guest: Arc<Guest>,
     remote: Option<Remote>,
     header_bytes_max: usize,
+    budget: MemoryBudget,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -123,8 +129,9 @@ where
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_PATIENCE)
         .max_headers(HEADERS_MAX)
-        .max_buf_size(header_bytes_max)
-        .serve_connection(TokioIo::new(stream), answer)
+        .max_header_size(header_bytes_max)
+        .max_buf_size(READ_BUFFER_BYTES_MAX)
+        .serve_connection(TokioIo::new(BudgetedReads::new(stream, header_bytes_max, budget)), answer)
         .await
 }
 

@@ -49,6 +49,7 @@ mod patience;
 mod pinning;
 mod position;
 mod read_ahead;
+mod read_buffer;
 mod references;
 mod room;
 mod routing;

@@ -178,7 +178,8 @@ impl Server {
         let serve = async |listener: Option<Listener>, router: Router| match listener {
             Some(Listener { socket, reach }) => {
                 let tls = tls.clone().filter(|_| reach == Reach::Elsewhere);
-                match connections::serve(socket, Door { reach, tls }, router).await {}
+                let budget = self.served.node.memory_budget().clone();
+                match connections::serve(socket, Door { reach, tls, budget }, router).await {}
             }
             None => std::future::pending().await,
         };

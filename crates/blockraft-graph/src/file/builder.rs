@@ -6,7 +6,6 @@ use blockraft_blocks::{Block, Cid, Codec};
 use bytes::Bytes;
 
 use crate::chunker::Cutter;
-use crate::dag_pb::PbNode;
 use crate::entry::Entry;
 use crate::file::tree::{Child, Tree};
 use crate::metadata::Metadata;
@@ -213,6 +212,5 @@ fn wrapped_leaf(chunk: Bytes, layout: Layout, metadata: Metadata) -> Vec<u8> {
     };
     let file_size = Some(chunk.len() as u64);
     let data = Some(chunk).filter(|chunk| !chunk.is_empty());
-    let message = metadata.onto(UnixFs { data, file_size, ..UnixFs::new(kind) });
-    PbNode { links: Vec::new(), data: Some(message.encode().into()) }.encode()
+    metadata.onto(UnixFs { data, file_size, ..UnixFs::new(kind) }).encode_as_leaf()
 }

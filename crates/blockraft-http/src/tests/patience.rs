@@ -21,7 +21,7 @@ use crate::tests::site::Site;
 async fn connect(router: Router) -> TcpStream {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(listener, Door { reach: Reach::Loopback, tls: None }, router));
+    tokio::spawn(serve(listener, Door { reach: Reach::Loopback, tls: None, budget: Default::default() }, router));
     TcpStream::connect(address).await.unwrap()
 }
 

@@ -152,7 +152,8 @@ async fn new_clients_see_a_renewed_certificate() {
 /// A server behind TLS alone, and the certificate that it shows.
 async fn behind_tls(router: Router) -> (std::net::SocketAddr, rustls_pki_types::CertificateDer<'static>) {
     let (trusted, certificate, key) = certificate();
-    let door = Door { reach: Reach::Elsewhere, tls: Some(Tls::new(&certificate, &key).unwrap()) };
+    let door =
+        Door { reach: Reach::Elsewhere, tls: Some(Tls::new(&certificate, &key).unwrap()), budget: Default::default() };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(serve(listener, door, router));
