@@ -142,7 +142,7 @@ impl TrieRoot {
 type Slots = BTreeMap<usize, Entry>;
 
 /// The way from the root of a trie to a shard: the first bits of all hashes below.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Place {
     bits: u32,
     path: u64,
@@ -152,12 +152,12 @@ impl Place {
     pub(crate) const ROOT: Self = Self { bits: 0, path: 0 };
 
     /// The bucket of a hash in a shard at `self`, or `None` behind the last bit.
-    fn index(self, hash: u64, bits: u32) -> Option<usize> {
+    pub(crate) fn index(self, hash: u64, bits: u32) -> Option<usize> {
         let behind = u64::BITS.checked_sub(self.bits + bits)?;
         Some(((hash >> behind) & ((1 << bits) - 1)) as usize)
     }
 
-    const fn below(self, index: usize, bits: u32) -> Self {
+    pub(crate) const fn below(self, index: usize, bits: u32) -> Self {
         Self { bits: self.bits + bits, path: self.path << bits | index as u64 }
     }
 
@@ -174,9 +174,9 @@ impl Place {
 /// A shard from outside. Every entry is in the right bucket, so all names are different.
 #[derive(Clone, Debug)]
 pub(crate) struct Shard {
-    slots: Slots,
+    pub(crate) slots: Slots,
     place: Place,
-    bits: u32,
+    pub(crate) bits: u32,
 }
 
 /// The content of a bucket.

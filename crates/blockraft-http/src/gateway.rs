@@ -48,6 +48,7 @@ use crate::gateway::origin::{FORWARDED_HOST, Origin, redirect_from_uri, root_of}
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::Query;
 use crate::gateway::refusal::Refusal;
+use crate::gateway::trail::Proof;
 use crate::hosts::{Host, LABEL_BYTES_MAX};
 use crate::served::Served;
 use crate::visibility::Visibility;
@@ -247,7 +248,8 @@ async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusa
     {
         return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, format!("no block {}", asked.path.root)));
     }
-    let trail = match trail::follow(access, &asked.path).await {
+    let proof = if matches!(asked.chosen.form, Form::Car(_)) { Proof::Kept } else { Proof::Dropped };
+    let trail = match trail::follow(access, &asked.path, proof).await {
         Err(absent) if asked.only_if_cached() && absent.status == StatusCode::NOT_FOUND => {
             return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, absent.text));
         }

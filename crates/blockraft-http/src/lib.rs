@@ -30,6 +30,7 @@ mod console;
 mod cors;
 mod crowd;
 mod deploy;
+mod directory_cache;
 mod dropped_log_lines;
 mod empty_folder;
 mod expiry;

@@ -30,6 +30,10 @@ impl BlockAccess for NodeAccess {
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
         let failed = |source| AccessError::new("getting blocks", source);
+        // Most reads of a web site need one block, and a batch costs more than they do.
+        if let [name] = names {
+            return Ok(vec![self.node.get(*name, self.consistency).await.map_err(failed)?.value]);
+        }
         let found = self.node.get_many(names.to_vec(), self.consistency).await.map_err(failed)?;
         found.value.into_iter().map(|found| found.map_err(failed)).collect()
     }

@@ -17,6 +17,7 @@ use crate::add_defaults::AddDefaults;
 use crate::api_origin::ApiOrigin;
 use crate::bandwidth::Bandwidth;
 use crate::denylist::Denylist;
+use crate::directory_cache::DirectoryCache;
 use crate::gateway_url::GatewayUrl;
 use crate::hosts::Hosts;
 use crate::pinning::filling::Filling;
@@ -75,6 +76,7 @@ pub(crate) struct Served {
     pub(crate) member_names: watch::Sender<BTreeMap<NodeId, String>>,
     /// Whether the gateway's address speaks TLS.
     pub(crate) has_tls_at_gateway: bool,
+    pub(crate) directories: DirectoryCache,
     /// The pins of the Pinning Service API that this node works on.
     pub(crate) filling: Filling,
     /// The turn to walk from a block up to its pins, for a client without a token.

@@ -124,6 +124,7 @@ impl Server {
                 has_tls_at_gateway: is_for_others && config.tls.is_some(),
                 config,
                 member_names: watch::Sender::default(),
+                directories: Default::default(),
                 filling: Default::default(),
                 walk: Default::default(),
                 tokens_confirmed: Default::default(),

@@ -12,6 +12,7 @@ mod content;
 mod crowd;
 mod denylist;
 mod denylist_lines;
+mod directory_cache;
 pub(crate) mod fake_swarm;
 mod fetching;
 mod hosts;

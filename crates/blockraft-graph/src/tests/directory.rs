@@ -1,12 +1,13 @@
 use std::collections::BTreeMap;
 
-use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
 use bytes::Bytes;
 use proptest::prelude::*;
 
 use crate::dag_pb::PbLink;
 use crate::directory::{
-    BuildDirectoryError, BuiltNode, DirectoryBuilder, Listing, Lookup, ReadDirectoryError, symlink,
+    BuildDirectoryError, BuiltNode, DirectoryBuilder, DirectoryIndex, DirectoryNode, LinkTarget, Listing, Lookup,
+    ReadDirectoryError, symlink,
 };
 use crate::entry::{Entry, is_safe_name};
 use crate::hamt;
@@ -37,8 +38,25 @@ fn list(store: &mut Store, cid: &Cid, ahead: usize) -> Result<Vec<Entry>, ReadDi
     Ok(entries)
 }
 
+/// Also checks that indexes give the same result.
 fn find(store: &mut Store, cid: &Cid, name: impl Into<Bytes>) -> Result<Option<Entry>, ReadDirectoryError> {
-    store.drive(&mut Lookup::new(cid.clone(), name), Lookup::step, Lookup::give)
+    let name: Bytes = name.into();
+    let found = store.drive(&mut Lookup::new(cid.clone(), name.clone()), Lookup::step, Lookup::give);
+    let by_index = find_by_index(store, &DirectoryNode::root(cid.clone()), &name);
+    assert_eq!(by_index, found.clone().map(|entry| entry.map(|entry| entry.cid)));
+    found
+}
+
+fn find_by_index(store: &Store, node: &DirectoryNode, name: &[u8]) -> Result<Option<Cid>, ReadDirectoryError> {
+    let bytes = match node.cid().target() {
+        CidTarget::Inline(bytes) => bytes,
+        CidTarget::Stored(_) => store.get(node.cid()).bytes(),
+    };
+    match DirectoryIndex::decode(node, bytes)?.find(name) {
+        Some(LinkTarget::Shard(below)) => find_by_index(store, &below, name),
+        Some(LinkTarget::Entry(cid)) => Ok(Some(cid)),
+        None => Ok(None),
+    }
 }
 
 fn shard(hash_type: u64, fanout: u64) -> UnixFs {

@@ -5,6 +5,7 @@ use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_files::{Content, cat};
+use blockraft_graph::directory::DirectoryNode;
 use blockraft_graph::path::ContentPath;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -21,7 +22,7 @@ use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::range::{announce, part};
 use crate::gateway::refusal::Refusal;
 use crate::gateway::streamed::streamed;
-use crate::gateway::trail::{Rest, Trail, follow};
+use crate::gateway::trail::{Proof, Rest, Trail, follow};
 use crate::gateway::value_page::{value_page, wants_page};
 use crate::opened::Opened;
 use crate::read_ahead::EntryAccess;
@@ -42,19 +43,30 @@ pub(crate) async fn content(access: &PublicBlocks, asked: &Asked, trail: &Trail)
         let text = format!("{end} has the codec {}; ask for format=raw or format=car", end.codec());
         return Err(Refusal::new(StatusCode::BAD_REQUEST, text));
     }
-    let opened = Opened::read(EntryAccess::new(access.clone()), end.clone()).await?;
     let mut headers = Headers::begin(asked, trail, &format!("\"{end}\""));
+    if let Some(index) = access.cached_index(&DirectoryNode::root(end.clone())).await? {
+        headers.set_modified(index.metadata().modified);
+        return directory(access, asked, trail, headers).await;
+    }
+    let opened = Opened::read(EntryAccess::new(access.clone()), end.clone()).await?;
     headers.set_modified(opened.metadata.modified);
     let name = asked.path.names.last().map_or_else(|| end.to_string(), |name| String::from_utf8_lossy(name).into());
     match &opened.content {
         Content::File { .. } => file(asked, headers, opened, &name).await,
-        // The tool `go` reads the page without following redirects.
-        Content::Directory if !asked.is_folder() && asked.query.get("go-get") != Some("1") => Ok(add_slash(asked)),
-        Content::Directory => match index(access, asked, end).await? {
-            Some(page) => file(asked, headers, page, INDEX).await,
-            None => listing(access, asked, trail).await,
-        },
+        Content::Directory => directory(access, asked, trail, headers).await,
         Content::Symlink { target } => Ok(symlink(asked, headers, target, &name)),
+    }
+}
+
+/// The index page or the listing of the directory at the end of the path.
+async fn directory(access: &PublicBlocks, asked: &Asked, trail: &Trail, headers: Headers) -> Result<Response, Refusal> {
+    // The tool `go` reads the page without following redirects.
+    if !asked.is_folder() && asked.query.get("go-get") != Some("1") {
+        return Ok(add_slash(asked));
+    }
+    match index(access, asked, &trail.end).await? {
+        Some(page) => file(asked, headers, page, INDEX).await,
+        None => listing(access, asked, trail).await,
     }
 }
 
@@ -68,7 +80,9 @@ type File = Opened<PublicBlocks>;
 /// The index page of the directory at the end of the path.
 async fn index(access: &PublicBlocks, asked: &Asked, directory: &Cid) -> Result<Option<File>, Refusal> {
     let name = Bytes::from_static(INDEX.as_bytes());
-    let page = match follow(access, &ContentPath { root: directory.clone(), names: vec![name.clone()] }).await {
+    let page = match follow(access, &ContentPath { root: directory.clone(), names: vec![name.clone()] }, Proof::Dropped)
+        .await
+    {
         Ok(trail) if is_unixfs(trail.end.codec()) => trail.end,
         Ok(_) => return Ok(None),
         Err(refusal) if refusal.status == StatusCode::NOT_FOUND => return Ok(None),

@@ -15,7 +15,7 @@ use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::Query;
 use crate::gateway::redirects::{REDIRECTS_BYTES_MAX, Redirects};
 use crate::gateway::refusal::Refusal;
-use crate::gateway::trail::follow;
+use crate::gateway::trail::{Proof, follow};
 
 /// What a rule demands.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ async fn rules(access: &PublicBlocks, root: &Cid) -> Result<Option<String>, Refu
 
 /// The file at a path with its length, unless the denylist has the file.
 async fn file(access: &PublicBlocks, path: &ContentPath) -> Result<(Cid, u64), Refusal> {
-    let trail = follow(access, path).await?;
+    let trail = follow(access, path, Proof::Dropped).await?;
     let denial = access.denial_of(&path.root, &path.names);
     if let Some(reason) = denial.or_else(|| trail.roots.iter().find_map(|cid| access.denial_of_inline(cid))) {
         return Err(Refusal::denied(reason));

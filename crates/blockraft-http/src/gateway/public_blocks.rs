@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
+use blockraft_graph::directory::{DirectoryIndex, DirectoryNode};
 use blockraft_node::{Consistency, ReadError};
 use bytes::Bytes;
 use thiserror::Error;
@@ -59,6 +60,19 @@ impl PublicBlocks {
             return Ok(Some(length));
         }
         length(&self.blocks, name).await
+    }
+
+    /// The cached index of a directory's block. Makes the same checks as a read of the block, except for the bytes.
+    pub(crate) async fn cached_index(&self, node: &DirectoryNode) -> Result<Option<Arc<DirectoryIndex>>, AccessError> {
+        let Some((name, index)) = node.cid().multihash().zip(self.served.directories.get(node)) else {
+            return Ok(None);
+        };
+        Ok(self.length(*name).await?.map(|_| index))
+    }
+
+    /// Keeps the index of a block that was read and verified.
+    pub(crate) fn cache_index(&self, node: &DirectoryNode, index: &Arc<DirectoryIndex>) {
+        self.served.directories.insert(node, index, self.served.node.memory_budget());
     }
 
     /// Access to what this node knows by itself, if the node knows no leader.

@@ -20,7 +20,7 @@ use crate::gateway::named::linked_domain;
 use crate::gateway::origin::{Origin, redirect_from_uri};
 use crate::gateway::range::announce;
 use crate::gateway::redirects::{Redirects, redirects_mistakes};
-use crate::gateway::trail::{Rest, Trail};
+use crate::gateway::trail::{Proof, Trail};
 use crate::served::{HttpConfig, Served};
 use crate::tests::mutated::headers;
 use crate::tests::site::node_with;
@@ -36,8 +36,7 @@ fn request(text: &[u8]) -> Option<Parts> {
 /// The response headers of a file with the ETag `"a"`, modified one second after 1970 began.
 fn response_headers() -> Headers {
     let asked = Asked::read(request(b"/ipfs/bafkqaaa").unwrap()).unwrap();
-    let trail =
-        Trail { roots: Vec::new(), blocks: Vec::new(), end: asked.path.root.clone(), rest: Rest::Nothing, value: None };
+    let trail = Trail::at(asked.path.root.clone(), Proof::Dropped);
     let mut response = Headers::begin(&asked, &trail, "\"a\"");
     response.set_modified(Some(UnixFsTime { seconds: 1, nanoseconds: 0 }));
     response
@@ -141,6 +140,7 @@ async fn mutated_forwarded_hosts_never_replace_the_host_of_a_root() {
         hosts: watch::channel(Arc::default()).1.into(),
         member_names: watch::Sender::default(),
         has_tls_at_gateway: false,
+        directories: Default::default(),
         filling: Default::default(),
         walk: Default::default(),
         tokens_confirmed: Default::default(),

@@ -1,15 +1,17 @@
 //! The way along a path, with the blocks that prove the way.
 
+use std::sync::Arc;
+
 use axum::http::StatusCode;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec};
 use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
-use blockraft_graph::directory::Lookup;
+use blockraft_graph::directory::{DirectoryIndex, DirectoryNode, LinkTarget};
 use blockraft_graph::path::ContentPath;
-use blockraft_graph::step::Step;
 use blockraft_graph::value::{NoSuchStep, Value};
 use blockraft_graph::{codec, dag_jose};
 use bytes::Bytes;
 
+use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::refusal::Refusal;
 
 /// The way from a root to the end of a path.
@@ -17,13 +19,25 @@ use crate::gateway::refusal::Refusal;
 pub(crate) struct Trail {
     /// The root, and for each name the block that it leads to or into. The last one is the end.
     pub(crate) roots: Vec<Cid>,
-    /// The blocks in front of the end, in order.
+    /// The blocks in front of the end, in order. Empty unless the proof is [`Proof::Kept`].
     pub(crate) blocks: Vec<(Cid, Block)>,
     /// The block at the end of the path.
     pub(crate) end: Cid,
     pub(crate) rest: Rest,
     /// The value at the end of a path that ends inside of a block.
     pub(crate) value: Option<Value>,
+    proof: Proof,
+    passed_blocks: usize,
+    passed_bytes: usize,
+}
+
+/// What happens to the blocks on the way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Proof {
+    /// The response contains them, so each is read.
+    Kept,
+    /// Cached directories aren't read again.
+    Dropped,
 }
 
 /// The part of a path that leads into the last block.
@@ -36,10 +50,8 @@ pub(crate) enum Rest {
 }
 
 /// Follows a path through directories, sharded ones too, and through dag-cbor and dag-json blocks.
-pub(crate) async fn follow(access: &impl BlockAccess, path: &ContentPath) -> Result<Trail, Refusal> {
-    let root = path.root.clone();
-    let mut trail =
-        Trail { roots: vec![root.clone()], blocks: Vec::new(), end: root, rest: Rest::Nothing, value: None };
+pub(crate) async fn follow(access: &PublicBlocks, path: &ContentPath, proof: Proof) -> Result<Trail, Refusal> {
+    let mut trail = Trail::at(path.root.clone(), proof);
     let mut names = path.names.as_slice();
     while let Some((name, behind)) = names.split_first() {
         let end = match trail.end.codec() {
@@ -79,21 +91,45 @@ pub(crate) fn no_link(name: &[u8], parent: &Cid) -> String {
 }
 
 impl Trail {
-    async fn look_up(&mut self, access: &impl BlockAccess, name: &Bytes) -> Result<Cid, Refusal> {
-        let mut lookup = Lookup::new(self.end.clone(), name.clone());
+    /// The trail of a path without names.
+    pub(crate) fn at(root: Cid, proof: Proof) -> Self {
+        let (roots, blocks) = (vec![root.clone()], Vec::new());
+        Self { roots, blocks, end: root, rest: Rest::Nothing, value: None, proof, passed_blocks: 0, passed_bytes: 0 }
+    }
+
+    async fn look_up(&mut self, access: &PublicBlocks, name: &Bytes) -> Result<Cid, Refusal> {
+        let mut node = DirectoryNode::root(self.end.clone());
         loop {
-            match lookup.step().map_err(|error| Refusal::of(StatusCode::NOT_FOUND, &error))? {
-                Step::Ready(Some(entry)) => return Ok(entry.cid),
-                Step::Ready(None) => return Err(Refusal::new(StatusCode::NOT_FOUND, no_link(name, &self.end))),
-                Step::Need(cids) => {
-                    for cid in cids {
-                        let block = fetch(access, &cid).await?;
-                        lookup.give(&block);
-                        self.pass(cid, block)?;
-                    }
-                }
+            let index = self.index(access, &node).await?;
+            match index.find(name) {
+                Some(LinkTarget::Entry(cid)) => return Ok(cid),
+                Some(LinkTarget::Shard(below)) => node = below,
+                None => return Err(Refusal::new(StatusCode::NOT_FOUND, no_link(name, &self.end))),
             }
         }
+    }
+
+    /// Passes one block of a directory.
+    async fn index(&mut self, access: &PublicBlocks, node: &DirectoryNode) -> Result<Arc<DirectoryIndex>, Refusal> {
+        let decode = |bytes: &Bytes| {
+            DirectoryIndex::decode(node, bytes)
+                .map(Arc::new)
+                .map_err(|error| Refusal::of(StatusCode::NOT_FOUND, &error))
+        };
+        if let CidTarget::Inline(bytes) = node.cid().target() {
+            return decode(bytes);
+        }
+        if self.proof == Proof::Dropped
+            && let Some(index) = access.cached_index(node).await?
+        {
+            self.count(index.block_bytes())?;
+            return Ok(index);
+        }
+        let block = fetch(access, node.cid()).await?;
+        let index = decode(block.bytes())?;
+        access.cache_index(node, &index);
+        self.pass(node.cid().clone(), block)?;
+        Ok(index)
     }
 
     /// The link behind the first names, and the number of names left; `None` if all names lead to a value of the block.
@@ -150,9 +186,18 @@ impl Trail {
     }
 
     fn pass(&mut self, cid: Cid, block: Block) -> Result<(), Refusal> {
-        self.blocks.push((cid, block));
-        let bytes: usize = self.blocks.iter().map(|(_, block)| block.bytes().len()).sum();
-        if TRAIL_BYTES_MAX < bytes || TRAIL_BLOCKS_MAX < self.blocks.len() {
+        self.count(block.bytes().len())?;
+        if self.proof == Proof::Kept {
+            self.blocks.push((cid, block));
+        }
+        Ok(())
+    }
+
+    /// Cached blocks count too, so that no response depends on the cache.
+    fn count(&mut self, block_bytes: usize) -> Result<(), Refusal> {
+        self.passed_blocks += 1;
+        self.passed_bytes += block_bytes;
+        if TRAIL_BYTES_MAX < self.passed_bytes || TRAIL_BLOCKS_MAX < self.passed_blocks {
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "the path leads through too many blocks"));
         }
         Ok(())

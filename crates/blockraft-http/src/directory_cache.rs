@@ -1,0 +1,80 @@
+//! Decoded blocks of directories that the gateway has recently passed.
+//!
+//! An entry follows from verified bytes, so it can never become wrong. It says nothing about the block's presence, nor
+//! about who may read it: `PublicBlocks` checks that on every use.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::{fmt, mem};
+
+use blockraft_files::{MemoryBudget, Reservation};
+use blockraft_graph::directory::{DirectoryIndex, DirectoryNode};
+use parking_lot::Mutex;
+
+/// Evicts the oldest entries, but gives those that were used meanwhile a second chance.
+#[derive(Default)]
+pub(crate) struct DirectoryCache(Mutex<Entries>);
+
+#[derive(Default)]
+struct Entries {
+    by_node: HashMap<DirectoryNode, Entry>,
+    /// The keys of `by_node`, the next candidate for eviction first.
+    queue: VecDeque<DirectoryNode>,
+    bytes: usize,
+}
+
+struct Entry {
+    index: Arc<DirectoryIndex>,
+    was_used: bool,
+    reservation: Reservation,
+}
+
+impl DirectoryCache {
+    pub(crate) fn get(&self, node: &DirectoryNode) -> Option<Arc<DirectoryIndex>> {
+        let mut entries = self.0.lock();
+        let entry = entries.by_node.get_mut(node)?;
+        entry.was_used = true;
+        Some(Arc::clone(&entry.index))
+    }
+
+    /// Keeps an index, if the budget has space for it.
+    pub(crate) fn insert(&self, node: &DirectoryNode, index: &Arc<DirectoryIndex>, budget: &MemoryBudget) {
+        let (bytes, bytes_max) = (index.memory_bytes() + ENTRY_BYTES, BYTES_MAX.min(budget.total() / BUDGET_DIVISOR));
+        let mut entries = self.0.lock();
+        if bytes_max < bytes || entries.by_node.contains_key(node) {
+            return;
+        }
+        let Some(reservation) = budget.try_reserve(bytes) else { return };
+        entries.shrink_to(bytes_max - bytes);
+        entries.bytes += bytes;
+        entries.queue.push_back(node.clone());
+        entries.by_node.insert(node.clone(), Entry { index: Arc::clone(index), was_used: false, reservation });
+    }
+}
+
+impl Entries {
+    fn shrink_to(&mut self, bytes_max: usize) {
+        while bytes_max < self.bytes
+            && let Some(oldest) = self.queue.pop_front()
+        {
+            if self.by_node.get_mut(&oldest).is_some_and(|entry| mem::take(&mut entry.was_used)) {
+                self.queue.push_back(oldest);
+            } else if let Some(entry) = self.by_node.remove(&oldest) {
+                self.bytes -= entry.reservation.bytes();
+            }
+        }
+    }
+}
+
+impl fmt::Debug for DirectoryCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DirectoryCache").finish_non_exhaustive()
+    }
+}
+
+/// The cache takes at most this fraction of the node's memory budget, and at most [`BYTES_MAX`].
+const BUDGET_DIVISOR: usize = 32;
+const BYTES_MAX: usize = 64 << 20;
+
+/// An entry's keys, and its share of the half-empty tables.
+const ENTRY_BYTES: usize = 2 * (2 * size_of::<DirectoryNode>() + size_of::<Entry>());
