@@ -45,7 +45,8 @@ impl<'a> Trie<'a> {
         blocks: &'a mut Vec<NamedBlock>,
     ) -> Result<TrieRoot, EqualHashes> {
         let mut entries: Vec<(u64, Entry)> = entries.map(|entry| (hash(&entry.name), entry)).collect();
-        entries.sort_by_key(|(hash, _)| *hash);
+        // A stable sort would need memory for half of the entries again.
+        entries.sort_unstable_by(|(a, one), (b, other)| (a, &one.name).cmp(&(b, &other.name)));
         let bits = (recipe.shard_fanout as u64).clamp(FANOUT_MIN, FANOUT_MAX).next_power_of_two().trailing_zeros();
         Self { recipe, bits, blocks }.shard(&entries, Place::ROOT, metadata)
     }

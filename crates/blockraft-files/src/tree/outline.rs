@@ -1,7 +1,7 @@
 //! The shape of a tree before its folders have CIDs, and the blocks of those folders.
 
 use std::collections::BTreeMap;
-use std::mem;
+use std::{mem, vec};
 
 use blockraft_graph::directory::{BuildDirectoryError, DirectoryBuilder};
 use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
@@ -67,16 +67,13 @@ enum Place {
     Folder(usize),
 }
 
-/// A step of the depth-first walk.
-enum Step {
-    Visit(Bytes, Place),
-    /// Builds a folder of the finished entries from `first` on.
-    Build {
-        name: Bytes,
-        path: Bytes,
-        own: Metadata,
-        first: usize,
-    },
+/// A folder on the path of the depth-first walk.
+struct OpenFolder {
+    name: Bytes,
+    path: Bytes,
+    /// The entries that the walk has yet to visit.
+    rest: vec::IntoIter<(Bytes, Place)>,
+    builder: DirectoryBuilder,
 }
 
 impl Outline {
@@ -125,53 +122,62 @@ impl Outline {
         Ok(())
     }
 
-    /// Encodes and hashes all folders.
+    /// Encodes and hashes all folders. A flat folder may have a million entries, so they are copied as little as possible.
     pub(super) fn build(self) -> Result<(AddedTree, Vec<NamedBlock>), TreeError> {
-        let Self { options, leaves, mut folders, mut top_level, .. } = self;
-        let (mut entries, mut blocks, mut steps) = (Vec::new(), Vec::new(), Vec::new());
+        let Self { options, leaves: boxed, mut folders, mut top_level, .. } = self;
+        let mut leaves = Vec::with_capacity(boxed.len() + folders.len());
+        leaves.extend(boxed.into_iter().map(|leaf| *leaf));
+        let mut entries = Vec::with_capacity(folders.len() + if options.folders_last { 0 } else { leaves.len() });
         if options.folders_last {
-            entries.extend(leaves.iter().map(|leaf| AddedEntry::clone(leaf)));
             top_level.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
+        let begin = |name, path, own, rest: Vec<(Bytes, Place)>| {
+            let builder = DirectoryBuilder::with_recipe(options.recipe()).with_metadata(options.stored_metadata(own));
+            OpenFolder { name, path, rest: rest.into_iter(), builder }
+        };
+        let (mut open, mut roots, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
         if options.wrap {
-            steps.push(Step::Build { name: Bytes::new(), path: Bytes::new(), own: Metadata::NONE, first: 0 });
+            open.push(begin(Bytes::new(), Bytes::new(), Metadata::NONE, mem::take(&mut top_level)));
         }
-        let visit = |(name, place)| Step::Visit(name, place);
-        steps.extend(top_level.into_iter().rev().map(visit));
-        // Entries that wait for their folder. The roots remain in the end.
-        let mut finished = Vec::new();
-        while let Some(step) = steps.pop() {
-            match step {
-                Step::Visit(name, Place::Leaf(leaf)) => {
-                    let leaf = &*leaves[leaf];
-                    finished.push(Entry { name, cid: leaf.cid.clone(), total_size: leaf.total_size });
+        let mut top_level = top_level.into_iter();
+        loop {
+            let next = open.last_mut().map_or(&mut top_level, |folder| &mut folder.rest).next();
+            let entry = match next {
+                Some((name, Place::Leaf(leaf))) => {
+                    let leaf: &AddedEntry = &leaves[leaf];
                     if !options.folders_last {
                         entries.push(leaf.clone());
                     }
+                    Entry { name, cid: leaf.cid.clone(), total_size: leaf.total_size }
                 }
-                Step::Visit(name, Place::Folder(folder)) => {
+                Some((name, Place::Folder(folder))) => {
                     let Folder { path, entries: below, own, .. } = mem::take(&mut folders[folder]);
                     let is_root = !options.wrap && path == name;
                     if is_root || !options.skip_empty || !below.is_empty() {
-                        steps.push(Step::Build { name, path, own, first: finished.len() });
-                        steps.extend(below.into_iter().rev().map(visit));
+                        open.push(begin(name, path, own, below.into_iter().collect()));
                     }
+                    continue;
                 }
-                Step::Build { name, path, own, first } => {
-                    let mut folder =
-                        DirectoryBuilder::with_recipe(options.recipe()).with_metadata(options.stored_metadata(own));
-                    for entry in finished.drain(first..) {
-                        folder.add(entry)?;
-                    }
-                    let mut built = folder.finish()?;
+                None => {
+                    let Some(OpenFolder { name, path, rest, builder }) = open.pop() else { break };
+                    drop(rest);
+                    let mut built = builder.finish()?;
                     blocks.append(&mut built.blocks);
                     let (cid, total_size) = (built.cid.clone(), built.total_size);
                     entries.push(AddedEntry { path, cid, kind: EntryKind::Folder, total_size });
-                    finished.push(built.into_entry(name));
+                    built.into_entry(name)
                 }
+            };
+            match open.last_mut() {
+                Some(parent) => drop(parent.builder.add(entry)?),
+                None => roots.push(entry.cid),
             }
         }
-        Ok((AddedTree { entries, roots: finished.into_iter().map(|root| root.cid).collect() }, blocks))
+        if options.folders_last {
+            leaves.append(&mut entries);
+            entries = leaves;
+        }
+        Ok((AddedTree { entries, roots }, blocks))
     }
 
     const fn holds_roots(&self, folder: usize) -> bool {
