@@ -89,12 +89,13 @@ impl<'a> Run<'a> {
                 self.cold.begin_epoch(entry.head.chain);
             }
         }
-        let put = |request: &AnyRequest| match request.command {
+        let block = |request: &AnyRequest| match request.command {
             AnyCommand::Basic(Command::Put { multihash, .. }) => Some(multihash),
+            AnyCommand::Basic(Command::Link { parent, .. }) => Some(parent.multihash),
             _ => None,
         };
         let mut names = Vec::with_capacity(requests.len());
-        names.extend(requests.iter().filter_map(put));
+        names.extend(requests.iter().filter_map(block));
         self.dag.look_ahead(names);
         let mut outcomes = Vec::with_capacity(requests.len());
         let mut effects = Vec::with_capacity(requests.len());

@@ -70,7 +70,7 @@ impl<'a> DagRun<'a> {
         }
     }
 
-    /// Looks up the blocks of coming puts together, which costs less than one by one.
+    /// Looks up the blocks of coming puts and links together, which costs less than one by one.
     pub(crate) fn look_ahead(&mut self, names: Vec<Multihash>) {
         self.rows.look_ahead(names, |names| rows_of(self.view.as_ref(), self.keys, names));
     }
