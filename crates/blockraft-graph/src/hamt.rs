@@ -45,7 +45,8 @@ impl<'a> Trie<'a> {
         blocks: &'a mut Vec<NamedBlock>,
     ) -> Result<TrieRoot, EqualHashes> {
         let mut entries: Vec<(u64, Entry)> = entries.map(|entry| (hash(&entry.name), entry)).collect();
-        entries.sort_by_key(|(hash, _)| *hash);
+        // A stable sort would need memory for half of the entries again.
+        entries.sort_unstable_by(|(a, one), (b, other)| (a, &one.name).cmp(&(b, &other.name)));
         let bits = (recipe.shard_fanout as u64).clamp(FANOUT_MIN, FANOUT_MAX).next_power_of_two().trailing_zeros();
         Self { recipe, bits, blocks }.shard(&entries, Place::ROOT, metadata)
     }
@@ -142,7 +143,7 @@ impl TrieRoot {
 type Slots = BTreeMap<usize, Entry>;
 
 /// The way from the root of a trie to a shard: the first bits of all hashes below.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Place {
     bits: u32,
     path: u64,
@@ -152,12 +153,12 @@ impl Place {
     pub(crate) const ROOT: Self = Self { bits: 0, path: 0 };
 
     /// The bucket of a hash in a shard at `self`, or `None` behind the last bit.
-    fn index(self, hash: u64, bits: u32) -> Option<usize> {
+    pub(crate) fn index(self, hash: u64, bits: u32) -> Option<usize> {
         let behind = u64::BITS.checked_sub(self.bits + bits)?;
         Some(((hash >> behind) & ((1 << bits) - 1)) as usize)
     }
 
-    const fn below(self, index: usize, bits: u32) -> Self {
+    pub(crate) const fn below(self, index: usize, bits: u32) -> Self {
         Self { bits: self.bits + bits, path: self.path << bits | index as u64 }
     }
 
@@ -174,9 +175,9 @@ impl Place {
 /// A shard from outside. Every entry is in the right bucket, so all names are different.
 #[derive(Clone, Debug)]
 pub(crate) struct Shard {
-    slots: Slots,
+    pub(crate) slots: Slots,
     place: Place,
-    bits: u32,
+    pub(crate) bits: u32,
 }
 
 /// The content of a bucket.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderValue, Request, header};
+use blockraft_files::MemoryBudget;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
@@ -27,6 +28,7 @@ use crate::header_timer::HeaderTimer;
 use crate::held::Held;
 use crate::http2;
 use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, WRITE_PATIENCE};
+use crate::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
 use crate::room::{Allowance, Guest, Kind, Room};
 use crate::served::HttpConfig;
 use crate::source::Peer;
@@ -43,10 +45,11 @@ pub(crate) struct Door {
     pub(crate) idle_timeout: Duration,
     /// Without the overflow connections.
     pub(crate) connections_max: usize,
+    pub(crate) budget: MemoryBudget,
 }
 
 impl Door {
-    pub(crate) fn new(reach: Reach, config: &HttpConfig) -> Self {
+    pub(crate) fn new(reach: Reach, config: &HttpConfig, budget: MemoryBudget) -> Self {
         Self {
             reach,
             tls: config.tls.clone().filter(|_| reach == Reach::Elsewhere),
@@ -54,6 +57,7 @@ impl Door {
             // hyper adds it to the current time, which must not overflow.
             idle_timeout: config.idle_timeout.min(Duration::from_secs(u32::MAX.into())),
             connections_max: config.connections_max,
+            budget,
         }
     }
 }
@@ -136,7 +140,7 @@ async fn converse(
     let mut stream =
         Impatient { stream, guest: Arc::clone(&guest), stalled, is_stalled: false, lingering: None, header_timer };
     let Some(tls) = &door.tls else {
-        return Ok(one_by_one(stream, router, guest, peer, door.idle_timeout, drain).await?);
+        return Ok(one_by_one(stream, router, guest, peer, &door, drain).await?);
     };
     let mut first = [0];
     timeout(HEADER_PATIENCE, stream.stream.peek(&mut first)).await??;
@@ -148,12 +152,12 @@ async fn converse(
     }
     let mut stream = timeout(HEADER_PATIENCE, TlsAcceptor::from(tls.config()).accept(stream)).await??;
     let is_http_2 = stream.get_ref().1.alpn_protocol() == Some(HTTP_2);
-    // HTTP/2 exchanges frames while idle. There, unfinished headers block the keepalive pings.
+    // HTTP/2 exchanges frames while idle. There, the idle timeout ends unfinished headers.
     stream.get_mut().0.header_timer = (!is_http_2).then(|| HeaderTimer::new(guest.idle_period()));
     if is_http_2 {
         Ok(http2::converse(stream, router, guest, peer, door.idle_timeout, drain).await?)
     } else {
-        Ok(one_by_one(stream, router, guest, peer, door.idle_timeout, drain).await?)
+        Ok(one_by_one(stream, router, guest, peer, &door, drain).await?)
     }
 }
 
@@ -163,7 +167,7 @@ async fn one_by_one<S>(
     router: Router,
     guest: Arc<Guest>,
     peer: Peer,
-    idle_timeout: Duration,
+    door: &Door,
     drain: &Drain,
 ) -> Result<(), hyper::Error>
 where
@@ -193,12 +197,12 @@ where
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(idle_timeout)
+        .header_read_timeout(door.idle_timeout)
         .keep_alive(!is_overflow)
         .max_header_size(header_bytes_max)
         .max_headers(HEADERS_MAX)
-        .max_buf_size(header_bytes_max)
-        .serve_connection(TokioIo::new(stream), answer);
+        .max_buf_size(READ_BUFFER_BYTES_MAX)
+        .serve_connection(TokioIo::new(BudgetedReads::new(stream, header_bytes_max, door.budget.clone())), answer);
     let mut connection = pin!(connection);
     // hyper's graceful shutdown closes an idle connection immediately, even if a request is about to arrive.
     tokio::select! {

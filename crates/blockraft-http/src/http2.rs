@@ -64,8 +64,6 @@ where
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_send_buf_size(STREAM_BUFFER_BYTES - 2 * PIECE_BYTES)
-        .keep_alive_interval(HEADER_PATIENCE)
-        .keep_alive_timeout(HEADER_PATIENCE)
         .serve_connection(TokioIo::new(stream), answer);
     let mut connection = pin!(connection);
     let mut stalls = watched.clone();

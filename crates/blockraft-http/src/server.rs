@@ -128,6 +128,7 @@ impl Server {
                 has_tls_at_gateway: is_for_others && config.tls.is_some(),
                 config,
                 member_names: watch::Sender::default(),
+                directories: Default::default(),
                 filling: Default::default(),
                 walk: Default::default(),
                 tokens_confirmed: Default::default(),
@@ -189,7 +190,8 @@ impl Server {
         let (config, drain) = (&self.served.config, self.drain.clone());
         let serve = async |listener: Option<Listener>, router: Router| {
             if let Some(Listener { socket, reach }) = listener {
-                connections::serve(socket, Door::new(reach, config), router, drain.clone()).await;
+                let door = Door::new(reach, config, self.served.node.memory_budget().clone());
+                connections::serve(socket, door, router, drain.clone()).await;
             }
             std::future::pending::<()>().await;
         };

@@ -9,6 +9,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
 use axum::routing::post;
+use blockraft_files::MemoryBudget;
 use bytes::Bytes;
 use futures::poll;
 use h2::client::SendRequest;
@@ -32,7 +33,7 @@ async fn echo_server(tls: Option<Tls>) -> (SocketAddr, Drain) {
     let (listener, drain) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Drain::default());
     let address = listener.local_addr().unwrap();
     let router = Router::new().route("/", post(|body: Body| async move { body }));
-    let door = Door { tls, ..Door::new(Reach::Loopback, &HttpConfig::new("1.2.3")) };
+    let door = Door { tls, ..Door::new(Reach::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()) };
     tokio::spawn(serve(listener, door, router, drain.clone()));
     (address, drain)
 }

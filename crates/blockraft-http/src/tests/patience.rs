@@ -7,6 +7,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::routing::get;
+use blockraft_files::MemoryBudget;
 use futures::{StreamExt, stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -23,7 +24,12 @@ use crate::tests::site::Site;
 async fn connect(router: Router) -> TcpStream {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(listener, Door::new(Reach::Loopback, &HttpConfig::new("1.2.3")), router, Drain::default()));
+    tokio::spawn(serve(
+        listener,
+        Door::new(Reach::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()),
+        router,
+        Drain::default(),
+    ));
     TcpStream::connect(address).await.unwrap()
 }
 

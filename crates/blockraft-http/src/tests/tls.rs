@@ -8,6 +8,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderName, Request, Response, StatusCode};
 use axum::routing::get;
+use blockraft_files::MemoryBudget;
 use futures::{StreamExt, stream};
 use h2::client::SendRequest;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -155,7 +156,7 @@ async fn new_clients_see_a_renewed_certificate() {
 async fn behind_tls(router: Router) -> (std::net::SocketAddr, rustls_pki_types::CertificateDer<'static>) {
     let (trusted, certificate, key) = certificate();
     let tls = Some(Tls::new(&certificate, &key).unwrap());
-    let door = Door { tls, ..Door::new(Reach::Elsewhere, &HttpConfig::new("1.2.3")) };
+    let door = Door { tls, ..Door::new(Reach::Elsewhere, &HttpConfig::new("1.2.3"), MemoryBudget::default()) };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(serve(listener, door, router, Drain::default()));
