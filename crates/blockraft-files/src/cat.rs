@@ -53,11 +53,13 @@ struct Reading<'a, A> {
     reader: FileReader,
     /// Bytes at hand, perhaps with an error behind.
     ready: VecDeque<Result<Bytes, CatError>>,
-    fetching: Option<BoxFuture<'a, Result<(Vec<Block>, Reservation), FetchError>>>,
+    fetching: Option<Fetch<'a>>,
     /// Groups of announced blocks, each with its read-ahead.
     announced: Vec<(Vec<Multihash>, Box<dyn Send>)>,
     is_over: bool,
 }
+
+type Fetch<'a> = BoxFuture<'a, Result<(Vec<Block>, Reservation), FetchError>>;
 
 impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
     async fn next(&mut self) -> Option<Result<Bytes, CatError>> {
