@@ -20,9 +20,11 @@ use crate::access::authorization::{bearer, may_be_of_owner};
 use crate::admission::is_local;
 use crate::audit;
 use crate::caller::{Caller, Reach, is_forwarded};
+use crate::crowd::{Client, Crowd};
 use crate::owner_access::allows_route;
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
+use crate::source::Source;
 use crate::token::Token;
 
 mod authorization;
@@ -40,9 +42,9 @@ pub(crate) enum Audience {
 
 /// Refuses requests from outside the audience, and adds the [`Caller`] to the others.
 pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audience: Audience) -> Router {
-    let served = Arc::clone(served);
+    let (served, drains) = (Arc::clone(served), Crowd::default());
     router.layer(from_fn(move |request: Request, next: Next| {
-        let served = Arc::clone(&served);
+        let (served, drains) = (Arc::clone(&served), drains.clone());
         async move {
             let (mut parts, body) = request.into_parts();
             match caller(&served, reach, audience, &parts).await {
@@ -56,7 +58,8 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
                     parts.extensions.insert(caller);
                     let mut response = if is_barred {
                         refuse(
-                            &parts.headers,
+                            &drains,
+                            &parts,
                             body,
                             (
                                 StatusCode::FORBIDDEN,
@@ -73,7 +76,7 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
                     }
                     response
                 }
-                Err(refusal) => refuse(&parts.headers, body, refusal).await,
+                Err(refusal) => refuse(&drains, &parts, body, refusal).await,
             }
         }
     }))
@@ -169,8 +172,11 @@ fn trusts_replica(served: &Served, audience: Audience, request: &Parts) -> bool 
     matches!(request.method, Method::GET | Method::HEAD) && (is_diagnostic || has_lease)
 }
 
-async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'static str)) -> Response {
-    drain_refused(headers, body).await;
+async fn refuse(drains: &Crowd, request: &Parts, body: Body, (status, text): (StatusCode, &'static str)) -> Response {
+    let client = Client::of(None, Source::of(&request.extensions).address);
+    if let Some(_drain) = drains.admit(&client, DRAINS_MAX) {
+        drain_refused(&request.headers, body).await;
+    }
     let mut response = (status, text).into_response();
     if status == StatusCode::UNAUTHORIZED {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
@@ -179,6 +185,10 @@ async fn refuse(headers: &HeaderMap, body: Body, (status, text): (StatusCode, &'
     }
     response
 }
+
+/// The most refused uploads that a group of routes reads at a time. They take no request slot, so without a limit a
+/// client without a token could keep all connections of a trusted proxy busy.
+const DRAINS_MAX: usize = 32;
 
 /// How long reads trust the local replica after a linearizable token check, and so how long a partitioned member can
 /// accept a revoked token.
@@ -193,3 +203,29 @@ const OTHER_SCHEME: &str = "send the token as `Authorization: Bearer TOKEN`; wit
 
 const FOREIGN_NAME: &str = "this gateway answers requests to localhost and loopback addresses only: use such an address, \
     add the name to http_sites or http_subdomain_hosts, or write http_public_reads = true into blockraft.toml if everybody may read\n";
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use axum::body::Body;
+    use axum::http::{Request, StatusCode};
+    use futures::{FutureExt, stream};
+
+    use super::{DRAINS_MAX, refuse};
+    use crate::crowd::Crowd;
+
+    #[tokio::test]
+    async fn stalled_uploads_beyond_the_share_of_an_address_are_refused_at_once() {
+        let (drains, (parts, ())) = (Crowd::default(), Request::new(()).into_parts());
+        let mut waiting = Vec::new();
+        for _ in 0..DRAINS_MAX {
+            let body = Body::from_stream(stream::pending::<io::Result<Vec<u8>>>());
+            let mut refusal = Box::pin(refuse(&drains, &parts, body, (StatusCode::UNAUTHORIZED, "")));
+            if refusal.as_mut().now_or_never().is_none() {
+                waiting.push(refusal);
+            }
+        }
+        assert_eq!(waiting.len(), 24);
+    }
+}
