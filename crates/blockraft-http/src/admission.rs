@@ -36,6 +36,8 @@ pub(crate) struct Slots {
     requests: Crowd,
     /// Those of the requests that [`is_upload`] matches.
     uploads: Crowd,
+    /// Those of the uploads that belong to owners.
+    imports: Crowd,
     /// For refused uploads that are being read.
     drains: Arc<Semaphore>,
 }
@@ -69,27 +71,28 @@ pub(crate) fn bounded(router: Router, slots: &Arc<Slots>) -> Router {
 impl Slots {
     pub(crate) fn new(served: &Arc<Served>, purpose: Purpose) -> Arc<Self> {
         let (requests, uploads, drains) = (Crowd::default(), Crowd::default(), Arc::new(Semaphore::new(DRAINS_MAX)));
-        Arc::new(Self { served: Arc::clone(served), purpose, requests, uploads, drains })
+        Arc::new(Self { served: Arc::clone(served), purpose, requests, uploads, imports: Crowd::default(), drains })
     }
 
     /// Takes the slots that a request needs, and marks it as [`Hurried`] if one of them is reserved.
-    fn take(&self, request: &mut Request, source: Source) -> Option<(Counted, Option<Counted>)> {
+    fn take(&self, request: &mut Request, source: Source) -> Option<Vec<Counted>> {
         if source.is_overflow && self.purpose == Purpose::Users {
             return None;
         }
         let client = Client::of(request.extensions().get::<Caller>(), source.address);
         let requests_max = self.served.config.requests_max;
-        let slot = self.requests.admit(&client, requests_max)?;
-        let upload = if is_upload(request) {
+        let mut slots = vec![self.requests.admit(&client, requests_max)?];
+        if is_upload(request) {
             let members = self.served.node.memberships().borrow().membership.members().count();
-            Some(self.uploads.admit(&client, uploads_max(requests_max, members))?)
-        } else {
-            None
-        };
-        if slot.is_reserved || upload.as_ref().is_some_and(|upload| upload.is_reserved) {
+            slots.push(self.uploads.admit(&client, uploads_max(requests_max, members))?);
+            if matches!(client, Client::Owner(_)) {
+                slots.push(self.imports.admit(&client, imports_max(members))?);
+            }
+        }
+        if slots.iter().any(|slot| slot.is_reserved) {
             request.extensions_mut().insert(Hurried);
         }
-        Some((slot, upload))
+        Some(slots)
     }
 }
 
@@ -100,9 +103,14 @@ fn is_upload(request: &Request) -> bool {
         || ["pin/add", "pin/update", "files/read"].iter().any(|name| command.starts_with(name))
 }
 
-/// The whole cluster has one limit on open imports, so each member takes its part. Uploads leave some slots to reads.
+/// The whole cluster has one limit on open imports, so each member gives owners only its part.
+fn imports_max(members: usize) -> usize {
+    IMPORTS_MAX / members.max(1)
+}
+
+/// Uploads leave some slots to reads.
 fn uploads_max(requests_max: usize, members: usize) -> usize {
-    (requests_max - requests_max / 16).min(IMPORTS_MAX / members.max(1))
+    (requests_max - requests_max / 16).min(imports_max(members).max(UPLOADS_MIN))
 }
 
 /// Whether `Host` names this machine or is absent. Browsers always send `Host`.
@@ -113,6 +121,9 @@ pub(crate) fn is_local(headers: &HeaderMap) -> bool {
         .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| is_loopback(&host)))
 }
 
+/// Lets a client without an owner run 240 uploads on one member, in a cluster of any size.
+const UPLOADS_MIN: usize = 320;
+
 /// The most refused uploads that are read at a time. Together with the request slots, they must leave connections free.
 const DRAINS_MAX: usize = 128;
 
@@ -120,7 +131,7 @@ const DRAINS_MAX: usize = 128;
 mod tests {
     use blockraft_catalog::imports::IMPORTS_MAX;
 
-    use super::{DRAINS_MAX, uploads_max};
+    use super::{DRAINS_MAX, imports_max, uploads_max};
     use crate::HttpConfig;
     use crate::crowd::Usage;
 
@@ -136,7 +147,8 @@ mod tests {
         assert!(share(requests_max) + DRAINS_MAX < share(connections_max));
         assert!(requests_max + DRAINS_MAX < connections_max);
         for members in 1..=15 {
-            assert!(members * uploads_max(requests_max, members) <= IMPORTS_MAX, "{members} members");
+            assert!(members * imports_max(members) <= IMPORTS_MAX, "{members} members");
+            assert!(240 <= share(uploads_max(requests_max, members)), "{members} members");
         }
     }
 }
