@@ -91,7 +91,7 @@ async fn list(
     let listing = listing::list(&served.node, &caller.pins(&served.node), &filter).await?;
     for entry in listing.entries.iter().filter(|entry| entry.status.goes_on()) {
         // The node that began the work may be gone.
-        let _goes_on = served.filling.begin(&served.node, entry.id);
+        let _goes_on = served.filling.begin(&served.node, entry.id, entry.pin.owner.as_ref());
     }
     Ok(json(StatusCode::OK, &listing.to_json(&Offer::of(&served.node))))
 }
@@ -173,7 +173,7 @@ async fn answer(
     let mut entry = Entry::read(&served.node, pins, id).await?;
     // Another task may have completed the pin a moment ago, and still be measuring the size.
     if (entry.status.goes_on() || (entry.pin.is_complete && !entry.pin.is_measured))
-        && let Some(work) = served.filling.begin(&served.node, id)
+        && let Some(work) = served.filling.begin(&served.node, id, entry.pin.owner.as_ref())
     {
         // The work goes on behind the answer.
         let ended = timeout(PATIENCE, work).await;

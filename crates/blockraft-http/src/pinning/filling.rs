@@ -1,19 +1,23 @@
 //! Lets pins take hold of their blocks, behind the answers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use blockraft_catalog::PinId;
-use blockraft_node::{Node, PinError, ReadError};
+use blockraft_node::{Node, Owner, PinError, ReadError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 
-/// The pins that this node works on, at most [`PINS_MAX`].
+use crate::crowd::{Client, Counted, Crowd};
+
+/// The pins that this node works on, at most [`PINS_MAX`], shared among their owners.
 ///
 /// Further pins wait for the leader, or until a client asks again: their status says `queued` or `pinning`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Filling {
     pins: Arc<Mutex<BTreeSet<PinId>>>,
+    owners: Crowd,
     /// The pins whose last work here ended with a failure of the bucket, at most [`PINS_MAX`].
     stalled: Arc<Mutex<BTreeMap<PinId, ReadError>>>,
 }
@@ -22,17 +26,22 @@ pub(crate) struct Filling {
 struct Place {
     filling: Filling,
     pin: PinId,
+    _slot: Counted,
 }
 
 impl Filling {
-    /// Begins the work; `None` if the work is under way, or too many other pins are.
-    pub(crate) fn begin(&self, node: &Node, pin: PinId) -> Option<JoinHandle<Result<(), PinError>>> {
-        let mut pins = self.lock();
-        if PINS_MAX <= pins.len() || !pins.insert(pin) {
+    /// Begins the work; `None` if the work is under way, or the pin's owner has used up its share.
+    pub(crate) fn begin(
+        &self,
+        node: &Node,
+        pin: PinId,
+        owner: Option<&Owner>,
+    ) -> Option<JoinHandle<Result<(), PinError>>> {
+        let slot = self.admit(owner)?;
+        if !self.lock().insert(pin) {
             return None;
         }
-        drop(pins);
-        let (place, node) = (Place { filling: self.clone(), pin }, node.clone());
+        let (place, node) = (Place { filling: self.clone(), pin, _slot: slot }, node.clone());
         Some(tokio::spawn(async move {
             // The closure takes the whole place, which stays taken until the end of the work.
             let place = place;
@@ -45,6 +54,12 @@ impl Filling {
     /// The failure of the bucket that ended the last work on the pin here.
     pub(crate) fn obstacle(&self, pin: PinId) -> Option<ReadError> {
         self.stalled.lock().get(&pin).cloned()
+    }
+
+    /// Pins without an owner have one share together.
+    fn admit(&self, owner: Option<&Owner>) -> Option<Counted> {
+        let client = owner.cloned().map_or(Client::Address(Ipv4Addr::UNSPECIFIED.into()), Client::Owner);
+        self.owners.admit(&client, PINS_MAX)
     }
 
     fn note(&self, pin: PinId, filled: &Result<(), PinError>) {
@@ -69,4 +84,20 @@ impl Drop for Place {
     }
 }
 
-const PINS_MAX: usize = 64;
+/// One owner gets 64 of these.
+const PINS_MAX: usize = 85;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_node::Owner;
+
+    use super::Filling;
+
+    #[test]
+    fn the_pins_of_one_owner_leave_slots_for_others() {
+        let (filling, owner) = (Filling::default(), "alice".parse::<Owner>().unwrap());
+        let held: Vec<_> = std::iter::from_fn(|| filling.admit(Some(&owner))).collect();
+        assert!(filling.admit(None).is_some());
+        assert_eq!(held.len(), 64);
+    }
+}
