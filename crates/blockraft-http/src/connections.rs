@@ -27,7 +27,9 @@ use crate::drain::{Drain, DrainedListener};
 use crate::header_timer::HeaderTimer;
 use crate::held::Held;
 use crate::http2;
-use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, WRITE_PATIENCE};
+use crate::patience::{
+    HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES, WRITE_PATIENCE,
+};
 use crate::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
 use crate::room::{Allowance, Guest, Kind, Room};
 use crate::served::HttpConfig;
@@ -173,9 +175,9 @@ async fn one_by_one<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let header_bytes_max = match peer.reach {
-        Reach::Loopback => LOCAL_HEADER_BYTES_MAX,
-        Reach::Elsewhere => HEADER_BYTES_MAX,
+    let (header_bytes_max, read_bytes) = match peer.reach {
+        Reach::Loopback => (LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES),
+        Reach::Elsewhere => (HEADER_BYTES_MAX, HEADER_BYTES_MAX),
     };
     let is_overflow = peer.is_overflow;
     let service = TowerToHyperService::new(router);
@@ -202,7 +204,7 @@ where
         .max_header_size(header_bytes_max)
         .max_headers(HEADERS_MAX)
         .max_buf_size(READ_BUFFER_BYTES_MAX)
-        .serve_connection(TokioIo::new(BudgetedReads::new(stream, header_bytes_max, door.budget.clone())), answer);
+        .serve_connection(TokioIo::new(BudgetedReads::new(stream, read_bytes, door.budget.clone())), answer);
     let mut connection = pin!(connection);
     // hyper's graceful shutdown closes an idle connection immediately, even if a request is about to arrive.
     tokio::select! {

@@ -12,8 +12,12 @@ pub(crate) const HEADERS_MAX: usize = 64;
 /// The most bytes of a request line with headers. Longer ones are refused with status 431.
 pub(crate) const HEADER_BYTES_MAX: usize = 16 << 10;
 
-/// The same for programs on this machine: command lines name many CIDs at once.
-pub(crate) const LOCAL_HEADER_BYTES_MAX: usize = 64 << 10;
+/// The same for programs on this machine: command lines name many CIDs at once. Within this limit, hyper refuses a URL
+/// of 64 KiB or more with status 414.
+pub(crate) const LOCAL_HEADER_BYTES_MAX: usize = 128 << 10;
+
+/// The longest read from a local HTTP/1.1 connection that has reserved no memory.
+pub(crate) const LOCAL_READ_BYTES: usize = 64 << 10;
 
 /// The most bytes that an HTTP/2 stream buffers: its receive window, or its unsent pieces.
 pub(crate) const STREAM_BUFFER_BYTES: usize = 256 << 10;

@@ -34,7 +34,7 @@ async fn probe(client: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
     }
 }
 
-/// Moves the clock in steps, so that pings are answered in time.
+/// Moves the clock in steps, so that the server reads what was sent before its timers expire.
 async fn pass(seconds: u32) {
     pause();
     for _ in 0..seconds * 20 {

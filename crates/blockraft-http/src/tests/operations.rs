@@ -109,7 +109,7 @@ async fn long_headers_are_refused() {
     let site = Site::new().await;
     let long = format!("X-Long: {}", "x".repeat(130 << 10));
     assert_eq!(site.get("/ipfs/bafkqaaa", &[&long]).await.status, 431);
-    assert_eq!(site.get(&format!("/ipfs/bafkqaaa?{}", "x".repeat(65 << 10)), &[]).await.status, 431);
+    assert_eq!(site.get(&format!("/ipfs/bafkqaaa?{}", "x".repeat(65 << 10)), &[]).await.status, 414);
     let many: Vec<String> = (0..65).map(|number| format!("X-{number}: x")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     assert_eq!(site.get("/ipfs/bafkqaaa", &many).await.status, 431);
