@@ -13,12 +13,17 @@ use crate::storage::moment::{RowError, sight_in};
 /// A walk along the recorded links, depth first and in short steps.
 ///
 /// The walk keeps the links along one path, and remembers up to 2^19 parents. In a graph with more parents, a repeated
-/// subgraph may be read again.
+/// subgraph may be read again, but never so often that the work grows exponentially.
 #[derive(Debug)]
 pub struct GraphCheck {
     ahead: Vec<Vertex>,
     /// The newer and the older half of the remembered parents.
     followed: [BTreeSet<Vertex>; 2],
+    /// The ancestors that still have links in `ahead`, each with the index of its lowest one.
+    path: Vec<(Vertex, usize)>,
+    /// Parents that were on `path` when others were forgotten. Reading them again would multiply the work.
+    kept: BTreeSet<Vertex>,
+    pub(crate) half_max: usize,
     missing: Vec<Missing>,
 }
 
@@ -26,7 +31,8 @@ impl GraphCheck {
     /// A walk that begins at `root`.
     #[must_use]
     pub fn new(root: Vertex) -> Self {
-        Self { ahead: vec![root], followed: Default::default(), missing: Vec::new() }
+        let (path, kept) = (Vec::new(), BTreeSet::new());
+        Self { ahead: vec![root], followed: Default::default(), path, kept, half_max: HALF_MAX, missing: Vec::new() }
     }
 
     /// The missing parts, at most [`LIST_LIMIT_MAX`]; `None` while steps are left.
@@ -44,8 +50,10 @@ impl GraphCheck {
         let (_, keys) = reader.moment(view.as_ref())?;
         for _ in 0..STEP_VERTICES {
             let Some(vertex) = self.ahead.pop().filter(|_| self.missing.len() < LIST_LIMIT_MAX) else { break };
+            let index = self.ahead.len();
+            self.path.truncate(self.path.partition_point(|(_, lowest)| *lowest < index));
             let [newer, older] = &mut self.followed;
-            if newer.contains(&vertex) || older.contains(&vertex) {
+            if newer.contains(&vertex) || older.contains(&vertex) || self.kept.contains(&vertex) {
                 continue;
             }
             match sight_in(view.as_ref(), keys, &vertex)? {
@@ -54,7 +62,9 @@ impl GraphCheck {
                 Sight::Lacks(lack) => self.missing.push(Missing { vertex, lack }),
             }
             newer.insert(vertex);
-            if HALF_MAX <= newer.len() {
+            self.path.push((vertex, index));
+            if self.half_max <= newer.len() {
+                self.kept.extend(self.path.iter().map(|(parent, _)| *parent));
                 *older = core::mem::take(newer);
             }
         }

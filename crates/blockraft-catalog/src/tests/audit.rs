@@ -131,3 +131,21 @@ fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
     basic(&mut catalog, &mut log, delete(4_999));
     assert_eq!(missing(), [leaf(4_999)]);
 }
+
+#[test]
+fn a_check_that_forgets_parents_does_not_follow_every_path() {
+    let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
+    catalog.apply(&log.commands((0..62).map(put))).unwrap();
+    // Twenty diamonds in a row have 2^20 paths.
+    for top in (0..60).step_by(3) {
+        basic(&mut catalog, &mut log, link(node(top), [node(top + 1), node(top + 2)]));
+        for side in [top + 1, top + 2] {
+            basic(&mut catalog, &mut log, link(node(side), [node(top + 3)]));
+        }
+    }
+    basic(&mut catalog, &mut log, link(node(60), [leaf(61)]));
+    let mut check = GraphCheck::new(node(0));
+    check.half_max = 2;
+    let check = check.step(&catalog.reader()).unwrap();
+    assert_eq!(check.missing().map(<[_]>::len), Some(0));
+}
