@@ -169,8 +169,9 @@ impl State {
         (self.total / 3).saturating_sub(self.used)
     }
 
-    const fn fits(&self, bytes: usize) -> bool {
-        self.used == 0 || self.used.saturating_add(bytes) <= self.total.saturating_add(self.overdraft)
+    /// A huge amount needs only half of the budget to be free: caches and connections always hold some of it.
+    fn fits(&self, bytes: usize) -> bool {
+        self.used.saturating_add(bytes.min(self.total / 2)) <= self.total.saturating_add(self.overdraft)
     }
 
     fn first_waiter(&mut self) -> Option<usize> {

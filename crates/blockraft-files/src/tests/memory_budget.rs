@@ -52,6 +52,14 @@ async fn stalled_holders_delay_another_transfer_only_once() {
     assert!(budget.reserve_now(CHUNK).is_none(), "the limit applies again");
 }
 
+#[test]
+fn a_lone_block_as_large_as_the_budget_needs_no_wait() {
+    let budget = MemoryBudget::new(4 * CHUNK);
+    let _cache = budget.charge(CHUNK);
+    let first = budget.reserve_now(4 * CHUNK);
+    assert!(first.is_some() && budget.reserve_now(4 * CHUNK).is_none());
+}
+
 #[tokio::test]
 async fn stalled_readers_hold_one_block_each_once_the_spare_memory_is_used() {
     let (store, bytes) = (store(48), content(20));
