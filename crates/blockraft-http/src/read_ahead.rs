@@ -30,6 +30,11 @@ impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
         }
     }
 
+    /// The length of the root, if it is at hand.
+    pub(crate) fn held_bytes(&self) -> usize {
+        self.root.as_ref().map_or(0, |root| root.bytes().len())
+    }
+
     /// The access without the root.
     pub(crate) fn inner(&self) -> A {
         self.access.clone()

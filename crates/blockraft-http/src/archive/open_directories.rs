@@ -103,6 +103,8 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
             if !entries.is_empty() {
                 directory.memory = memory;
                 directory.ahead = read_roots(self.access.clone(), entries).await.into();
+                let held: usize = directory.ahead.iter().flatten().map(|(_, access)| access.held_bytes()).sum();
+                directory.memory.resize(held);
             } else if let Some(error) = directory.error.take() {
                 return Ok(Some(Err(error)));
             } else {

@@ -43,6 +43,9 @@ async fn an_upload_is_read_in_large_pieces_only_within_the_budget() {
     assert!(pieces < 4 * 12, "{pieces} pieces");
     assert_eq!((reserved, budget.used()), (READ_BUFFER_BYTES_MAX, 0));
 
+    let idle = budget.charge(6 << 20);
+    assert_eq!(upload(&budget).await.1, idle.bytes());
+
     let (pieces, reserved) = upload(&MemoryBudget::new(READ_BUFFER_BYTES_MAX)).await;
     assert!(4 * 64 <= pieces, "{pieces} pieces");
     assert_eq!(reserved, 0);

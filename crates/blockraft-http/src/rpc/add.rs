@@ -3,10 +3,12 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use axum::response::Response;
-use blockraft_blocks::Cid;
+use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::{
-    AddedEntry, BlockAccess, BlockSink, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file_with, write,
+    AccessError, AddedEntry, BlockAccess, BlockSink, HashOnly, MemoryBudget, TreeBuilder, TreeError, TreeOptions,
+    add_file_with, write,
 };
 use blockraft_graph::directory::symlink_with;
 use blockraft_node::swarm::{SHARED_PREFIX, Sharing};
@@ -105,7 +107,8 @@ impl Adding {
         let pins = self.keep && !self.only_hash;
         let blocks = payer.upload(if pins { UploadKind::Pinned } else { UploadKind::Unpinned });
         let stored = async {
-            let access: &dyn BlockAccess = if self.only_hash { &HashOnly } else { &blocks };
+            let hash_only = BudgetedHashOnly(self.node.memory_budget().clone());
+            let access: &dyn BlockAccess = if self.only_hash { &hash_only } else { &blocks };
             let (added, roots) = write(access, &|_| {}, produce).await?.0?;
             if pins {
                 blocks.pin(roots, &self.pin).await??;
@@ -192,6 +195,28 @@ impl Adding {
         }
         let tree = tree.finish().await?;
         Ok((Added { entries: tree.entries, ..added }, tree.roots))
+    }
+}
+
+/// [`HashOnly`] within the node's memory budget.
+struct BudgetedHashOnly(MemoryBudget);
+
+#[async_trait]
+impl BlockAccess for BudgetedHashOnly {
+    fn memory_budget(&self) -> MemoryBudget {
+        self.0.clone()
+    }
+
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        HashOnly.put_blocks(blocks).await
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        HashOnly.get_blocks(names).await
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        HashOnly.has_blocks(names).await
     }
 }
 

@@ -48,6 +48,10 @@ pub(crate) struct Output {
 impl Output {
     pub(crate) async fn bytes(&self, piece: impl Into<Bytes>) {
         let piece = piece.into();
+        if SHORT_PIECE_BYTES_MAX < piece.len() {
+            // Waits until the queue is empty, or a slow client would hold a queue full of blocks.
+            let _gone = self.pieces.reserve_many(PIECES_MAX).await;
+        }
         if !piece.is_empty() {
             // Without a receiver the command is dropped as well.
             let _gone = self.pieces.send(piece).await;
@@ -187,3 +191,30 @@ fn trailer(message: &str) -> HeaderMap {
 
 /// Pieces between a command and the connection.
 const PIECES_MAX: usize = 16;
+
+/// Only one longer piece waits at a time.
+const SHORT_PIECE_BYTES_MAX: usize = 64 << 10;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_files::MemoryBudget;
+    use http_body_util::BodyExt;
+
+    use super::{Form, LateFailure, stream};
+
+    #[tokio::test]
+    async fn a_client_that_does_not_read_holds_few_blocks() {
+        const BLOCK_BYTES: usize = 128 << 10;
+        let budget = MemoryBudget::new(usize::MAX);
+        let charged = budget.clone();
+        let response = stream(LateFailure::Break, Form::Bytes("text/plain"), |output| async move {
+            for _ in 0..20 {
+                output.bytes(charged.charge(BLOCK_BYTES).attach(vec![7_u8; BLOCK_BYTES].into())).await;
+            }
+            Ok(())
+        });
+        let response = response.await.unwrap();
+        assert_eq!(budget.used(), 2 * BLOCK_BYTES);
+        assert_eq!(response.into_body().collect().await.unwrap().to_bytes().len(), 20 * BLOCK_BYTES);
+    }
+}

@@ -141,6 +141,32 @@ async fn an_error_behind_the_first_line_arrives_before_the_reset() {
 }
 
 #[tokio::test]
+async fn uploads_on_one_connection_all_finish_although_they_exceed_the_memory_budget() {
+    let secure = Secure::new(|_| {}).await;
+    let token = token(&secure.site.access.node, "ci", Scope::Write, None, None).await;
+    secure.site.access.node.memory_budget().set_total(2_560 << 10);
+    let (client, _connection) = converse(secure.connect(secure.site.api, "h2").await).await;
+    let mut responses = Vec::new();
+    for byte in 0..6_u8 {
+        let head = b"--line\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\n";
+        let body = [head.to_vec(), vec![byte; 600 << 10], b"\r\n--line--\r\n".to_vec()].concat();
+        let request = Request::post("https://node.example/api/v0/add")
+            .header("authorization", format!("Bearer {token}"))
+            .header("content-type", "multipart/form-data; boundary=line")
+            .body(())
+            .unwrap();
+        let (response, mut upload) = client.clone().ready().await.unwrap().send_request(request, false).unwrap();
+        upload.send_data(body.into(), true).unwrap();
+        responses.push((response, upload));
+    }
+    for (response, _upload) in responses {
+        let mut response = response.await.unwrap();
+        let line = response.body_mut().data().await.unwrap().unwrap();
+        assert!(response.status() == StatusCode::OK && String::from_utf8_lossy(&line).contains("Hash"), "{line:?}");
+    }
+}
+
+#[tokio::test]
 async fn new_clients_see_a_renewed_certificate() {
     let secure = Secure::new(|_| {}).await;
     let (renewed, certificate, key) = certificate();
