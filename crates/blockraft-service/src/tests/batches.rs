@@ -1,10 +1,12 @@
 //! Many blocks in one answer, all as of the same moment.
 
 use blockraft_blocks::{Block, HashCode};
+use blockraft_log::MemoryDisk;
+use blockraft_transport::Network;
 use blockraft_wire::client::{Answer, Consistency, Found, Operation, Response};
 use tokio::join;
 
-use super::{answer, ask, put, service};
+use super::{answer, ask, config, put, service, service_of, start};
 
 /// A block is put while a batch reads it first. The answer may contain the block or not. If not, the block must be
 /// absent at the answer's position.
@@ -30,5 +32,22 @@ async fn what_a_batch_calls_absent_is_absent_at_the_position_of_its_answer() {
             }
             assert!(blocks[1..].iter().all(|found| *found == Found::Present(known.bytes().clone())), "{blocks:?}");
         }
+    }
+}
+
+#[tokio::test]
+async fn a_response_has_one_block_while_the_memory_budget_has_nothing_to_spare() {
+    let node = start(config(1, 1), &Network::new(), &MemoryDisk::new()).await;
+    let budget = node.memory_budget().clone();
+    let service = service_of(node);
+    let blocks = [1_u8, 2].map(|byte| Block::hash(HashCode::Blake3, vec![byte; 200 << 10]));
+    answer(put(&service, &blocks).await);
+    let [first, second] = blocks.each_ref().map(|block| Found::Present(block.bytes().clone()));
+    for (total, last) in [(1_usize << 20, Found::LeftOut), (64 << 20, second)] {
+        budget.set_total(total);
+        let multihashes = blocks.iter().map(|block| *block.multihash()).collect();
+        let got = ask(&service, Operation::Get { multihashes, consistency: Consistency::Linearizable }).await;
+        assert!(answer(got) == Answer::Get { blocks: vec![first.clone(), last] });
+        assert_eq!(budget.used(), 0);
     }
 }
