@@ -86,7 +86,7 @@ impl CidMap {
         Ok(None)
     }
 
-    /// Adds `cid`, and tells whether it is new.
+    /// Adds `cid`, and returns whether it is new.
     ///
     /// # Errors
     ///

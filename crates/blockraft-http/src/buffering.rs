@@ -35,7 +35,7 @@ pub(crate) struct Buffers {
     turn: Arc<Semaphore>,
 }
 
-/// The beginning of an answer. Its memory stays reserved until the bytes are sent.
+/// The beginning of a response. Its memory stays reserved until the bytes are sent.
 struct Buffer {
     bytes: Vec<u8>,
     reservation: Reservation,
@@ -59,7 +59,7 @@ impl Buffers {
         Self { answer_bytes_max: ANSWER_BYTES_MAX, budget, turn: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Gives a length to answers over HTTP/1.0, and to answers to forwarded uploads. Charges the connection's buffers
+    /// Gives a length to responses over HTTP/1.0, and to those for forwarded uploads. Charges the connection's buffers
     /// to the budget while a request runs.
     pub(crate) fn around(&self, router: Router) -> Router {
         let buffers = self.clone();

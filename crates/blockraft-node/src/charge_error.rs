@@ -12,7 +12,7 @@ use crate::read::read_error::ReadError;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ChargeError {
-    /// The quota has no room for the bytes.
+    /// The bytes exceed the token's quota.
     #[error("the token's quota of {quota} bytes is used up: {used} bytes are stored, and {wanted} more were requested")]
     UsedUp {
         /// The quota.
@@ -40,7 +40,7 @@ pub enum ChargeError {
     /// The node is stopping.
     #[error("the node is stopping")]
     Stopping,
-    /// The quota of the owner has no room for the blocks.
+    /// The blocks exceed the owner's quota.
     #[error(
         "the owner's quota has no room for the blocks: remove pins, or ask the operator to raise the quota; \
          `ipfs repo stat` shows the usage"

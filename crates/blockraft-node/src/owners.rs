@@ -55,6 +55,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
+    #[doc(hidden)]
     pub async fn owner_garbage_bytes(&self, owner: &Owner) -> Result<u64, ReadError> {
         let owner = owner.clone();
         self.shared.reader.read_aside(move |rows| Ok(rows.waste(&owner)?.value.garbage_bytes)).await

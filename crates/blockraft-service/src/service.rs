@@ -91,7 +91,7 @@ impl Service {
         self.drain(patience).await;
     }
 
-    /// As [`finish`](Self::finish), and tells whether all requests have ended. Either may be called again.
+    /// As [`finish`](Self::finish), and returns whether all requests have ended. Either may be called again.
     #[doc(hidden)]
     pub async fn drain(&self, time_max: Duration) -> bool {
         self.is_finishing.store(true, Ordering::SeqCst);

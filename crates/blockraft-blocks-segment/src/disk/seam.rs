@@ -80,6 +80,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// # Errors
     ///
     /// The system's error.
+    #[doc(hidden)]
     fn read_to_vec_at(&self, length: usize, offset: u64) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; length];
         let read = self.read_at(&mut bytes, offset)?;

@@ -67,7 +67,7 @@ enum Place {
     Folder(usize),
 }
 
-/// A folder on the path of the depth-first walk.
+/// A directory on the path of the depth-first walk.
 struct OpenFolder {
     name: Bytes,
     path: Bytes,
@@ -122,7 +122,7 @@ impl Outline {
         Ok(())
     }
 
-    /// Encodes and hashes all folders. A flat folder may have a million entries, so they are copied as little as possible.
+    /// Encodes and hashes all directories. One may have a million entries, so they are copied as little as possible.
     pub(super) fn build(self) -> Result<(AddedTree, Vec<NamedBlock>), TreeError> {
         let Self { options, leaves: boxed, mut folders, mut top_level, .. } = self;
         let mut leaves = Vec::with_capacity(boxed.len() + folders.len());
