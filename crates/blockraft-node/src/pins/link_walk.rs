@@ -1,7 +1,6 @@
 //! Walks down a stored DAG and records its links in batches, without waiting for a commit at each level.
 
-use core::sync::atomic::Ordering;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
@@ -41,7 +40,7 @@ impl Node {
                 node: self,
                 deadline,
                 wanted: wanted.iter().copied().collect(),
-                ahead: wanted.into_iter().map(Waiting::Unchecked).collect(),
+                ahead: wanted,
                 met: HashSet::new(),
                 has_read: false,
                 has_failed: false,
@@ -55,40 +54,6 @@ impl Node {
             }
             Ok(walk.position)
         })
-    }
-
-    /// The links of the small blocks among `vertices`, from one call of the store. For the many tiny blocks of a huge
-    /// directory, single reads would cost more than the rest of the add.
-    ///
-    /// Leaves out every block that needs more care. [`read_links`](Self::read_links) reads it, and reports its errors.
-    async fn links_of_small(&self, vertices: &[Vertex], deadline: Instant) -> HashMap<Vertex, Links> {
-        let (reader, mut found) = (&self.shared.reader, HashMap::new());
-        if vertices.len() <= 1 || deadline <= Instant::now() {
-            return found;
-        }
-        // The walk's own reads hold permits, and don't move while it waits here.
-        let Ok(_permit) = self.shared.link_reads.try_acquire() else { return found };
-        let names: Vec<_> = vertices.iter().map(|vertex| vertex.multihash).collect();
-        let Ok(rows) = reader.rows_of(&names, deadline).await else { return found };
-        let mut small = Vec::new();
-        for (vertex, row) in vertices.iter().zip(rows.value) {
-            let is_small = row.is_some_and(|row| row.length as usize <= DECODED_HERE_BYTES_MAX);
-            if is_small && StandIn::unmarked(vertex.codec) != dag_jose::CODEC {
-                small.push(*vertex);
-            }
-        }
-        let names = small.iter().map(|vertex| vertex.multihash).collect();
-        let copies = reader.copies(names, deadline.min(reader.deadline())).await;
-        for vertex in small {
-            if let Some(block) = copies.iter().find(|block| *block.multihash() == vertex.multihash)
-                && let Ok(links) = links_of(vertex, block.bytes())
-                && !links.is_wide()
-            {
-                found.insert(vertex, links);
-            }
-        }
-        self.shared.gets.fetch_add(found.len() as u64, Ordering::Relaxed);
-        found
     }
 
     /// The links of a block, and the position of their record if they are too wide to wait for a batch.
@@ -141,20 +106,12 @@ struct Walk<'a> {
     deadline: Instant,
     wanted: BTreeSet<Vertex>,
     /// A stack, since a depth-first walk keeps fewer vertices waiting.
-    ahead: Vec<Waiting>,
+    ahead: Vec<Vertex>,
     /// Recent vertices, whose records this replica may not have yet.
     met: HashSet<Vertex>,
     has_read: bool,
     has_failed: bool,
     position: Position,
-}
-
-/// A vertex on the stack of a walk.
-#[derive(Clone, Copy)]
-enum Waiting {
-    Unchecked(Vertex),
-    /// A [new](Walk::is_new) vertex whose block needs a read of its own.
-    Alone(Vertex),
 }
 
 impl Walk<'_> {
@@ -169,16 +126,17 @@ impl Walk<'_> {
             let has_room = batch.len() + reading.len() < BATCH_BLOCKS_MAX && batch_links < BATCH_LINKS_MAX;
             if has_room
                 && reading.len() < LINK_READS_MAX
-                && let Some(&top) = self.ahead.last()
+                && let Some(vertex) = self.ahead.pop()
             {
-                match top {
-                    Waiting::Alone(vertex) => {
-                        self.ahead.pop();
-                        reading.push(async move { (vertex, node.links_for_batch(vertex).await) });
-                    }
-                    Waiting::Unchecked(_) => {
-                        batch_links += self.read_group(batch, BATCH_BLOCKS_MAX - reading.len()).await?;
-                    }
+                consume_budget().await;
+                if !self.is_new(vertex)? {
+                    continue;
+                }
+                if node.shared.writer.recent_leaves.contains(&vertex) {
+                    self.has_read = true;
+                    batch.push((vertex, Links::default()));
+                } else {
+                    reading.push(async move { (vertex, node.links_for_batch(vertex).await) });
                 }
                 continue;
             }
@@ -189,7 +147,11 @@ impl Walk<'_> {
             let Some((vertex, found)) = next else { break };
             self.has_read = true;
             let Some((links, recorded)) = self.check(vertex, found)? else { continue };
-            self.descend(&links);
+            let below = links.as_slice().iter().filter(|link| !link.is_raw());
+            let first = self.ahead.len();
+            self.ahead.extend(below.take(VERTICES_MAX.saturating_sub(first)));
+            // Blocks are usually stored in the order of their links.
+            self.ahead[first..].reverse();
             match recorded {
                 Some(position) => self.position = self.position.max(position),
                 None => {
@@ -199,51 +161,6 @@ impl Walk<'_> {
             }
         }
         Ok(())
-    }
-
-    /// Checks the vertices on top of the stack, and fills `batch` up to `blocks_max` with the known leaves and the small
-    /// blocks among them. Returns the number of added links.
-    async fn read_group(&mut self, batch: &mut Vec<(Vertex, Links)>, blocks_max: usize) -> Result<usize, ReadError> {
-        let (node, mut group) = (self.node, Vec::new());
-        while group.len() < GROUP_BLOCKS_MAX
-            && batch.len() + group.len() < blocks_max
-            && let Some(&Waiting::Unchecked(vertex)) = self.ahead.last()
-        {
-            self.ahead.pop();
-            consume_budget().await;
-            if self.is_new(vertex)? {
-                if node.shared.writer.recent_leaves.contains(&vertex) {
-                    self.has_read = true;
-                    batch.push((vertex, Links::default()));
-                } else {
-                    group.push(vertex);
-                }
-            }
-            if self.is_over() {
-                break;
-            }
-        }
-        let (mut found, mut added_links) = (node.links_of_small(&group, self.deadline).await, 0);
-        for vertex in group.into_iter().rev() {
-            let Some(links) = found.remove(&vertex) else {
-                self.ahead.push(Waiting::Alone(vertex));
-                continue;
-            };
-            self.has_read = true;
-            self.descend(&links);
-            added_links += links.as_slice().len();
-            batch.push((vertex, links));
-        }
-        Ok(added_links)
-    }
-
-    /// Puts the links of a block on the stack, as far as they fit.
-    fn descend(&mut self, links: &Links) {
-        let below = links.as_slice().iter().filter(|link| !link.is_raw()).copied().map(Waiting::Unchecked);
-        let first = self.ahead.len();
-        self.ahead.extend(below.take(VERTICES_MAX.saturating_sub(first)));
-        // Blocks are usually stored in the order of their links.
-        self.ahead[first..].reverse();
     }
 
     async fn record(&mut self, batch: Vec<(Vertex, Links)>) -> Result<(), PinError> {
@@ -300,9 +217,6 @@ fn recorded_at(vertex: Vertex, linked: Result<Written, LinkError>) -> Result<Opt
 
 /// Only longer blocks are worth a switch to a blocking thread.
 const DECODED_HERE_BYTES_MAX: usize = 8 << 10;
-
-/// The most small blocks of one read. Together they are shorter than one large block.
-const GROUP_BLOCKS_MAX: usize = 64;
 
 /// A batch is full with so many blocks, or so many links. Other writes wait while its entry is applied.
 const BATCH_BLOCKS_MAX: usize = 512;

@@ -1,30 +1,17 @@
 //! The block reads and log entries that a first pin needs for its links.
 
-use core::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::Arc;
-
-use blockraft_blocks::hooked::{Hooked, Hooks};
-use blockraft_blocks::store::ReadError;
-use blockraft_blocks::{Block, BlockStore, Cid, Codec, HashCode, MemoryStore, Multihash};
-use blockraft_catalog::{Lack, MemoryTable, Missing, Vertex};
+use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_catalog::{Lack, Missing, Vertex};
 use blockraft_graph::dag_pb::{PbLink, PbNode};
-use blockraft_graph::directory::DirectoryBuilder;
-use blockraft_graph::entry::Entry;
 use blockraft_graph::file::FileBuilder;
 use blockraft_graph::profile::{Leaves, Profile};
-use blockraft_log::MemoryDisk;
-use blockraft_member::config::Identity;
-use blockraft_transport::{Network, Peer};
 use blockraft_wire::client::PinOptions;
 use tokio::time::Instant;
 
 use super::VERTICES_MAX;
 use crate::node::Node;
-use crate::parts::Parts;
 use crate::pins::graph::PinError;
 use crate::pins::graph::tests::{HOUR, lone_node};
-use crate::start::start;
-use crate::start::tests::lone;
 use crate::testing::virtual_time;
 use crate::write::writer::recent_leaves::{GENERATION_MAX, RecentLeaves};
 
@@ -93,58 +80,6 @@ async fn the_pin_of_an_upload_reads_no_leaf_even_beyond_the_limit_of_a_walk() {
     node.pin_set().add(&built.cid, &PinOptions::default()).await.expect("pinned");
     assert_eq!(node.gets(), parents);
     node.shutdown().await;
-}
-
-#[derive(Debug, Default)]
-struct CountedReads {
-    store: MemoryStore,
-    calls: AtomicUsize,
-}
-
-impl Hooks for CountedReads {
-    async fn inner(&self) -> &dyn BlockStore {
-        &self.store
-    }
-
-    fn before_read(&self, _hashes: &[Multihash]) -> Result<(), ReadError> {
-        self.calls.fetch_add(1, Ordering::Relaxed);
-        Ok(())
-    }
-}
-
-#[tokio::test(crate = "virtual_time")]
-async fn the_pin_of_a_flat_directory_reads_each_block_once_in_few_calls_and_entries_at_any_size() {
-    for files in [500_u32, 4_000] {
-        let (mut config, store) = (lone(1, 1), Arc::new(Hooked(CountedReads::default())));
-        config.limits.inline_bytes_max = 0;
-        let Identity { node, incarnation, boot, .. } = config.identity;
-        let parts = Parts {
-            log: Box::new(MemoryDisk::new().open()),
-            transport: Arc::new(Network::new().endpoint(Peer { node, incarnation, boot })),
-            blocks: Arc::clone(&store) as _,
-            table: Arc::new(MemoryTable::new()),
-        };
-        let node = start(config, parts).await.expect("it starts from nothing");
-        let mut directory = DirectoryBuilder::new(Profile { directory_bytes_max: 0, ..Profile::default() });
-        let mut blocks = Vec::new();
-        for number in 0..files {
-            // A DAG-CBOR byte string is read, as is a dag-pb leaf that the node has forgotten.
-            let file = Block::hash(HashCode::Sha2_256, [&[0x44][..], &number.to_le_bytes()].concat());
-            let entry = Entry { name: number.to_string().into(), cid: file.cid(Codec::DAG_CBOR), total_size: 5 };
-            directory.add(entry).expect("a safe name");
-            blocks.push(file);
-        }
-        let built = directory.finish().expect("no equal hashes");
-        blocks.extend(built.blocks.into_iter().map(|named| named.block));
-        let (count, before) = (blocks.len(), upload(&node, blocks).await);
-        store.0.calls.store(0, Ordering::Relaxed);
-        let pinned = node.pin_set().add(&built.cid, &PinOptions::default()).await.expect("pinned");
-        let (calls, entries) = (store.0.calls.load(Ordering::Relaxed), (pinned.position.index.0 - before) as usize);
-        assert_eq!(node.gets(), count as u64);
-        assert!((1..count / 20).contains(&calls), "{calls} calls for {count} blocks");
-        assert!(entries < 12 + count / 100, "{entries} entries for {count} blocks");
-        node.shutdown().await;
-    }
 }
 
 #[tokio::test(crate = "virtual_time")]
