@@ -68,6 +68,9 @@ pub(crate) fn whole_graphs(page: Page) -> Vec<Cid> {
     page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_graph)).map(|(cid, _)| cid).collect()
 }
 
+/// The most roots that a listing remembers.
+const ROOTS_MAX: usize = 1 << 18;
+
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::Codec;

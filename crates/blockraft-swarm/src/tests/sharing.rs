@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_blocks::Cid;
 use blockraft_catalog::FOLDERS_PIN;
 use blockraft_node::swarm::Sharing;
-use blockraft_node::{Owner, OwnerUpdate, PinExtent, PinOptions};
+use blockraft_node::{MemoryBudget, Owner, OwnerUpdate, PinExtent, PinOptions};
 use futures::future::{join, join_all};
 use libp2p::swarm::ConnectionId;
 use libp2p::{Multiaddr, PeerId};
@@ -73,7 +73,7 @@ async fn idle_peers_stay_until_places_run_short_and_then_the_longest_idle_goes()
     assert!(peers.iter().all(|peer| peer.is_kept()));
     peers[0].is_chosen.store(true, Ordering::Relaxed);
     peers[1].note_served();
-    let _reading = Lanes::new().room(&peers[2], 1).await;
+    let _reading = Lanes::new(MemoryBudget::default()).room(&peers[2], 1).await;
     for (count, dropped) in [(224, vec![]), (225, vec![peers[3].id]), (256, vec![peers[3].id, peers[4].id])] {
         peers.resize_with(count, incoming);
         assert_eq!(surplus(&peers), dropped);
@@ -83,7 +83,7 @@ async fn idle_peers_stay_until_places_run_short_and_then_the_longest_idle_goes()
 #[tokio::test(start_paused = true)]
 async fn slow_readers_delay_no_quick_one_and_are_dropped_only_when_their_own_room_is_full() {
     for (readers, are_all_served) in [(64, true), (100, false)] {
-        let lanes = Lanes::new();
+        let lanes = Lanes::new(MemoryBudget::default());
         let read = async |seconds| {
             let peer = incoming();
             for _ in 0..2 {
