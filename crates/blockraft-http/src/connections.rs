@@ -1,9 +1,10 @@
 //! Connections of HTTP clients, with bounds on their number, on headers, and on the patience with slow clients.
 
-use std::future::pending;
+use std::future::{pending, poll_fn};
 use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -11,6 +12,9 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderValue, Request, header};
 use blockraft_files::MemoryBudget;
+use futures::StreamExt;
+use futures::channel::mpsc;
+use futures::future::{BoxFuture, join};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
@@ -65,29 +69,58 @@ impl Door {
 }
 
 /// Serves all clients of an address until it is drained. Dropping the future closes all connections.
+///
+/// A connection gets a task only with its first request that isn't a health check. Until then this future serves it. If it
+/// runs on its own thread, health checks and their handshakes never queue behind the tasks of transfers.
 pub(crate) async fn serve(listener: TcpListener, door: Door, router: Router, drain: Drain) {
     let (mut listener, mut connections) = (drain.listener(listener), JoinSet::new());
-    let serving = async {
-        accept_all(&mut listener, door, router, &drain, &mut connections).await;
+    let (accepted, new_connections) = mpsc::unbounded();
+    let mut in_use = new_connections.map(Connection::until_user_request).buffer_unordered(usize::MAX);
+    let running = async {
+        while let Some(connection) = in_use.next().await {
+            if let Some(connection) = connection {
+                connections.spawn(connection);
+            }
+            while connections.try_join_next().is_some() {}
+        }
         while connections.join_next().await.is_some() {}
     };
     tokio::select! {
         biased;
-        () = serving => return,
+        _ = join(accept_all(&mut listener, door, router, &drain, accepted), running) => return,
         () = drain.timed_out() => {}
     }
     let advice = "if requests need more time, raise drain_timeout_seconds and your supervisor's stop timeout";
     tracing::warn!(connections = connections.len(), advice, "http_requests_cut_off");
+    drop(in_use);
     connections.shutdown().await;
 }
 
-/// Starts a task for each connection, until the listener closes.
+/// An accepted connection.
+struct Connection {
+    serving: BoxFuture<'static, ()>,
+    has_user_request: Arc<AtomicBool>,
+}
+
+impl Connection {
+    /// Serves the connection until a request isn't a health check. Returns the remaining work, if any.
+    async fn until_user_request(mut self) -> Option<BoxFuture<'static, ()>> {
+        let is_open = poll_fn(|context| match self.serving.as_mut().poll(context) {
+            Poll::Ready(()) => Poll::Ready(false),
+            Poll::Pending if self.has_user_request.load(Ordering::Relaxed) => Poll::Ready(true),
+            Poll::Pending => Poll::Pending,
+        });
+        is_open.await.then_some(self.serving)
+    }
+}
+
+/// Admits connections until the listener closes. The connection limits also limit the length of `connections`.
 async fn accept_all(
     listener: &mut DrainedListener,
     door: Door,
     router: Router,
     drain: &Drain,
-    connections: &mut JoinSet<()>,
+    connections: mpsc::UnboundedSender<Connection>,
 ) {
     let mut room = Room::new(door.connections_max, Kind::Regular);
     let mut overflow = Room::new(OVERFLOW_CONNECTIONS_MAX, Kind::Overflow);
@@ -109,9 +142,11 @@ async fn accept_all(
         }
         let Some(seat) = seat else { continue };
         let (proxies, is_overflow) = (Arc::clone(&door.proxies), seat.guest().is_overflow());
-        let peer = Peer { address: from.ip(), reach: door.reach, proxies, is_overflow };
+        let peer =
+            Peer { address: from.ip(), reach: door.reach, proxies, is_overflow, has_user_request: Arc::default() };
+        let has_user_request = Arc::clone(&peer.has_user_request);
         let (router, door, drain) = (router.clone(), door.clone(), drain.clone());
-        connections.spawn(async move {
+        let serving = Box::pin(async move {
             let guest = seat.guest();
             let ended = tokio::select! {
                 biased;
@@ -123,7 +158,7 @@ async fn accept_all(
                 tracing::debug!(error = &*error, "http_connection_failed");
             }
         });
-        while connections.try_join_next().is_some() {}
+        let _server_has_stopped = connections.unbounded_send(Connection { serving, has_user_request });
     }
 }
 

@@ -22,6 +22,9 @@ pub(crate) const LOCAL_READ_BYTES: usize = 64 << 10;
 /// The most bytes that an HTTP/2 stream buffers: its receive window, or its unsent pieces.
 pub(crate) const STREAM_BUFFER_BYTES: usize = 256 << 10;
 
+/// About the memory for the TLS records and HTTP/2 frames of a busy connection.
+pub(crate) const TLS_BUFFER_BYTES: usize = 128 << 10;
+
 /// The time for a handshake, and for a whole request line with headers.
 pub(crate) const HEADER_PATIENCE: Duration = Duration::from_secs(10);
 

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::http::{Extensions, Request};
 
@@ -16,6 +17,8 @@ pub(crate) struct Peer {
     pub(crate) proxies: Arc<[TrustedProxy]>,
     /// Whether the connection is beyond the connection limit.
     pub(crate) is_overflow: bool,
+    /// Set by the first request that isn't a health check.
+    pub(crate) has_user_request: Arc<AtomicBool>,
 }
 
 /// Where a request comes from.
@@ -31,6 +34,9 @@ pub(crate) struct Source {
 impl Peer {
     /// Adds the [`Source`] to a request.
     pub(crate) fn mark<B>(&self, request: &mut Request<B>) {
+        if !matches!(request.uri().path(), "/health" | "/ready") {
+            self.has_user_request.store(true, Ordering::Relaxed);
+        }
         let forwarded = forwarded_address(&self.proxies, self.address, request.headers());
         request.extensions_mut().insert(Source {
             address: forwarded.unwrap_or(self.address),

@@ -3,8 +3,10 @@
 //! A request may hash, decode or walk for a long time, and tokio doesn't interrupt a task.
 
 use std::io;
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use futures::future::{AbortHandle, abortable};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::spawn_blocking;
 
@@ -13,18 +15,33 @@ use tokio::task::spawn_blocking;
 pub(crate) struct SideThreads {
     runtime: Option<Runtime>,
     handle: Handle,
+    server: Option<ServerThread>,
+}
+
+/// The thread that polls a server's future. Dropping the value ends the future, and waits for the thread.
+#[derive(Debug)]
+struct ServerThread {
+    stop: AbortHandle,
+    thread: Option<JoinHandle<()>>,
 }
 
 impl SideThreads {
     pub(crate) fn start(name: &str, workers: usize) -> io::Result<Self> {
         let runtime = Builder::new_multi_thread().worker_threads(workers).thread_name(name).enable_all().build()?;
-        Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
+        Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime), server: None })
     }
 
-    /// Runs an HTTP server and its tasks on as many further threads as the current runtime has.
+    /// Runs an HTTP server's tasks on as many further threads as the current runtime has. The server itself gets one more
+    /// thread, so that it accepts connections and responds to health checks however busy its tasks are.
     pub(crate) fn run(server: impl Future<Output = ()> + Send + 'static) -> io::Result<Self> {
-        let threads = Self::start("http", Handle::current().metrics().num_workers())?;
-        threads.handle.spawn(server);
+        let mut threads = Self::start("http", Handle::current().metrics().num_workers())?;
+        let (handle, (serving, stop)) = (threads.handle.clone(), abortable(server));
+        let thread = thread::Builder::new().name("http-accept".to_owned()).spawn(move || {
+            // The server is dropped in the runtime's context, where its requests can still spawn their clean-up.
+            let _context = handle.enter();
+            let _aborted = handle.block_on(serving);
+        })?;
+        threads.server = Some(ServerThread { stop, thread: Some(thread) });
         Ok(threads)
     }
 
@@ -34,16 +51,29 @@ impl SideThreads {
 
     /// Ends all requests, and waits a moment until they have let go of the node.
     pub(crate) async fn stop(mut self) {
-        let stop = move || self.runtime.take().map(|runtime| runtime.shutdown_timeout(STOP_TIME_MAX));
+        let stop = move || self.take_runtime().map(|runtime| runtime.shutdown_timeout(STOP_TIME_MAX));
         let _ended = spawn_blocking(stop).await;
+    }
+
+    /// The server ends first, because its timers would panic in a runtime that has shut down.
+    fn take_runtime(&mut self) -> Option<Runtime> {
+        self.server = None;
+        self.runtime.take()
     }
 }
 
 impl Drop for SideThreads {
     fn drop(&mut self) {
-        if let Some(runtime) = self.runtime.take() {
+        if let Some(runtime) = self.take_runtime() {
             runtime.shutdown_background();
         }
+    }
+}
+
+impl Drop for ServerThread {
+    fn drop(&mut self) {
+        self.stop.abort();
+        let _has_panicked = self.thread.take().map(JoinHandle::join);
     }
 }
 
@@ -69,6 +99,23 @@ mod tests {
         begun.await.unwrap();
         beat.send("heartbeat").unwrap();
         assert_eq!(ended.await.unwrap(), Ok("heartbeat"));
+        threads.stop().await;
+    }
+
+    #[tokio::test]
+    async fn a_server_continues_while_its_tasks_hold_all_threads() {
+        let ((begin, begun), (respond, responded), (end, ended)) =
+            (oneshot::channel(), mpsc::channel(), oneshot::channel());
+        let server = async move {
+            tokio::spawn(async move {
+                begin.send(()).unwrap();
+                end.send(responded.recv_timeout(Duration::from_secs(20))).unwrap();
+            });
+            begun.await.unwrap();
+            respond.send("healthy").unwrap();
+        };
+        let threads = SideThreads::run(server).unwrap();
+        assert_eq!(ended.await.unwrap(), Ok("healthy"));
         threads.stop().await;
     }
 }

@@ -162,3 +162,24 @@ async fn a_node_that_is_shutting_down_is_not_ready_but_works() {
 const COMPLETE: &str = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\none";
 const UNFINISHED: &str = "POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n3\r\none\r\n";
 const NO_TIMEOUT: Duration = Duration::from_secs(3_600);
+
+#[tokio::test]
+async fn the_accepting_task_serves_a_connection_until_a_request_is_no_health_check() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let router = Router::new().fallback(async || format!("<{}>", tokio::task::id()));
+    let door = Door::new(Reach::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default());
+    let accepting = format!("<{}>", tokio::spawn(serve(listener, door, router, Drain::default())).id());
+    let mut is_served_by_accepting_task = async |path: &str| {
+        stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await.unwrap();
+        let mut response = Vec::new();
+        while !response.ends_with(b">") {
+            response.push(stream.read_u8().await.unwrap());
+        }
+        response.ends_with(accepting.as_bytes())
+    };
+    assert!(is_served_by_accepting_task("/health").await);
+    assert!(is_served_by_accepting_task("/ready").await);
+    is_served_by_accepting_task("/ipfs/bafkqaaa").await;
+    assert!(!is_served_by_accepting_task("/ipfs/bafkqaaa").await);
+}
