@@ -12,6 +12,8 @@ pub enum ErrorKind {
     Refused,
     /// Any other failure. A failed put or delete may still take effect.
     Unavailable,
+    /// The store authenticates its objects, and the bytes of the range aren't authentic. Other ranges may be.
+    Damaged,
 }
 
 /// A failed request, with a message for the operator.

@@ -1,0 +1,70 @@
+//! The secret key, and the text of its file.
+
+#![allow(deprecated, reason = "the `age` command reads post-quantum keys only from version 1.3")]
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use age::secrecy::ExposeSecret;
+use age::x25519;
+
+/// An X25519 identity of age, which both encrypts and decrypts.
+///
+/// Keep its public key secret too: whoever knows that can create objects that this key accepts.
+#[derive(Clone)]
+pub struct EncryptionKey {
+    identity: Arc<x25519::Identity>,
+    recipient: x25519::Recipient,
+}
+
+/// The text is not a key file. The error never quotes the text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected exactly one valid `AGE-SECRET-KEY-1…` line, without a passphrase")]
+#[non_exhaustive]
+pub struct InvalidKey;
+
+impl EncryptionKey {
+    /// A new random key.
+    #[must_use]
+    pub fn generate() -> Self {
+        Self::new(x25519::Identity::generate())
+    }
+
+    /// The content of a key file, including the secret. [`FromStr`] and `age --identity` read it.
+    #[must_use]
+    pub fn to_key_file(&self) -> String {
+        format!("# public key: {}\n{}\n", self.recipient, self.identity.to_string().expose_secret())
+    }
+
+    fn new(identity: x25519::Identity) -> Self {
+        Self { recipient: identity.to_public(), identity: Arc::new(identity) }
+    }
+
+    pub(crate) fn identity(&self) -> &dyn age::Identity {
+        &*self.identity
+    }
+
+    pub(crate) fn recipient(&self) -> &dyn age::Recipient {
+        &self.recipient
+    }
+}
+
+impl FromStr for EncryptionKey {
+    type Err = InvalidKey;
+
+    /// Reads a key file, such as one from `age-keygen`.
+    fn from_str(text: &str) -> Result<Self, InvalidKey> {
+        let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+        match (lines.next(), lines.next()) {
+            (Some(line), None) => line.parse().map(Self::new).map_err(|_| InvalidKey),
+            _ => Err(InvalidKey),
+        }
+    }
+}
+
+impl fmt::Debug for EncryptionKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EncryptionKey").finish_non_exhaustive()
+    }
+}

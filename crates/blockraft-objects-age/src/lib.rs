@@ -1,0 +1,25 @@
+//! Encrypts the objects of a blockraft object store in the [age](https://age-encryption.org/v1) format.
+//!
+//! Layer 2. [`EncryptedObjects`] wraps any object store, and the `age` command decrypts each object that it stores. The
+//! `age` crate does all the cryptography. Requests need a Tokio runtime, on whose blocking pool the contents are
+//! encrypted and decrypted.
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use blockraft_objects::MemoryObjects;
+//! use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
+//!
+//! let store = EncryptedObjects::new(Arc::new(MemoryObjects::new()), EncryptionKey::generate());
+//! ```
+
+mod header;
+mod key;
+mod payload;
+mod store;
+
+pub use key::{EncryptionKey, InvalidKey};
+pub use store::{EncryptedObjects, SUFFIX};
+
+#[cfg(test)]
+mod tests;

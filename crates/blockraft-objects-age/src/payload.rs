@@ -1,0 +1,121 @@
+//! Encrypts a whole object, and decrypts any range of it. age authenticates each chunk of 64 KiB separately.
+
+use std::cell::RefCell;
+use std::io::{self, BufRead, Read, Seek, SeekFrom, Write};
+use std::ops::Range;
+
+use age::{Decryptor, Encryptor};
+
+use crate::header::Header;
+use crate::key::EncryptionKey;
+
+/// Overwrites the plaintext with the ciphertext, so that a large object isn't in memory twice.
+pub(crate) fn encrypt(encryptor: Encryptor, mut object: Vec<u8>) -> io::Result<Vec<u8>> {
+    // Ciphertext waits here until the plaintext in its place has been read.
+    let pending = RefCell::new(Vec::new());
+    let mut writer = encryptor.wrap_output(Pending(&pending))?;
+    let (mut read, mut written) = (0, 0);
+    while read < object.len() {
+        let end = object.len().min(read + CHUNK_BYTES as usize);
+        writer.write_all(&object[read..end])?;
+        read = end;
+        let mut pending = pending.borrow_mut();
+        let count = pending.len().min(read - written);
+        object[written..written + count].copy_from_slice(&pending[..count]);
+        pending.drain(..count);
+        written += count;
+    }
+    writer.finish()?;
+    let rest = pending.take();
+    object.truncate(written);
+    object.reserve_exact(rest.len());
+    object.extend_from_slice(&rest);
+    Ok(object)
+}
+
+/// The stored bytes of the chunks that hold `range`, which must be within the plaintext.
+pub(crate) fn stored_range(header: &Header, range: &Range<u64>) -> Range<u64> {
+    let start_of = |chunk: u64| header.bytes.len() as u64 + chunk * (CHUNK_BYTES + TAG_BYTES);
+    start_of(range.start / CHUNK_BYTES)..start_of(range.end.div_ceil(CHUNK_BYTES)).min(stored_length(header))
+}
+
+/// The plaintext length of an object that has `stored` bytes. If those are too few or too many, the length of the chunks
+/// before the damage.
+pub(crate) fn plain_length(header: &Header, stored: u64) -> u64 {
+    if stored == stored_length(header) {
+        return header.length;
+    }
+    let chunks = stored.saturating_sub(header.bytes.len() as u64) / (CHUNK_BYTES + TAG_BYTES);
+    chunks.min(header.length.saturating_sub(1) / CHUNK_BYTES) * CHUNK_BYTES
+}
+
+fn stored_length(header: &Header) -> u64 {
+    header.bytes.len() as u64 + header.length + header.length.div_ceil(CHUNK_BYTES).max(1) * TAG_BYTES
+}
+
+/// The plaintext of `range`, from the `chunks` in its [`stored_range`]. `None` if a chunk isn't authentic.
+pub(crate) fn decrypt(key: &EncryptionKey, header: &Header, chunks: &[u8], range: &Range<u64>) -> Option<Vec<u8>> {
+    let file = PartialFile { header: &header.bytes, chunks, offset: stored_range(header, range).start, position: 0 };
+    let mut reader = Decryptor::new_buffered(file).ok()?.decrypt([key.identity()].into_iter()).ok()?;
+    // A seek to the start of a chunk reads the end of the file, unless that chunk is already loaded.
+    reader.seek(SeekFrom::Start(range.start | 1)).ok()?;
+    reader.seek(SeekFrom::Start(range.start)).ok()?;
+    let mut plain = vec![0; (range.end - range.start) as usize];
+    reader.read_exact(&mut plain).ok()?;
+    Some(plain)
+}
+
+struct Pending<'a>(&'a RefCell<Vec<u8>>);
+
+impl Write for Pending<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.borrow_mut().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A stored object of which only the header and the chunks at `offset` were fetched.
+struct PartialFile<'a> {
+    header: &'a [u8],
+    chunks: &'a [u8],
+    offset: u64,
+    position: u64,
+}
+
+impl BufRead for PartialFile<'_> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        let (part, at) =
+            self.position.checked_sub(self.offset).map_or((self.header, self.position), |at| (self.chunks, at));
+        Ok(part.get(at as usize..).unwrap_or_default())
+    }
+
+    fn consume(&mut self, count: usize) {
+        self.position += count as u64;
+    }
+}
+
+impl Read for PartialFile<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.fill_buf()?.read(buffer)?;
+        self.consume(count);
+        Ok(count)
+    }
+}
+
+impl Seek for PartialFile<'_> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.position = match to {
+            SeekFrom::Start(position) => position,
+            SeekFrom::Current(step) => self.position.saturating_add_signed(step),
+            SeekFrom::End(_) => return Err(io::ErrorKind::Unsupported.into()),
+        };
+        Ok(self.position)
+    }
+}
+
+const CHUNK_BYTES: u64 = 64 << 10;
+
+const TAG_BYTES: u64 = 16;

@@ -1,0 +1,231 @@
+//! The object store that encrypts.
+
+use std::collections::HashMap;
+use std::fmt;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, future};
+use parking_lot::Mutex;
+use tokio::task::spawn_blocking;
+
+use crate::header::{HEADER_BYTES_MAX, Header, NAME_BYTES_MAX, Rejected, encryptor, length_needed};
+use crate::key::EncryptionKey;
+use crate::payload::{decrypt, encrypt, plain_length, stored_range};
+
+/// Stores each object as an age file, under its name plus [`SUFFIX`]. Objects without the suffix are invisible.
+///
+/// - A get reads only the 64 KiB chunks of its range. It fails with [`ErrorKind::Damaged`] if one of them or the header
+///   is altered or cut off, or if the object was written in the clear, under another name or with another key.
+/// - A listing reads the header of each object, for the length of its plaintext. An object of the wrong stored length is
+///   listed up to the damage. A damaged object is listed with at least one byte, so that it isn't taken for empty.
+/// - The filter of [`remove_unfinished_of`](ObjectStore::remove_unfinished_of) gets names with the suffix.
+/// - A name has at most 256 bytes, and an object less than 4 GiB.
+#[derive(Clone)]
+pub struct EncryptedObjects {
+    inner: Arc<dyn ObjectStore>,
+    key: EncryptionKey,
+    /// Saves requests. An entry is outdated once its object is replaced.
+    headers: Arc<Mutex<HashMap<String, Header>>>,
+}
+
+impl EncryptedObjects {
+    /// Wraps `inner`, without a request.
+    #[must_use]
+    pub fn new(inner: Arc<dyn ObjectStore>, key: EncryptionKey) -> Self {
+        Self { inner, key, headers: Arc::default() }
+    }
+
+    /// Whether the object `name` was encrypted with this key. `None` if it is missing or has no valid header.
+    ///
+    /// A damaged header can look like that of another key, so check several objects before rejecting a key.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn key_matches(&self, name: &str) -> Result<Option<bool>, ObjectError> {
+        match self.read_header(name, None).await {
+            Ok(Ok(_) | Err(Rejected::OtherName)) => Ok(Some(true)),
+            Ok(Err(Rejected::OtherKey)) => Ok(Some(false)),
+            Ok(Err(Rejected::Invalid)) => Ok(None),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// `stored` is the object's length in a listing, if there was one.
+    async fn read_header(&self, name: &str, stored: Option<u64>) -> Result<Result<Header, Rejected>, ObjectError> {
+        let guess = stored.unwrap_or(u64::MAX).clamp(1, HEADER_BYTES_MAX as u64);
+        let mut start = self.read_stored(name, 0..guess, &|_| ()).await?.unwrap_or_default();
+        // A get fails beyond the end of an object, so a short one of unknown length is read in steps.
+        while start.len() < length_needed(&start) && length_needed(&start) <= HEADER_BYTES_MAX {
+            let range = 0..length_needed(&start) as u64;
+            match self.read_stored(name, range, &|_| ()).await? {
+                Some(longer) if start.len() < longer.len() => start = longer,
+                _ => break,
+            }
+        }
+        let header = Header::parse(&self.key, name, &start);
+        if let Ok(header) = &header {
+            self.remember(name, header.clone());
+        }
+        Ok(header)
+    }
+
+    fn remember(&self, name: &str, header: Header) {
+        let mut headers = self.headers.lock();
+        if HEADERS_MAX <= headers.len() {
+            headers.clear();
+        }
+        headers.insert(name.to_owned(), header);
+    }
+
+    /// `None` if the object ends too early.
+    async fn read_stored(
+        &self,
+        name: &str,
+        range: Range<u64>,
+        progress: Progress<'_>,
+    ) -> Result<Option<Bytes>, ObjectError> {
+        match self.inner.get_watched(&stored_name(name), range, progress).await {
+            Err(error) if error.kind() == ErrorKind::OutOfRange => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    async fn read_range(
+        &self,
+        name: &str,
+        header: Header,
+        range: Range<u64>,
+        progress: Progress<'_>,
+    ) -> Result<Bytes, ObjectError> {
+        if range.is_empty() || header.length < range.end {
+            return Err(ObjectError::new(ErrorKind::OutOfRange, format!("{name} has no bytes {range:?}")));
+        }
+        let stored = stored_range(&header, &range);
+        let chunks = self.read_stored(name, stored, progress).await?.ok_or_else(|| damaged(name))?;
+        let key = self.key.clone();
+        let plain = spawn_blocking(move || decrypt(&key, &header, &chunks, &range)).await;
+        plain.map_err(|error| failed("decrypt", name, &error))?.map(Bytes::from).ok_or_else(|| damaged(name))
+    }
+
+    async fn listed(self, name: String, stored: u64) -> Result<ObjectInfo, ObjectError> {
+        let length = match self.read_header(&name, Some(stored)).await {
+            Ok(Ok(header)) => plain_length(&header, stored).max(header.length.min(1)),
+            Ok(Err(_)) => 1,
+            // It did exist during the listing, which matters for locks.
+            Err(error) if error.kind() == ErrorKind::NotFound => 1,
+            Err(error) => return Err(error),
+        };
+        Ok(ObjectInfo::new(name, length))
+    }
+}
+
+#[async_trait]
+impl ObjectStore for EncryptedObjects {
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), ObjectError> {
+        let Some(length) = u32::try_from(bytes.len()).ok().filter(|_| name.len() <= NAME_BYTES_MAX) else {
+            let message =
+                format!("can't encrypt {name}: the limits are {NAME_BYTES_MAX} bytes per name and 4 GiB per object");
+            return Err(ObjectError::new(ErrorKind::Refused, message));
+        };
+        let (key, label) = (self.key.clone(), name.to_owned());
+        let encrypting = spawn_blocking(move || {
+            let encryptor = encryptor(&key, &label, length).map_err(|_| io::Error::other("age rejects the key"))?;
+            encrypt(encryptor, bytes.into())
+        });
+        let stored = encrypting.await.unwrap_or_else(|error| Err(error.into()));
+        let stored = stored.map_err(|error| failed("encrypt", name, &error))?;
+        let header = Bytes::copy_from_slice(&stored[..length_needed(&stored)]);
+        self.inner.put(&stored_name(name), stored.into()).await?;
+        self.remember(name, Header { bytes: header, length: length.into() });
+        Ok(())
+    }
+
+    async fn get(&self, name: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        self.get_watched(name, range, &|_| ()).await
+    }
+
+    async fn get_watched(
+        &self,
+        name: &str,
+        range: Range<u64>,
+        progress: &(dyn Fn(usize) + Send + Sync),
+    ) -> Result<Bytes, ObjectError> {
+        let known = self.headers.lock().get(name).cloned();
+        let mut header = match known {
+            Some(header) => header,
+            None => self.read_header(name, None).await?.map_err(|_| damaged(name))?,
+        };
+        for _ in 0..ATTEMPTS_MAX {
+            let error = match self.read_range(name, header.clone(), range.clone(), progress).await {
+                Err(error) if matches!(error.kind(), ErrorKind::Damaged | ErrorKind::OutOfRange) => error,
+                read => return read,
+            };
+            // The object may have been replaced since its header was read.
+            let current = self.read_header(name, None).await?.map_err(|_| damaged(name))?;
+            if current == header {
+                return Err(error);
+            }
+            header = current;
+        }
+        Err(ObjectError::outage(format!("{name} was replaced each time it was read")))
+    }
+
+    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        let store = self.clone();
+        let encrypted = self.inner.list(folder).try_filter_map(|ObjectInfo { key, len, .. }| {
+            future::ok(key.strip_suffix(SUFFIX).map(|name| (name.to_owned(), len)))
+        });
+        encrypted.map_ok(move |(name, len)| store.clone().listed(name, len)).try_buffer_unordered(READS_MAX).boxed()
+    }
+
+    async fn delete(&self, name: &str) -> Result<(), ObjectError> {
+        self.headers.lock().remove(name);
+        self.inner.delete(&stored_name(name)).await
+    }
+
+    async fn remove_unfinished(&self, folder: &str) -> Result<(), ObjectError> {
+        self.inner.remove_unfinished(folder).await
+    }
+
+    async fn remove_unfinished_of(&self, folder: &str, is_own: for<'k> fn(&'k str) -> bool) -> Result<(), ObjectError> {
+        self.inner.remove_unfinished_of(folder, is_own).await
+    }
+}
+
+impl fmt::Debug for EncryptedObjects {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EncryptedObjects").field("inner", &self.inner).finish_non_exhaustive()
+    }
+}
+
+type Progress<'a> = &'a (dyn Fn(usize) + Send + Sync);
+
+fn stored_name(name: &str) -> String {
+    format!("{name}{SUFFIX}")
+}
+
+fn damaged(name: &str) -> ObjectError {
+    ObjectError::new(ErrorKind::Damaged, format!("{name}{SUFFIX} is damaged, or was replaced by another object"))
+}
+
+fn failed(verb: &str, name: &str, error: &dyn fmt::Display) -> ObjectError {
+    ObjectError::new(ErrorKind::Unavailable, format!("can't {verb} {name}: {error}"))
+}
+
+/// The end of the name of every stored object.
+pub const SUFFIX: &str = ".age";
+
+/// About 10 MiB, and enough for the packs and indexes of 256 GiB.
+const HEADERS_MAX: usize = 16_384;
+
+/// Headers that a listing reads at a time.
+const READS_MAX: usize = 32;
+
+const ATTEMPTS_MAX: usize = 4;
