@@ -39,6 +39,10 @@ async fn the_cluster_version_waits_for_the_last_member_and_then_rises_by_itself(
     cluster.node(new).require_version(ClusterVersion::Hosting).await.expect_err("the leader refuses");
     assert_eq!(cluster.node(new).cluster_version(), ClusterVersion::Upkeep);
 
+    cluster.versions.set(leader, old, Some(11));
+    cluster.node(new).require_version(ClusterVersion::Hosting).await.expect("release 0.4.0 is enough");
+    cluster.node(new).require_version(ClusterVersion::Denylists).await.expect_err("the leader refuses");
+
     cluster.versions.set(leader, old, None);
     let has_risen = |id| cluster.node(id).cluster_version() == ClusterVersion::NEWEST;
     eventually("the raise", PATIENCE, || cluster.ids().all(has_risen).then_some(())).await;

@@ -1,5 +1,6 @@
 //! The lists that a running gateway obeys, and that other parts of a node can share.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Multihash};
@@ -8,15 +9,15 @@ use parking_lot::RwLock;
 
 use crate::denylist::{Denylist, Reason};
 
-/// Holds the denylist of a server, and that of its cluster. All clones stand for the same lists.
+/// Holds the denylist of a server, and those of its cluster. All clones stand for the same lists.
 #[derive(Clone, Debug, Default)]
 pub struct ActiveDenylist(Arc<RwLock<Denylists>>);
 
-/// Each list is judged alone, so an exception in one never lifts a denial in the other.
+/// Each list is judged alone, so an exception in one never lifts a denial in another.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Denylists {
     own: Arc<Denylist>,
-    of_cluster: Arc<Denylist>,
+    of_cluster: Arc<BTreeMap<String, Arc<Denylist>>>,
 }
 
 impl ActiveDenylist {
@@ -34,7 +35,20 @@ impl ActiveDenylist {
 
     /// Replaces the cluster's list, which holds in addition to the server's own.
     pub fn replace_of_cluster(&self, list: Denylist) {
-        let _old = std::mem::replace(&mut self.0.write().of_cluster, Arc::new(list));
+        self.replace_named("", Some(list));
+    }
+
+    /// Replaces or removes one of the cluster's lists.
+    #[doc(hidden)]
+    pub fn replace_named(&self, name: &str, list: Option<Denylist>) {
+        let _old = {
+            let mut lists = self.0.write();
+            let of_cluster = Arc::make_mut(&mut lists.of_cluster);
+            match list {
+                Some(list) => of_cluster.insert(name.to_owned(), Arc::new(list)),
+                None => of_cluster.remove(name),
+            }
+        };
     }
 
     /// The hash of the text of the server's own list; `None` for a list without rules.
@@ -56,14 +70,18 @@ impl ActiveDenylist {
 
 impl Denylists {
     pub(crate) fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<Reason> {
-        self.of_cluster.of_path(root, names).or_else(|| self.own.of_path(root, names))
+        self.all().find_map(|list| list.of_path(root, names))
     }
 
     pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<Reason> {
-        self.of_cluster.of_name(name, names).or_else(|| self.own.of_name(name, names))
+        self.all().find_map(|list| list.of_name(name, names))
     }
 
     pub(crate) fn of_block(&self, name: &Multihash) -> Option<Reason> {
-        self.of_cluster.of_block(name).or_else(|| self.own.of_block(name))
+        self.all().find_map(|list| list.of_block(name))
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Arc<Denylist>> {
+        self.of_cluster.values().chain([&self.own])
     }
 }

@@ -1,21 +1,24 @@
 //! The settings that a cluster holds for all members. Changes need the client `admin`, and no restart.
 //!
 //! A value has the form of the setting's variable, and takes the place of each member's own. The denylist is given as
-//! its text, and holds in addition to a member's own list.
+//! its text, and holds in addition to a member's own list. So does each named list, whose key is `http_denylist.NAME`.
 
+mod denylists;
 mod differences;
 pub(crate) mod follower;
 mod kept;
-mod operations;
+mod list_file;
+pub(crate) mod operations;
 mod records;
 mod reporter;
 mod sites;
+mod values;
 
-pub use crate::settings::shared::{DENYLIST, KEYS};
+pub use crate::settings::shared::{DENYLIST, KEYS, is_denylist};
+pub use denylists::named_denylists;
 pub use differences::differences;
-pub use operations::{
-    ClusterSettingError, add_sites, deny, get, is_pin_expiry_paused, list, replace_sites, set, unset,
-};
+pub use operations::{add_sites, deny, deny_in, get, is_pin_expiry_paused, list, replace_sites, set, unset};
+pub use values::ClusterSettingError;
 
 /// The longest denylist in bytes. Other values have at most 4 MiB.
 pub const VALUE_BYTES_MAX: usize = blockraft_member::settings_records::VALUE_BYTES_MAX;

@@ -95,16 +95,31 @@ impl Pause {
         let head = cid_of(&Head { claimed: run.generation, value: Some(vec![run]) });
         let part = (Label::new(run.part_name(PIN_EXPIRY_PAUSED, 0))?, None, cid_of(&VALUE));
         let heads = heads.into_iter().map(|expected| (name.clone(), expected, head.clone()));
-        let mut batch = BatchBuilder::new(BatchLimits::default());
-        for (name, expected, target) in [part].into_iter().chain(heads) {
-            let change = ReferenceChange { name, expected, target: Some(Target(target)) };
-            batch.push_any(GraphCommand::Request(RequestCommand::ChangeReference(change)))?;
-        }
-        let (body, position) = (batch.finish(), Position { index: after.position.index.next(), ..after.position });
-        let length = u32::try_from(body.len())?;
-        let head = EntryHead::chained(after.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
-        Ok(Some(Entry { head, body }))
+        let changes = [part].into_iter().chain(heads);
+        let changes =
+            changes.map(|(name, expected, target)| ReferenceChange { name, expected, target: Some(Target(target)) });
+        reference_entry(after, changes).map(Some)
     }
+}
+
+/// The log entry that follows `after`, and changes references.
+pub(crate) fn reference_entry(
+    after: Anchor,
+    changes: impl IntoIterator<Item = ReferenceChange>,
+) -> Result<Entry, anyhow::Error> {
+    let mut batch = BatchBuilder::new(BatchLimits::default());
+    for change in changes {
+        batch.push_any(GraphCommand::Request(RequestCommand::ChangeReference(change)))?;
+    }
+    entry_after(after, batch)
+}
+
+/// The log entry that follows `after` in the same term.
+pub(crate) fn entry_after(after: Anchor, batch: BatchBuilder) -> Result<Entry, anyhow::Error> {
+    let (body, position) = (batch.finish(), Position { index: after.position.index.next(), ..after.position });
+    let length = u32::try_from(body.len())?;
+    let head = EntryHead::chained(after.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
+    Ok(Entry { head, body })
 }
 
 const VALUE: &[u8] = b"true";

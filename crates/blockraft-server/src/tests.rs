@@ -13,6 +13,7 @@ mod drain;
 mod lifecycle;
 mod losses;
 pub(crate) mod mutated;
+mod named_denylists;
 mod plans;
 mod rebuild;
 mod restore_points;

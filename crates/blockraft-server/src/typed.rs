@@ -29,7 +29,7 @@ pub fn path(typed: impl AsRef<Path>) -> Result<PathBuf, String> {
 /// Refuses a value that a later message must not quote.
 ///
 /// # Errors
-/// `text` has a cluster's secret or PEM, plain or in base64.
+/// `text` has a backup key, or a cluster's secret or PEM, plain or in base64.
 pub fn refuse_secret(text: &str) -> Result<(), &'static str> {
     if SECRET_MARKS.iter().any(|mark| text.contains(mark)) {
         return Err("this is the text of a secret, key or certificate; save that in a file, and name the file");
@@ -48,4 +48,5 @@ pub fn is_quotable(text: &str) -> bool {
 }
 
 /// The last two are `# The secret` and `-----BEGIN` in base64.
-const SECRET_MARKS: [&str; 4] = ["-----BEGIN", "PRIVATE KEY-----", "IyBUaGUgc2VjcmV0", "LS0tLS1CRUdJT"];
+const SECRET_MARKS: [&str; 5] =
+    ["-----BEGIN", "AGE-SECRET-KEY-", "PRIVATE KEY-----", "IyBUaGUgc2VjcmV0", "LS0tLS1CRUdJT"];

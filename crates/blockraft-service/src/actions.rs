@@ -106,6 +106,7 @@ fn graph(operation: &GraphOperation) -> Action<'_> {
         GraphOperation::Owners { .. } | GraphOperation::OwnerGarbage(_) => plain("owner/ls"),
         GraphOperation::SearchPins(..) => plain("pin/ls"),
         GraphOperation::KeptVersions(name) => about("ref/get", Object::Name(name)),
+        GraphOperation::RequireDenylistsVersion => plain("status"),
         GraphOperation::Imports => plain("import/ls"),
         GraphOperation::OpenImport => plain("import/open"),
         GraphOperation::KeepImport { .. } => plain("import/keep"),

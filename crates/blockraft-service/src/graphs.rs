@@ -65,6 +65,7 @@ pub(crate) async fn perform(
         GraphOperation::PinNoted { root, extent, name, notes } => pin(served, root, extent, name, notes).await,
         GraphOperation::OwnerGarbage(names) => owners::garbage(served, &names).await,
         GraphOperation::Owners { after } => owners::list(served, after.as_deref()).await,
+        GraphOperation::RequireDenylistsVersion => references::require_denylists_version(served).await,
         // Operations of later releases.
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     };

@@ -55,6 +55,13 @@ pub(crate) async fn change(served: &Served, turn: Option<Turn>, change: Referenc
     }
 }
 
+pub(crate) async fn require_denylists_version(served: &Served) -> Done {
+    match Box::pin(served.node.require_version(catalog::ClusterVersion::Denylists)).await {
+        Ok(()) => Ok((served.node.status().last_applied(), GraphAnswer::ReferenceChanged)),
+        Err(error) => undone(served, &error),
+    }
+}
+
 pub(crate) async fn publish(served: &Served, turn: Option<Turn>, import: ImportId, change: ReferenceChange) -> Done {
     let at = || served.node.status().last_applied();
     match served.node.pin_set().publish_in(turn, import, change_of(change)?).await {

@@ -41,11 +41,13 @@ pub enum BatchVersion {
     Upkeep = 7,
     /// The commands of [`ClusterVersion::Hosting`].
     Hosting = 8,
+    /// The command that raises the version to [`ClusterVersion::Denylists`].
+    Denylists = 9,
 }
 
 impl BatchVersion {
     /// The newest version that this release reads.
-    pub(crate) const NEWEST: Self = Self::Hosting;
+    pub(crate) const NEWEST: Self = Self::Denylists;
 
     /// The oldest version that has the request.
     #[must_use]
@@ -65,6 +67,7 @@ impl BatchVersion {
             Self::Requests | Self::Bucket => ClusterVersion::Requests,
             Self::Upkeep => ClusterVersion::Upkeep,
             Self::Hosting => ClusterVersion::Hosting,
+            Self::Denylists => ClusterVersion::Denylists,
         }
     }
 
@@ -141,6 +144,7 @@ impl BatchVersion {
             RequestCommand::Owner(_, OwnerChange::Upload { .. } | OwnerChange::Discard { .. })
             | RequestCommand::RaiseVersion(ClusterVersion::Hosting)
             | RequestCommand::UpdatePin(_) => Self::Hosting,
+            RequestCommand::RaiseVersion(ClusterVersion::Denylists) => Self::Denylists,
             RequestCommand::AddPrivatePin(pin) | RequestCommand::AddPin(pin) | RequestCommand::PinLeaf(pin) => {
                 let NewPin { root, mode: Direct | Recursive, .. } = pin;
                 Self::of_root(root)

@@ -18,9 +18,11 @@ pub enum ClusterVersion {
     Upkeep = 7,
     /// All members run 0.4.0 or later.
     Hosting = 8,
+    /// All members apply named denylists, and denylists that are stored as files.
+    Denylists = 9,
 }
 
 impl ClusterVersion {
     /// The version of this release.
-    pub const NEWEST: Self = Self::Hosting;
+    pub const NEWEST: Self = Self::Denylists;
 }

@@ -60,7 +60,8 @@ impl TotalsRecord {
             let (format, version) = match first {
                 SHARES_VERSION => (SHARES_VERSION, ClusterVersion::Requests),
                 _ if first == ClusterVersion::Upkeep as u8 => (first, ClusterVersion::Upkeep),
-                _ => (ClusterVersion::Hosting as u8, ClusterVersion::Hosting),
+                _ if first == ClusterVersion::Hosting as u8 => (first, ClusterVersion::Hosting),
+                _ => (ClusterVersion::Denylists as u8, ClusterVersion::Denylists),
             };
             let ((totals, collects_since, shares, referrers), ledger) = match decode_as(format, record) {
                 Err(DecodeRecordError::Trailing { .. }) if format != SHARES_VERSION => decode_as(format, record)?,

@@ -1,7 +1,8 @@
 //! The references that hold the cluster's settings.
 //!
 //! A value lies in the catalog itself, cut into records. Unlike a block, it can't be unpinned, collected, evicted to
-//! the bucket or read by its CID, and a replica has it as soon as the entry is applied.
+//! the bucket or read by its CID, and a replica has it as soon as the entry is applied. The value of a large denylist
+//! only names a file in the block store, which the server manages.
 //!
 //! A writer claims a generation in the key's [`Head`], writes the parts, and then names them in the head. A later claim
 //! makes that last step fail. So nobody will ever name the unnamed parts of an earlier generation, and they may go.
@@ -70,8 +71,9 @@ pub fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
 /// The version that a cluster needs before this reference is changed, since an older member would ignore the setting.
 #[must_use]
 pub fn required_version(name: &str) -> Option<ClusterVersion> {
-    if name.starts_with(SETTINGS) {
-        return Some(ClusterVersion::Upkeep);
+    if let Some(key) = name.strip_prefix(SETTINGS) {
+        let is_further_denylist = key.strip_prefix("http_denylist").is_some_and(|rest| !rest.is_empty());
+        return Some(if is_further_denylist { ClusterVersion::Denylists } else { ClusterVersion::Upkeep });
     }
     // A head never names a run with a missing part.
     let number = usize::from_str_radix(name.strip_prefix(PARTS)?.rsplit('/').next()?, 16).ok()?;

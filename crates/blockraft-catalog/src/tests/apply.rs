@@ -102,7 +102,7 @@ fn an_entry_of_consensus_moves_the_position_and_nothing_else() {
 fn a_committed_body_that_can_not_be_read_stops_the_catalog_at_its_index() {
     for (body, expected) in [
         (&b""[..], DecodeBatchError::Empty),
-        (&[9, 0], DecodeBatchError::Version { found: 9, supported: 8 }),
+        (&[10, 0], DecodeBatchError::Version { found: 10, supported: 9 }),
         (&[1, 0, 0], DecodeBatchError::Bodies { named: 0, found: 1 }),
     ] {
         let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());

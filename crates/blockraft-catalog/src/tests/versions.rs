@@ -42,8 +42,13 @@ fn the_version_only_rises_and_travels_in_a_record_that_earlier_releases_refuse()
     take_over(&mut copy, &catalog);
     assert_eq!(copy.reader().cluster_version().unwrap().value, Hosting);
     assert_eq!(pin_records(&catalog)[0].value[..], [8, 0, 0, 0, 0, 0, 0, 0, 0]);
-    record[0] = 9;
-    assert_eq!(TotalsRecord::decode(&record), Err(DecodeRecordError::Version { found: 9, supported: 8 }));
+    let raise = log.any([alone(RaiseVersion(crate::ClusterVersion::Denylists))]);
+    assert_eq!(raise.body[..], [9, 1, 0, 13, 7, 12, 4]);
+    carry_out(&mut catalog, raise);
+    assert_eq!(catalog.reader().cluster_version().unwrap().value, crate::ClusterVersion::Denylists);
+    assert_eq!(pin_records(&catalog)[0].value[..], [9, 0, 0, 0, 0, 0, 0, 0, 0]);
+    record[0] = 10;
+    assert_eq!(TotalsRecord::decode(&record), Err(DecodeRecordError::Version { found: 10, supported: 9 }));
 }
 
 #[test]

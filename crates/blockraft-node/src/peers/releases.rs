@@ -14,7 +14,9 @@ use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 
 use crate::driver::NodeDriver;
-use crate::plane::exchange_frame::{BUCKET_SINCE, GRADUAL_PINS_SINCE, HOSTING_SINCE, REQUESTS_SINCE, UPKEEP_SINCE};
+use crate::plane::exchange_frame::{
+    BUCKET_SINCE, DENYLISTS_SINCE, GRADUAL_PINS_SINCE, HOSTING_SINCE, REQUESTS_SINCE, UPKEEP_SINCE,
+};
 
 /// Looks at the members in force, as seen by this node.
 #[derive(Clone, Debug)]
@@ -40,11 +42,14 @@ impl Releases {
         if version <= self.version() {
             return None;
         }
-        const { assert!(matches!(ClusterVersion::NEWEST, ClusterVersion::Hosting), "a new version needs its wire version") };
+        const {
+            assert!(matches!(ClusterVersion::NEWEST, ClusterVersion::Denylists), "a new version needs its wire version")
+        };
         self.older_than(match version {
             ClusterVersion::Requests => REQUESTS_SINCE,
             ClusterVersion::Upkeep => UPKEEP_SINCE,
-            _ => HOSTING_SINCE,
+            ClusterVersion::Hosting => HOSTING_SINCE,
+            _ => DENYLISTS_SINCE,
         })
     }
 
@@ -107,7 +112,7 @@ impl Feature {
             BatchVersion::Blocks | BatchVersion::Sessions | BatchVersion::Graphs => None,
             BatchVersion::GradualPins => Some(Self::GradualPins),
             // The sender of any other command has applied its version, which a new leader may have yet to apply.
-            BatchVersion::Requests | BatchVersion::Upkeep | BatchVersion::Hosting => {
+            BatchVersion::Requests | BatchVersion::Upkeep | BatchVersion::Hosting | BatchVersion::Denylists => {
                 requests.iter().filter_map(raised_version).max().map(Self::Version)
             }
             BatchVersion::Bucket if has(proposes_bucket) => Some(Self::Buckets),

@@ -43,7 +43,7 @@ pub(crate) async fn raise_highest(
     writer: &Writer,
     least: ClusterVersion,
 ) -> Result<(), WriteError> {
-    for version in [ClusterVersion::Hosting, ClusterVersion::Upkeep] {
+    for version in [ClusterVersion::Denylists, ClusterVersion::Hosting, ClusterVersion::Upkeep] {
         if least < version {
             match raise(releases, writer, version).await {
                 Err(WriteError::MemberTooOld { .. }) => {}

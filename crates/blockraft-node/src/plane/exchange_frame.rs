@@ -170,7 +170,7 @@ pub(crate) fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, Decode
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=REPORTS_SINCE;
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=DENYLISTS_SINCE;
 
 /// Since this version, a block's header may carry a checksum.
 pub(crate) const CHECKSUMS_SINCE: u16 = 2;
@@ -210,6 +210,9 @@ pub(crate) const CLOCKS_SINCE: u16 = 12;
 
 /// Since this version, a member responds to requests for its health report.
 pub(crate) const REPORTS_SINCE: u16 = 12;
+
+/// Since this version, a member knows [`ClusterVersion::Denylists`](blockraft_catalog::ClusterVersion::Denylists).
+pub(crate) const DENYLISTS_SINCE: u16 = 13;
 
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;

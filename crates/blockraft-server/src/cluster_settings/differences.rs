@@ -10,8 +10,9 @@ use blockraft_node::settings_gate::SETTINGS;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 
-use crate::cluster_settings::operations::{is_pin_expiry_paused, listed};
+use crate::cluster_settings::operations::is_pin_expiry_paused;
 use crate::cluster_settings::records::{NO_GATEWAY, STANCES, Stance};
+use crate::cluster_settings::values::listed;
 use crate::settings::shared::{DENYLIST, KEYS};
 
 /// A sentence for each setting in which members differ, and one if no member can serve the sites.

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use blockraft_blocks::{HashCode, Multihash};
 use blockraft_http::{ActiveDenylist, Hosts};
 use blockraft_member::settings_records::{Head, SHORT_VALUE_BYTES_MAX, Stored, VALUE_BYTES_MAX};
 use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
@@ -14,13 +15,14 @@ use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
 use blockraft_types::LogIndex;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{spawn_blocking, yield_now};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
 use crate::cluster_settings::kept::{Kept, LongDenylist, PLACEHOLDER};
+use crate::cluster_settings::list_file::{FILE_RULE, Layout, ListFile, index_key};
 use crate::cluster_settings::reporter::Reporter;
 use crate::cluster_settings::sites::keep_sites;
-use crate::settings::shared::{DENYLIST, SHARE, Shared, Values};
+use crate::settings::shared::{DENYLIST, SHARE, Shared, Values, is_denylist};
 
 /// A member's own settings, and the last known ones of the cluster.
 pub(crate) struct Known {
@@ -37,10 +39,12 @@ pub(crate) struct Follower {
     read: Option<u64>,
     /// The runs from which the known values were read. A run never changes.
     runs: BTreeMap<String, Vec<Stored>>,
-    /// Whether the known denylist is in force.
-    has_denylist: bool,
-    /// Whether any list of the cluster is in force, possibly an earlier one.
-    has_some_denylist: bool,
+    /// The known value of each denylist in force, possibly an earlier one.
+    lists: Values,
+    /// When to read a denylist again whose blocks were unavailable. Requests wait until it is read.
+    retry_at: Option<Instant>,
+    /// Whether the member's copies may be older than the known values.
+    is_unsaved: bool,
     /// Whether a change was obeyed without reading the other values.
     is_check_due: bool,
     in_force: Shared,
@@ -70,8 +74,9 @@ impl Follower {
             watch: SettingsWatch::new(node.clone()),
             read: None,
             runs: BTreeMap::new(),
-            has_denylist: false,
-            has_some_denylist: false,
+            lists: Values::new(),
+            retry_at: None,
+            is_unsaved: false,
             is_check_due: false,
             in_force: Shared { cold: known.cold(), collection: node.collection_policy(), ..Shared::default() },
             known,
@@ -82,7 +87,7 @@ impl Follower {
         };
         follower.look().await;
         if follower.read.is_none() {
-            follower.obey(Kept::clone(&follower.known.kept), None, BTreeMap::new()).await;
+            follower.obey(Kept::clone(&follower.known.kept), BTreeMap::new(), BTreeMap::new()).await;
         }
         follower
     }
@@ -135,10 +140,11 @@ impl Follower {
             }
             found = self.watch.look()?;
         }
-        if self.read != Some(found.changed.0) {
+        if self.read != Some(found.changed.0) || self.retry_at.is_some_and(|time| time <= Instant::now()) {
             let (mut values, mut problems, mut read) = (Values::new(), BTreeMap::new(), BTreeMap::new());
-            let mut long = None;
-            for (name, reference) in &found.all {
+            let (mut long, mut retry_at) = (BTreeMap::new(), None);
+            // In reverse, a list's index comes before the list.
+            for (name, reference) in found.all.iter().rev() {
                 let key = name.as_str().trim_start_matches(SETTINGS);
                 let text = match reference.target.record::<Head>().map(|head| head.value) {
                     Ok(None) => continue,
@@ -146,18 +152,26 @@ impl Follower {
                         let text = if self.runs.get(key) == Some(&runs) {
                             self.is_check_due = true;
                             self.known.kept.values.get(key).cloned()
-                        } else if key == DENYLIST && SHORT_VALUE_BYTES_MAX < length(&runs) {
-                            long = self.long_denylist(&runs).await?;
-                            long.is_some().then(|| format!("{PLACEHOLDER}{runs:?}"))
                         } else {
-                            self.text(key, &runs).await?
+                            match self.text(key, &runs).await? {
+                                Some(value) if is_long_denylist(key, &value) => {
+                                    let index = values.get(&index_key(key)).map_or("", String::as_str);
+                                    let loaded = self.load_denylist(key, &value, index, &mut long).await;
+                                    loaded.unwrap_or_else(|error| {
+                                        problems.insert(key.to_owned(), format!("has an unavailable block: {error}"));
+                                        retry_at = Some(Instant::now() + RETRY_DELAY);
+                                        None
+                                    })
+                                }
+                                text => text,
+                            }
                         };
                         read.extend(text.is_some().then(|| (key.to_owned(), runs)));
                         text
                     }
                     Err(_) => None,
                 };
-                if text.is_none() {
+                if text.is_none() && !problems.contains_key(key) {
                     problems.insert(key.to_owned(), "is damaged, or of a later release: set it again".to_owned());
                 }
                 let text = text.or_else(|| self.known.kept.values.get(key).cloned());
@@ -167,7 +181,7 @@ impl Follower {
             if !problems.is_empty() && self.watch.look()?.changed != found.changed {
                 return Ok(());
             }
-            (self.read, self.runs) = (Some(found.changed.0), read);
+            (self.read, self.runs, self.retry_at) = (Some(found.changed.0), read, retry_at);
             self.obey(Kept { changed: found.changed.0, values }, long, problems).await;
         } else if core::mem::take(&mut self.is_check_due) {
             // No request waits now. The next look reports a damaged value, which a new member couldn't read.
@@ -185,11 +199,12 @@ impl Follower {
         Ok(())
     }
 
-    /// A member that has no version of the cluster's denylist serves nothing, rather than everything.
+    /// A member that has no version of one of the cluster's denylists serves nothing, rather than everything.
     fn admit_requests(&self, applied: LogIndex) {
         // At the start, this is reached before the kept list is read.
-        let is_needed = self.known.kept.values.contains_key(DENYLIST) || self.unusable.borrow().contains(DENYLIST);
-        if self.has_some_denylist || !is_needed {
+        let unusable = self.unusable.borrow();
+        let mut needed = self.known.kept.values.keys().chain(unusable.iter()).filter(|key| key.starts_with(DENYLIST));
+        if self.retry_at.is_none() && needed.all(|key| self.lists.contains_key(key)) {
             self.watch.obeyed(applied);
         }
     }
@@ -205,11 +220,49 @@ impl Follower {
         Ok(String::from_utf8(bytes).ok().filter(|_| is_whole))
     }
 
-    async fn long_denylist(&self, runs: &[Stored]) -> Result<Option<LongDenylist>, ReadError> {
-        let ((sender, mut pages), dir) = (mpsc::channel(PAGES_MAX), self.known.data_dir.clone());
-        let parsed = spawn_blocking(move || LongDenylist::read(&dir, core::iter::from_fn(|| pages.blocking_recv())));
-        let (is_whole, parsed) = tokio::join!(self.send_pages(DENYLIST, runs, sender), parsed);
-        Ok(if is_whole? { parsed.ok().flatten() } else { None })
+    /// Adds a long list's rules to `long`, unless they are in force. Returns the value to keep; `None` for damage.
+    async fn load_denylist(
+        &self,
+        key: &str,
+        value: &str,
+        index: &str,
+        long: &mut BTreeMap<String, LongDenylist>,
+    ) -> Result<Option<String>, ReadError> {
+        let placeholder = format!("{PLACEHOLDER}{}", Multihash::of(HashCode::Sha2_256, value.as_bytes()));
+        if !self.is_unsaved && self.known.kept.values.get(key) == Some(&placeholder) {
+            if self.lists.get(key) == Some(&placeholder) {
+                return Ok(Some(placeholder));
+            }
+            // The blocks may be only in a bucket, so the member's copy comes first.
+            let (kept, dir, name) = (Arc::clone(&self.known.kept), self.known.data_dir.clone(), key.to_owned());
+            if let Ok(Ok(rules)) = spawn_blocking(move || kept.denylist(&dir, &name)).await {
+                long.insert(key.to_owned(), LongDenylist { rules, staged: None });
+                return Ok(Some(placeholder));
+            }
+        }
+        let Some(layout) = Layout::of(value, index) else { return Ok(None) };
+        let ((sender, mut pages), dir, name) = (mpsc::channel(PAGES_MAX), self.known.data_dir.clone(), key.to_owned());
+        let parsed =
+            spawn_blocking(move || LongDenylist::read(&dir, &name, core::iter::from_fn(|| pages.blocking_recv())));
+        let (is_whole, parsed) = tokio::join!(self.send_list(layout, sender), parsed);
+        let (true, Ok(Some(list))) = (is_whole?, parsed) else { return Ok(None) };
+        long.insert(key.to_owned(), list);
+        Ok(Some(placeholder))
+    }
+
+    /// Sends the text of a list, and returns whether it has all its blocks.
+    async fn send_list(&self, layout: Layout<'_>, pages: mpsc::Sender<Vec<u8>>) -> Result<bool, ReadError> {
+        for page in layout.before.as_bytes().chunks(PAGE_BYTES) {
+            let _unless_unwanted = pages.send(page.to_vec()).await;
+        }
+        for chunk in layout.chunks {
+            let Some(block) = self.node.get(chunk, Consistency::Local).await?.value else { return Ok(false) };
+            let _unless_unwanted = pages.send(ListFile::text_of(&block).to_vec()).await;
+        }
+        if !layout.after.is_empty() {
+            let _unless_unwanted = pages.send(format!("\n{}", layout.after).into_bytes()).await;
+        }
+        Ok(true)
     }
 
     /// Sends the bytes of a value, and returns whether it has all its parts.
@@ -238,29 +291,46 @@ impl Follower {
         Ok(true)
     }
 
-    async fn obey(&mut self, kept: Kept, long: Option<LongDenylist>, mut problems: BTreeMap<String, String>) {
+    async fn obey(&mut self, kept: Kept, long: BTreeMap<String, LongDenylist>, mut problems: BTreeMap<String, String>) {
         let (before, dir) = (Arc::clone(&self.known.kept), self.known.data_dir.clone());
-        let (denylist, has_denylist) = (self.denylist.clone(), self.has_denylist);
+        let (denylist, mut lists, is_unsaved) = (self.denylist.clone(), self.lists.clone(), self.is_unsaved);
         let work = spawn_blocking(move || {
-            let (rules, staged) = long.map(|long| (long.rules, long.staged)).unzip();
-            let written = if kept != *before || staged.is_some() { kept.write(&dir, staged) } else { Ok(()) };
-            let is_parsed = has_denylist && before.values.get(DENYLIST) == kept.values.get(DENYLIST);
-            let rules = rules.map(Ok).or_else(|| (!is_parsed).then(|| kept.denylist(&dir)));
-            let parsed = rules.map_or(Ok(()), |rules| rules.map(|rules| denylist.replace_of_cluster(rules)));
-            (Arc::new(kept), written, parsed)
+            let (mut parsed, mut staged, mut invalid) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+            for (key, list) in long {
+                staged.extend(list.staged.map(|file| (key.clone(), file)));
+                parsed.insert(key, list.rules);
+            }
+            let is_changed = is_unsaved || kept != *before || !staged.is_empty();
+            let written = if is_changed { kept.write(&dir, &before, staged) } else { Ok(()) };
+            for (key, value) in kept.values.iter().filter(|(key, _)| key.starts_with(DENYLIST)) {
+                if lists.get(key) == Some(value) {
+                    continue;
+                }
+                match parsed.remove(key).map_or_else(|| kept.denylist(&dir, key), Ok) {
+                    Ok(rules) => {
+                        denylist.replace_named(key, Some(rules));
+                        lists.insert(key.clone(), value.clone());
+                    }
+                    Err(problem) => drop(invalid.insert(key.clone(), problem)),
+                }
+            }
+            for key in lists.keys().filter(|key| !kept.values.contains_key(*key)) {
+                denylist.replace_named(key, None);
+            }
+            lists.retain(|key, _| kept.values.contains_key(key));
+            (Arc::new(kept), written, lists, invalid)
         });
-        let (kept, written, parsed) =
-            work.await.unwrap_or_else(|error| (Arc::clone(&self.known.kept), Ok(()), Err(error.to_string())));
+        let (kept, written, lists, invalid) = work.await.unwrap_or_else(|error| {
+            let invalid = [(DENYLIST.to_owned(), error.to_string())].into();
+            (Arc::clone(&self.known.kept), Ok(()), self.lists.clone(), invalid)
+        });
+        (self.lists, self.is_unsaved) = (lists, written.is_err());
         if let Err(error) = written {
             warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
-            // The next change then reads and writes the list again.
-            self.runs.remove(DENYLIST);
+            // The next change then reads and writes the lists again.
+            self.runs.retain(|key, _| !is_denylist(key));
         }
-        self.has_denylist = parsed.is_ok();
-        match parsed {
-            Ok(()) => self.has_some_denylist = kept.values.contains_key(DENYLIST),
-            Err(problem) => drop(problems.insert(DENYLIST.to_owned(), problem)),
-        }
+        problems.extend(invalid);
         let before = core::mem::replace(&mut self.known.kept, Arc::clone(&kept));
         let keys: BTreeSet<&String> = before.values.keys().chain(kept.values.keys()).collect();
         for key in keys.into_iter().filter(|key| before.values.get(*key) != kept.values.get(*key)) {
@@ -279,10 +349,17 @@ impl Follower {
         self.hosts.send_replace(Arc::new(shared.hosts.clone()));
         self.in_force = shared;
         for (key, problem) in &problems {
-            warn!(key, problem, "cluster_setting_unusable");
+            // A retry repeats no warning.
+            if before.changed != kept.changed || !self.unusable.borrow().contains(key) {
+                warn!(key, problem, "cluster_setting_unusable");
+            }
         }
         self.unusable.send_replace(problems.into_keys().collect());
     }
+}
+
+fn is_long_denylist(key: &str, value: &str) -> bool {
+    is_denylist(key) && (SHORT_VALUE_BYTES_MAX < value.len() || value.contains(FILE_RULE))
 }
 
 fn length(runs: &[Stored]) -> usize {
@@ -291,5 +368,9 @@ fn length(runs: &[Stored]) -> usize {
 
 /// How far reading a value may be ahead of parsing it.
 const PAGES_MAX: usize = 4;
+
+const PAGE_BYTES: usize = 1 << 20;
+
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 const PATIENCE: Duration = Duration::from_secs(1);

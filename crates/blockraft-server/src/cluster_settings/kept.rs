@@ -2,6 +2,7 @@
 //!
 //! A long denylist has a file of its own. Its text then needs no memory, and other changes don't rewrite it.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufReader, Cursor, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -13,21 +14,22 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::durable_file;
-use crate::settings::shared::{DENYLIST, Values};
+use crate::settings::shared::{DENYLIST, Values, is_denylist};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Kept {
     /// The index of the last change.
     pub(super) changed: u64,
-    /// A long denylist appears as [`PLACEHOLDER`] and its runs.
+    /// A long denylist appears as [`PLACEHOLDER`] and the hash of its value.
     pub(super) values: Values,
 }
 
-/// A long denylist that was read from the catalog.
+/// A long denylist that was read.
 pub(super) struct LongDenylist {
     pub(super) rules: Denylist,
-    /// The file with the text, for [`Kept::write`]. The rules apply even if the disk is full.
-    pub(super) staged: io::Result<File>,
+    /// The file with the text, for [`Kept::write`]. The rules apply even if the disk is full. `None` if the
+    /// rules came from the member's copy.
+    pub(super) staged: Option<io::Result<File>>,
 }
 
 /// Reads pages as one text.
@@ -45,40 +47,47 @@ impl Kept {
         kept.inspect_err(|error| warn!(path = %path.display(), error, "cluster_settings_not_kept")).unwrap_or_default()
     }
 
-    /// Writes the list first, so that after a crash it is at least as recent as the other values.
-    pub(super) fn write(&self, data_dir: &Path, staged: Option<io::Result<File>>) -> Result<(), anyhow::Error> {
-        let path = data_dir.join(DENYLIST_FILE);
-        if let Some(staged) = staged {
-            let synced = staged.and_then(|file| file.sync_data());
-            let renamed = synced.and_then(|()| durable_file::rename(&data_dir.join(STAGED_FILE), &path));
-            durable_file::remove(&data_dir.join(STAGED_FILE))?;
+    /// Writes the lists first, so that after a crash they are at least as recent as the other values.
+    pub(super) fn write(
+        &self,
+        data_dir: &Path,
+        before: &Self,
+        staged: BTreeMap<String, io::Result<File>>,
+    ) -> Result<(), anyhow::Error> {
+        for (key, staged) in staged {
+            let (from, path) = (data_dir.join(staged_name(&key)), data_dir.join(file_name(&key)));
+            let renamed = staged.and_then(|file| file.sync_data()).and_then(|()| durable_file::rename(&from, &path));
+            durable_file::remove(&from)?;
             renamed.with_context(|| format!("writing {}", path.display()))?;
         }
         durable_file::replace_toml(&data_dir.join(SETTINGS_FILE), self)?;
-        if !self.denylist_value().starts_with(PLACEHOLDER) {
+        for key in before.values.keys().filter(|key| before.is_long(key) && !self.is_long(key)) {
+            let path = data_dir.join(file_name(key));
             durable_file::remove(&path).with_context(|| format!("removing {}", path.display()))?;
         }
         Ok(())
     }
 
-    /// The rules, or the problem with them.
-    pub(super) fn denylist(&self, data_dir: &Path) -> Result<Denylist, String> {
-        if self.denylist_value().starts_with(PLACEHOLDER) {
-            let read = File::open(data_dir.join(DENYLIST_FILE)).map(BufReader::new).and_then(Denylist::from_reader);
-            return read.map_err(|error| format!("can't be read from the file {DENYLIST_FILE}: {error}"));
+    /// The rules of a list, or the problem with them.
+    pub(super) fn denylist(&self, data_dir: &Path, key: &str) -> Result<Denylist, String> {
+        if self.is_long(key) {
+            let name = file_name(key);
+            let read = File::open(data_dir.join(&name)).map(BufReader::new).and_then(Denylist::from_reader);
+            return read.map_err(|error| format!("can't be read from the file {name}: {error}"));
         }
-        self.denylist_value().parse().map_err(|_| "has a line that is no rule for this release".to_owned())
+        let value = self.values.get(key).map_or("", String::as_str);
+        value.parse().map_err(|_| "has a line that is no rule for this release".to_owned())
     }
 
-    fn denylist_value(&self) -> &str {
-        self.values.get(DENYLIST).map_or("", String::as_str)
+    fn is_long(&self, key: &str) -> bool {
+        is_denylist(key) && self.values.get(key).is_some_and(|value| value.starts_with(PLACEHOLDER))
     }
 }
 
 impl LongDenylist {
     /// Parses and copies one page at a time. `None` if the text isn't a valid list.
-    pub(super) fn read(data_dir: &Path, pages: impl Iterator<Item = Vec<u8>>) -> Option<Self> {
-        let path = data_dir.join(STAGED_FILE);
+    pub(super) fn read(data_dir: &Path, key: &str, pages: impl Iterator<Item = Vec<u8>>) -> Option<Self> {
+        let path = data_dir.join(staged_name(key));
         let mut staged = File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
         let pages = pages.inspect(|page| {
             if let Ok(file) = &mut staged
@@ -88,7 +97,7 @@ impl LongDenylist {
             }
         });
         let rules = Denylist::from_reader(BufReader::new(Pages(Cursor::default(), pages))).ok()?;
-        Some(Self { rules, staged })
+        Some(Self { rules, staged: Some(staged) })
     }
 }
 
@@ -103,11 +112,17 @@ impl<I: Iterator<Item = Vec<u8>>> Read for Pages<I> {
     }
 }
 
+fn file_name(key: &str) -> String {
+    format!("{DENYLIST_FILE}{}", key.strip_prefix(DENYLIST).unwrap_or_default().replace('.', "-"))
+}
+
+fn staged_name(key: &str) -> String {
+    file_name(key) + ".new"
+}
+
 const SETTINGS_FILE: &str = "cluster-settings";
 
 const DENYLIST_FILE: &str = "cluster-denylist";
-
-const STAGED_FILE: &str = "cluster-denylist.new";
 
 /// No valid list begins like this, not even with a header: it looks like a rule, but isn't one.
 pub(super) const PLACEHOLDER: &str = "//see-cluster-denylist:";
@@ -121,12 +136,13 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (dir, list) = (folder.path(), "name: ééé\n---\n/ipns/a.test\n/ipns/b.test");
         let long =
-            LongDenylist::read(dir, list.as_bytes().chunks(3).flat_map(|page| [page.to_vec(), Vec::new()])).unwrap();
+            LongDenylist::read(dir, DENYLIST, list.as_bytes().chunks(3).flat_map(|page| [page.to_vec(), Vec::new()]))
+                .unwrap();
         let kept = Kept { changed: 9, values: [(DENYLIST.to_owned(), PLACEHOLDER.to_owned())].into() };
-        kept.write(dir, Some(long.staged)).unwrap();
-        kept.write(dir, None).unwrap();
-        assert_eq!([long.rules.len(), Kept::read(dir).denylist(dir).unwrap().len()], [2, 2]);
-        Kept::default().write(dir, None).unwrap();
-        assert!(kept.denylist(dir).unwrap_err().contains(DENYLIST_FILE));
+        kept.write(dir, &kept, [(DENYLIST.to_owned(), long.staged.unwrap())].into()).unwrap();
+        kept.write(dir, &kept, [].into()).unwrap();
+        assert_eq!([long.rules.len(), Kept::read(dir).denylist(dir, DENYLIST).unwrap().len()], [2, 2]);
+        Kept::default().write(dir, &kept, [].into()).unwrap();
+        assert!(kept.denylist(dir, DENYLIST).unwrap_err().contains(DENYLIST_FILE));
     }
 }

@@ -87,7 +87,8 @@ impl Reporter {
             _ => self.own.get(key).map(|text| Multihash::of(HashCode::Sha2_256, text.as_bytes())),
         };
         let own = hash.and_then(|hash| hash.as_bytes().last_chunk().copied());
-        Stance { own, fails: self.unusable.borrow().contains(key) }
+        let is_meant = |other: &String| other == key || key == DENYLIST && other.starts_with(DENYLIST);
+        Stance { own, fails: self.unusable.borrow().iter().any(is_meant) }
     }
 }
 

@@ -38,7 +38,8 @@ impl Shared {
     /// These settings with the cluster's values in their place, and the problems of values by key.
     pub(crate) fn under(&self, values: &Values) -> (Self, BTreeMap<String, String>) {
         let mut shared = self.clone();
-        let taken = values.iter().filter(|(key, _)| *key != DENYLIST).map(|(key, text)| shared.take(key, text));
+        let taken =
+            values.iter().filter(|(key, _)| !key.starts_with(DENYLIST)).map(|(key, text)| shared.take(key, text));
         let problems = taken.filter_map(Result::err).map(|Mistake { key, problem }| (key, problem)).collect();
         (shared, problems)
     }
@@ -85,12 +86,26 @@ impl Shared {
 
 /// Refuses a key that a cluster can't hold.
 pub(crate) fn check_key(key: &str) -> Result<(), String> {
+    if is_denylist(key) {
+        return Ok(());
+    }
     check_given(key, &Given::Text(String::new())).map_err(sentence)
+}
+
+/// Whether a key is [`DENYLIST`], or that of a named denylist: `http_denylist.NAME`.
+#[must_use]
+pub fn is_denylist(key: &str) -> bool {
+    let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
+    key == DENYLIST || list_name(key).is_some_and(|name| (1..=64).contains(&name.len()) && name.bytes().all(is_allowed))
+}
+
+fn list_name(key: &str) -> Option<&str> {
+    key.strip_prefix(DENYLIST)?.strip_prefix('.')
 }
 
 /// The text to store for a valid value.
 pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
-    if key == DENYLIST {
+    if is_denylist(key) {
         return text.parse::<Denylist>().map(|_| text).map_err(|error| error.to_string());
     }
     let (mut member, text) = (Shared { sharing: Some(Sharing::Off), ..Shared::default() }, value::clean(text));
@@ -98,6 +113,9 @@ pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
 }
 
 fn check_given(key: &str, given: &Given) -> Result<(), Mistake> {
+    if list_name(key).is_some() {
+        return Err(Mistake::new(key, "has an invalid list name: use up to 64 characters from a-z, 0-9, - and _"));
+    }
     if key != PIN_EXPIRY_PAUSED {
         screen(key, given)?;
     }
@@ -133,5 +151,7 @@ pub const KEYS: &[&str] = &[
 
 /// The key whose value in the cluster is the text of a list, and not the name of a file.
 pub const DENYLIST: &str = "http_denylist";
+
+pub(crate) const NAMED_DENYLISTS_MAX: usize = 16;
 
 pub(crate) const SHARE: &str = "swarm_share";

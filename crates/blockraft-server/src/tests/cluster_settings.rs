@@ -20,24 +20,24 @@ use crate::tests::settle::settle;
 use crate::tests::stored_cluster::{PATIENCE, StoredCluster, stop, until};
 use crate::{Server, ServerBuilder};
 
-fn lone(dir: &Path) -> ServerBuilder {
+pub(super) fn lone(dir: &Path) -> ServerBuilder {
     Server::builder(dir.join("data"))
         .create_if_missing()
         .set("disk_reserve_bytes", 0)
         .set("http_gateway", "127.0.0.1:0")
 }
 
-async fn admin(server: &Server) -> Client {
+pub(super) async fn admin(server: &Server) -> Client {
     Client::connect(ClientConfig::load(server.client_dir().unwrap()).unwrap()).await.unwrap()
 }
 
-fn block(text: &'static str) -> (Block, String) {
+pub(super) fn block(text: &'static str) -> (Block, String) {
     let block = Block::hash(HashCode::Sha2_256, text);
     let path = format!("/ipfs/{}", Cid::v1(Codec::RAW, *block.multihash()));
     (block, path)
 }
 
-async fn status(server: &Server, path: &str) -> u16 {
+pub(super) async fn status(server: &Server, path: &str) -> u16 {
     let (mut stream, mut answer) = (TcpStream::connect(server.http_gateway().unwrap()).await.unwrap(), String::new());
     let request = format!("GET {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();

@@ -130,7 +130,7 @@ impl Oracle {
                 Some(PinPhase::Complete) => GraphOutcome::PinComplete,
                 Some(PinPhase::Filling | PinPhase::Releasing) => GraphOutcome::PinIncomplete,
             },
-            RequestCommand::RaiseVersion(ClusterVersion::Hosting) => {
+            RequestCommand::RaiseVersion(ClusterVersion::Hosting | ClusterVersion::Denylists) => {
                 if !self.pins().knows_upkeep && self.pins().is_used() {
                     self.marks.push(Mark::RaisedAmidPins);
                 }

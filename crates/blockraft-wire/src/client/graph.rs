@@ -174,6 +174,9 @@ pub enum GraphOperation {
     KeptVersions(#[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")] String),
     /// Read the garbage of at most [`OWNERS_MAX`] owners.
     OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<String>),
+    /// Raise the cluster version to 9 if it is lower. The response is `ReferenceChanged` or `MemberTooOld`.
+    #[doc(hidden)]
+    RequireDenylistsVersion,
 }
 
 /// A block, read under one codec, as a CID names it.

@@ -1,14 +1,14 @@
 //! `blockraft config set`, `unset`, `get` and `ls`.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::File;
 use std::io;
 
-use blockraft_catalog::settings_records::SHORT_VALUE_BYTES_MAX;
 use blockraft_client::Client;
 use blockraft_http::Denylist;
 use blockraft_input::text;
-use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX};
+use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX, is_denylist};
 use blockraft_server::typed::{path, refuse_secret};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -25,10 +25,10 @@ pub(crate) enum ClusterCommand {
     Set {
         #[command(flatten)]
         of: KeyArguments,
-        /// The value, written as in the setting's environment variable; for the denylist a file, or - for standard input
+        /// The value, written as in the setting's environment variable; for a denylist a file, or - for standard input
         #[arg(value_name = "VALUE")]
         value: String,
-        /// Add to the cluster's http_denylist or http_sites instead of replacing it
+        /// Add to a denylist or to http_sites instead of replacing it
         #[arg(long)]
         append: bool,
     },
@@ -73,7 +73,7 @@ pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result
 }
 
 async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
-    let value = if key == DENYLIST { read_list(value)? } else { value.to_owned() };
+    let value = if is_denylist(key) { read_list(value)? } else { value.to_owned() };
     // A failed download or an unset variable of the shell must not lift all denials, or end all sites.
     if value.trim().is_empty() {
         let hint = format!("`blockraft config unset {key}` removes the cluster's value");
@@ -85,8 +85,8 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
             let hosts = dropped.join(", ");
             output.warn(format_args!("no longer served: {hosts}. Use --append to add a site and keep the others"));
         }
-    } else if key == DENYLIST {
-        replace_denylist(client, &value, output).await?;
+    } else if is_denylist(key) {
+        replace_denylist(client, key, &value, output).await?;
     } else {
         cluster_settings::set(client, key, &value).await.map_err(failure)?;
     }
@@ -94,19 +94,16 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
     Ok(Exit::Done)
 }
 
-async fn replace_denylist(client: &Client, list: &str, output: &Output) -> Result<(), Failure> {
-    if (SHORT_VALUE_BYTES_MAX..=VALUE_BYTES_MAX).contains(&list.len()) {
-        output.remark("storing a long list can take minutes; the previous list applies until then");
-    }
-    let old = match cluster_settings::get(client, DENYLIST).await {
+async fn replace_denylist(client: &Client, key: &str, list: &str, output: &Output) -> Result<(), Failure> {
+    let old = match cluster_settings::get(client, key).await {
         Err(ClusterSettingError::Cluster(error)) => return Err(pin::failure(&error)),
         // A damaged list must stay replaceable.
         old => old.ok().flatten().and_then(|old| old.parse::<Denylist>().ok()),
     };
-    cluster_settings::set(client, DENYLIST, list).await.map_err(failure)?;
+    cluster_settings::set(client, key, list).await.map_err(failure)?;
     let lifted = old.and_then(|old| list.parse::<Denylist>().ok().map(|new| old.denials_dropped_by(&new)));
     if let Some(lifted @ 1..) = lifted {
-        let advice = "Use --append to add rules and keep the others";
+        let advice = "Use --append to add rules, and give each public list its own key: http_denylist.NAME";
         output.warn(format_args!("takedowns lifted: {lifted}, unless other rules cover them. {advice}"));
     }
     warn_of_invalid_names(list, output);
@@ -128,18 +125,33 @@ fn warn_of_invalid_names(rules: &str, output: &Output) {
 async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
     match key {
         SITES => cluster_settings::add_sites(client, value).await.map_err(failure)?,
-        DENYLIST => {
+        _ if key.starts_with(DENYLIST) => {
             let rules = read_list(value)?;
             if rules.trim().is_empty() {
                 return Err(Failure::usage("there are no rules to append"));
             }
-            cluster_settings::deny(client, &rules).await.map_err(failure)?;
+            cluster_settings::deny_in(client, key, &rules).await.map_err(failure)?;
             warn_of_invalid_names(&rules, output);
         }
         _ => return Err(Failure::usage("--append works only with http_denylist and http_sites")),
     }
     output.line(format_args!("{key}  appended"), || json!({ "key": key, "outcome": "appended" }))?;
     Ok(Exit::Done)
+}
+
+/// Reads the lists of `[NAME=]FILE` arguments, by key.
+pub(crate) fn read_lists(arguments: &[String]) -> Result<BTreeMap<String, String>, Failure> {
+    let mut lists = BTreeMap::new();
+    for argument in arguments {
+        let (key, file) = match argument.split_once('=') {
+            Some((name, file)) if !name.contains('/') => (format!("{DENYLIST}.{name}"), file),
+            _ => (DENYLIST.to_owned(), argument.as_str()),
+        };
+        if lists.insert(key.clone(), read_list(file)?).is_some() {
+            return Err(Failure::usage(format!("two files are given for {key}")).hint("name each list: NAME=FILE"));
+        }
+    }
+    Ok(lists)
 }
 
 fn read_list(typed: &str) -> Result<String, Failure> {
@@ -175,7 +187,7 @@ async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Fa
             output.remark(format_args!("the cluster has no {key}: each member uses its own setting"));
         }
         // As stored, and with a line end, so that rules can be appended.
-        (Format::Text, Some(list)) if key == DENYLIST => {
+        (Format::Text, Some(list)) if is_denylist(key) => {
             output.bytes(format!("{}\n", list.strip_suffix('\n').unwrap_or(list)).as_bytes())?;
         }
         (Format::Text, Some(value)) => output.line(value, || Value::Null)?,
@@ -185,10 +197,17 @@ async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Fa
 
 async fn list(client: &Client, output: &mut Output) -> Result<Exit, Failure> {
     let mut exit = Exit::Done;
-    for (key, value) in cluster_settings::list(client).await.map_err(|error| pin::failure(&error))? {
+    let named = cluster_settings::named_denylists(client).await.map_err(|error| pin::failure(&error))?;
+    let mut values: BTreeMap<&str, _> = cluster_settings::list(client).await.map_err(|error| pin::failure(&error))?;
+    for key in &named {
+        if let Some(value) = cluster_settings::get(client, key).await.transpose() {
+            values.insert(key.as_str(), value);
+        }
+    }
+    for (key, value) in values {
         match value {
             Ok(value) => {
-                let shown = if key == DENYLIST { &format!("lines: {}", value.lines().count()) } else { &value };
+                let shown = if is_denylist(key) { &format!("lines: {}", value.lines().count()) } else { &value };
                 output.line(format_args!("{key}  {shown}"), || json!({ "key": key, "value": value }))?;
             }
             Err(error) => {
@@ -219,13 +238,15 @@ const SET_HELP: &str = "\
 Examples:
   blockraft config set http_denylist denied.txt
   blockraft config set http_denylist more.txt --append
+  blockraft config set http_denylist.badbits badbits.deny
   blockraft config set http_sites www.example.org=www,docs.example.org=docs
   blockraft config set http_sites blog.example.org=blog --append
   blockraft config set collect continuous
 
 Keys: http_denylist, http_sites, swarm_share, collect, collect_…, bucket_… and pin_expiry_paused.
 Requires the `admin` credentials. The value replaces the cluster's previous value, and overrides
-each member's own setting. A member's own denylist still applies in addition.
+each member's own setting. A member's own denylist still applies in addition, and so does each
+named list, whose key is http_denylist.NAME.
 
 Only members with http_gateway serve sites. `blockraft status` warns if there is no such member.
 

@@ -132,3 +132,31 @@ fn lifted_takedowns_and_rules_that_never_match_are_reported() {
     let said = set(&format!("{}\n/ipns/blog/a.html", key.trim_end_matches('y')), &["--append"]);
     assert!(said.contains("line 1 and 1 more can never match") && !said.contains("lifted"), "{said}");
 }
+
+#[test]
+fn a_restore_replaces_the_given_denylists_and_keeps_the_others() {
+    let mut node = LoneNode::start();
+    let large = format!("{}\n/ipns/public.test\n", "#".repeat(40_000));
+    // Over 4 MiB in the catalog, as release 0.4.0 stores such a list.
+    let newer = format!("{}\n/ipns/newer.test\n", "#".repeat(4 << 20));
+    for (file, list) in
+        [("large", large.as_str()), ("newer", newer.as_str()), ("own", "/ipns/own.test\n"), ("bad", "bad")]
+    {
+        fs::write(node.folder().join(file), list).unwrap();
+    }
+    node.done(&["config", "set", "http_denylist.public", "large"]);
+    node.done(&["config", "set", "http_denylist", "large"]);
+    node.done(&["backup", "create", "backups"]);
+    node.terminate();
+    fs::remove_dir_all(node.folder().join("blockraft-data")).unwrap();
+    let addresses = free_addresses(1);
+    let restore =
+        ["backup", "restore", "backups", "--data", "blockraft-data", "--address", &addresses[0], "--denylist"];
+    assert_ne!(node.run(&[&restore[..], &["bad"]].concat()).code, 0);
+    assert!(!node.folder().join("blockraft-data").exists());
+    node.done(&[&restore[..], &["newer", "--denylist", "legal=own"]].concat());
+    node.start_again();
+    let expected = [("", newer.as_str()), (".legal", "/ipns/own.test\n"), (".public", large.as_str())];
+    let expected = expected.map(|(name, value)| json!({ "key": format!("http_denylist{name}"), "value": value }));
+    assert!(node.done(&["config", "ls"]) == expected);
+}

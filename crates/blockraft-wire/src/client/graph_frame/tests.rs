@@ -135,6 +135,7 @@ fn requests_about_owners_searches_and_versions_have_golden_bytes() {
     for (operation, golden) in [
         (GraphOperation::OwnerGarbage(vec!["o".into()]), &[23, 1, 1, b'o'][..]),
         (GraphOperation::Owners { after: Some("o".into()) }, &[20, 1, 1, b'o'][..]),
+        (GraphOperation::RequireDenylistsVersion, &[24]),
         (GraphOperation::SearchPins(search, Some("o".into())), &[21, 1, b't', 1, 1, 1, b'a', 1, 1, b'o']),
         (GraphOperation::KeptVersions("r".into()), &[22, 1, b'r']),
     ] {

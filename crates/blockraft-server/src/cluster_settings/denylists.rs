@@ -1,0 +1,202 @@
+//! Reads and replaces the cluster's denylists, which may be [stored as files](super::list_file).
+
+use blockraft_blocks::Block;
+use blockraft_catalog::Target;
+use blockraft_client::{
+    Client, Consistency, GraphError, OnUnknown, PinExtent, PinOptions, PutError, UnpinExtents, UnpinOptions,
+};
+use blockraft_member::settings_records::{Head, SETTINGS, SHORT_VALUE_BYTES_MAX};
+use blockraft_member::settings_store::Found;
+use tracing::debug;
+
+use crate::cluster_settings::list_file::{FILE_RULE, Layout, ListFile, index_key};
+use crate::cluster_settings::values::{ClusterSettingError, listed, read, remove, text, write};
+use crate::settings::shared::{DENYLIST, NAMED_DENYLISTS_MAX, is_denylist};
+
+/// The keys of the cluster's named denylists, such as `http_denylist.badbits`.
+///
+/// # Errors
+/// A request failed.
+pub async fn named_denylists(client: &Client) -> Result<Vec<String>, GraphError> {
+    Ok(names(client).await?.into_iter().filter_map(|(key, is_set)| is_set.then_some(key)).collect())
+}
+
+/// The key of every named list that ever existed, and whether it is set.
+async fn names(client: &Client) -> Result<Vec<(String, bool)>, GraphError> {
+    let heads = listed(client, &format!("{SETTINGS}{DENYLIST}."), Consistency::Linearizable).await?;
+    let named = heads.into_iter().filter_map(|head| {
+        let key = head.name.strip_prefix(SETTINGS).filter(|key| is_denylist(key))?.to_owned();
+        let is_unset = Target(head.current.target).record::<Head>().is_ok_and(|head| head.value.is_none());
+        Some((key, !is_unset))
+    });
+    Ok(named.collect())
+}
+
+/// The whole text of a list.
+pub(super) async fn list_text(client: &Client, key: &str, found: &Found) -> Result<String, ClusterSettingError> {
+    let value = text(found, key)?;
+    if !value.contains(FILE_RULE) {
+        return Ok(value);
+    }
+    if let Some(list) = read_file(client, key, &value).await? {
+        return Ok(list);
+    }
+    // A later change deletes the file.
+    let is_unchanged = read(client, key).await?.record == found.record;
+    Err(if is_unchanged {
+        ClusterSettingError::Foreign(key.to_owned())
+    } else {
+        ClusterSettingError::Overtaken(key.to_owned())
+    })
+}
+
+async fn read_file(client: &Client, key: &str, value: &str) -> Result<Option<String>, ClusterSettingError> {
+    let (_, index) = read_index(client, key).await?;
+    let Some(Layout { before, chunks, after }) = Layout::of(value, &index) else { return Ok(None) };
+    let mut bytes = before.as_bytes().to_vec();
+    for chunk in chunks {
+        let block = client.get(chunk, Consistency::Linearizable).await.map_err(|error| block_failure(key, error))?;
+        let Some(block) = block else { return Ok(None) };
+        bytes.extend_from_slice(ListFile::text_of(&block));
+    }
+    if !after.is_empty() && !bytes.ends_with(b"\n") {
+        bytes.push(b'\n');
+    }
+    bytes.extend_from_slice(after.as_bytes());
+    Ok(String::from_utf8(bytes).ok())
+}
+
+/// Replaces a list. Fails if it has changed since it was `found`.
+pub(super) async fn replace_list(
+    client: &Client,
+    key: &str,
+    found: Found,
+    list: &str,
+) -> Result<(), ClusterSettingError> {
+    if key != DENYLIST && found.claim.value.is_none() {
+        check_new_name(client, key).await?;
+    }
+    // Each of these files belongs to a value that this change replaces, or to a writer that it overtakes.
+    let (found_index, index) = read_index(client, key).await?;
+    let older = ListFile::all_in(&index);
+    if list.len() <= INLINE_BYTES_MAX || !allows_files(client).await? {
+        write(client, key, found, list).await?;
+        delete_files(client, key, &older).await;
+        return Ok(());
+    }
+    let (file, blocks) = ListFile::split(list, rand::random());
+    let index = index + &file.index_entry();
+    if SHORT_VALUE_BYTES_MAX < index.len() {
+        let problem = format!("too many old files of {key} couldn't be deleted: check the cluster, and unset the list");
+        return Err(ClusterSettingError::Invalid(problem));
+    }
+    write(client, &index_key(key), found_index, &index).await?;
+    let (written, unused) = match upload(client, key, &file, blocks).await {
+        Ok(true) => match write(client, key, found, &file.value()).await {
+            Ok(()) => (Ok(()), older),
+            Err(error @ ClusterSettingError::Overtaken(_)) => (Err(error), vec![file]),
+            // The value may name the file.
+            Err(error) => return Err(error),
+        },
+        Ok(false) => match write(client, key, found, list).await {
+            Ok(()) => (Ok(()), [older, vec![file]].concat()),
+            Err(error) => (Err(error), vec![file]),
+        },
+        Err(error) => (Err(error), vec![file]),
+    };
+    delete_files(client, key, &unused).await;
+    written
+}
+
+/// Removes a list. Returns whether it was set.
+pub(super) async fn remove_list(client: &Client, key: &str) -> Result<bool, ClusterSettingError> {
+    let (_, index) = read_index(client, key).await?;
+    let existed = remove(client, key).await?;
+    if existed {
+        delete_files(client, key, &ListFile::all_in(&index)).await;
+    }
+    Ok(existed)
+}
+
+async fn check_new_name(client: &Client, key: &str) -> Result<(), ClusterSettingError> {
+    client.require_denylists_version().await?;
+    let mut others = names(client).await?;
+    others.retain(|(other, _)| other != key);
+    let problem = if NAMED_DENYLISTS_MAX <= others.iter().filter(|(_, is_set)| *is_set).count() {
+        format!("a cluster holds at most {NAMED_DENYLISTS_MAX} named denylists: merge some, or unset one")
+    } else if NAMES_MAX <= others.len() {
+        format!("this cluster has used {NAMES_MAX} denylist names, which is the limit: reuse an earlier name")
+    } else {
+        return Ok(());
+    };
+    Err(ClusterSettingError::Invalid(problem))
+}
+
+async fn allows_files(client: &Client) -> Result<bool, GraphError> {
+    match client.require_denylists_version().await {
+        Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => Ok(false),
+        required => required.map(|()| true),
+    }
+}
+
+/// Stores and pins a file. Returns false if the cluster's `block_bytes_max` is too small for it.
+async fn upload(client: &Client, key: &str, file: &ListFile, blocks: Vec<Block>) -> Result<bool, ClusterSettingError> {
+    let import = client.open_import().await?;
+    let failed = client.put_many(blocks, OnUnknown::default()).await.into_iter().find_map(Result::err);
+    let stored = match failed {
+        None => {
+            let (pins, options) = (client.pin_set(), PinOptions::new(PinExtent::Recursive).named(PIN_NAME));
+            pins.add(&file.root, &options).await.map(|_| true).map_err(ClusterSettingError::from)
+        }
+        Some(PutError::BlockTooLong { .. }) => Ok(false),
+        Some(error) => Err(block_failure(key, error)),
+    };
+    let _expires_otherwise = import.end().await;
+    stored
+}
+
+/// A damaged index counts as empty, so that the list stays replaceable.
+async fn read_index(client: &Client, key: &str) -> Result<(Found, String), ClusterSettingError> {
+    let found = read(client, &index_key(key)).await?;
+    let index = found.texts.as_ref().map(|texts| texts.concat()).unwrap_or_default();
+    Ok((found, index))
+}
+
+/// The list's next change deletes the files that this call leaves.
+async fn delete_files(client: &Client, key: &str, files: &[ListFile]) {
+    if let Err(error) = try_delete_files(client, key, files).await {
+        debug!(key, %error, "old_setting_not_removed");
+    }
+}
+
+async fn try_delete_files(client: &Client, key: &str, files: &[ListFile]) -> Result<(), ClusterSettingError> {
+    let (pins, options) =
+        (client.pin_set(), UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(PIN_NAME));
+    let mut deleted = Vec::new();
+    for file in files {
+        pins.remove(&file.root, &options).await?;
+        let mut blocks = file.chunks.clone();
+        blocks.extend(file.root.multihash().copied());
+        if client.delete_many(&blocks).await.iter().all(Result::is_ok) {
+            deleted.push(file.clone());
+        }
+    }
+    let (found, index) = read_index(client, key).await?;
+    let left: String =
+        ListFile::all_in(&index).iter().filter(|file| !deleted.contains(file)).map(ListFile::index_entry).collect();
+    if left == index && found.texts.is_some() { Ok(()) } else { write(client, &index_key(key), found, &left).await }
+}
+
+fn block_failure(key: &str, error: impl Into<anyhow::Error>) -> ClusterSettingError {
+    ClusterSettingError::Block { key: key.to_owned(), problem: format!("{:#}", error.into()) }
+}
+
+/// A list up to this size stays in the catalog, where it depends on no pin and no bucket.
+const INLINE_BYTES_MAX: usize = 32 << 10;
+
+/// The heads of removed lists remain, and members read all heads as one page.
+const NAMES_MAX: usize = 256;
+
+const _: () = assert!(3 * NAMES_MAX <= blockraft_blocks::store::LIST_LIMIT_MAX);
+
+const PIN_NAME: &str = "blockraft/denylist";

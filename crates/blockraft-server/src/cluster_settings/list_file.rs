@@ -1,0 +1,123 @@
+//! How a large denylist is stored as a file in the block store.
+//!
+//! The list's value is then one line that names the file's root. That line is a valid rule, so release 0.4.0 can append
+//! to the list, and counts the line as a lifted takedown when it replaces the list.
+//!
+//! A second value, the *index*, names the blocks of every file that may exist for the list. The index is itself a
+//! denylist, and is written before the blocks, so they are never served or announced.
+
+use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
+
+/// The blocks of one file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ListFile {
+    /// A DAG-CBOR array of links to the chunks, so that one pin holds them all.
+    pub(super) root: Cid,
+    pub(super) chunks: Vec<Multihash>,
+}
+
+/// The text of a list in order: `before`, the chunks, and `after` on a new line.
+pub(super) struct Layout<'a> {
+    pub(super) before: &'a str,
+    pub(super) chunks: Vec<Multihash>,
+    pub(super) after: &'a str,
+}
+
+impl ListFile {
+    /// Splits a text of at most 64 MiB. Each chunk starts with `salt`, so no other content shares a block with the
+    /// file, and nobody can guess its CIDs.
+    pub(super) fn split(text: &str, salt: [u8; SALT_BYTES]) -> (Self, Vec<Block>) {
+        let salted = text.as_bytes().chunks(CHUNK_BYTES).map(|chunk| [salt.as_slice(), chunk].concat());
+        let mut blocks: Vec<Block> = salted.map(|bytes| Block::hash(HashCode::Sha2_256, bytes)).collect();
+        let count = u8::try_from(blocks.len()).expect("a list has at most 65 chunks");
+        let mut root = if count < 24 { vec![0x80 + count] } else { vec![0x98, count] };
+        for block in &blocks {
+            // Tag 42, and a string of 37 bytes: a zero and the CID.
+            root.extend([0xd8, 42, 0x58, 37, 0]);
+            root.extend(block.cid(Codec::RAW).to_bytes());
+        }
+        let root = Block::hash(HashCode::Sha2_256, root);
+        let chunks = blocks.iter().map(|block| *block.multihash()).collect();
+        let file = Self { root: root.cid(Codec::DAG_CBOR), chunks };
+        blocks.push(root);
+        (file, blocks)
+    }
+
+    /// The list's part of a chunk.
+    pub(super) fn text_of(chunk: &Block) -> &[u8] {
+        chunk.bytes().get(SALT_BYTES..).unwrap_or_default()
+    }
+
+    /// The value of a list that consists of this file.
+    pub(super) fn value(&self) -> String {
+        format!("{FILE_RULE}{}\n", self.root)
+    }
+
+    /// This file's paragraph in the index.
+    pub(super) fn index_entry(&self) -> String {
+        let mut entry = format!("/ipfs/{}\n", self.root);
+        entry.extend(self.chunks.iter().map(|chunk| format!("/ipfs/{}\n", Cid::v1(Codec::RAW, *chunk))));
+        entry + "\n"
+    }
+
+    /// The files in an index.
+    pub(super) fn all_in(index: &str) -> Vec<Self> {
+        let file = |entry: &str| {
+            let mut cids = entry.lines().map(|line| line.strip_prefix("/ipfs/")?.parse::<Cid>().ok());
+            let root = cids.next()??;
+            let chunks: Vec<Multihash> = cids.map(|cid| cid?.multihash().copied()).collect::<Option<_>>()?;
+            (chunks.len() <= CHUNKS_MAX).then_some(Self { root, chunks })
+        };
+        index.split_terminator("\n\n").filter_map(file).collect()
+    }
+}
+
+impl<'a> Layout<'a> {
+    /// `None` if the value names a file that the index lacks, or several files.
+    pub(super) fn of(value: &'a str, index: &str) -> Option<Self> {
+        let Some((before, rest)) = value.split_once(FILE_RULE) else {
+            return Some(Self { before: value, chunks: Vec::new(), after: "" });
+        };
+        let (root, after) = rest.split_once('\n').unwrap_or((rest, ""));
+        let root: Cid = root.parse().ok()?;
+        let file = ListFile::all_in(index).into_iter().find(|file| file.root == root)?;
+        (!after.contains(FILE_RULE)).then_some(Self { before, chunks: file.chunks, after })
+    }
+}
+
+/// The key of a list's index. It sorts after the list's key.
+pub(super) fn index_key(key: &str) -> String {
+    format!("{key}:blocks")
+}
+
+/// The start of the line that names a file.
+pub(super) const FILE_RULE: &str = "/ipns/upgrade-blockraft-to-read-these-rules.invalid/";
+
+const SALT_BYTES: usize = 16;
+
+const CHUNK_BYTES: usize = (1 << 20) - SALT_BYTES;
+
+const CHUNKS_MAX: usize = blockraft_member::settings_records::VALUE_BYTES_MAX.div_ceil(CHUNK_BYTES);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_http::Denylist;
+
+    use super::{Layout, ListFile};
+
+    #[test]
+    fn the_index_denies_every_block_and_the_value_is_a_rule_for_older_releases() {
+        let ((old, _), (new, blocks)) = (ListFile::split("# old", [1; 16]), ListFile::split("# new", [2; 16]));
+        let index = old.index_entry() + &new.index_entry();
+        assert_eq!(ListFile::all_in(&index), [old.clone(), new.clone()]);
+        let denied: Denylist = index.parse().unwrap();
+        assert!(blocks.iter().all(|block| denied.of_block(block.multihash()).is_some()));
+
+        let value = new.value() + "/ipns/appended.test";
+        assert_eq!(value.parse::<Denylist>().unwrap().len(), 2);
+        let layout = Layout::of(&value, &index).unwrap();
+        assert_eq!((layout.before, &layout.chunks, layout.after), ("", &new.chunks, "/ipns/appended.test"));
+        assert!(Layout::of(&value, &old.index_entry()).is_none());
+        assert!(Layout::of(&(old.value() + &value), &index).is_none());
+    }
+}

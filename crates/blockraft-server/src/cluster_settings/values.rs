@@ -1,0 +1,131 @@
+//! Reads and writes the values that the catalog holds, through a client.
+
+use blockraft_blocks::Cid;
+use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
+use blockraft_member::settings_records::{PART_BYTES, PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
+use blockraft_member::settings_store::{self, Change, Failure, Found, Store};
+use blockraft_types::LogIndex;
+use thiserror::Error;
+
+/// Why a setting of the cluster wasn't read or changed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ClusterSettingError {
+    /// The key or the value is wrong. Nothing was changed.
+    #[error("{0}")]
+    Invalid(String),
+    /// Another change of this key came in between.
+    #[error("another change of {0} came in between: look at the value, and try again")]
+    Overtaken(String),
+    /// The stored value of this key can't be read.
+    #[error("the cluster's {0} is damaged, or of a later release: replace it with `blockraft config set`")]
+    Foreign(String),
+    /// A block of a large denylist couldn't be stored or read. Nothing was changed.
+    #[error("a block of the cluster's {key} is unavailable: {problem}; check `blockraft status`, and try again")]
+    Block {
+        /// The list's key.
+        key: String,
+        /// The cause.
+        problem: String,
+    },
+    /// A request failed.
+    #[error(transparent)]
+    Cluster(#[from] GraphError),
+}
+
+pub(super) fn text(found: &Found, key: &str) -> Result<String, ClusterSettingError> {
+    Ok(found.texts.as_ref().ok_or_else(|| ClusterSettingError::Foreign(key.to_owned()))?.concat())
+}
+
+pub(super) async fn read(client: &Client, key: &str) -> Result<Found, ClusterSettingError> {
+    settings_store::read(&References(client, Consistency::Linearizable), key).await.map_err(failed)
+}
+
+/// Fails if the key has changed since it was `found`.
+pub(super) async fn write(client: &Client, key: &str, found: Found, value: &str) -> Result<(), ClusterSettingError> {
+    if key == PIN_EXPIRY_PAUSED && value == "true" || SHORT_VALUE_BYTES_MAX < value.len() {
+        refuse_old_members(client, &["0.1.", "0.2.", "0.3."]).await?;
+    } else if found.record.is_none() {
+        refuse_old_members(client, &["0.1.", "0.2."]).await?;
+    }
+    settings_store::write(&References(client, Consistency::Linearizable), key, found, value).await.map_err(failed)
+}
+
+/// Returns whether the key had a value.
+pub(super) async fn remove(client: &Client, key: &str) -> Result<bool, ClusterSettingError> {
+    settings_store::unset(&References(client, Consistency::Linearizable), key).await.map_err(failed)
+}
+
+pub(super) fn failed(failure: Failure<GraphError>) -> ClusterSettingError {
+    match failure {
+        Failure::Overtaken(key) => ClusterSettingError::Overtaken(key),
+        Failure::Store(error) => error.into(),
+    }
+}
+
+/// Members of these releases would store the value, and ignore it.
+async fn refuse_old_members(client: &Client, releases: &[&str]) -> Result<(), GraphError> {
+    let mut answers = client.status_all().await.into_iter().filter_map(|(_, status)| status.ok());
+    let old = answers.find(|status| releases.iter().any(|old| status.release.starts_with(old)));
+    old.map_or(Ok(()), |status| Err(GraphError::TooOld { node: status.node }))
+}
+
+pub(super) struct References<'a>(pub(super) &'a Client, pub(super) Consistency);
+
+impl Store for References<'_> {
+    type Error = GraphError;
+
+    async fn get(&self, name: String) -> Result<Option<(Cid, LogIndex)>, GraphError> {
+        let found = self.0.reference(&name, self.1).await?;
+        Ok(found.map(|reference| (reference.current.target, reference.current.set.index)))
+    }
+
+    async fn list(&self, prefix: String) -> Result<Vec<(String, Cid)>, GraphError> {
+        self.list_others(prefix, &[]).await
+    }
+
+    async fn list_others(&self, prefix: String, unwanted: &[String]) -> Result<Vec<(String, Cid)>, GraphError> {
+        let all = listed_skipping(self.0, &prefix, unwanted, self.1).await?;
+        Ok(all.into_iter().map(|listed| (listed.name, listed.current.target)).collect())
+    }
+
+    async fn change(&self, Change { name, expected, target }: Change) -> Result<bool, GraphError> {
+        match self.0.change_reference(ReferenceChange { name, expected, target }).await {
+            Err(GraphError::ReferenceDiffers) => Ok(false),
+            changed => changed.map(|()| true),
+        }
+    }
+}
+
+/// The references with a prefix, up to a bound.
+pub(super) async fn listed(
+    client: &Client,
+    prefix: &str,
+    consistency: Consistency,
+) -> Result<Vec<ListedReference>, GraphError> {
+    listed_skipping(client, prefix, &[], consistency).await
+}
+
+/// Reads at most one page of the names that begin with each of `unwanted`.
+async fn listed_skipping(
+    client: &Client,
+    prefix: &str,
+    unwanted: &[String],
+    consistency: Consistency,
+) -> Result<Vec<ListedReference>, GraphError> {
+    let (mut all, mut after) = (Vec::new(), None::<String>);
+    loop {
+        let page = client.references(prefix, after.as_deref(), u32::MAX, consistency).await?;
+        all.extend(page.references);
+        after = page.next.map(|next| match unwanted.iter().find(|start| next.starts_with(*start)) {
+            Some(start) => next.max(format!("{start}{}", char::MAX)),
+            None => next,
+        });
+        if after.is_none() || LISTED_MAX <= all.len() {
+            return Ok(all);
+        }
+    }
+}
+
+/// The parts of several longest values.
+const LISTED_MAX: usize = 4 * VALUE_BYTES_MAX / PART_BYTES;
