@@ -42,7 +42,9 @@ impl Repository {
     /// # Errors
     /// [`BackupError::Store`].
     pub async fn cluster_folders(&self) -> Result<Vec<(String, String)>, BackupError> {
-        let (mut objects, mut newest) = (self.store.list(""), BTreeMap::<String, String>::new());
+        // A cluster's objects are never encrypted.
+        let raw = self.patience().around(self.raw.clone());
+        let (mut objects, mut newest) = (raw.list(""), BTreeMap::<String, String>::new());
         while let Some(object) = objects.next().await {
             let key = match object {
                 // Such as `lost+found`.

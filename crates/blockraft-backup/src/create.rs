@@ -19,6 +19,7 @@ use crate::pack_writer::{Check, PackWriter};
 use crate::repository::Repository;
 use crate::restore::OnLack;
 use crate::source::{Source, SourcePage};
+use crate::swarm_keys::KeyStore;
 
 /// A new backup, and its cost.
 #[derive(Clone, Debug)]
@@ -61,6 +62,7 @@ impl Repository {
     /// See [`BackupError`].
     pub async fn create_with(&self, source: &mut dyn Source, on_lack: OnLack) -> Result<Created, BackupError> {
         self.refuse_bucket().await?;
+        self.mark_if_encrypted().await?;
         let lock = Lock::store(&self.direct, self.patience(), Purpose::Create).await?;
         lock.around(self.lock_lifetime, self.create_locked(source, on_lack, &lock)).await
     }
@@ -94,6 +96,9 @@ impl Repository {
             let cluster = source.cluster().to_string();
             let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
             (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, formation, missed.count);
+            if let Some(store) = KeyStore::of(self) {
+                written_bytes += store.save(source, &mut backup).await?;
+            }
             self.publish(&backup, lock).await?;
             return Ok(Created { backup, new_blocks, written_bytes, lost });
         }

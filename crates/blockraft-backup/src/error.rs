@@ -125,6 +125,15 @@ pub enum BackupError {
     /// A restore would reject the catalog of the source, so no backup was made.
     #[error("no backup was made, because the node's catalog is inconsistent")]
     InconsistentSource(#[source] Cause),
+    /// The store is encrypted, and no key was given.
+    #[error("the backups are encrypted, and no key was given")]
+    KeyMissing,
+    /// The store is encrypted with another key.
+    #[error("the backups are encrypted with a different key")]
+    WrongKey,
+    /// A key was given for a store with clear backups, or for the bucket of a cluster.
+    #[error("an encryption key was given, but this location holds unencrypted data")]
+    NotEncrypted,
 }
 
 impl BackupError {

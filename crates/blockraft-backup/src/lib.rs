@@ -32,6 +32,7 @@ mod catalog_chunks;
 mod clock;
 mod create;
 mod dry_import;
+mod encryption;
 mod entries;
 mod error;
 mod formation;
@@ -49,8 +50,10 @@ mod repository;
 mod restore;
 mod retention;
 mod source;
+mod swarm_keys;
 mod verify;
 
+pub use blockraft_objects_age::EncryptionKey;
 pub use blockraft_packs::manifest::Backup;
 pub use create::Created;
 pub use error::{BackupError, Cause};
@@ -62,7 +65,7 @@ pub use prune::Pruned;
 pub use repository::{Listing, Repository};
 pub use restore::{Lack, OnLack};
 pub use retention::Retention;
-pub use source::{Source, SourcePage};
+pub use source::{Source, SourcePage, SwarmKey};
 pub use verify::{Depth, Verified};
 
 #[cfg(test)]

@@ -57,8 +57,12 @@ impl PackWriter {
             let id = PackId(rand::random());
             self.uploads.spawn(async move {
                 let key = id.pack_key();
-                store.put(&key, pack.clone()).await?;
-                if check == Check::ReadBack && read(&*store, &key, 0..pack.len() as u64).await? != Some(pack) {
+                // An unshared pack is encrypted in place.
+                let expected = (check == Check::ReadBack).then(|| pack.clone());
+                store.put(&key, pack).await?;
+                if let Some(pack) = expected
+                    && read(&*store, &key, 0..pack.len() as u64).await? != Some(pack)
+                {
                     return Err(BackupError::NotStored { key });
                 }
                 Ok(store.put(&id.index_key(), index).await?)

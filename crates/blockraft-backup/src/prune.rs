@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use blockraft_objects_age::SUFFIX;
 use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId, list};
 use blockraft_packs::manifest::{self, Backup};
 use futures::TryStreamExt;
@@ -17,6 +18,7 @@ use crate::lock::{Lock, Purpose, require_unlocked};
 use crate::pack_writer::{Check, PackWriter};
 use crate::repository::Repository;
 use crate::retention::Retention;
+use crate::swarm_keys;
 
 /// The result of a prune.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,6 +105,7 @@ impl Repository {
     async fn needed(&self, inventory: &Inventory, backups: &[Backup]) -> Result<Vec<u8>, BackupError> {
         let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
         for backup in backups {
+            self.swarm_keys(backup).await?;
             let (mut pages, mut copies) = (self.checked_catalog(backup), inventory.copies.cursor());
             let mut excused = backup.lost_blocks;
             while let Some(page) = pages.try_next().await? {
@@ -158,9 +161,9 @@ impl Repository {
     }
 }
 
-/// Whether a backup or a prune could have written `key`.
+/// Whether a backup or a prune could have written `key`, in the clear or encrypted.
 pub(crate) fn is_own(key: &str) -> bool {
-    match key.split_once('/') {
+    match key.strip_suffix(SUFFIX).unwrap_or(key).split_once('/') {
         Some((PACKS, name)) => name.strip_suffix(".car").and_then(PackId::parse).is_some(),
         Some((INDEXES, name)) => PackId::parse(name).is_some(),
         Some((CATALOGS, name)) => backup_of_chunk(name).is_some(),
@@ -171,7 +174,8 @@ pub(crate) fn is_own(key: &str) -> bool {
 
 fn backup_of_chunk(name: &str) -> Option<String> {
     let (id, number) = name.split_once('.')?;
-    manifest::parse_id(id).filter(|_| number.parse::<usize>().is_ok_and(|parsed| parsed.to_string() == number))
+    let is_number = number.parse::<usize>().is_ok_and(|parsed| parsed.to_string() == number);
+    manifest::parse_id(id).filter(|_| is_number || number == swarm_keys::SUFFIX)
 }
 
 /// Rewrites mostly unused packs, and packs with duplicates: only a read tells which of two

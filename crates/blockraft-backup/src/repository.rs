@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use blockraft_catalog::dump::DumpPage;
 use blockraft_objects::ObjectStore;
+use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use blockraft_packs::layout::{MANIFESTS, Unreadable, list, read};
 use blockraft_packs::manifest::{self, Backup};
 use futures::stream::BoxStream;
@@ -23,6 +24,9 @@ pub struct Repository {
     pub(crate) store: Arc<dyn ObjectStore>,
     /// The store without patience.
     pub(crate) direct: Arc<dyn ObjectStore>,
+    /// The store without patience and encryption.
+    pub(crate) raw: Arc<dyn ObjectStore>,
+    key: Option<EncryptionKey>,
     patience: Patience,
     pub(crate) progress: Box<dyn Fn(u64, u64) + Send + Sync>,
     pub(crate) lock_lifetime: Duration,
@@ -39,11 +43,11 @@ pub struct Listing {
 }
 
 impl Repository {
-    /// The repository in `store`, which may be empty.
+    /// The repository in `store`, which may be empty. Call [`with_key`](Self::with_key) if it may be encrypted.
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>) -> Self {
-        let (direct, patience) = (Arc::clone(&store), Patience::default());
-        Self { store, direct, patience, progress: Box::new(|_, _| ()), lock_lifetime: lock::LIFETIME }
+        let (direct, raw, patience) = (Arc::clone(&store), Arc::clone(&store), Patience::default());
+        Self { store, direct, raw, key: None, patience, progress: Box::new(|_, _| ()), lock_lifetime: lock::LIFETIME }
     }
 
     /// Reports the bytes done and the bytes in all, while blocks are copied or read.
@@ -55,7 +59,30 @@ impl Repository {
     /// Waits for the end of outages of the store, instead of failing.
     #[must_use]
     pub fn with_patience(self, patience: Patience) -> Self {
-        Self { store: patience.around(Arc::clone(&self.direct)), patience, ..self }
+        Self { patience, ..self }.layered()
+    }
+
+    pub(crate) fn encrypting(self, key: EncryptionKey) -> Self {
+        Self { key: Some(key), ..self }.layered()
+    }
+
+    /// Encryption is the outer layer, so that a waiting put holds only its ciphertext.
+    fn layered(self) -> Self {
+        let encrypted = |store: Arc<dyn ObjectStore>| -> Arc<dyn ObjectStore> {
+            match &self.key {
+                Some(key) => Arc::new(EncryptedObjects::new(store, key.clone())),
+                None => store,
+            }
+        };
+        let (store, direct) =
+            (encrypted(self.patience.around(Arc::clone(&self.raw))), encrypted(Arc::clone(&self.raw)));
+        Self { store, direct, ..self }
+    }
+
+    /// Whether everything that a backup stores is encrypted.
+    #[must_use]
+    pub const fn is_encrypted(&self) -> bool {
+        self.key.is_some()
     }
 
     /// The patience of this repository, for other stores of the same job.

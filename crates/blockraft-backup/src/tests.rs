@@ -3,6 +3,7 @@
 mod buckets;
 mod cluster;
 mod damage;
+mod encryption;
 mod format;
 mod histories;
 mod intact;

@@ -68,7 +68,8 @@ impl Repository {
         };
         let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
         for backup in backups {
-            match self.missing_blocks(&backup, &sound).await.and_then(|it| it.lack.check(&backup, OnLack::Fail)) {
+            let blocks = self.missing_blocks(&backup, &sound).await.and_then(|it| it.lack.check(&backup, OnLack::Fail));
+            match blocks.and(self.swarm_keys(&backup).await.map(drop)) {
                 Err(error @ (BackupError::Store(_) | BackupError::Temporary(_))) => return Err(error),
                 result => results.push((backup.id, result)),
             }

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use blockraft_types::NodeId;
+use blockraft_wire::client::MemberKind;
 use blockraft_wire::client::swarm::{IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
 use futures::future::join_all;
+use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
 use crate::key_list::{ClusterKey, KeyList, SELF_KEY};
@@ -67,20 +69,99 @@ impl Client {
     ///
     /// [`SwarmError::NoMember`] if no member tells its keys.
     pub async fn key_set(&self) -> Result<KeySet, SwarmError> {
-        let statuses = self.status_all().await;
-        let group = furthest(&statuses).and_then(|status| status.groups.first());
-        let mut members: BTreeMap<_, _> =
-            group.iter().flat_map(|group| &group.members).map(|member| (member.node, None)).collect();
-        members.extend(statuses.into_iter().map(|(member, status)| (member.node, status.err())));
-        let ask = async |(node, error)| match error {
-            Some(StatusError::Unreachable(away)) => (node, Err(SwarmError::Away { node, trouble: away.trouble })),
-            _ => (node, self.keys_of(node).await),
-        };
-        let list = KeyList::of(join_all(members.into_iter().map(ask)).await.into_iter().collect());
+        let list = self.key_list(None).await;
         if list.asked.is_empty() {
             return Err(SwarmError::NoMember { reasons: list.unasked.values().map(ToString::to_string).collect() });
         }
         Ok(KeySet { client: self.clone(), list, holder: None })
+    }
+
+    /// Copies the cluster's keys to a new member, and returns a warning for each that it didn't get. May be repeated.
+    ///
+    /// A member that was down during a removal still has the removed key. So a key is copied only if it is published,
+    /// which a removed key isn't, or if no responding voter lacks it.
+    #[doc(hidden)]
+    pub async fn copy_keys_to(&self, member: NodeId) -> Vec<String> {
+        let set = KeySet { client: self.clone(), list: self.key_list(Some(member)).await, holder: None };
+        let (mut warnings, deadline) = (Vec::new(), Instant::now() + self.pool.options.request_time_max);
+        let lacks = |keys: &str, error: &SwarmError| {
+            format!("node {member} may lack {keys}: {error}; afterwards, run `blockraft key copy`")
+        };
+        if set.list.asked.is_empty() && !set.list.unasked.values().any(has_no_swarm) {
+            warnings.extend(set.list.unasked.values().next().map(|error| lacks("the IPNS keys", error)));
+        }
+        for key in &set.list.keys {
+            let Some(name) = key.name.as_deref().filter(|name| *name != SELF_KEY) else { continue };
+            if key.reference.is_none() && !key.lacking.is_empty() {
+                warnings.push(format!(
+                    "the key {name:?} wasn't copied to node {member}, because only some voters have it: \
+                     run `blockraft key copy` to keep it, or `blockraft key rm` to finish its removal"
+                ));
+                continue;
+            }
+            match set.copy_to(member, name, &key.holders, deadline).await {
+                Ok(()) => {}
+                Err(error @ SwarmError::Failed { fault: SwarmFault::Invalid | SwarmFault::Absent, .. }) => {
+                    warnings.push(lacks(&format!("the key {name:?}"), &error));
+                }
+                Err(error) => {
+                    warnings.push(lacks("the IPNS keys", &error));
+                    break;
+                }
+            }
+        }
+        warnings
+    }
+
+    /// Every private key that the members hand out, with its name and its first holder, and a sentence for each gap.
+    #[doc(hidden)]
+    pub async fn export_keys(&self) -> (Vec<(String, NodeId, PrivateKey)>, Vec<String>) {
+        let set = KeySet { client: self.clone(), list: self.key_list(None).await, holder: None };
+        let (mut keys, mut missing) = (Vec::new(), Vec::new());
+        for (node, error) in &set.list.unasked {
+            if !has_no_swarm(error) {
+                missing.push(format!("any key that only node {node} has, such as its peer key ({error})"));
+            }
+        }
+        for key in &set.list.keys {
+            let (Some(name), Some(&holder)) = (&key.name, key.holders.first()) else {
+                missing.push(format!("the key of the name {}, which no responding member has", key.id));
+                continue;
+            };
+            match set.export_from(&key.holders, name).await {
+                Ok(private) => keys.push((name.clone(), holder, private)),
+                Err(SwarmError::Failed { fault: SwarmFault::Invalid, .. }) if name == SELF_KEY => {
+                    missing.push(format!("the peer key of node {holder}, whose release can't export it: upgrade it"));
+                }
+                Err(error) => missing.push(format!("the key {name:?} of node {holder} ({error})")),
+            }
+        }
+        (keys, missing)
+    }
+
+    /// The keys of all members, or those of the voters other than `new_member`.
+    async fn key_list(&self, new_member: Option<NodeId>) -> KeyList {
+        let statuses = self.status_all().await;
+        let group = furthest(&statuses).and_then(|status| status.groups.first());
+        let kinds: BTreeMap<_, _> =
+            group.iter().flat_map(|group| &group.members).map(|member| (member.node, member.kind)).collect();
+        let mut members: BTreeMap<NodeId, Option<StatusError>> = kinds.keys().map(|node| (*node, None)).collect();
+        members.extend(statuses.into_iter().map(|(member, status)| (member.node, status.err())));
+        if let Some(new) = new_member {
+            members.retain(|node, _| {
+                *node != new && matches!(kinds.get(node), Some(MemberKind::Voter | MemberKind::Leaving))
+            });
+        }
+        let mut requests = Vec::new();
+        for (node, error) in members {
+            requests.push(async move {
+                if let Some(StatusError::Unreachable(away)) = error {
+                    return (node, Err(SwarmError::Away { node, trouble: away.trouble }));
+                }
+                (node, self.keys_of(node).await)
+            });
+        }
+        KeyList::of(join_all(requests).await.into_iter().collect())
     }
 
     /// The keys under which a reference is published. One member with a swarm answers, so a member that is down causes no
@@ -204,7 +285,7 @@ impl KeySet {
         Ok(self.at_all(key.id.clone(), &key.lacking, &storing).await)
     }
 
-    /// The private key.
+    /// The private key. For `self`, [choose a member](Self::of_member).
     ///
     /// # Errors
     ///
@@ -278,6 +359,25 @@ impl KeySet {
         Ok(self.at_first(members, &SwarmOperation::Unpublish(key.to_owned())).await?.1)
     }
 
+    /// Waits until `deadline` for a member that is still starting.
+    async fn copy_to(
+        &self,
+        member: NodeId,
+        name: &str,
+        holders: &[NodeId],
+        deadline: Instant,
+    ) -> Result<(), SwarmError> {
+        let storing = SwarmOperation::AddKey(name.to_owned(), Some(self.export_from(holders, name).await?));
+        loop {
+            match self.client.ask_member(member, &storing).await {
+                Err(SwarmError::Away { .. } | SwarmError::Cluster(GraphError::Unknown { .. }))
+                    if Instant::now() < deadline => {}
+                stored => return stored.map(drop),
+            }
+            sleep(START_PAUSE).await;
+        }
+    }
+
     async fn export_from(&self, holders: &[NodeId], name: &str) -> Result<PrivateKey, SwarmError> {
         match self.ask_first(holders, &SwarmOperation::ExportKey(name.to_owned())).await? {
             (_, SwarmAnswer::PrivateKey(key)) => Ok(key),
@@ -327,6 +427,10 @@ impl KeySet {
     }
 }
 
+const fn has_no_swarm(error: &SwarmError) -> bool {
+    matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. } | SwarmError::Cluster(GraphError::TooOld { .. }))
+}
+
 /// The name, unless it is that of each member's own key.
 fn shared(name: &str) -> Result<&str, SwarmError> {
     let reason = || format!("the key {SELF_KEY:?} is a member's peer id, and stays with that member");
@@ -335,3 +439,6 @@ fn shared(name: &str) -> Result<&str, SwarmError> {
 
 /// Far more pages than the keys of a node fill.
 const PAGES_MAX: usize = 1_000;
+
+/// The pause between two attempts to reach a new member.
+const START_PAUSE: Duration = Duration::from_millis(200);

@@ -57,6 +57,9 @@ pub async fn list<N: Ord>(
 
 /// The bytes of `range`; `None` if the object is missing or too short, or if no sound object is so long.
 ///
+/// Parts that the store reports as [damaged](ErrorKind::Damaged) are replaced by filler. Digests detect that like any
+/// other corruption, and the other blocks of a pack remain readable.
+///
 /// # Errors
 /// The request failed.
 pub async fn read(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Result<Option<Bytes>, ObjectError> {
@@ -66,10 +69,27 @@ pub async fn read(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Resu
     if OBJECT_BYTES_MAX < range.end {
         return Ok(None);
     }
-    match store.get(key, range).await {
+    match store.get(key, range.clone()).await {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::OutOfRange) => Ok(None),
+        Err(error) if error.kind() == ErrorKind::Damaged => salvage(store, key, range).await.map(Some),
         read => read.map(Some),
     }
+}
+
+async fn salvage(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+    let (mut bytes, mut start) = (Vec::new(), range.start);
+    while start < range.end {
+        let end = range.end.min((start + 1).next_multiple_of(PART_BYTES));
+        match store.get(key, start..end).await {
+            Ok(part) => bytes.extend_from_slice(&part),
+            Err(error) if matches!(error.kind(), ErrorKind::Damaged | ErrorKind::NotFound | ErrorKind::OutOfRange) => {
+                bytes.resize((end - range.start) as usize, FILLER);
+            }
+            Err(error) => return Err(error),
+        }
+        start = end;
+    }
+    Ok(bytes.into())
 }
 
 /// The folder of the packs.
@@ -100,3 +120,9 @@ pub const MOVE_NOTICE: &str = "notices/moved";
 
 /// More than a pack with the longest block, or a nearly full pack and a block of 40 MiB.
 const OBJECT_BYTES_MAX: u64 = 84 << 20;
+
+/// The unit in which an encrypted object is authenticated.
+const PART_BYTES: u64 = 64 << 10;
+
+/// Not zero, which would pass for the content of many blocks.
+const FILLER: u8 = 0xa5;

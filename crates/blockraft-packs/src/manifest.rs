@@ -40,6 +40,12 @@ pub struct Backup {
     /// How many of the blocks weren't stored, since the cluster had lost them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lost_blocks: u64,
+    /// Length and digest of the object with the peer and IPNS keys. Only an encrypted backup can have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub swarm_keys: Option<(u64, String)>,
+    /// The keys that an encrypted backup should have but lacks, each with the reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_keys: Vec<String>,
     /// The layers below the chunks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     below: Vec<Layer>,
@@ -75,6 +81,8 @@ impl Backup {
             chunks: Vec::new(),
             is_checkpoint: false,
             lost_blocks: 0,
+            swarm_keys: None,
+            missing_keys: Vec::new(),
             below: Vec::new(),
             format: FORMAT,
         }

@@ -1,5 +1,7 @@
 //! Backups of a running cluster, and restores into a new data directory. The crate `blockraft-backup` keeps the backups.
 
+mod denylists;
+mod names;
 mod new_bucket;
 mod offline_host;
 mod packer;

@@ -61,6 +61,7 @@ const LEFT_OUT_PACKAGES: &[&str] = &[
     "blockraft-files",
     "blockraft-graph",
     "blockraft-backup",
+    "blockraft-objects-age",
     "blockraft-blockstore",
     "blockraft-testkit",
     "blockraft-history",

@@ -32,7 +32,7 @@ mod sample;
 mod script;
 mod sequences;
 mod side;
-mod swarm;
+pub(crate) mod swarm;
 mod tally;
 pub(crate) mod tools;
 mod upload;

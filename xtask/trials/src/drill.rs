@@ -2,6 +2,7 @@
 
 mod course;
 mod disaster;
+mod names;
 mod owners;
 mod runbook;
 mod site;
@@ -23,7 +24,7 @@ use crate::drill::site::Site;
 ///
 /// Two owners write and renew pins during the ten days between a backup and a disaster. After the procedure, the lost
 /// nodes return, garbage collection and the bucket's sweep run, and all pins and files are checked. A directory serves
-/// as the bucket. Needs micromamba, to install libfaketime.
+/// as the bucket. The drill `names` uses an S3 server and Kubo instead, on loopback. Needs micromamba.
 #[derive(Debug, Args)]
 pub(crate) struct Drills {
     /// The drills to run [default: all]
@@ -56,7 +57,11 @@ impl Drills {
             let commands = runbook::commands(&manual, disaster.procedure())?;
             let (scratch, begun) = (Scratch::claim(None, &format!("drill-{name}"))?, Instant::now());
             let site = Site::new(scratch.path(), &programs, &faketime)?;
-            let verdict = judge(course::run(site, disaster, &commands, self.control), self.control);
+            let outcome = match disaster {
+                Disaster::Names => names::run(site, &commands, self.control),
+                _ => course::run(site, disaster, &commands, self.control),
+            };
+            let verdict = judge(outcome, self.control);
             match &verdict {
                 Ok(words) => println!("{name} ({} s): {words}", begun.elapsed().as_secs()),
                 Err(error) => {

@@ -5,16 +5,16 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_wire::client::PinOptions;
 use blockraft_wire::client::graph::PinId;
 use blockraft_wire::client::swarm::{
     FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
+use blockraft_wire::client::{PinOptions, Request};
 use tokio::time::Instant;
 
 use crate::key_set::{KeySet, RecordTimes};
 use crate::swarm::SwarmError;
-use crate::tests::scripted::{Cluster, Life, honest};
+use crate::tests::scripted::{self, Cluster, Life, answered, honest};
 
 const PIN: PinId = PinId { opened: LogIndex(7), number: 0 };
 
@@ -157,6 +157,38 @@ async fn a_new_key_reaches_an_absent_member_by_a_later_copy() {
     assert_eq!(values(&held), [(1, 1), (2, 1), (3, 1)]);
     assert_eq!(keys(&nodes).await.remove("site").await.unwrap().changed.len(), 3);
     assert_eq!(values(&held), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_member_gets_no_peer_key_and_no_key_that_was_removed_at_another_voter() {
+    let (holders, held) =
+        key_holders(&[(1, "self", 1), (1, "site", 7), (2, "site", 7), (2, "removed", 8), (2, "published", 9)]);
+    let voter = |_: &Request| answered(1, scripted::status(1, &[1, 2, 3]));
+    let mut nodes = Cluster::new([voter, voter, voter]);
+    nodes.swarm = holders.swarm.clone();
+    let warnings = nodes.client().copy_keys_to(NodeId(3)).await;
+    assert!(matches!(&warnings[..], [only] if only.contains("\"removed\"")), "{warnings:?}");
+    assert_eq!(values(&held)[5..], [(3, 9), (3, 7)]);
+    nodes.becomes(3, Life::Killed);
+    assert!(nodes.client().copy_keys_to(NodeId(3)).await[0].starts_with("node 3 may lack the IPNS keys"));
+    nodes.swarm = cluster(|_, _| off()).swarm.clone();
+    assert!(nodes.client().copy_keys_to(NodeId(3)).await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_export_of_all_keys_names_the_members_that_are_down_or_refuse() {
+    let (mut nodes, _) = key_holders(&[(1, "self", 1), (1, "site", 7), (2, "self", 2), (2, "site", 7)]);
+    let current = nodes.swarm.clone().unwrap();
+    nodes.swarm = Some(Arc::new(move |node: u64, operation: SwarmOperation| match operation {
+        SwarmOperation::ExportKey(name) if node == 2 && name == "self" => {
+            Some(SwarmAnswer::failed(SwarmFault::Invalid, "the key stays at its node"))
+        }
+        operation => current(node, operation),
+    }));
+    nodes.becomes(3, Life::Killed);
+    let (keys, missing) = nodes.client().export_keys().await;
+    assert_eq!(keys, [("self".to_owned(), NodeId(1), private(1)), ("site".to_owned(), NodeId(1), private(7))]);
+    assert!(matches!(&missing[..], [down, old] if down.contains("node 3") && old.contains("upgrade")), "{missing:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,6 +2,7 @@
 //!
 //! Until the last step, `node.toml` has another name, so an unfinished directory is never served.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -23,11 +24,12 @@ use blockraft_types::{ChainDigest, GroupId, HardState, PersistNumber, PersistTic
 use futures::TryStreamExt;
 
 use crate::address::{ip_of, listening_for};
+use crate::backup::denylists;
 use crate::backup::new_bucket::{NewBucket, Takeover};
 use crate::backup::offline_host::RestoredCatalog;
-use crate::backup::unfinished;
+use crate::backup::{names, unfinished};
 use crate::bucket::opener::DefaultOpener;
-use crate::data_dir::{DataDirError, NodeFile, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
+use crate::data_dir::{DataDirError, NodeFile, SWARM_FOLDER, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
 use crate::durable_file;
 use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::expiry_pause;
@@ -43,6 +45,9 @@ pub struct RestoreOptions {
     pub address: Option<PeerAddress>,
     /// Whether the tokens of the backup are valid again, including those that were removed since.
     pub with_tokens: bool,
+    /// Whether the node gets the backup's [peer and IPNS keys](Backup::swarm_keys), including those that were removed
+    /// since. With a swarm, it then publishes the original cluster's names, so that cluster must be stopped.
+    pub with_keys: bool,
     /// What to do about blocks without a good copy. The node lists such blocks as damaged.
     pub on_lack: OnLack,
     /// The address of a bucket that the new cluster starts with. All blocks then go there, and none to the disk.
@@ -52,6 +57,8 @@ pub struct RestoreOptions {
     pub bucket_opener: Option<Arc<dyn BucketOpener>>,
     /// Keeps the blocks in the checkpoint's folder in that bucket, instead of copying them. The original loses the folder.
     pub takeover: Option<Takeover>,
+    /// The texts of denylists that replace the backup's, by [key](crate::cluster_settings::is_denylist).
+    pub denylists: BTreeMap<String, String>,
 }
 
 /// The result of [`restore`].
@@ -99,7 +106,8 @@ pub(crate) async fn restore_through(
     let default_opener = DefaultOpener::new(&lone_data_dir(folder));
     let opener = options.bucket_opener.as_deref().unwrap_or(&default_opener);
     let restoring = async {
-        check_takeover(backup, options).or_kind(ErrorKind::Configuration)?;
+        denylists::check(&options.denylists).or_kind(ErrorKind::Configuration)?;
+        check_options(backup, options).or_kind(ErrorKind::Configuration)?;
         let bucket = match &options.bucket {
             Some(address) => {
                 let opened = NewBucket::open(opener, address, repository.patience()).await;
@@ -114,7 +122,11 @@ pub(crate) async fn restore_through(
     restored
 }
 
-fn check_takeover(backup: &Backup, options: &RestoreOptions) -> Result<(), anyhow::Error> {
+fn check_options(backup: &Backup, options: &RestoreOptions) -> Result<(), anyhow::Error> {
+    ensure!(
+        !options.with_keys || backup.swarm_keys.is_some(),
+        "this backup has no peer or IPNS keys: restore it without them, or choose an encrypted backup that has them"
+    );
     if options.takeover.is_some() {
         ensure!(backup.is_checkpoint, "only the folder of a cluster can be taken over: restore a backup by copying");
         ensure!(options.bucket.is_some(), "a takeover needs the address of the bucket that has the folder");
@@ -130,7 +142,9 @@ async fn write_node(
     wrap: &WrapTable,
 ) -> Result<Restored, anyhow::Error> {
     let dir = lone_data_dir(folder);
+    let keys = if options.with_keys { Some(repository.swarm_keys(backup).await?) } else { None };
     let (identity, _lock) = begin(folder, options.address.clone())?;
+    keys.map(|keys| names::write_keys(&dir, &keys)).transpose().context("writing the peer and IPNS keys")?;
     let last_folder = unfinished::last_folder(&dir)?;
     let catalog = write_catalog(repository, backup, &dir.join("catalog"), &identity, options, wrap).await?;
     let (rows, flusher) = (catalog.reader(), catalog.flusher());
@@ -190,7 +204,7 @@ fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File)
         address.as_ref().map(listening_for).is_none_or(fits),
         "the folder holds an unfinished restore for the address {formed}: use that address, or remove the folder"
     );
-    for store in ["log", "catalog"].map(|name| dir.join(name)).iter().filter(|store| store.exists()) {
+    for store in ["log", "catalog", SWARM_FOLDER].map(|name| dir.join(name)).iter().filter(|store| store.exists()) {
         fs::remove_dir_all(store).with_context(|| format!("removing {}", store.display()))?;
     }
     Ok((identity, lock))
@@ -228,6 +242,8 @@ async fn write_catalog(
     let state = importer.seal(genesis, &left_out)?;
     catalog.install(state.position, state.chain)?;
     expiry_pause::after_restore(&mut catalog).context("pausing pin expiry")?;
+    denylists::replace(&mut catalog, &options.denylists).context("replacing the denylists")?;
+    names::raise_sequences(&mut catalog, backup.time).context("raising the sequence numbers of IPNS names")?;
     Ok(catalog)
 }
 

@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 use async_trait::async_trait;
-use blockraft_backup::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage};
+use blockraft_backup::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage, SwarmKey};
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
 use blockraft_catalog::Target;
 use blockraft_catalog::dump::LAST_BACKUP;
@@ -98,6 +98,14 @@ impl Source for ClusterSource {
 
     async fn time(&self) -> Option<u64> {
         Some(self.client.cluster_time().await.now() / 1_000)
+    }
+
+    async fn swarm_keys(&self) -> (Vec<SwarmKey>, Vec<String>) {
+        let (keys, missing) = self.client.export_keys().await;
+        (
+            keys.into_iter().map(|(name, holder, key)| SwarmKey::new(name, holder, key.expose().into())).collect(),
+            missing,
+        )
     }
 
     async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {

@@ -26,6 +26,8 @@ pub struct Admitted {
     pub replaced: BTreeSet<NodeId>,
     /// Whether the member votes. Otherwise the member is still catching up, and becomes a voter by itself.
     pub is_voter: bool,
+    /// A sentence for each IPNS key that couldn't be copied to the member.
+    pub key_warnings: Vec<String>,
 }
 
 /// Why a member wasn't admitted. Repeating the call is safe.
@@ -59,7 +61,8 @@ pub enum AdmitError {
 
 /// Admits the member that waits on an empty volume at `address`, in place of any member that had the address.
 ///
-/// `config` is that of the client `admin`. The call waits until the member votes, for the time of one request.
+/// `config` is that of the client `admin`. The call waits until the member votes, for the time of one request, and then
+/// copies the IPNS keys to it.
 ///
 /// # Errors
 /// See [`AdmitError`].
@@ -74,7 +77,10 @@ pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<Admit
         check_holder(config, address, incarnation).await?;
     }
     let client = Client::connect_within(config.clone(), config.options.request_time_max).await?;
-    let admitted = change_members(&client, config, incarnation, address).await;
+    let mut admitted = change_members(&client, config, incarnation, address).await;
+    if let Ok(admitted) = &mut admitted {
+        admitted.key_warnings = client.copy_keys_to(admitted.node).await;
+    }
     client.close().await;
     admitted
 }
@@ -96,7 +102,7 @@ async fn change_members(
         if let Some(member) = running.member(incarnation) {
             admitted = Some(member.node);
             if member.is_voter {
-                return Ok(Admitted { node: member.node, replaced, is_voter: true });
+                return Ok(Admitted { node: member.node, replaced, is_voter: true, key_warnings: Vec::new() });
             }
         } else if admitted.is_none() {
             let address = address.as_ref().ok_or(AdmitError::NotEmpty)?;
@@ -125,7 +131,9 @@ async fn change_members(
         }
         sleep(PAUSE).await;
     }
-    admitted.map(|node| Admitted { node, replaced, is_voter: false }).ok_or(AdmitError::TimedOut)
+    admitted
+        .map(|node| Admitted { node, replaced, is_voter: false, key_warnings: Vec::new() })
+        .ok_or(AdmitError::TimedOut)
 }
 
 /// Checks that the volume with `incarnation` answers at `address`, so that no former holder of the address runs there.

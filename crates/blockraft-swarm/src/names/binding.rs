@@ -14,6 +14,7 @@ use time::OffsetDateTime;
 
 use crate::names::record::{Record, Signed};
 
+/// A restore raises the offset, so `backup/names.rs` in `blockraft-server` depends on these fields and their order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Binding {
     /// At most [`REFERENCE_BYTES_MAX`].
@@ -132,7 +133,14 @@ const PAGE: usize = 1_000;
 
 #[cfg(test)]
 mod tests {
-    use super::{Binding, ClusterTime, Current, Duration, Keypair};
+    use super::{Binding, ClusterTime, Current, Duration, Keypair, Target};
+
+    #[test]
+    fn a_binding_has_the_layout_that_a_restore_expects() {
+        let target = Target::of_record(&("www", 7_u64, (60_u32, 5_u32, true))).unwrap();
+        let Binding { reference, offset, .. } = target.record().unwrap();
+        assert_eq!((reference.as_str(), offset), ("www", 7));
+    }
 
     #[test]
     fn the_lifetime_of_a_record_counts_from_the_time_of_the_cluster() {

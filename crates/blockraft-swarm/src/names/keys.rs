@@ -47,7 +47,7 @@ impl Keys {
 
     /// The keys by name. A damaged file is left out, and reported at any use by name.
     pub(crate) fn all(&self) -> Result<BTreeMap<String, Keypair>, SwarmError> {
-        Ok(self.names()?.filter_map(|name| self.get(&name).ok().map(|key| (name, key))).take(KEYS_MAX + 1).collect())
+        Ok(self.names()?.filter_map(|name| self.get(&name).ok().map(|key| (name, key))).take(FILES_MAX).collect())
     }
 
     /// Fails with the fault of a file that [`all`](Self::all) leaves out.
@@ -79,7 +79,7 @@ impl Keys {
     }
 
     pub(crate) fn export(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
-        self.read(not_own(name)?)
+        self.read(name)
     }
 
     pub(crate) fn remove(&self, name: &str) -> Result<(), SwarmError> {
@@ -124,7 +124,7 @@ impl Keys {
         cached.retain(|_, known| *known != public);
         let found =
             self.names()?.filter_map(|name| cached.remove(&name).or_else(|| read(&name)).map(|known| (name, known)));
-        all.extend(found.take(KEYS_MAX + 1));
+        all.extend(found.take(FILES_MAX));
         // The key of the peer id may have a second name, under which other members hold the key.
         if let Some((known, _)) = all.iter().find(|(name, known)| *name != OWN && **known == public) {
             return Err(Invalid.because(format!("this key is here already, as {known}")));
@@ -214,6 +214,9 @@ const NAME_BYTES_MAX: usize = 64;
 
 /// Beside the node's own.
 const KEYS_MAX: usize = 1_000;
+
+/// The most files that are read. A restore brings the keys of several members to one node.
+const FILES_MAX: usize = 4 * KEYS_MAX;
 
 /// More than an RSA key of 8,192 bits has.
 const KEY_BYTES_MAX: u64 = 8 << 10;

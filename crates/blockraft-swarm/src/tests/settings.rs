@@ -112,7 +112,7 @@ async fn no_key_is_overwritten_and_no_name_leaves_the_folder() {
     for (name, key) in wrong {
         assert_eq!(swarm.add_key(name, key).await.unwrap_err().kind, SwarmErrorKind::Invalid, "{name}");
     }
-    assert!(swarm.export_key("self").await.is_err() && swarm.remove_key("self").await.is_err());
+    assert!(swarm.export_key("self").await.is_ok() && swarm.remove_key("self").await.is_err());
     assert_eq!(swarm.remove_key("site").await.unwrap(), made);
     assert_eq!(swarm.keys().await.unwrap().into_iter().map(|key| key.name.unwrap()).collect::<Vec<_>>(), ["self"]);
 }

@@ -1,6 +1,7 @@
 //! `blockraft members admit`.
 
 use blockraft_client::{ChangeMembersError, ClientConfig, Member};
+use blockraft_input::shown::escaped;
 use blockraft_input::value;
 use blockraft_server::{AdmitError, Admitted, address, admit};
 use blockraft_transport::PeerAddress;
@@ -42,7 +43,8 @@ pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Resul
     };
     let config = ClientConfig { prefer: connection.preferred().await?, ..connection.config()? };
     let admitted = admit(&config, &address).await.map_err(|error| failure(&address, &error))?;
-    let Admitted { node, replaced, is_voter, .. } = admitted;
+    let Admitted { node, replaced, is_voter, key_warnings, .. } = admitted;
+    key_warnings.iter().for_each(|warning| output.warn(escaped(warning)));
     let state = if is_voter { "votes" } else { "is catching up, and then votes" };
     let instead: Vec<String> = replaced.iter().map(|old| format!("; node {old} was removed")).collect();
     output.line(

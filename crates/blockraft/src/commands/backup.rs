@@ -1,6 +1,7 @@
 //! `blockraft backup`.
 
 mod create;
+mod keygen;
 mod ls;
 mod prune;
 mod restore;
@@ -28,6 +29,8 @@ pub(crate) enum BackupCommand {
     Prune(prune::Arguments),
     /// Restore a backup as a new single-node cluster, or restore one DAG into a running cluster
     Restore(Box<restore::Arguments>),
+    /// Create a key file for encrypted backups
+    Keygen(keygen::Arguments),
 }
 
 pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<Exit, Failure> {
@@ -37,13 +40,15 @@ pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<E
         BackupCommand::Verify(arguments) => verify::run(arguments, output).await,
         BackupCommand::Prune(arguments) => prune::run(arguments, output).await,
         BackupCommand::Restore(arguments) => restore::run(*arguments, output).await,
+        BackupCommand::Keygen(arguments) => keygen::run(&arguments, output),
     }
 }
 
 const AFTER_HELP: &str = "\
 Examples:
   blockraft backup create /mnt/backups
-  blockraft backup create s3://bucket/prefix
+  blockraft backup keygen backup.key
+  blockraft backup create s3://bucket/prefix --encryption-key backup.key
   blockraft backup verify /mnt/backups
   blockraft backup prune /mnt/backups --keep-last 7
   blockraft backup restore /mnt/backups --data restored     then: blockraft serve --data restored

@@ -14,7 +14,7 @@ use crate::output::Output;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
 use crate::{key_file, typed};
 
-/// Keys for IPNS names. Each member with a swarm keeps them as files; they enter neither the log nor a backup.
+/// Keys for IPNS names. Each member with a swarm keeps them as files; only encrypted backups include them.
 #[derive(Debug, Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum KeyCommand {
@@ -260,9 +260,9 @@ fn ids(nodes: &[NodeId]) -> Vec<u64> {
 const AFTER_HELP: &str = "\
 Examples:
   blockraft key gen site
-  blockraft key export site --output site.key   backups do not include keys
+  blockraft key export site --output site.key   only encrypted backups have keys
   blockraft key import site site.key            also reads `ipfs key export` files
-  blockraft key copy                            after a join or `ipfs key gen`
+  blockraft key copy                            after `ipfs key gen`
   blockraft key list
 
 All commands except `list` require the `admin` credentials. No command

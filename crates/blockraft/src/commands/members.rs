@@ -14,6 +14,7 @@ use blockraft::whereabouts::{self, Whereabouts};
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, Member};
 use blockraft_health::member_problems;
+use blockraft_input::shown::escaped;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
@@ -410,6 +411,12 @@ async fn change_members(
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
+    // Before the change, which may remove the only member that has the keys.
+    if let MembershipChange::Reconfigure { promote, .. } = &change {
+        for member in promote {
+            client.copy_keys_to(*member).await.iter().for_each(|warning| output.warn(escaped(warning)));
+        }
+    }
     let outcome = ask(&client, connection, change.clone()).await;
     // With a short time limit, the client gives up before the leader says "not yet".
     if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(Failure { exit: Exit::Unknown, .. })) {

@@ -252,7 +252,7 @@ fn in_folder(mut command: Command, folder: &Path) -> Command {
             .unwrap();
     });
     command.current_dir(folder);
-    for variable in ["BLOCKRAFT_CLIENT", "BLOCKRAFT_DATA", "RUST_LOG"] {
+    for variable in ["BLOCKRAFT_BACKUP_KEY_FILE", "BLOCKRAFT_CLIENT", "BLOCKRAFT_DATA", "RUST_LOG"] {
         command.env_remove(variable);
     }
     command

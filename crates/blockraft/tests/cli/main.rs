@@ -23,6 +23,7 @@ mod cut_imports;
 mod deployment;
 mod dev;
 mod duplicates;
+mod encrypted_backups;
 mod file_arguments;
 mod files;
 mod gateway;

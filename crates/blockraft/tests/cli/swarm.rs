@@ -109,6 +109,46 @@ fn a_key_travels_in_files_that_only_their_owner_reads() {
     assert_eq!(names, ["self", "site"]);
 }
 
+#[test]
+fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_request() {
+    let mut node = LoneNode::start_with_settings(FETCHING);
+    let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
+    node.done(&["ref", "set", "www", &cid]);
+    node.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
+    let keys = node.done(&["key", "list"]);
+    let backup =
+        |node: &LoneNode, line: &str| node.run(&[&["backup"][..], &line.split(' ').collect::<Vec<_>>()[..]].concat());
+
+    assert_eq!(node.done(&["backup", "create", "clear"])[0]["has_keys"], false);
+    let refused = backup(&node, "restore clear --data none --address 127.0.0.1:0 --with-keys");
+    assert!(refused.code == 1 && refused.stderr.contains("no peer or IPNS keys"), "{}", refused.stderr);
+    assert!(!node.folder().join("none").exists());
+
+    node.done(&["backup", "keygen", "backup.key"]);
+    for line in ["create safe", "create safe", "prune safe --keep-last 1", "verify safe"] {
+        let run = backup(&node, &format!("{line} --encryption-key backup.key"));
+        assert!(run.code == 0 && !run.stderr.contains("lacks"), "{line}: {}", run.stderr);
+    }
+    let objects = fs::read_dir(node.folder().join("safe/catalogs")).unwrap().map(|entry| entry.unwrap().path());
+    let objects: Vec<_> = objects.filter(|path| path.to_str().unwrap().ends_with("keys.age")).collect();
+    assert_eq!(objects.len(), 1);
+    let restore = "restore safe --encryption-key backup.key --address 127.0.0.1:0 --data";
+    assert_eq!(backup(&node, &format!("{restore} restored --with-keys")).code, 0);
+
+    fs::remove_file(&objects[0]).unwrap();
+    assert_eq!(backup(&node, "verify safe --encryption-key backup.key").code, 1);
+    assert_eq!(backup(&node, &format!("{restore} damaged --with-keys")).code, 1);
+    let unasked = backup(&node, &format!("{restore} unasked"));
+    assert!(unasked.code == 0 && unasked.stderr.contains("--with-keys"), "{}", unasked.stderr);
+    assert!(!node.folder().join("unasked/node-1/swarm").exists());
+
+    node.kill();
+    fs::write(node.folder().join("restored/blockraft.toml"), FETCHING).unwrap();
+    node.start_again_with(&["--data", "restored"]);
+    assert_eq!(node.done(&["key", "list", "--client", "restored/client"]), keys);
+    assert_eq!(node.done(&["name", "resolve", &id, "--client", "restored/client"])[0]["path"], format!("/ipfs/{cid}"));
+}
+
 /// Kubo 0.40.1 has made the keys, for this test alone.
 #[test]
 fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {

@@ -1,5 +1,7 @@
 //! The checks of the IPFS network: three nodes in a swarm of Kubo's daemons, on loopback alone.
 
+pub(crate) mod names;
+pub(crate) mod peer;
 pub(crate) mod plan;
 
 mod announce;
@@ -10,12 +12,10 @@ mod content;
 mod load;
 mod lone;
 mod migration;
-mod names;
 mod networks;
 mod nuisances;
 mod orders;
 mod owners;
-mod peer;
 mod pins;
 mod privacy;
 mod readers;

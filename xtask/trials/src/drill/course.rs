@@ -74,7 +74,7 @@ impl Course {
             site.members.kill(place);
         }
         match disaster {
-            Disaster::Disk | Disaster::Quorum | Disaster::Takeover | Disaster::Backup => {}
+            Disaster::Disk | Disaster::Quorum | Disaster::Takeover | Disaster::Backup | Disaster::Names => {}
             Disaster::StaleStart => {
                 site.run("rm -r blockraft-data; mv snapshots blockraft-data")?;
                 self.start_lost_members()?;
@@ -121,7 +121,7 @@ impl Course {
                 match control {
                     Some(Control::NoRestore) => break,
                     Some(Control::WrongOwner) => line = line.replace("alice", "bob"),
-                    Some(Control::NoRenewal | Control::LostPack) | None => {}
+                    Some(Control::NoRenewal | Control::LostPack | Control::NoKeys) | None => {}
                 }
             }
             site.enter(&line)?;

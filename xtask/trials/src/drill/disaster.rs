@@ -14,6 +14,8 @@ pub(super) enum Disaster {
     StaleStart,
     /// All members are lost, and a backup is left
     Backup,
+    /// All members are lost, and an encrypted backup in S3 has their IPNS keys
+    Names,
     /// All members are lost, and an old disk snapshot is left
     Snapshot,
     /// The bucket is lost, and an old mirror is left
@@ -32,6 +34,7 @@ impl Disaster {
             Self::Quorum => "recovery.md#recover-from-permanent-quorum-loss",
             Self::Takeover | Self::StaleStart => "takeover.md#restore-without-copying",
             Self::Backup => "backup.md#restore-a-cluster",
+            Self::Names => "#restore-an-encrypted-backup",
             Self::Snapshot => "#start-from-a-disk-snapshot",
             Self::Bucket => "#replace-a-lost-bucket",
             Self::Pin => "backup.md#undo-a-delete",
@@ -40,7 +43,7 @@ impl Disaster {
     }
 
     pub(super) const fn has_bucket(self) -> bool {
-        !matches!(self, Self::Backup | Self::Snapshot | Self::Pin)
+        !matches!(self, Self::Backup | Self::Names | Self::Snapshot | Self::Pin)
     }
 
     /// The places of the members that are lost, and return after the procedure.
@@ -48,7 +51,7 @@ impl Disaster {
         match self {
             Self::Disk => &[2],
             Self::Quorum | Self::Snapshot => &[1, 2],
-            Self::Takeover | Self::StaleStart | Self::Backup => &[0, 1, 2],
+            Self::Takeover | Self::StaleStart | Self::Backup | Self::Names => &[0, 1, 2],
             Self::Bucket | Self::Pin | Self::PinPoint => &[],
         }
     }
@@ -64,6 +67,8 @@ pub(super) enum Control {
     WrongOwner,
     /// The packs are deleted after a takeover
     LostPack,
+    /// The restore isn't asked for the keys
+    NoKeys,
 }
 
 impl Control {
@@ -74,6 +79,7 @@ impl Control {
             Self::NoRestore => (Disaster::Pin, "alice has lost the pin `shared`"),
             Self::WrongOwner => (Disaster::Pin, "bob has the unwanted pin `shared`"),
             Self::LostPack => (Disaster::Takeover, "the bucket is damaged"),
+            Self::NoKeys => (Disaster::Names, "Kubo doesn't resolve"),
         }
     }
 }

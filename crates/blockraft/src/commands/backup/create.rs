@@ -4,6 +4,7 @@ use blockraft_backup::{BackupError, Created, OnLack};
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::GraphError;
 use blockraft_health::catalog_fault;
+use blockraft_input::shown::escaped;
 use blockraft_server::backup::ClusterSource;
 use clap::Args;
 use serde_json::json;
@@ -33,7 +34,7 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
     target.create()?;
-    let (repository, progress) = target.open(output)?;
+    let (repository, progress) = target.open(output).await?;
     let mut source = ClusterSource::new(client.clone(), connection.config()?.cluster);
     let created = locks.apply(repository).create_with(&mut source, OnLack::GoOn).await;
     progress.finish();
@@ -56,6 +57,9 @@ pub(super) async fn run(
              write; see `blockraft status`",
         );
     }
+    for key in &backup.missing_keys {
+        output.warn(escaped(format_args!("the backup lacks {key}")));
+    }
     if let Some(fault) = fault {
         output.warn(format_args!("keep the earlier backups until the catalogs agree; {fault}"));
     }
@@ -65,6 +69,7 @@ pub(super) async fn run(
         let mut object = ls::object(&backup);
         (object["new_blocks"], object["written_bytes"]) = (json!(new_blocks), json!(written_bytes));
         object["lost"] = json!(lost);
+        (object["has_keys"], object["missing_keys"]) = (json!(backup.swarm_keys.is_some()), json!(backup.missing_keys));
         object
     })?;
     let (bytes, written) = (size::human(backup.bytes), size::human(written_bytes));
@@ -88,6 +93,10 @@ Requires the `admin` credentials. After a failure, run the command again: blocks
 that were already copied are kept. Up to 10,000 blocks that all members have
 lost are skipped and listed, and the exit code is then 1.
 
+An encrypted backup includes the peer and IPNS keys. A warning names any that
+are missing, for example because a member is down.
+
 Prints the backup id.
 JSON: {\"id\", \"cluster\", \"formation\", \"time\", \"index\", \"blocks\", \"bytes\",
-  \"new_blocks\", \"written_bytes\", \"lost_blocks\", \"lost\": their CIDs}";
+  \"new_blocks\", \"written_bytes\", \"lost_blocks\", \"lost\": their CIDs, \"has_keys\",
+  \"missing_keys\"}";

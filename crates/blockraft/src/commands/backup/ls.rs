@@ -40,7 +40,7 @@ pub(super) async fn run(
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let target = target.for_reading(output).await?;
-    let (repository, _) = target.open(output)?;
+    let (repository, _) = target.open(output).await?;
     let failed = |error| target.failure(&error);
     if let Some(id) = id {
         let backup = repository.find(Some(&id)).await.map_err(failed)?;

@@ -43,7 +43,7 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
     if let Some(days) = keep_days {
         retention = retention.keep_within(days * Duration::from_hours(24));
     }
-    let (repository, progress) = target.open(output)?;
+    let (repository, progress) = target.open(output).await?;
     let repository = locks.apply(repository);
     let before = if dry_run { None } else { ids(&repository).await };
     let pruned = if dry_run { repository.preview_prune(&retention).await } else { repository.prune(&retention).await };

@@ -6,6 +6,7 @@ use std::time::Duration;
 use blockraft::address;
 use blockraft_backup::{BackupError, OnLack, Search};
 use blockraft_blocks::Cid;
+use blockraft_input::shown::escaped;
 use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;
@@ -16,6 +17,7 @@ use serde_json::json;
 use crate::commands::backup::target::{TargetArgument, parse_id, parse_time};
 use crate::commands::backup::{ls, restore_root, state};
 use crate::commands::bucket::parse_target;
+use crate::commands::cluster_config::read_lists;
 use crate::commands::pin::expiry;
 use crate::connection::{ConnectionArguments, parse_cid};
 use crate::exit::{Exit, Failure};
@@ -45,6 +47,13 @@ pub(crate) struct Arguments {
     /// Also restore access tokens, including any that were revoked after the backup
     #[arg(long, conflicts_with = "root")]
     with_tokens: bool,
+    /// Replace the backup's default denylist, or its named list, with this file. Can be repeated
+    #[arg(long, value_name = "[NAME=]FILE", conflicts_with = "root")]
+    denylist: Vec<String>,
+    /// Also restore the peer and IPNS keys of an encrypted backup. The new node then publishes the original cluster's
+    /// names, so that cluster must be stopped
+    #[arg(long, conflicts_with_all = ["root", "take_over"])]
+    with_keys: bool,
     /// Skip blocks that are lost or in damaged packs. The new node reports them as damaged
     #[arg(long, conflicts_with = "root")]
     accept_data_loss: bool,
@@ -87,7 +96,8 @@ async fn new_node(
     folder: &Path,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
-    let (repository, progress) = target.open(output)?;
+    let denylists = read_lists(&arguments.denylist)?;
+    let (repository, progress) = target.open(output).await?;
     let mut search = Search::default();
     search.up_to.clone_from(&arguments.id);
     search.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
@@ -98,6 +108,7 @@ async fn new_node(
             _ => target.failure(&error),
         })?;
     let mut options = RestoreOptions::default();
+    options.denylists = denylists;
     options.address.clone_from(&arguments.address);
     options.bucket.clone_from(&arguments.bucket);
     if arguments.take_over {
@@ -112,7 +123,7 @@ async fn new_node(
         (options.bucket, options.takeover) = (Some(bucket), Some(takeover));
         options.bucket_opener = Some(s3_opener(target.settings()?.clone()));
     }
-    options.with_tokens = arguments.with_tokens;
+    (options.with_tokens, options.with_keys) = (arguments.with_tokens, arguments.with_keys);
     options.on_lack = search.on_lack;
     let mut restored = restore(&repository, &backup, folder, &options).await;
     // Corrupted blocks show only when they are read.
@@ -129,6 +140,9 @@ async fn new_node(
         let failure = Failure::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
         match (error.find_cause(), error.find_cause()) {
             (Some(BackupError::Incomplete { .. } | BackupError::Lost { .. }), _) => failure.hint(LACKS_BLOCKS),
+            (Some(BackupError::Damaged { key, .. }), _) if key.ends_with("keys") => {
+                failure.hint("restore without --with-keys, or choose another backup with --id")
+            }
             (Some(cause), _) => Failure { hint: target.failure(cause).hint, ..failure },
             (_, Some(InitError::Folder(DataDirError::Exists { .. }))) => {
                 failure.hint("a restore makes a new cluster: name an empty or missing folder")
@@ -166,7 +180,12 @@ async fn new_node(
         backup.blocks
     );
     let tokens = (!arguments.with_tokens).then_some(TOKENS);
-    let (not_restored, remarks): (Vec<_>, Vec<_>) = NOT_RESTORED.into_iter().chain(tokens).unzip();
+    let keys = if backup.swarm_keys.is_some() { KEYS_NOT_ASKED_FOR } else { NO_KEYS };
+    let keys = (!arguments.with_keys).then_some(("ipns_keys", keys));
+    let (not_restored, remarks): (Vec<_>, Vec<_>) = keys.into_iter().chain(NOT_RESTORED).chain(tokens).unzip();
+    for key in backup.missing_keys.iter().filter(|_| arguments.with_keys) {
+        output.warn(escaped(format_args!("the backup lacks {key}")));
+    }
     output.line(text, || {
         json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder, "not_restored": not_restored, "pin_expiry_paused": is_pin_expiry_paused })
     })?;
@@ -181,9 +200,11 @@ async fn new_node(
         "For `serve --members`, all members need the new secret: `blockraft secret --ca {data_dir}` prints it."
     ));
     remarks.into_iter().for_each(|remark| output.remark(remark));
-    output.remark(
-        "Public pins, sites and the denylist are as in the backup: repeat later takedowns before you let users in.",
-    );
+    output.remark(if options.denylists.is_empty() {
+        "Public pins, sites and the denylist are as in the backup: repeat later takedowns before you let users in."
+    } else {
+        "The given denylists apply from the first start. Public pins, sites and other denylists are as in the backup."
+    });
     if is_pin_expiry_paused {
         output.warn(expiry::PAUSED);
     }
@@ -197,11 +218,15 @@ async fn new_node(
 }
 
 /// What no backup holds: the word in JSON, and the remark.
-const NOT_RESTORED: [(&str, &str); 3] = [
-    ("ipns_keys", "IPNS keys and the peer id aren't restored: import your copies of the keys, and publish again."),
+const NOT_RESTORED: [(&str, &str); 2] = [
     ("local_settings", "Local settings aren't restored: copy blockraft.toml and the files that it names."),
     ("certificates", "The old clients' certificates aren't valid for the new cluster; see `blockraft client --help`."),
 ];
+
+const NO_KEYS: &str = "IPNS keys and the peer id aren't restored: import your copies of the keys, and publish again.";
+
+const KEYS_NOT_ASKED_FOR: &str =
+    "The backup has peer and IPNS keys, which aren't restored: to get them, restore again with --with-keys.";
 
 const LACKS_BLOCKS: &str =
     "`blockraft backup verify` shows which backups are intact; --accept-data-loss restores all other blocks";
@@ -209,8 +234,8 @@ const LACKS_BLOCKS: &str =
 const TOKENS: (&str, &str) = ("tokens", "The new cluster has no tokens; `blockraft token add` makes new ones.");
 
 const AFTER_HELP: &str = "\
---data works without a running cluster. The new cluster has a new id and new
-keys. Add members to it with `blockraft members invite --ca DIR`. After a
+--data works without a running cluster. The new cluster has a new id and a new
+CA. Add members to it with `blockraft members invite --ca DIR`. After a
 failure, run the command again: blocks that were already restored are kept.
 If any pins expire, the new cluster starts with pin_expiry_paused set to true.
 

@@ -63,7 +63,7 @@ pub(super) async fn run(
             .hint("choose a state with --at or --id; `blockraft backup ls TARGET --id ID --long` shows the owners"),
         error => Failure::failed(&attempt, &error),
     };
-    let (repository, _) = target.open(output)?;
+    let (repository, _) = target.open(output).await?;
     let client = connection.connect().await?;
     let plan = if owner.is_some() || *no_owner {
         RootRestore::plan_for(&repository, id, root.clone(), owner.as_ref()).await

@@ -1,10 +1,11 @@
 //! Opens the target of a backup command, and explains its failures.
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use blockraft_backup::{BackupError, Patience, Repository};
+use blockraft_backup::{BackupError, EncryptionKey, Patience, Repository};
 use blockraft_client::GraphError;
 use blockraft_input::value;
 use blockraft_objects_s3::{S3Settings, Target};
@@ -28,12 +29,18 @@ pub(super) struct TargetArgument {
     /// immediately
     #[arg(long, value_name = "FILE", value_parser = typed::path())]
     keys: Option<PathBuf>,
+    /// Encrypt and decrypt the backups with this key file, from `backup keygen`. Use it from a location's first backup on
+    #[arg(long, value_name = "FILE", env = "BLOCKRAFT_BACKUP_KEY_FILE", hide_env_values = true, value_parser = typed::path())]
+    encryption_key: Option<PathBuf>,
     /// How long to keep retrying each time the bucket is unavailable
     #[arg(long, value_name = "TIME", default_value = "15m", value_parser = typed::seconds(0..=7 * 24 * 3_600))]
     retry_for: u64,
     /// Read once, since the file may be a pipe.
     #[arg(skip)]
     settings: OnceLock<Box<S3Settings>>,
+    /// Also read once.
+    #[arg(skip)]
+    key: OnceLock<Box<EncryptionKey>>,
 }
 
 #[derive(Debug, Args)]
@@ -49,7 +56,7 @@ impl TargetArgument {
     pub(super) async fn for_reading(self, output: &Output) -> Result<Self, Failure> {
         let found = self.located(output).await?;
         // The states can be read without the notice.
-        let moved = found.repository(output, None)?.moved_to().await.unwrap_or_default();
+        let moved = found.repository(output, None).await?.moved_to().await.unwrap_or_default();
         let own = found.split().map(|(above, name)| format!("{above}/{name}"));
         if let Some(address) = moved.filter(|address| own.as_ref() != Some(address)) {
             output.warn(format_args!(
@@ -63,7 +70,7 @@ impl TargetArgument {
 
     /// The place to read from: the target, or the only folder of a cluster in a target without backups.
     async fn located(self, output: &Output) -> Result<Self, Failure> {
-        let (repository, failure) = (self.repository(output, None)?, |error| self.failure(&error));
+        let (repository, failure) = (self.repository(output, None).await?, |error| self.failure(&error));
         let Some(name) = repository.find_cluster_folder().await.map_err(failure)? else {
             // The backups can be read without this hint.
             for (name, id) in repository.cluster_folders().await.unwrap_or_default() {
@@ -93,13 +100,13 @@ impl TargetArgument {
     }
 
     /// Opens the repository, with a bar that shows its progress.
-    pub(super) fn open(&self, output: &Output) -> Result<(Repository, Progress), Failure> {
+    pub(super) async fn open(&self, output: &Output) -> Result<(Repository, Progress), Failure> {
         let progress = Progress::new(Some(0), output.format());
-        let (repository, bar) = (self.repository(output, Some(progress.clone()))?, progress.clone());
+        let (repository, bar) = (self.repository(output, Some(progress.clone())).await?, progress.clone());
         Ok((repository.on_progress(move |done, total| bar.reach_of(done, total)), progress))
     }
 
-    fn repository(&self, output: &Output, bar: Option<Progress>) -> Result<Repository, Failure> {
+    async fn repository(&self, output: &Output, bar: Option<Progress>) -> Result<Repository, Failure> {
         let store = self.target.open(self.settings()?).map_err(|error| self.failure(&error.into()))?;
         let format = output.format();
         let patience = Patience::new(Duration::from_secs(self.retry_for), move |error, left| {
@@ -107,7 +114,20 @@ impl TargetArgument {
             let warn = || Output::new(format).warn(&text);
             bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
         });
-        Ok(Repository::new(store).with_patience(patience))
+        let repository = Repository::new(store).with_patience(patience);
+        repository.with_key(self.key()?).await.map_err(|error| self.failure(&error))
+    }
+
+    fn key(&self) -> Result<Option<EncryptionKey>, Failure> {
+        let Some(file) = &self.encryption_key else { return Ok(None) };
+        let key = match self.key.get() {
+            Some(known) => known,
+            None => {
+                let key = read_key(file)?;
+                self.key.get_or_init(|| Box::new(key))
+            }
+        };
+        Ok(Some(key.as_ref().clone()))
     }
 
     pub(super) fn settings(&self) -> Result<&S3Settings, Failure> {
@@ -124,7 +144,7 @@ impl TargetArgument {
 
     /// The id of the last backup or restore point up to `time`.
     pub(super) async fn id_at(&self, time: u64, output: &Output) -> Result<String, Failure> {
-        let repository = self.repository(output, None)?;
+        let repository = self.repository(output, None).await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         if let Ok(newest) = repository.find_at(u64::MAX).await
             && time.max((now + CLOCK_SKEW_MAX).as_secs()) < newest.time
@@ -150,6 +170,8 @@ impl TargetArgument {
 
     /// Makes a missing folder.
     pub(super) fn create(&self) -> Result<(), Failure> {
+        // A bad key file leaves no directory behind.
+        self.key()?;
         self.target.create(self.settings()?).map(drop).map_err(|error| self.failure(&error.into()))
     }
 
@@ -186,6 +208,13 @@ impl TargetArgument {
             BackupError::Locked { .. } => {
                 failure.hint("wait for that run; if it was killed, wait ten minutes or add --break-locks")
             }
+            BackupError::KeyMissing | BackupError::WrongKey => failure.hint(
+                "name the key file that these backups were made with, in --encryption-key or BLOCKRAFT_BACKUP_KEY_FILE",
+            ),
+            BackupError::NotEncrypted => failure.hint(
+                "to use this location, omit --encryption-key and unset BLOCKRAFT_BACKUP_KEY_FILE; for encrypted \
+                 backups, choose a new directory or prefix",
+            ),
             _ => failure,
         }
     }
@@ -195,6 +224,15 @@ impl LockArgument {
     pub(super) fn apply(&self, repository: Repository) -> Repository {
         if self.break_locks { repository.breaking_locks() } else { repository }
     }
+}
+
+fn read_key(file: &Path) -> Result<EncryptionKey, Failure> {
+    let failed = |error: &(dyn std::error::Error + 'static)| {
+        Failure::failed(format_args!("reading the key file {}", file.display()), error)
+            .hint("name the key file of these backups; for a new location, `blockraft backup keygen FILE` creates one")
+    };
+    let text = File::open(file).and_then(|file| blockraft_input::text::read(file, KEY_FILE_BYTES_MAX));
+    text.map_err(|error| failed(&error))?.parse::<EncryptionKey>().map_err(|error| failed(&error))
 }
 
 /// A date as seconds since 1970.
@@ -211,3 +249,5 @@ pub(super) fn parse_id(text: &str) -> Result<String, String> {
 
 /// How far the time of a state may be ahead of this machine's clock without a warning.
 const CLOCK_SKEW_MAX: Duration = Duration::from_mins(5);
+
+const KEY_FILE_BYTES_MAX: u64 = 64 << 10;

@@ -23,7 +23,7 @@ pub(crate) struct Arguments {
 
 pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
     let target = target.for_reading(output).await?;
-    let (repository, progress) = target.open(output)?;
+    let (repository, progress) = target.open(output).await?;
     let depth = match (quick, repair) {
         (true, _) => Depth::Names,
         (_, true) => Depth::Repair,

@@ -1,0 +1,68 @@
+//! The peer and IPNS keys of a backup, which only an encrypted repository stores.
+
+use blockraft_objects::ObjectStore;
+use blockraft_packs::layout::{CATALOGS, read};
+use blockraft_packs::manifest::{Backup, digest};
+use blockraft_types::NodeId;
+
+use crate::error::BackupError;
+use crate::repository::Repository;
+use crate::source::{Source, SwarmKey};
+
+/// A store that encrypts. Nothing else asks a source for keys, or serializes them.
+pub(crate) struct KeyStore<'a>(&'a dyn ObjectStore);
+
+/// The name, the holder and the secret of a key.
+type Stored = (String, u64, Vec<u8>);
+
+impl<'a> KeyStore<'a> {
+    /// `None` for a clear repository.
+    pub(crate) fn of(repository: &'a Repository) -> Option<Self> {
+        repository.is_encrypted().then(|| Self(&*repository.store))
+    }
+
+    /// Stores the keys of `source`, and notes them in `backup`. Returns the bytes written.
+    pub(crate) async fn save(self, source: &dyn Source, backup: &mut Backup) -> Result<u64, BackupError> {
+        let (keys, missing) = source.swarm_keys().await;
+        backup.missing_keys = missing;
+        if keys.is_empty() {
+            return Ok(0);
+        }
+        let stored: Vec<Stored> =
+            keys.iter().map(|key| (key.name.clone(), key.holder.0, key.expose().into())).collect();
+        let bytes =
+            postcard::to_allocvec(&(FORMAT, stored)).map_err(|error| BackupError::Source(error.to_string().into()))?;
+        let length = bytes.len() as u64;
+        backup.swarm_keys = Some((length, digest(&bytes)));
+        self.0.put(&object_key(&backup.id), bytes.into()).await?;
+        Ok(length)
+    }
+}
+
+impl Repository {
+    /// The peer and IPNS keys in a backup.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    #[doc(hidden)]
+    pub async fn swarm_keys(&self, backup: &Backup) -> Result<Vec<SwarmKey>, BackupError> {
+        let Some((length, expected)) = &backup.swarm_keys else { return Ok(Vec::new()) };
+        let key = object_key(&backup.id);
+        let Some(bytes) = read(&*self.store, &key, 0..*length).await?.filter(|bytes| digest(bytes) == *expected) else {
+            return Err(BackupError::Damaged { id: backup.id.clone(), key });
+        };
+        let Ok((FORMAT, stored)) = postcard::from_bytes::<(u8, Vec<Stored>)>(&bytes) else {
+            return Err(BackupError::Newer { key });
+        };
+        Ok(stored.into_iter().map(|(name, holder, secret)| SwarmKey::new(name, NodeId(holder), secret)).collect())
+    }
+}
+
+fn object_key(id: &str) -> String {
+    format!("{CATALOGS}/{id}.{SUFFIX}")
+}
+
+/// Stands in the place of a chunk's number, so that the keys are pruned with the catalog.
+pub(crate) const SUFFIX: &str = "keys";
+
+const FORMAT: u8 = 1;

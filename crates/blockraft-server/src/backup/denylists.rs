@@ -1,0 +1,68 @@
+//! Replaces denylists in a restored catalog that has no log yet, so that the node never serves with the older ones.
+
+use std::collections::BTreeMap;
+
+use anyhow::{anyhow, ensure};
+use blockraft_catalog::settings_records::{Head, PART_BYTES, SETTINGS, Stored, cid_of};
+use blockraft_catalog::{
+    BatchBuilder, BatchLimits, ClusterVersion, GraphCommand, Label, ReferenceChange, RequestCommand, Target,
+};
+use blockraft_log::Anchor;
+
+use crate::backup::offline_host::RestoredCatalog;
+use crate::cluster_settings::operations::valid;
+use crate::expiry_pause::entry_after;
+use crate::settings::shared::{NAMED_DENYLISTS_MAX, is_denylist};
+
+pub(super) fn check(lists: &BTreeMap<String, String>) -> Result<(), anyhow::Error> {
+    ensure!(lists.len() <= NAMED_DENYLISTS_MAX, "a restore takes at most {NAMED_DENYLISTS_MAX} denylists");
+    for (key, list) in lists {
+        ensure!(
+            is_denylist(key),
+            "{key:?} is no denylist: use http_denylist, or http_denylist.NAME with a-z, 0-9, - and _"
+        );
+        ensure!(!list.trim().is_empty(), "the list for {key} is empty: write a comment line (#) to deny nothing");
+        valid(key, list).map_err(|error| anyhow!("{key}: {error}"))?;
+    }
+    Ok(())
+}
+
+/// The lists are written into the catalog, because the node may have no local block store yet. The next change of a
+/// list deletes what remains of the backup's version.
+pub(super) fn replace(catalog: &mut RestoredCatalog, lists: &BTreeMap<String, String>) -> Result<(), anyhow::Error> {
+    for (key, list) in lists {
+        apply(catalog, [RequestCommand::RaiseVersion(ClusterVersion::Denylists)])?;
+        let run = Stored { generation: catalog.state().position.index.0, bytes: list.len() };
+        for (page, bytes) in list.as_bytes().chunks(PARTS_PER_ENTRY * PART_BYTES).enumerate() {
+            let mut parts = Vec::new();
+            for (number, part) in bytes.chunks(PART_BYTES).enumerate() {
+                let name = Label::new(run.part_name(key, page * PARTS_PER_ENTRY + number))?;
+                let change = ReferenceChange { name, expected: None, target: Some(Target(cid_of(&part))) };
+                parts.push(RequestCommand::ChangeReference(change));
+            }
+            apply(catalog, parts)?;
+        }
+        let name = Label::new(format!("{SETTINGS}{key}"))?;
+        let expected = catalog.reader().reference(&name)?.value.map(|head| head.target);
+        let target = Some(Target(cid_of(&Head { claimed: run.generation, value: Some(vec![run]) })));
+        apply(catalog, [RequestCommand::ChangeReference(ReferenceChange { name, expected, target })])?;
+    }
+    Ok(())
+}
+
+fn apply(
+    catalog: &mut RestoredCatalog,
+    commands: impl IntoIterator<Item = RequestCommand>,
+) -> Result<(), anyhow::Error> {
+    let mut batch = BatchBuilder::new(BatchLimits::default());
+    for command in commands {
+        batch.push_any(GraphCommand::Request(command))?;
+    }
+    let state = catalog.state();
+    let entry = entry_after(Anchor { position: state.position, chain: state.chain }, batch)?;
+    catalog.apply_any(&[entry], |_| None)?;
+    Ok(())
+}
+
+/// This many parts with the longest names fit into a batch.
+const PARTS_PER_ENTRY: usize = 2_048;

@@ -1,0 +1,36 @@
+//! `blockraft backup keygen`.
+
+use std::path::PathBuf;
+
+use blockraft_backup::EncryptionKey;
+use blockraft_transport_quic::pki::files::write_secret;
+use clap::Args;
+use serde_json::json;
+
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::typed;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct Arguments {
+    /// The key file to create. An existing file is never overwritten
+    #[arg(value_parser = typed::path())]
+    file: PathBuf,
+}
+
+pub(super) fn run(Arguments { file }: &Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let shown = file.display().to_string();
+    write_secret(file, EncryptionKey::generate().to_key_file().as_bytes())
+        .map_err(|error| Failure::failed(format_args!("creating the key file {shown}"), &error))?;
+    output.line(&shown, || json!({ "file": shown }))?;
+    output.remark("Keep a copy away from the cluster and the backups. Without this key, no backup can be restored.");
+    Ok(Exit::Done)
+}
+
+const AFTER_HELP: &str = "\
+The file has the format of `age-keygen`, and only its owner can read it. Pass it
+to the other backup commands with --encryption-key or BLOCKRAFT_BACKUP_KEY_FILE.
+
+Prints the path.
+JSON: {\"file\"}";

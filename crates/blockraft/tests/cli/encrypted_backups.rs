@@ -1,0 +1,77 @@
+//! Encrypted backups in a directory.
+
+use std::collections::{BTreeMap, HashSet};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use blockraft_blocks::{HashCode, Multihash};
+
+use crate::harness::{LoneNode, program};
+
+fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            found.extend(files(&path));
+        } else {
+            found.insert(path.clone(), fs::read(path).unwrap());
+        }
+    }
+    found
+}
+
+#[test]
+fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
+    let node = LoneNode::start();
+    let (content, pin_name, token_name) = ("the confidential minutes", "board-meeting", "build-robot");
+    let cid = node.put(content.as_bytes());
+    node.done(&["pin", "add", &cid, "--name", pin_name]);
+    node.done(&["token", "add", token_name, "--scope", "read"]);
+    node.done(&["backup", "keygen", "key"]);
+    node.done(&["backup", "keygen", "other"]);
+    let key_file = node.folder().join("key");
+    let key = fs::read_to_string(&key_file).unwrap();
+    assert_eq!(fs::metadata(&key_file).unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!((node.run(&["backup", "keygen", "key"]).code, fs::read_to_string(&key_file).unwrap()), (1, key.clone()));
+    node.done(&["backup", "create", "clear"]);
+    node.done(&["backup", "create", "safe", "--encryption-key", "key"]);
+
+    let (clear, encrypted) = (files(&node.folder().join("clear")), files(&node.folder().join("safe")));
+    let hash = Multihash::of(HashCode::Sha2_256, content.as_bytes());
+    for secret in [content.as_bytes(), pin_name.as_bytes(), token_name.as_bytes(), hash.digest()] {
+        let holds = |bytes: &Vec<u8>| bytes.windows(secret.len()).any(|window| window == secret);
+        assert_eq!((clear.values().any(holds), encrypted.values().any(holds)), (true, false));
+    }
+    // This covers the rest of the catalog, such as the token's hash.
+    let parts: HashSet<&[u8]> = clear.values().flat_map(|bytes| bytes.windows(16)).collect();
+    assert!(!encrypted.values().flat_map(|bytes| bytes.windows(16)).any(|part| parts.contains(part)));
+
+    let commands: [&[&str]; 5] =
+        [&["create"], &["ls"], &["verify", "--repair"], &["prune", "--keep-last", "1"], &["restore", "--data", "new"]];
+    let cases: [(&[&str], &str); 3] = [
+        (&["safe"], "no key was given"),
+        (&["safe", "--encryption-key", "other"], "a different key"),
+        (&["clear", "--encryption-key", "key"], "holds unencrypted data"),
+    ];
+    for command in commands {
+        for (arguments, reason) in cases {
+            let run = node.run(&[&["backup"], command, arguments].concat());
+            assert!(run.code == 1 && run.stderr.contains(reason), "{command:?} {arguments:?}: {}", run.stderr);
+        }
+    }
+    assert_eq!((files(&node.folder().join("clear")), files(&node.folder().join("safe"))), (clear, encrypted));
+    assert!(!node.folder().join("new").exists());
+    let secret = key.lines().last().unwrap();
+    let pasted = node.run(&["backup", "ls", "safe", "--encryption-key", secret]);
+    assert!(pasted.code == 2 && !pasted.stderr.contains(secret));
+
+    let mut verify = program(node.folder());
+    verify.args(["backup", "verify", "safe"]).env("BLOCKRAFT_BACKUP_KEY_FILE", "key");
+    assert!(verify.output().unwrap().status.success());
+    node.done(&["pin", "rm", &cid]);
+    node.done(&["gc", "--remove"]);
+    node.done(&["backup", "restore", "safe", "--root", &cid, "--encryption-key", "key"]);
+    assert_eq!(node.run(&["cat", &cid]).text(), content);
+}
