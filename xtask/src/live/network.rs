@@ -19,15 +19,17 @@ use crate::process;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Network {
     Loopback,
-    /// Three hosts for servers and one for clients, with an MTU of 1,500.
-    Hosts,
+    /// Three hosts for servers and one for clients.
+    Hosts {
+        mtu: u16,
+    },
 }
 
 impl Network {
     /// Replaces this process by one with the same arguments in private namespaces. There, makes the hosts and returns.
     ///
     /// Downloads have to be done before.
-    pub fn enter_hosts() -> Result<Self> {
+    pub fn enter_hosts(mtu: u16) -> Result<Self> {
         let own = fs::read_link("/proc/self/ns/net").context(NEEDS)?;
         if std::env::var_os(OUTER_NAMESPACE).is_none_or(|outer| own == outer) {
             let is_root = fs::metadata("/proc/self")?.uid() == 0;
@@ -41,13 +43,13 @@ impl Network {
             again.arg(std::env::current_exe()?).args(std::env::args_os().skip(1)).env(OUTER_NAMESPACE, own);
             return Err(again.exec()).context(NEEDS);
         }
-        process::capture(Command::new("sh").args(["-ec", HOSTS_SCRIPT])).context(NEEDS)?;
-        Ok(Self::Hosts)
+        process::capture(Command::new("sh").args(["-ec", HOSTS_SCRIPT]).env("MTU", mtu.to_string())).context(NEEDS)?;
+        Ok(Self::Hosts { mtu })
     }
 
     /// Moves addresses on loopback to the hosts, in turn.
     pub fn spread(self, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
-        if self == Self::Hosts {
+        if self != Self::Loopback {
             for (address, host) in addresses.iter_mut().zip((1..=3).cycle()) {
                 address.set_ip(Ipv4Addr::new(10, 77, 0, host).into());
             }
@@ -66,10 +68,10 @@ impl Network {
     }
 
     /// The name in a description of the method.
-    pub const fn words(self) -> &'static str {
+    pub fn words(self) -> String {
         match self {
-            Self::Loopback => "loopback",
-            Self::Hosts => "hosts of their own (network namespaces, MTU 1,500)",
+            Self::Loopback => "loopback".to_owned(),
+            Self::Hosts { mtu } => format!("hosts of their own (network namespaces, MTU {mtu})"),
         }
     }
 }
@@ -77,11 +79,11 @@ impl Network {
 const HOSTS_SCRIPT: &str = "
 mount -t tmpfs none /run
 ip link set lo up
-ip link add lan mtu 1500 up type bridge
+ip link add lan mtu $MTU up type bridge
 ip address add 10.77.0.9/24 dev lan
 for n in 1 2 3; do
     ip netns add host$n
-    ip link add port$n mtu 1500 type veth peer name eth0 mtu 1500 netns host$n
+    ip link add port$n mtu $MTU type veth peer name eth0 mtu $MTU netns host$n
     ip link set port$n master lan up
     nsenter --net=/run/netns/host$n sh -ec \"ip address add 10.77.0.$n/24 dev eth0; ip link set eth0 up; ip link set lo up\"
 done";

@@ -28,9 +28,11 @@ mod rafts;
 mod restarts;
 mod row;
 mod samples;
+mod serial;
 mod stage;
 mod stall;
 mod svg;
+mod threads;
 mod timed;
 pub(crate) mod transfers;
 pub(crate) mod upkeep;
@@ -177,14 +179,21 @@ enum Part {
     Jobs,
     /// The speed of puts while a node fills (only if named, or with --hosts)
     Growth,
+    /// The CPU time of the consensus loop and the other serial parts, for puts and an add (only if named)
+    Serial,
     /// Durable writes of three `RaftNode` processes over QUIC, compared with etcd (only if named)
     RaftNode,
 }
 
 impl Part {
-    /// Whether the part compares systems, runs on hosts, and has bars in the plot.
+    /// Whether the part compares systems, and has bars in the plot.
     const fn compares(self) -> bool {
         matches!(self, Self::Compare | Self::Jobs | Self::Growth)
+    }
+
+    /// Whether the part works with `--hosts` and `--beside`.
+    const fn takes_hosts(self) -> bool {
+        self.compares() || matches!(self, Self::Serial)
     }
 }
 
@@ -229,8 +238,8 @@ impl Bench {
 
     /// Refuses options that the chosen parts would ignore.
     fn check(&self) -> Result<()> {
-        if self.compare.hosts && !self.only.iter().all(|part| part.compares()) {
-            bail!("--hosts works with the parts compare, jobs and growth: measure other parts without --hosts");
+        if self.compare.hosts && !self.only.iter().all(|part| part.takes_hosts()) {
+            bail!("--hosts works with the parts compare, jobs, growth and serial: measure other parts without --hosts");
         }
         if !self.far_bucket.cases.is_empty() && !self.wants(Part::FarBucket) {
             bail!("--cases needs --only far-bucket");
@@ -252,7 +261,7 @@ impl Bench {
         if self.wants(Part::Jobs) {
             kubo::install()?.context(kubo::LACKING)?;
         }
-        Network::enter_hosts()
+        Network::enter_hosts(self.compare.mtu)
     }
 
     /// The comparison is measured if no part is chosen, or if an option asks for a comparison. With a file alone, the
@@ -263,13 +272,14 @@ impl Bench {
         }
         if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
             return !part.compares()
-                && !matches!(part, Part::Pins | Part::RaftNode)
+                && !matches!(part, Part::Pins | Part::Serial | Part::RaftNode)
                 && !matches!(
                     part,
                     Part::Imports | Part::Collection | Part::Http | Part::Folders | Part::Bucket | Part::FarBucket
                 );
         }
-        let lacks_part = self.compare.is_wanted() && !self.only.iter().any(|part| part.compares());
+        let uses_options = |part: &Part| if self.compare.peers { part.compares() } else { part.takes_hosts() };
+        let lacks_part = self.compare.is_wanted() && !self.only.iter().any(uses_options);
         let is_implied = part == Part::Compare && (self.only.is_empty() || lacks_part || self.compare.is_special());
         is_implied || self.only.contains(&part)
     }
@@ -312,6 +322,10 @@ impl Bench {
             Part::Pins => pins::measure(stage, self.many_pins),
             Part::Jobs => self.jobs.measure(stage, &self.compare, self.seconds, self.repeats),
             Part::Growth => growth::measure(stage, &self.compare.releases(&stage.programs)?, self.growth_blocks),
+            Part::Serial => {
+                let releases = self.compare.releases(&stage.programs)?;
+                serial::measure(stage, &releases, self.seconds, self.repeats)
+            }
             Part::RaftNode => {
                 raft_node::measure(stage, &raft_node::program(workspace, &self.choice)?, self.seconds, self.repeats)
             }
@@ -369,6 +383,7 @@ mod tests {
     fn hosts_bring_the_three_comparisons_and_long_rounds() {
         assert_eq!(parts("--hosts --json rows.json"), Some(vec![Part::Compare, Part::Jobs, Part::Growth]));
         assert_eq!(parts("--hosts --only jobs --peers"), Some(vec![Part::Jobs]));
+        assert_eq!(parts("--hosts --mtu 9000 --only serial --beside ../older"), Some(vec![Part::Serial]));
         assert_eq!(Line::parse_from(["bench", "--hosts"]).bench.seconds, 10);
     }
 
@@ -389,6 +404,8 @@ mod tests {
             "--hosts --only kills",
             "--hosts --goals",
             "--fill-blocks 5",
+            "--mtu 9000",
+            "--hosts --mtu 1000",
             "--only kills --plot a.svg",
         ] {
             assert_eq!(parts(line), None, "{line}");

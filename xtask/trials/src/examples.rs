@@ -32,6 +32,8 @@ Examples:
   cargo xtask bench --hosts --peers --plot results.svg
       Compare with etcd and Kubo across network namespaces, and grow a node to ten million blocks.
       Takes about half an hour (docs/reference/performance.md).
+  cargo xtask bench --hosts --mtu 9000 --only serial
+      Measure the CPU time of the consensus loop and the other serial parts, with jumbo frames.
   cargo xtask bench --only puts --json out.json
       Measure one part in depth.";
 

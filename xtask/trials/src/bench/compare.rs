@@ -41,10 +41,14 @@ pub(crate) struct Compare {
     #[arg(long, conflicts_with_all = ["beside", "minutes", "operations", "block_kib", "block_bytes", "clients"])]
     goals: bool,
 
-    /// Measure the parts compare, jobs and growth under real conditions: servers on hosts of their own with an MTU of 1,500,
+    /// Measure the parts compare, jobs and growth under real conditions: servers on hosts of their own,
     /// filled stores, rounds of 10 seconds. Compares blocks of 1 and 256 KiB with 1 and 64 clients, unless told otherwise
     #[arg(long, conflicts_with_all = ["goals", "naive", "minutes"])]
     pub(crate) hosts: bool,
+
+    /// With --hosts: the MTU of the network, such as 9000 for jumbo frames
+    #[arg(long, default_value_t = 1_500, requires = "hosts", value_parser = clap::value_parser!(u16).range(1_280..))]
+    pub(crate) mtu: u16,
 
     /// With --hosts: how many small blocks each system holds before the comparison
     #[arg(long, default_value_t = 500_000, requires = "hosts", value_parser = clap::value_parser!(u64).range(1..))]

@@ -85,7 +85,10 @@ impl Jobs {
             contest.small_files(&kubo)?;
             let mib = self.large_mib;
             let root = contest.add_large_file(&kubo, mib, "add")?;
-            contest.read(&format!("cat, {mib} MiB"), &format!("cat?arg={root}"), mib << 20)?;
+            // After an add, a node reads from the disk, and then from the page cache.
+            for read in ["first", "second"] {
+                contest.read(&format!("cat, {mib} MiB, {read} read"), &format!("cat?arg={root}"), mib << 20)?;
+            }
             contest.add_large_file(&kubo, mib, "add --cid-version=1")?;
             contest.uploads(seconds)?;
         }

@@ -139,7 +139,7 @@ impl<'a> Rounds<'a> {
                 started.seat_client(steps)?;
             }
             // Between hosts, a round lasts its full time unless the disk would fill up.
-            let bytes_max = if stage.network == Network::Hosts { room_for_round(stage)? } else { BYTES_MAX };
+            let bytes_max = if stage.network == Network::Loopback { BYTES_MAX } else { room_for_round(stage)? };
             score.add(&measure(stage, started, cell, seconds, bytes_max, end)?)
         });
     }

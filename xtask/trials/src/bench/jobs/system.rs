@@ -35,7 +35,7 @@ impl System {
     pub(crate) fn nodes(network: Network, release: &Nodes, folder: &Path, count: usize) -> Result<Self> {
         let mut members = Members::form_on(network, &release.programs, folder, count, Lifetime::Ours)?;
         // Kubo has no TLS, and no other machine reaches the hosts.
-        let settings = format!("http_insecure = {}\n", network == Network::Hosts);
+        let settings = format!("http_insecure = {}\n", network != Network::Loopback);
         (0..count).try_for_each(|place| members.configure_http(place, &[API], &settings))?;
         members.gather(START_TIME_MAX)?;
         let follower = (members.leader(START_TIME_MAX)? + 1) % count;
