@@ -269,8 +269,11 @@ fn run<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread) {
         let mut items = VecDeque::new();
         loop {
             raft.shared.inbox.take(&mut items, raft.clock.next());
+            raft.replica.gate_mut().begin_turn();
             raft.tick_if_due();
-            if let ControlFlow::Break(reason) = raft.turn(&mut items, &apply) {
+            let turned = raft.turn(&mut items, &apply);
+            raft.replica.gate_mut().end_turn();
+            if let ControlFlow::Break(reason) = turned {
                 return reason;
             }
         }

@@ -96,6 +96,15 @@ pub trait AppendGate: Send + 'static {
     fn snapshot_support(&self) -> SnapshotSupport {
         SnapshotSupport::Unknown
     }
+
+    /// Called by a loop that runs as a thread, before it handles its waiting events. The gate may put off waking other
+    /// threads until [`end_turn`](Self::end_turn), so that they get the work of all these events at once.
+    #[doc(hidden)]
+    fn begin_turn(&mut self) {}
+
+    /// Follows each [`begin_turn`](Self::begin_turn), before the loop sleeps or stops.
+    #[doc(hidden)]
+    fn end_turn(&mut self) {}
 }
 
 /// Whether a gate provides snapshots, which decides how far the log is compacted.

@@ -231,6 +231,23 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.inbox.push(Item::Gate(event)).map_err(|_| Stopped)
     }
 
+    /// As [`gate`](Self::gate), for an event that can wait for the next event, [`wake`](Self::wake) or tick. The order
+    /// of events is kept.
+    ///
+    /// # Errors
+    ///
+    /// [`Stopped`].
+    #[doc(hidden)]
+    pub fn gate_quietly(&self, event: G::Event) -> Result<(), Stopped> {
+        self.shared.inbox.push_quietly(Item::Gate(event)).map_err(|_| Stopped)
+    }
+
+    /// Lets the gate handle the events of [`gate_quietly`](Self::gate_quietly) now.
+    #[doc(hidden)]
+    pub fn wake(&self) {
+        self.shared.inbox.wake();
+    }
+
     /// Sends a peer's message of `bytes` bytes to the gate.
     ///
     /// Never waits: when too many such messages wait already, the message is dropped, as by a network.

@@ -40,6 +40,8 @@ struct Waiting<O, E> {
     gate_messages: Load,
     gate_payloads: Load,
     messages_dropped: u64,
+    /// Whether a loop that runs as a thread should take the items now, instead of at its next tick.
+    is_urgent: bool,
     /// Set while a loop that runs as a future waits for an item.
     waker: Option<Waker>,
     /// Set once, when the loop ends: from then on every item is refused.
@@ -84,6 +86,7 @@ impl<O, E> Inbox<O, E> {
             gate_messages: Load::default(),
             gate_payloads: Load::default(),
             messages_dropped: 0,
+            is_urgent: false,
             waker: None,
             ended: false,
         };
@@ -99,6 +102,25 @@ impl<O, E> Inbox<O, E> {
         }
         self.append(waiting, item);
         Ok(())
+    }
+
+    /// As [`push`](Self::push), but a sleeping thread takes the item only with a later one, after [`wake`](Self::wake) or
+    /// at its next tick. A future is woken as usual, since that needs no change of threads.
+    pub(crate) fn push_quietly(&self, item: Item<O, E>) -> Result<(), Item<O, E>> {
+        let mut waiting = self.waiting.lock();
+        if waiting.ended {
+            return Err(item);
+        }
+        waiting.items.push_back(item);
+        let waker = waiting.waker.take();
+        drop(waiting);
+        waker.into_iter().for_each(Waker::wake);
+        Ok(())
+    }
+
+    /// Wakes the loop if any item waits.
+    pub(crate) fn wake(&self) {
+        self.wake_with(self.waiting.lock());
     }
 
     /// Queues a peer's message if there is room.
@@ -172,21 +194,28 @@ impl<O, E> Inbox<O, E> {
     }
 
     fn append(&self, mut waiting: MutexGuard<'_, Waiting<O, E>>, item: Item<O, E>) {
-        let was_empty = waiting.items.is_empty();
         waiting.items.push_back(item);
+        self.wake_with(waiting);
+    }
+
+    fn wake_with(&self, mut waiting: MutexGuard<'_, Waiting<O, E>>) {
+        if waiting.items.is_empty() {
+            return;
+        }
+        let was_urgent = core::mem::replace(&mut waiting.is_urgent, true);
         let waker = waiting.waker.take();
         drop(waiting);
         if let Some(waker) = waker {
             waker.wake();
-        } else if was_empty {
+        } else if !was_urgent {
             self.arrived.notify_one();
         }
     }
 
-    /// Takes all waiting items into `items`; if none waits, waits for the next item until `deadline`.
+    /// Takes all waiting items into `items`; if none is urgent, waits for one that is until `deadline`.
     pub(crate) fn take(&self, items: &mut VecDeque<Item<O, E>>, deadline: Instant) {
         let mut waiting = self.waiting.lock();
-        self.arrived.wait_while_until(&mut waiting, |waiting| waiting.items.is_empty(), deadline);
+        self.arrived.wait_while_until(&mut waiting, |waiting| !waiting.is_urgent, deadline);
         self.hand_out(waiting, items);
     }
 
@@ -204,6 +233,7 @@ impl<O, E> Inbox<O, E> {
 
     fn hand_out(&self, mut waiting: MutexGuard<'_, Waiting<O, E>>, items: &mut VecDeque<Item<O, E>>) {
         waiting.waker = None;
+        waiting.is_urgent = false;
         waiting.messages = Load::default();
         waiting.gate_messages = Load::default();
         let payloads = core::mem::take(&mut waiting.gate_payloads);

@@ -518,8 +518,12 @@ impl Wiring {
         let tell = async move {
             let mut group = Vec::new();
             while 0 < inputs.recv_many(&mut group, APPLIED_INPUTS_MAX).await {
-                if teller.gate(Inputs::each(core::mem::take(&mut group), |input| input)).is_err() {
+                let can_wait = group.iter().all(|input| matches!(input, Input::Applied { .. }));
+                if teller.gate_quietly(Inputs::each(core::mem::take(&mut group), |input| input)).is_err() {
                     return;
+                }
+                if !can_wait {
+                    teller.wake();
                 }
             }
         };

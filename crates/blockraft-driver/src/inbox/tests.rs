@@ -1,5 +1,5 @@
 use std::collections::VecDeque;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use blockraft_types::NodeId;
 
@@ -33,6 +33,28 @@ fn a_flood_of_peers_is_dropped_and_what_the_node_sends_itself_never_is() {
 
     assert!(queue.push_gate_message(1, 5 * BYTES_MAX), "a single message always fits");
     assert!(!queue.push_gate_message(2, 1), "the bytes count as well");
+}
+
+#[test]
+fn a_quiet_item_keeps_its_place_and_wakes_no_thread() {
+    let queue = queue();
+    let ends_early = |wait: Duration| {
+        let (mut items, deadline) = (VecDeque::new(), Instant::now() + wait);
+        queue.take(&mut items, deadline);
+        assert!(matches!(items.front(), Some(Item::Gate(1))));
+        Instant::now() < deadline
+    };
+    queue.push_quietly(Item::Gate(1)).unwrap();
+    queue.push(Item::Gate(2)).unwrap();
+    assert!(ends_early(Duration::from_secs(60)));
+
+    queue.push_quietly(Item::Gate(1)).unwrap();
+    queue.wake();
+    assert!(ends_early(Duration::from_secs(60)));
+
+    queue.wake();
+    queue.push_quietly(Item::Gate(1)).unwrap();
+    assert!(!ends_early(Duration::from_millis(10)));
 }
 
 #[tokio::test]

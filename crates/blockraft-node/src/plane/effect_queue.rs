@@ -52,6 +52,9 @@ pub(crate) struct Serve {
 pub(crate) struct EffectSender {
     waiting: Weak<Mutex<Effects>>,
     added: mpsc::Sender<()>,
+    is_holding: bool,
+    /// Whether effects were added since the last wake-up.
+    has_added: bool,
 }
 
 #[derive(Debug)]
@@ -63,7 +66,8 @@ pub(crate) struct EffectReceiver {
 /// Both ends of an empty queue.
 pub(crate) fn new() -> (EffectSender, EffectReceiver) {
     let (waiting, (sender, receiver)) = (Arc::default(), mpsc::channel(1));
-    (EffectSender { waiting: Arc::downgrade(&waiting), added: sender }, EffectReceiver { waiting, added: receiver })
+    let sender = EffectSender { waiting: Arc::downgrade(&waiting), added: sender, is_holding: false, has_added: false };
+    (sender, EffectReceiver { waiting, added: receiver })
 }
 
 impl Effects {
@@ -90,17 +94,30 @@ impl Effects {
 
 impl EffectSender {
     /// Lets `add` push effects, and then wakes the receiver once. Without a receiver, the effects are dropped.
-    pub(crate) fn send<T>(&self, add: impl FnOnce(&mut dyn FnMut(Effect<VouchedBlock>)) -> T) -> T {
-        let (waiting, mut has_added) = (self.waiting.upgrade().unwrap_or_default(), false);
+    pub(crate) fn send<T>(&mut self, add: impl FnOnce(&mut dyn FnMut(Effect<VouchedBlock>)) -> T) -> T {
+        let waiting = self.waiting.upgrade().unwrap_or_default();
         // Locked for each effect, so that the receiver's thread never waits for `add`.
         let result = add(&mut |effect| {
             waiting.lock().push(effect);
-            has_added = true;
+            self.has_added = true;
         });
-        if has_added {
-            let _or_woken_already = self.added.try_send(());
+        if !self.is_holding {
+            self.release();
         }
         result
+    }
+
+    /// Puts off the wake-ups of [`send`](Self::send) until [`release`](Self::release).
+    pub(crate) const fn hold(&mut self) {
+        self.is_holding = true;
+    }
+
+    /// Wakes the receiver if effects were added.
+    pub(crate) fn release(&mut self) {
+        self.is_holding = false;
+        if core::mem::take(&mut self.has_added) {
+            let _or_woken_already = self.added.try_send(());
+        }
     }
 }
 

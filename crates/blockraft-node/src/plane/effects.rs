@@ -176,6 +176,14 @@ impl Plane {
         let _ = self.driver.gate(inputs.into());
     }
 
+    /// The end of a successful push can wait for the peer's receipt, which wakes the loop.
+    fn tell_pushed(&self, outcome: PushOutcome, inputs: Inputs) {
+        let _ = self.driver.gate_quietly(inputs);
+        if outcome != PushOutcome::Sent {
+            self.driver.wake();
+        }
+    }
+
     async fn store(&self, block: VouchedBlock, space: Space) {
         let (name, length) = (*block.multihash(), block.bytes().len());
         let begun = Instant::now();
@@ -308,7 +316,7 @@ impl Plane {
             Ok((header, body)) => self.transfer(to, Bulk { header, body }).await,
             Err(_) => PushOutcome::Failed,
         };
-        self.tell(Inputs::each(pushes, move |(ticket, _)| Input::PushEnded { to, ticket, outcome }));
+        self.tell_pushed(outcome, Inputs::each(pushes, move |(ticket, _)| Input::PushEnded { to, ticket, outcome }));
     }
 
     fn send(&self, to: NodeId, message: &Message) {
@@ -325,7 +333,7 @@ impl Plane {
     async fn push(&self, to: NodeId, ticket: RemoteTicket, block: &VouchedBlock) {
         let header = BulkHeader::Push { ticket, name: *block.multihash() };
         let outcome = self.bulk(to, &header, block.bytes().clone(), Some(block.checksum())).await;
-        self.tell(Input::PushEnded { to, ticket, outcome });
+        self.tell_pushed(outcome, Input::PushEnded { to, ticket, outcome }.into());
     }
 
     async fn send_chunk(&self, to: NodeId, export: ExportTicket, remote: RemoteTicket, chunk: Option<Chunk>) {

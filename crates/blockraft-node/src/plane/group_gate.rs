@@ -155,4 +155,12 @@ impl AppendGate for GroupGate {
     fn is_obstructed(&self) -> bool {
         self.gate.is_obstructed()
     }
+
+    fn begin_turn(&mut self) {
+        self.effects.hold();
+    }
+
+    fn end_turn(&mut self) {
+        self.effects.release();
+    }
 }

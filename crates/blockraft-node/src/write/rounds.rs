@@ -1,5 +1,6 @@
 //! Lets writes wait for their [rounds](Schedule). On long lines no write waits: a round takes mostly the time of the line.
 
+use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
 use blockraft_member::freshness::Moment;
@@ -28,6 +29,8 @@ pub(crate) struct Pacer {
 pub(crate) struct Round {
     schedule: watch::Sender<Schedule>,
     writes: OpenWrites,
+    /// The callers of [`Rounds::join`] that haven't [started](Self::start_caller) their writes yet.
+    unstarted: AtomicUsize,
 }
 
 impl Pacer {
@@ -83,7 +86,8 @@ impl Pacer {
     /// Begins a round with so many writes.
     pub(crate) fn begin(&mut self, writes: usize) -> Round {
         let writes = writes * self.load_factor;
-        Round { schedule: self.schedule.clone(), writes: self.decide(|schedule, now| schedule.begin(now, writes)) }
+        let writes = self.decide(|schedule, now| schedule.begin(now, writes));
+        Round { schedule: self.schedule.clone(), writes, unstarted: AtomicUsize::new(0) }
     }
 
     /// Uses the schedule without a signal of change.
@@ -94,6 +98,13 @@ impl Pacer {
             false
         });
         decision.expect("the channel calls the closure")
+    }
+}
+
+impl Round {
+    /// Records that a caller has started its writes, and returns whether it is the last of the round.
+    pub(crate) fn start_caller(&self) -> bool {
+        self.unstarted.fetch_sub(1, Ordering::AcqRel) == 1
     }
 }
 
@@ -117,6 +128,7 @@ impl Rounds {
             let (mut pacer, mut gathered) = (Pacer::new(distance), Vec::new());
             while pacer.gather(&mut queue, &mut gathered, |(writes, _)| *writes).await.is_some() {
                 let round = Arc::new(pacer.begin(gathered.iter().map(|(writes, _)| writes).sum()));
+                round.unstarted.store(gathered.len(), Ordering::Release);
                 for (_, caller) in gathered.drain(..) {
                     // The caller may have gone away.
                     let _ = caller.send(Arc::clone(&round));

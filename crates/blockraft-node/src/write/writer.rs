@@ -51,7 +51,7 @@ use crate::waiting::Waiting;
 use crate::write::distance::Distance;
 use crate::write::late_puts::LatePuts;
 use crate::write::put_timer::{Counts, PutTimer};
-use crate::write::rounds::{Pacer, Rounds};
+use crate::write::rounds::{Pacer, Round, Rounds};
 use crate::write::writer::recent_leaves::RecentLeaves;
 
 /// A command waiting for the next batch.
@@ -305,7 +305,7 @@ impl Writer {
                             _round = self.transfers.join(1).await;
                         }
                         let name = *block.multihash();
-                        let (hold, mut open) = self.open_puts(vec![block]);
+                        let (hold, mut open) = self.open_puts(vec![block], _round.as_deref());
                         let mut open = open.pop().expect("each block gets a put");
                         let (outcome, view) = self.spread(&mut open, &name, Instant::now()).await;
                         _hold = Some(hold);
@@ -369,14 +369,20 @@ impl Writer {
     }
 
     /// Has the data plane begin to spread blocks. Returns a put for each block, in order.
-    fn open_puts(&self, blocks: Vec<Block>) -> (Hold<'_>, Vec<OpenPut<'_>>) {
+    ///
+    /// Only the last caller of a round wakes the consensus loop, so that the round shares its transfers and its sync. If
+    /// a caller was cancelled, the loop's next event or tick takes the puts of the others.
+    fn open_puts(&self, blocks: Vec<Block>, round: Option<&Round>) -> (Hold<'_>, Vec<OpenPut<'_>>) {
         let first = self.next_put.fetch_add(blocks.len() as u64, Ordering::Relaxed);
         let ops = first..first + blocks.len() as u64;
         let open = |op| OpenPut { op, place: Some(self.waiting.puts.wait(op)) };
         let mut open: Vec<OpenPut<'_>> = ops.clone().map(PutId).map(open).collect();
         let put = |(op, block): (u64, Block)| Input::Put { op: PutId(op), payload: block.into() };
-        if self.driver.gate(Inputs::each(ops.clone().zip(blocks), put)).is_err() {
+        if self.driver.gate_quietly(Inputs::each(ops.clone().zip(blocks), put)).is_err() {
             open.iter_mut().for_each(|put| put.place = None);
+        }
+        if round.is_none_or(Round::start_caller) {
+            self.driver.wake();
         }
         (Hold { driver: &self.driver, ops }, open)
     }
@@ -483,8 +489,8 @@ impl OpenPut<'_> {
 
 impl Drop for Hold<'_> {
     fn drop(&mut self) {
-        // A stopped driver holds no payload.
-        let _ = self.driver.gate(Inputs::each(self.ops.clone(), |op| Input::PutClosed { op: PutId(op) }));
+        // A stopped driver holds no payload. A later put that needs the capacity queues behind this input.
+        let _ = self.driver.gate_quietly(Inputs::each(self.ops.clone(), |op| Input::PutClosed { op: PutId(op) }));
     }
 }
 

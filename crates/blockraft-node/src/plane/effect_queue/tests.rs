@@ -15,7 +15,7 @@ fn ready(op: u64) -> Effect<VouchedBlock> {
 
 #[test]
 fn the_receiver_wakes_once_for_all_waiting_effects_and_gets_the_last_ones() {
-    let (sender, mut receiver) = new();
+    let (mut sender, mut receiver) = new();
     let mut take = || receiver.take().now_or_never().map(|effects| effects.map(|effects| effects.ready));
     sender.send(|_| {});
     assert_eq!(take(), None);
@@ -29,13 +29,29 @@ fn the_receiver_wakes_once_for_all_waiting_effects_and_gets_the_last_ones() {
 }
 
 #[test]
+fn held_effects_wake_the_receiver_once_at_their_release() {
+    let (mut sender, mut receiver) = new();
+    let mut take = || receiver.take().now_or_never().flatten().map(|effects| effects.ready);
+    sender.hold();
+    for op in [1, 2] {
+        sender.send(|push| push(ready(op)));
+        assert_eq!(take(), None);
+    }
+    sender.release();
+    assert_eq!(take(), Some(vec![PutId(1), PutId(2)]));
+    sender.hold();
+    sender.release();
+    assert_eq!(take(), None);
+}
+
+#[test]
 fn only_small_blocks_outside_the_reserve_share_a_write() {
     for (length, space, shares) in [
         (SMALL_BYTES_MAX, Space::Common, true),
         (SMALL_BYTES_MAX + 1, Space::Common, false),
         (1, Space::Reserve, false),
     ] {
-        let (sender, mut receiver) = new();
+        let (mut sender, mut receiver) = new();
         sender.send(|push| push(store(vec![0; length], space)));
         let effects = receiver.take().now_or_never().unwrap().unwrap();
         assert_eq!([effects.stores.len(), effects.others.len()], [shares, !shares].map(usize::from));
@@ -44,7 +60,7 @@ fn only_small_blocks_outside_the_reserve_share_a_write() {
 
 #[test]
 fn no_payload_is_kept_without_a_receiver() {
-    let ((sender, receiver), bytes) = (new(), Bytes::from(vec![0; 10]));
+    let ((mut sender, receiver), bytes) = (new(), Bytes::from(vec![0; 10]));
     sender.send(|push| push(store(bytes.clone(), Space::Common)));
     assert!(!bytes.is_unique());
     drop(receiver);
@@ -54,7 +70,7 @@ fn no_payload_is_kept_without_a_receiver() {
 
 #[test]
 fn deletes_share_a_write() {
-    let (sender, mut receiver) = new();
+    let (mut sender, mut receiver) = new();
     let names = ["a", "b"].map(|text| *Block::hash(HashCode::Sha2_256, text).multihash());
     sender.send(|push| names.into_iter().for_each(|name| push(Effect::Delete { name })));
     assert_eq!(receiver.take().now_or_never().unwrap().unwrap().deletes, names);

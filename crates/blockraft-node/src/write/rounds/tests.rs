@@ -33,6 +33,15 @@ async fn a_round_that_hangs_holds_up_the_next_for_a_bounded_time() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_the_last_caller_of_a_round_wakes_the_consensus_loop() {
+    for (callers, expected) in [(1, &[true][..]), (3, &[false, false, true][..])] {
+        let rounds = Rounds::start(Distance::default());
+        let joined = join_all((0..callers).map(|_| rounds.join(1))).await;
+        assert_eq!(joined.iter().flatten().map(|round| round.start_caller()).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn other_commands_than_small_writes_never_wait() {
     assert_eq!(wait_beside(Distance::default(), WRITES_MIN, 0).await, Duration::ZERO);
 }

@@ -185,7 +185,7 @@ impl Writer {
             Step::Spread(block) => Some(block.clone()),
             _ => None,
         };
-        let (hold, mut open) = self.open_puts(courses.iter().filter_map(block).collect());
+        let (hold, mut open) = self.open_puts(courses.iter().filter_map(block).collect(), round.as_deref());
         let mut outcomes = Vec::with_capacity(open.len());
         let all = async {
             for put in &mut open {
