@@ -1,8 +1,7 @@
 //! `cargo xtask ci`: the checks of the main branch, in two tiers, with their times.
 //!
-//! The first tier always runs, and so does `seeds` of the second tier. The first tier's duration predicts which
-//! rotating steps fit the time limits. A failed step doesn't hide later failures: the table at the end
-//! names them all.
+//! The first tier always runs. Its duration predicts which steps of the second tier fit the time limits. A failed step
+//! doesn't hide later failures: the table at the end names them all.
 
 mod bare;
 mod deny;
@@ -28,8 +27,8 @@ use crate::workspace::Workspace;
 
 /// Run the checks of the main branch
 ///
-/// The first tier and `seeds` always run. So does the first rotating step that is expected to finish within 85 minutes
-/// of the start. Further steps run if they are expected to finish within 60 minutes.
+/// The first tier always runs. Then come `seeds` and the first rotating step, if they are expected to finish within 80
+/// minutes of the start. Further steps run if they are expected to finish within 60 minutes.
 ///
 /// Rotating steps whose paths changed in the last 50 commits go first. The commit hash breaks ties, and for half of
 /// all commits it alone picks the first step, so that no step is skipped for ever.
@@ -62,7 +61,7 @@ impl Ci {
             for step in steps {
                 let tier = match step.when {
                     When::Alone | When::Waiting | When::Background => "",
-                    When::Afterwards => " (second tier, always)",
+                    When::Afterwards { .. } => " (second tier, first)",
                     When::Rotating { .. } => " (second tier, in rotation)",
                 };
                 println!("{:<10} {}{tier}", step.name, step.about);
@@ -96,18 +95,23 @@ impl Ci {
     /// `first` is the time that the first tier took.
     fn second_tier(&self, steps: &[&Step], rotation: &Rotation, workspace: &Workspace, first: Duration) -> Vec<Row> {
         let started = Instant::now();
-        let mut rows = run_all(steps, When::Afterwards, workspace);
+        let run_within = |step: &Step, percent: u32, limit: Duration| {
+            let end = first + started.elapsed() + first * percent / 100;
+            if self.full || !self.only.is_empty() || end <= limit {
+                return Row::of(step, workspace);
+            }
+            let reason = format!("would end at about {}; `cargo xtask ci --full` runs everything", clock(end));
+            Row::time(step.name, || bail!(Skipped(reason)))
+        };
+        let mut rows = Vec::new();
+        for step in steps {
+            let When::Afterwards { percent } = step.when else { continue };
+            rows.push(run_within(step, percent, FIRST_STEP_TIME_MAX));
+        }
         let mut one_has_run = false;
         for step in rotation.order(steps) {
             let When::Rotating { percent, .. } = step.when else { continue };
-            let end = first + started.elapsed() + first * percent / 100;
-            let limit = if one_has_run { TIME_MAX } else { FIRST_STEP_TIME_MAX };
-            let row = if self.full || !self.only.is_empty() || end <= limit {
-                Row::of(step, workspace)
-            } else {
-                let reason = format!("would end at about {}; `cargo xtask ci --full` runs everything", clock(end));
-                Row::time(step.name, || bail!(Skipped(reason)))
-            };
+            let row = run_within(step, percent, if one_has_run { TIME_MAX } else { FIRST_STEP_TIME_MAX });
             // A step that lacks a tool passes its turn to the next one.
             one_has_run |= !row.result.as_ref().is_err_and(|error| error.is::<Skipped>());
             rows.push(row);
@@ -191,8 +195,8 @@ fn clock(time: Duration) -> String {
 
 const TIME_MAX: Duration = Duration::from_secs(60 * 60);
 
-/// CI is aborted after 90 minutes, so even the first rotating step passes its turn if it would end later than this.
-const FIRST_STEP_TIME_MAX: Duration = Duration::from_secs(85 * 60);
+/// CI is aborted after 90 minutes, and the predictions are rough. So no step starts if it would end later than this.
+const FIRST_STEP_TIME_MAX: Duration = Duration::from_secs(80 * 60);
 
 #[cfg(test)]
 mod tests {
@@ -228,9 +232,11 @@ mod tests {
     fn a_slow_machine_runs_seeds_and_the_first_rotating_step_that_can_run() {
         let seeds = passing("seeds", STEPS.iter().find(|step| step.name == "seeds").unwrap().when);
         let unable = Step { run: |_| bail!(Skipped("no tool".to_owned())), ..rotating("unable", 10) };
-        let steps = [&seeds, &unable, &rotating("too long", 25), &rotating("next", 10), &rotating("last", 10)];
-        let rows = second_tier(&Ci::default(), &steps, 70);
+        let steps = [&seeds, &unable, &rotating("too long", 30), &rotating("next", 10), &rotating("last", 10)];
+        let rows = second_tier(&Ci::default(), &steps, 63);
         assert!(rows.iter().filter(|row| row.result.is_ok()).map(|row| row.name).eq(["seeds", "next"]));
+        let rows = second_tier(&Ci::default(), &steps, 70);
+        assert!(rows[0].verdict().starts_with("SKIPPED: would end at about 87:"));
     }
 
     #[test]

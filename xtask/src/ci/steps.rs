@@ -27,8 +27,11 @@ pub(crate) enum When {
     Waiting,
     /// The step needs only processor time, and runs at the lowest priority beside the waiting steps.
     Background,
-    /// The second tier, in every run.
-    Afterwards,
+    /// The start of the second tier, unless the machine is so slow that CI would be aborted.
+    Afterwards {
+        /// The step takes up to about this share of the first tier's time.
+        percent: u32,
+    },
     /// The second tier, when it is the step's turn or time allows.
     Rotating {
         /// In a clean clone, the step takes up to about this share of the first tier's time.
@@ -122,7 +125,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "seeds",
         about: "2,000 simulated clusters violate no invariant, and meet every situation",
-        when: When::Afterwards,
+        when: When::Afterwards { percent: 25 },
         run: |workspace| runs::sim(workspace, "--seeds 2000 --all-marks"),
     },
     Step {
