@@ -12,6 +12,7 @@ pub(crate) mod chroot;
 pub(crate) mod client;
 pub(crate) mod cluster_config;
 pub(crate) mod config;
+mod copying;
 pub(crate) mod dag;
 pub(crate) mod dev;
 pub(crate) mod export;

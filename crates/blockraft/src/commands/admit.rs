@@ -8,6 +8,7 @@ use blockraft_transport::PeerAddress;
 use clap::Args;
 use serde_json::json;
 
+use crate::commands::copying;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, of_unavailable};
 use crate::output::Output;
@@ -42,7 +43,8 @@ pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Resul
         Waiting::Named(name) => address_of(&name, &connection).await?,
     };
     let config = ClientConfig { prefer: connection.preferred().await?, ..connection.config()? };
-    let admitted = admit(&config, &address).await.map_err(|error| failure(&address, &error))?;
+    let admitted = copying::report_during(Box::pin(admit(&config, &address)), &connection, output).await;
+    let admitted = admitted.map_err(|error| failure(&address, &error))?;
     let Admitted { node, replaced, is_voter, key_warnings, .. } = admitted;
     key_warnings.iter().for_each(|warning| output.warn(escaped(warning)));
     let state = if is_voter { "votes" } else { "is catching up, and then votes" };
@@ -51,6 +53,9 @@ pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Resul
         format_args!("node {node} at {address} {state}{}", instead.concat()),
         || json!({ "node": node.0, "replaced": replaced, "votes": is_voter }),
     )?;
+    if !is_voter {
+        output.remark("`blockraft members list` shows how much it still has to copy");
+    }
     let mut members = connection.saved_members();
     if !members.iter().any(|member| member.node == node) {
         members.retain(|member| member.address != address && !replaced.contains(&member.node));
@@ -96,7 +101,7 @@ const AGAIN: &str =
 const AFTER_HELP: &str = "\
 The member gets a new id, copies all data, and then becomes a voter. Any
 previous member with the same address is removed permanently. The command waits
-up to --timeout for the promotion. After that, the member continues in the
-background.
+up to --timeout for the promotion, and reports how much is left to copy. After
+that, the member continues in the background.
 
 JSON: {\"node\", \"replaced\": the removed ids, \"votes\"}";

@@ -26,11 +26,11 @@ use tokio::time::{Instant, sleep};
 use crate::commands::admit::{self, AdmitArguments};
 use crate::commands::bucket::report;
 use crate::commands::can_stop::{self, CanStopArguments};
-use crate::commands::listen_setting;
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
 use crate::commands::status::asked::{buckets, newest_bucket, of_leader, reports};
 use crate::commands::transfer::{self, TransferArguments};
+use crate::commands::{copying, listen_setting};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::member_name::IdOrName;
@@ -417,7 +417,9 @@ async fn change_members(
             client.copy_keys_to(*member).await.iter().for_each(|warning| output.warn(escaped(warning)));
         }
     }
-    let outcome = ask(&client, connection, change.clone()).await;
+    let asking = Box::pin(ask(&client, connection, change.clone()));
+    let promotes = matches!(&change, MembershipChange::Reconfigure { promote, .. } if !promote.is_empty());
+    let outcome = if promotes { copying::report_during(asking, connection, output).await } else { asking.await };
     // With a short time limit, the client gives up before the leader says "not yet".
     if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(Failure { exit: Exit::Unknown, .. })) {
         warn_of_troubles(&client, &change, output).await;
