@@ -15,8 +15,7 @@ pub(crate) struct Progress {
 impl Progress {
     /// Creates a bar that is visible only on a terminal, and never with JSON.
     pub(crate) fn new(bytes: Option<u64>, format: Format) -> Self {
-        let watched = format == Format::Text && io::stderr().is_terminal();
-        let target = if watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
+        let target = if Self::is_visible(format) { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(bytes, target);
         let template = match bytes {
             Some(_) => "{wide_bar} {msg}{binary_bytes} of {binary_total_bytes}, {binary_bytes_per_sec}, {eta} to go",
@@ -26,6 +25,10 @@ impl Progress {
             bar.set_style(style);
         }
         Self { bar }
+    }
+
+    pub(crate) fn is_visible(format: Format) -> bool {
+        format == Format::Text && io::stderr().is_terminal()
     }
 
     /// As [`new`](Self::new), but counts copies of blocks instead of bytes.

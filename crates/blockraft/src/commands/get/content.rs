@@ -3,9 +3,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use blockraft_blocks::{Cid, Codec};
 use blockraft_client::ClientAccess;
 use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume_with};
-use blockraft_files::{cat, resolve};
+use blockraft_files::{BlockAccess, cat, resolve};
+use blockraft_graph::node::UnixFsNode;
 use blockraft_graph::path::ContentPath;
 use blockraft_input::shown::escaped;
 use futures::StreamExt;
@@ -43,7 +45,10 @@ pub(super) async fn write(
     let shown = path.to_string();
     let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
-    let progress = Progress::new(None, output.format());
+    // A resumed download counts only the bytes that it writes, and their total is unknown.
+    let shows_total = Progress::is_visible(output.format()) && !(resumes && to.exists());
+    let total = if shows_total { total_bytes(access, &root).await } else { None };
+    let progress = Progress::new(total, output.format());
     let access = access.clone().reading_ahead();
     let watch = |bytes| progress.advance(bytes);
     let (mut skipped, mut exit, mut hint) = (0_u64, Exit::Done, None);
@@ -85,6 +90,18 @@ pub(super) async fn write(
         Format::Text => Ok(()),
         Format::Json => output.line("", || json!({ "path": shown, "output": to, "files": files, "bytes": bytes })),
     }
+}
+
+/// The size that a root block claims for its content. The download itself reports errors.
+async fn total_bytes(access: &ClientAccess, root: &Cid) -> Option<u64> {
+    let name = *root.multihash().filter(|_| root.codec() == Codec::DAG_PB)?;
+    let block = access.get_blocks(&[name]).await.ok()?.pop()??;
+    claimed_bytes(&UnixFsNode::read(root, block.bytes()).ok()?)
+}
+
+/// For a directory, the result includes the blocks that hold links, so it is somewhat high.
+fn claimed_bytes(node: &UnixFsNode) -> Option<u64> {
+    node.message.file_size.or_else(|| node.links.iter().try_fold(0_u64, |sum, link| sum.checked_add(link.size?)))
 }
 
 /// Whether the remaining entries would fail in the same way.
@@ -131,9 +148,25 @@ pub(super) fn last_name(path: &ContentPath) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use blockraft_blocks::Cid;
     use blockraft_files::disk::RestoreError;
+    use blockraft_graph::dag_pb::PbLink;
+    use blockraft_graph::node::UnixFsNode;
+    use blockraft_graph::unixfs::UnixFs;
 
-    use super::failure;
+    use super::{claimed_bytes, failure};
+
+    #[test]
+    fn the_total_is_the_size_of_a_file_or_the_sum_of_the_links_of_a_directory() {
+        let total = |message: &'static [u8], sizes: [Option<u64>; 2]| {
+            let links = sizes.map(|size| PbLink { name: None, cid: "bafkqaaa".parse::<Cid>().unwrap(), size });
+            claimed_bytes(&UnixFsNode { links: links.into(), message: UnixFs::decode(&message.into()).unwrap() })
+        };
+        let (file_of_5_bytes, directory) = (b"\x08\x02\x18\x05", b"\x08\x01");
+        assert_eq!(total(file_of_5_bytes, [Some(3), Some(4)]), Some(5));
+        assert_eq!(total(directory, [Some(3), Some(4)]), Some(7));
+        assert_eq!([None, Some(u64::MAX)].map(|size| total(directory, [Some(3), size])), [None; 2]);
+    }
 
     #[test]
     fn an_existing_folder_is_answered_with_a_path_inside() {
