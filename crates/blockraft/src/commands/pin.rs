@@ -571,7 +571,8 @@ Examples:
 `CID  not pinned`, and removes direct pins if the CID has no recursive pin. Without --json, it
 lists the removed pins on standard error.
 `ls` prints `CID  recursive` or `CID  direct`, and the pin's name. A pin marked `incomplete` does
-not yet protect all of its blocks from garbage collection.
+not yet protect all of its blocks from garbage collection. Plain `ls` prints every root as a
+CIDv1; `ls --long` prints it as it was pinned, such as Qm….
 `ls CID` prints `CID  indirect through ROOT` for a block inside a pinned DAG.
 
 With --fetch, results are printed as they complete. If you interrupt the command, the cluster

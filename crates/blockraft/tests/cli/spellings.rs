@@ -20,6 +20,14 @@ fn an_added_file_stays_while_its_other_spelling_is_pinned() {
 }
 
 #[test]
+fn the_long_listing_shows_a_root_as_it_was_pinned() {
+    let (node, http) = LoneNode::start_with_http();
+    let [v0, v1] = add(&http, "");
+    assert_eq!(node.done(&["pin", "ls", "--long"])[0]["cid"], v0);
+    assert_eq!(node.done(&["pin", "ls"])[0]["cid"], v1);
+}
+
+#[test]
 fn a_folder_added_with_version_1_is_listed_with_version_1() {
     let (_node, http) = LoneNode::start_with_http();
     let folder = http.upload("add?cid-version=1&wrap-with-directory=true", b"wanted").done().pop().unwrap();
