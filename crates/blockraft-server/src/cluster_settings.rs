@@ -17,7 +17,9 @@ mod values;
 pub use crate::settings::shared::{DENYLIST, KEYS, is_denylist};
 pub use denylists::named_denylists;
 pub use differences::differences;
-pub use operations::{add_sites, deny, deny_in, get, is_pin_expiry_paused, list, replace_sites, set, unset};
+pub use operations::{
+    add_sites, deny, deny_in, get, is_pin_expiry_paused, list, list_sites, remove_site, replace_sites, set, unset,
+};
 pub use values::ClusterSettingError;
 
 /// The longest denylist in bytes. Other values have at most 4 MiB.

@@ -13,6 +13,7 @@ use crate::commands::add::AddArguments;
 use crate::commands::authority::AuthorityCommand;
 use crate::commands::backup::BackupCommand;
 use crate::commands::bench::BenchArguments;
+use crate::commands::block::BlockCommand;
 use crate::commands::bucket::BucketCommand;
 use crate::commands::cat::CatArguments;
 use crate::commands::client::ClientCommand;
@@ -42,6 +43,7 @@ use crate::commands::rm::RmArguments;
 use crate::commands::scrub::ScrubArguments;
 use crate::commands::secret::SecretArguments;
 use crate::commands::serve::ServeArguments;
+use crate::commands::site::SiteCommand;
 use crate::commands::stat::StatArguments;
 use crate::commands::status::StatusArguments;
 use crate::commands::token::TokenCommand;
@@ -82,8 +84,11 @@ pub(crate) enum Command {
     Config(ConfigCommand),
     /// Store files or standard input as raw blocks, and print their CIDs
     Put(PutArguments),
-    /// Download raw blocks (CID), or a file or directory (CID/)
+    /// Download a file or directory (CID/)
     Get(GetArguments),
+    /// Download raw blocks
+    #[command(subcommand)]
+    Block(BlockCommand),
     /// Check whether blocks exist
     Has(HasArguments),
     /// Print the sizes of blocks
@@ -98,6 +103,9 @@ pub(crate) enum Command {
     /// Manage references: mutable names for CIDs, with a history
     #[command(subcommand)]
     Ref(RefCommand),
+    /// Serve references as websites under their own host names
+    #[command(subcommand)]
+    Site(SiteCommand),
     /// Publish references as IPNS names, and resolve names
     #[command(subcommand)]
     Name(NameCommand),

@@ -32,9 +32,9 @@ pub(crate) const HELP_COLUMNS_MAX: usize = 100;
 const GROUPS: &[(&str, &[&str])] = &[
     ("Run a node", &["dev", "serve", "config", "secret", "init", "join"]),
     ("Files and DAGs", &["add", "get", "cat", "files", "import", "export", "dag"]),
-    ("Single blocks", &["put", "has", "stat", "ls", "rm"]),
+    ("Single blocks", &["put", "block", "has", "stat", "ls", "rm"]),
     ("Pins and garbage collection", &["pin", "ref", "gc", "imports"]),
-    ("IPNS names", &["name", "key"]),
+    ("Websites and IPNS names", &["site", "name", "key"]),
     ("Operate a cluster", &["status", "members", "scrub", "backup", "bucket", "bench", "recover"]),
     ("Access and certificates", &["client", "token", "owner", "lost-key", "authority"]),
     ("Shell", &["completions"]),

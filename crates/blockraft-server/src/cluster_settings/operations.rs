@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError};
-use blockraft_http::Denylist;
+use blockraft_http::{Denylist, Hosts};
 use blockraft_member::settings_records::{PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
-use blockraft_member::settings_store;
+use blockraft_member::settings_store::{self, Found};
 
 use crate::cluster_settings::denylists::{list_text, remove_list, replace_list};
 use crate::cluster_settings::list_file::FILE_RULE;
@@ -86,24 +86,57 @@ pub async fn add_sites(client: &Client, sites: &str) -> Result<(), ClusterSettin
     if added.is_empty() {
         return Err(ClusterSettingError::Invalid("there are no sites to append".to_owned()));
     }
-    let found = read(client, SITES).await?;
-    if found.claim.value.is_none() && has_own_sites(client).await? {
-        let problem = "members have http_sites in their own settings, which the cluster's list would override: \
-            set the complete list once without --append";
-        return Err(ClusterSettingError::Invalid(problem.to_owned()));
-    }
-    let before = text(&found, SITES)?;
-    if !before.is_empty() && valid(SITES, &before).is_err() {
-        return Err(ClusterSettingError::Foreign(SITES.to_owned()));
-    }
-    let mut all = sites_of(&before);
+    let (found, mut all) = sites_to_change(client).await?;
     for (host, name) in added {
         if let Some(other) = all.get(&host).filter(|other| **other != name) {
-            let problem = format!("{host} already serves the reference {other}: to change that, set the complete list");
+            let problem = format!("{host} already serves the reference {other}: first run `blockraft site rm {host}`");
             return Err(ClusterSettingError::Invalid(problem));
         }
         all.insert(host, name);
     }
+    write_sites(client, found, &all).await
+}
+
+/// Removes a host from the cluster's `http_sites`, and never undoes a concurrent change. Returns whether it was there.
+///
+/// # Errors
+/// See [`ClusterSettingError`]. The call may be repeated after any error.
+pub async fn remove_site(client: &Client, host: &str) -> Result<bool, ClusterSettingError> {
+    let mut removed = Hosts::default();
+    removed.add_site(host, "any").map_err(|error| ClusterSettingError::Invalid(error.to_string()))?;
+    let (found, mut all) = sites_to_change(client).await?;
+    let existed = removed.sites().any(|(normalised, _)| all.remove(normalised).is_some());
+    if existed {
+        // Even an empty list is written: `unset` could drop a site that was added meanwhile.
+        write_sites(client, found, &all).await?;
+    }
+    Ok(existed)
+}
+
+/// The references of the cluster's `http_sites` by host name; `None` if each member uses its own setting.
+///
+/// # Errors
+/// See [`ClusterSettingError`].
+pub async fn list_sites(client: &Client) -> Result<Option<BTreeMap<String, String>>, ClusterSettingError> {
+    get(client, SITES).await?.as_deref().map(stored_sites).transpose()
+}
+
+async fn sites_to_change(client: &Client) -> Result<(Found, BTreeMap<String, String>), ClusterSettingError> {
+    let found = read(client, SITES).await?;
+    if found.claim.value.is_none() && has_own_sites(client).await? {
+        let problem = "members have http_sites in their own settings, which the cluster's list would override: \
+            set the complete list once, with `blockraft config set http_sites HOST=REFERENCE,HOST=REFERENCE`";
+        return Err(ClusterSettingError::Invalid(problem.to_owned()));
+    }
+    let sites = stored_sites(&text(&found, SITES)?)?;
+    Ok((found, sites))
+}
+
+fn stored_sites(value: &str) -> Result<BTreeMap<String, String>, ClusterSettingError> {
+    valid(SITES, value).map(sites_of).map_err(|_| ClusterSettingError::Foreign(SITES.to_owned()))
+}
+
+async fn write_sites(client: &Client, found: Found, all: &BTreeMap<String, String>) -> Result<(), ClusterSettingError> {
     let all: Vec<String> = all.iter().map(|(host, name)| format!("{host}={name}")).collect();
     write(client, SITES, found, valid(SITES, &all.join(","))?).await
 }

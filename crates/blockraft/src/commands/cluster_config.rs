@@ -83,7 +83,7 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
         let dropped = cluster_settings::replace_sites(client, &value).await.map_err(failure)?;
         if !dropped.is_empty() {
             let hosts = dropped.join(", ");
-            output.warn(format_args!("no longer served: {hosts}. Use --append to add a site and keep the others"));
+            output.warn(format_args!("no longer served: {hosts}. `blockraft site add` keeps the other sites"));
         }
     } else if is_denylist(key) {
         replace_denylist(client, key, &value, output).await?;
@@ -224,7 +224,7 @@ fn parse_key(text: &str) -> Result<String, String> {
     Ok(blockraft_input::value::clean(text).to_owned())
 }
 
-fn failure(error: ClusterSettingError) -> Failure {
+pub(crate) fn failure(error: ClusterSettingError) -> Failure {
     match error {
         ClusterSettingError::Cluster(error) => pin::failure(&error),
         ClusterSettingError::Invalid(problem) => Failure::usage(problem),
@@ -240,7 +240,6 @@ Examples:
   blockraft config set http_denylist more.txt --append
   blockraft config set http_denylist.badbits badbits.deny
   blockraft config set http_sites www.example.org=www,docs.example.org=docs
-  blockraft config set http_sites blog.example.org=blog --append
   blockraft config set collect continuous
 
 Keys: http_denylist, http_sites, swarm_share, collect, collect_…, bucket_… and pin_expiry_paused.
@@ -248,7 +247,7 @@ Requires the `admin` credentials. The value replaces the cluster's previous valu
 each member's own setting. A member's own denylist still applies in addition, and so does each
 named list, whose key is http_denylist.NAME.
 
-Only members with http_gateway serve sites. `blockraft status` warns if there is no such member.
+To change a single site, use `blockraft site`.
 
 JSON: {\"key\", \"outcome\"}";
 

@@ -81,7 +81,10 @@ pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<
             .hint("write CID/ --output PATH"));
     }
     match (cids.is_empty(), paths.is_empty()) {
-        (_, true) => get_blocks(&cids, to.unwrap_or(Path::new("-")), &arguments, output).await,
+        (_, true) => {
+            let blocks = Blocks { cids: &cids, consistency: arguments.consistency.get(), warns_of_roots: true };
+            get_blocks(&blocks, to, &arguments.connection, output).await
+        }
         (true, false) => get_content(paths, to, &arguments, output).await,
         (false, false) => {
             let hint = "a bare CID means one block; write CID/ for the whole file or directory";
@@ -142,21 +145,28 @@ fn refuse_equal_names(paths: &[ContentPath]) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn get_blocks(cids: &[Cid], path: &Path, arguments: &GetArguments, output: &mut Output) -> Result<Exit, Failure> {
+/// Writes blocks to a file, by default to standard output.
+pub(super) async fn get_blocks(
+    blocks: &Blocks<'_>,
+    to: Option<&Path>,
+    connection: &ConnectionArguments,
+    output: &mut Output,
+) -> Result<Exit, Failure> {
+    let path = to.unwrap_or(Path::new("-"));
     let to_stdout = path == Path::new("-");
     if to_stdout && output.format() == Format::Json {
         return Err(Failure::usage("--json needs --output FILE: JSON and block data can't both go to standard output"));
     }
-    let client = arguments.connection.connect().await?;
-    let consistency = arguments.consistency.get();
-    let blocks = Blocks { client: &client, cids, consistency };
+    let client = connection.connect().await?;
     let exit = if to_stdout {
         let mut printed = |bytes: &[u8], output: &mut Output| output.bytes(bytes);
-        write_all(&blocks, output, &mut printed).await?
+        write_all(&client, blocks, output, &mut printed).await?
     } else {
         match target(path)? {
-            Target::File => interruptible(write_file(&blocks, path, Some(Unfinished::beside(path)), output)).await?,
-            Target::InPlace => write_file(&blocks, path, None, output).await?,
+            Target::File => {
+                interruptible(write_file(&client, blocks, path, Some(Unfinished::beside(path)), output)).await?
+            }
+            Target::InPlace => write_file(&client, blocks, path, None, output).await?,
         }
     };
     client.close().await;
@@ -164,15 +174,17 @@ async fn get_blocks(cids: &[Cid], path: &Path, arguments: &GetArguments, output:
 }
 
 /// The blocks to get.
-struct Blocks<'a> {
-    client: &'a Client,
-    cids: &'a [Cid],
-    consistency: Consistency,
+pub(super) struct Blocks<'a> {
+    pub(super) cids: &'a [Cid],
+    pub(super) consistency: Consistency,
+    /// Whether the user may have meant the files or directories with these roots.
+    pub(super) warns_of_roots: bool,
 }
 
 type Sink<'a> = dyn FnMut(&[u8], &mut Output) -> Result<(), Failure> + 'a;
 
 async fn write_file(
+    client: &Client,
     blocks: &Blocks<'_>,
     path: &Path,
     unfinished: Option<Unfinished>,
@@ -190,7 +202,7 @@ async fn write_file(
         }
         file.write_all(bytes).map_err(failed)
     };
-    let exit = write_all(blocks, output, &mut written).await?;
+    let exit = write_all(client, blocks, output, &mut written).await?;
     if let (Some(unfinished), Exit::Done) = (&unfinished, exit) {
         std::fs::rename(unfinished.path(), path).map_err(failed)?;
     }
@@ -218,8 +230,13 @@ fn target(path: &Path) -> Result<Target, Failure> {
     }
 }
 
-async fn write_all(blocks: &Blocks<'_>, output: &mut Output, sink: &mut Sink<'_>) -> Result<Exit, Failure> {
-    let Blocks { client, cids, consistency } = *blocks;
+async fn write_all(
+    client: &Client,
+    blocks: &Blocks<'_>,
+    output: &mut Output,
+    sink: &mut Sink<'_>,
+) -> Result<Exit, Failure> {
+    let Blocks { cids, consistency, warns_of_roots } = *blocks;
     let reach = Reach::default();
     let getting = reach.while_there(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
     let mut getting = std::pin::pin!(getting.buffered(BLOCKS_AHEAD));
@@ -247,11 +264,11 @@ async fn write_all(blocks: &Blocks<'_>, output: &mut Output, sink: &mut Sink<'_>
         exit = exit.max(ended);
     }
     reach.report(cids.len(), output);
-    if let Some(cid) = file_root {
-        output.remark(format_args!(
-            "hint: a bare CID gets only the root block, not the content of the file or directory.\n  \
+    if let Some(cid) = file_root.filter(|_| warns_of_roots) {
+        output.warn(format_args!(
+            "a bare CID gets only the root block, not the content of the file or directory.\n  \
              To download the content, add a slash: blockraft get {cid}/\n  \
-             To print a file: blockraft cat {cid}"
+             To get the block without this warning: blockraft block get {cid}"
         ));
     }
     Ok(exit)
@@ -272,15 +289,13 @@ const BLOCKS_AHEAD: usize = 8;
 const AFTER_HELP: &str = "\
 Unlike `ipfs get`, a bare CID fetches only that one block. To download a whole
 file or directory, add a slash (CID/). To print a file, use `blockraft cat CID`.
+For raw blocks, prefer `blockraft block get CID`.
 
 Examples:
   blockraft get bafybei…/ --output movie.mkv    a whole file
   blockraft get bafybei…/photos/may             a directory, saved as ./may
   blockraft get ipfs://bafybei… --output site
   blockraft get --continue bafybei…/data        a resumable download
-  blockraft get bafkrei… > block.bin            one block
-  blockraft get bafkrei… bafkrei… -o both.bin   two blocks, concatenated
-  blockraft get --consistency linearizable bafkrei…
 
 JSON for blocks, with --output FILE: {\"cid\", \"present\", \"bytes\", \"error\"}
 JSON for paths: {\"path\", \"output\", \"files\", \"bytes\"}

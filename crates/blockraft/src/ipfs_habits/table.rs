@@ -4,8 +4,6 @@
 
 /// Commands of `ipfs`, separated by commas, and the advice. A row also covers subcommands without a row of their own.
 pub(super) const COMMANDS: &[(&str, &str)] = &[
-    ("block", "use `blockraft put FILE`, `blockraft get CID`, `blockraft stat CID` or `blockraft rm CID`"),
-    ("block get", "use `blockraft get CID`"),
     ("block put", "use `blockraft put FILE`, or `blockraft put --codec dag-cbor --hash blake3 FILE`"),
     ("block rm", "use `blockraft rm CID`"),
     ("block stat", "use `blockraft stat CID`"),
@@ -25,8 +23,16 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
         "dag stat, files stat, object stat",
         "`blockraft stat CID` measures a block, and `blockraft files CID` lists a directory",
     ),
-    ("files ls", "use `blockraft files CID`"),
-    ("files read", "use `blockraft cat CID/name`"),
+    (
+        "files ls",
+        "to list MFS, use the ipfs command with --api set to a node's http_api address; `blockraft files CID` lists a \
+         directory by its CID",
+    ),
+    (
+        "files read",
+        "to read from MFS, use the ipfs command with --api set to a node's http_api address; `blockraft cat CID/name` \
+         prints a file by its CID",
+    ),
     (
         "files chcid, files chmod, files cp, files flush, files mkdir, files mv, files rm, files touch, \
          files write, object patch",
@@ -66,6 +72,10 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
         "`blockraft pin add --fetch CID` fetches from the IPFS network; swarm_share and swarm_announce in blockraft.toml offer blocks",
     ),
     ("p2p, pubsub", "there is no counterpart: nodes speak only Bitswap and the DHT with IPFS peers"),
+    // Not from `ipfs`, but common guesses.
+    ("unpin", "use `blockraft pin rm CID`"),
+    ("token create, token new", "use `blockraft token add NAME --scope read`"),
+    ("token revoke, token delete", "use `blockraft token rm NAME`"),
 ];
 
 /// A command of both programs (empty for any), options of `ipfs` separated by spaces, and the advice.
@@ -92,7 +102,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("cat", "-o", "use `blockraft cat --offset 100 CID`; `blockraft get CID/ --output FILE` writes to a file"),
     ("cat", "--progress -p", "leave the option out; `blockraft get CID/` shows progress on a terminal"),
     ("cat", SURPLUS, "run `blockraft cat CID` once for each file"),
-    ("dag get", "--output-codec", "the output is always dag-json; `blockraft get CID` gives the stored bytes"),
+    ("dag get", "--output-codec", "the output is always dag-json; `blockraft block get CID` gives the stored bytes"),
     ("dag put", "--pin", "put first, then use `blockraft pin add CID`"),
     (
         "dag put",
@@ -144,7 +154,8 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     (
         "pin ls",
         "--type -t",
-        "`blockraft pin ls` shows the type of each pin; for indirect pins, use `blockraft pin ls CID`",
+        "leave the option out: `blockraft pin ls` lists the recursive and direct pins, each with its type; \
+         `blockraft pin ls CID` shows whether a block is pinned indirectly",
     ),
     ("pin rm", "--recursive -r", "use `blockraft pin rm CID`; for --recursive=false, `blockraft pin rm --direct CID`"),
     (

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use crate::deployment::Deployment;
-use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::harness::{LoneNode, PATIENCE, shell, wait_until};
 use crate::http_client::HttpClient;
 use crate::trio::{Trio, free_addresses};
 
@@ -90,6 +90,41 @@ fn sites_are_appended_and_dropped_hosts_are_named() {
     let replaced = node.run(&["config", "set", "http_sites", "B.localhost=b"]);
     assert_eq!(replaced.text(), "http_sites  set\n");
     assert!(replaced.stderr.contains("no longer served: a.localhost. "), "{}", replaced.stderr);
+}
+
+#[test]
+fn sites_are_added_and_removed_one_at_a_time() {
+    let node = LoneNode::start();
+    let site = |line: &str| node.run(&["site"].into_iter().chain(line.split(' ')).collect::<Vec<_>>());
+    node.done(&["ref", "set", "a", &node.put(b"page")]);
+    let (first, second) = (site("add a.localhost a"), site("add b.localhost b"));
+    assert_eq!((first.text(), first.stderr.as_str()), ("a.localhost  added\n", ""));
+    assert!(second.code == 0 && second.stderr.contains("doesn't exist yet"), "{}", second.stderr);
+    for wrong in ["add a.localhost b", "add c.localhost c,d.localhost=d", "rm http://a.localhost"] {
+        assert_eq!(site(wrong).code, 2, "{wrong}");
+    }
+    assert_eq!(site("ls").text(), "a.localhost  a\nb.localhost  b\n");
+    assert_eq!(["rm B.localhost.", "rm b.localhost"].map(|line| site(line).code), [0, 3]);
+    assert_eq!(site("ls").text(), "a.localhost  a\n");
+
+    let is_served = || node.done(&["ref", "keep", "a"])[0]["site"] == true;
+    wait_until("the site", PATIENCE, is_served);
+    assert_eq!(site("rm a.localhost").text(), "a.localhost  removed\n");
+    wait_until("the end of the last site", PATIENCE, || !is_served());
+    assert_eq!(site("add a.localhost b").code, 0);
+    assert_eq!(site("ls").text(), "a.localhost  b\n");
+}
+
+#[test]
+fn concurrent_changes_of_sites_lose_no_update() {
+    let node = LoneNode::start();
+    let script = "for host in a b c d; do blockraft site add $host.localhost www & done; wait";
+    let ran = shell(node.folder()).args(["-c", script]).output().unwrap();
+    let (added, said) = (String::from_utf8(ran.stdout).unwrap(), String::from_utf8(ran.stderr).unwrap());
+    let mut added: Vec<String> = added.lines().map(|line| line.replace("added", "www")).collect();
+    added.sort();
+    assert!(!added.is_empty() && added.len() + said.matches("came in between").count() == 4, "{added:?}: {said}");
+    assert_eq!(node.run(&["site", "ls"]).text().lines().collect::<Vec<_>>(), added);
 }
 
 #[test]

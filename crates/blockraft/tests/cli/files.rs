@@ -104,6 +104,11 @@ fn a_folder_is_added_listed_read_and_got_back() {
 
     // A CID alone is a block, as ever; a path is a file or folder.
     assert_eq!(node.run(&["get", HELLO]).stdout, b"hello world");
+    let block = node.run(&["block", "get", &root]);
+    assert_eq!((block.code, block.stderr.as_str()), (0, ""));
+    let bare = node.run(&["get", "--json", &root, "-o", "root-block"]);
+    assert!(bare.code == 0 && bare.stderr.starts_with("warning: a bare CID"), "{}", bare.stderr);
+    assert_eq!(fs::read(node.folder().join("root-block")).unwrap(), block.stdout);
     let got = node.run(&["get", &format!("{root}/"), "--output", "copy"]);
     assert_eq!((got.code, got.text()), (0, ""), "{}", got.stderr);
     fs::remove_file(node.folder().join("tree/.hidden")).unwrap();

@@ -1,0 +1,49 @@
+//! `blockraft block`.
+
+use std::path::PathBuf;
+
+use blockraft_blocks::Cid;
+use clap::Subcommand;
+
+use crate::commands::get::{Blocks, get_blocks};
+use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::typed;
+
+#[derive(Debug, Subcommand)]
+#[command(after_help = "To store, measure or delete blocks, use `blockraft put`, `blockraft stat` or `blockraft rm`.")]
+pub(crate) enum BlockCommand {
+    /// Write the bytes of blocks to standard output or a file, one after the other
+    #[command(after_help = GET_HELP)]
+    Get {
+        /// The blocks
+        #[arg(value_name = "CID", required = true, value_parser = parse_cid)]
+        cids: Vec<Cid>,
+        /// The file to write or overwrite, or `-` for standard output, which is the default
+        #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
+        output: Option<PathBuf>,
+        #[command(flatten)]
+        consistency: ConsistencyArgument,
+        #[command(flatten)]
+        connection: ConnectionArguments,
+    },
+}
+
+pub(crate) async fn run(command: BlockCommand, output: &mut Output) -> Result<Exit, Failure> {
+    let BlockCommand::Get { cids, output: to, consistency, connection } = command;
+    let blocks = Blocks { cids: &cids, consistency: consistency.get(), warns_of_roots: false };
+    get_blocks(&blocks, to.as_deref(), &connection, output).await
+}
+
+const GET_HELP: &str = "\
+Examples:
+  blockraft block get bafkrei… > block.bin
+  blockraft block get bafkrei… bafkrei… -o both.bin
+  blockraft block get --consistency linearizable bafkrei…
+
+Every block is verified. To download a whole file or directory, use
+`blockraft get CID/`.
+
+JSON, with --output FILE: {\"cid\", \"present\", \"bytes\", \"error\"}
+Exit code 3: at least one block is missing.";
