@@ -50,7 +50,9 @@ impl Reporter {
         let expected = records.iter().find(|(other, _)| *other == name).map(|(_, record)| record.target.clone());
         let stances: Vec<Stance> = KEYS.iter().map(|key| self.stance(key)).collect();
         let others = records.iter().filter(|(other, _)| *other != name);
-        let is_needed = stances.iter().any(|stance| stance.fails || stance.own.is_some() && 1 < members.len())
+        // A single node can't differ from others, but adding a site must not override the node's own sites.
+        let is_reported = 1 < members.len() || self.own.contains_key("http_sites");
+        let is_needed = stances.iter().any(|stance| stance.fails || stance.own.is_some() && is_reported)
             || others
                 .flat_map(|(_, record)| record.target.record::<Vec<Stance>>().unwrap_or_default())
                 .any(|stance| stance.own.is_some());

@@ -116,6 +116,18 @@ fn sites_are_added_and_removed_one_at_a_time() {
 }
 
 #[test]
+fn adding_a_site_takes_no_site_of_a_single_node_offline() {
+    let mut node = LoneNode::start();
+    node.terminate();
+    let settings = "http_gateway = '127.0.0.1:0'\nhttp_sites = { 'old.localhost' = 'old' }";
+    fs::write(node.folder().join("blockraft-data/blockraft.toml"), settings).unwrap();
+    node.start_again();
+    wait_until("the node's report", PATIENCE, || node.run(&["site", "rm", "absent.localhost"]).code == 2);
+    let run = node.run(&["site", "add", "new.localhost", "new"]);
+    assert!(run.code == 2 && run.stderr.contains("complete list"), "{}", run.stderr);
+}
+
+#[test]
 fn concurrent_changes_of_sites_lose_no_update() {
     let node = LoneNode::start();
     let script = "for host in a b c d; do blockraft site add $host.localhost www & done; wait";
