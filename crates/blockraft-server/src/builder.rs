@@ -254,7 +254,11 @@ impl ServerBuilder {
             Some(file) => Some(file.clone()),
             None => location::settings_file(found.as_ref().unwrap_or(&self.dir)).or_kind(ErrorKind::Configuration)?,
         };
-        let mut loaded = self.overrides.over(file.as_deref()).or_kind(ErrorKind::Configuration)?;
+        let has_defaults = |settings: &Settings, beside: &Beside| {
+            let address = self.listen_address(found.as_deref(), settings).ok().flatten();
+            self.is_standard_single_node(found.as_deref()) && address.is_some_and(|it| leaves_kubo_addresses(beside, it))
+        };
+        let mut loaded = self.overrides.over_defaults(file.as_deref(), has_defaults).or_kind(ErrorKind::Configuration)?;
         if self.settings_file.is_none() {
             let expected = file.clone().unwrap_or_else(|| self.dir.join(location::SETTINGS));
             for ignored in location::ignored_settings_files(&self.dir, file.as_deref()) {
@@ -306,22 +310,30 @@ impl ServerBuilder {
     /// Completes the report with the default addresses.
     fn report(&self, data_dir: Option<&Path>, loaded: Loaded) -> Result<Report, ServerError> {
         let Loaded { settings, beside, mut report } = loaded;
+        let Some(address) = self.listen_address(data_dir, &settings)? else { return Ok(report) };
+        report.set_default("listen", address);
+        if self.is_standard_single_node(data_dir) {
+            report.warnings.extend(disabled_kubo_addresses(&beside, address));
+            if leaves_kubo_addresses(&beside, address) {
+                report.set_default("http_api", KUBO_ADDRESSES.api);
+                report.set_default("http_gateway", KUBO_ADDRESSES.gateway);
+            }
+        }
+        Ok(report)
+    }
+
+    /// The address on which the node will listen, unless the start chooses a port.
+    fn listen_address(&self, data_dir: Option<&Path>, settings: &Settings) -> Result<Option<SocketAddr>, ServerError> {
         let expected = match (&self.plan, data_dir) {
             (Some(plan), _) => Some(address::listening_for(&plan.address)),
             (None, Some(path)) => NodeFile::read(path).or_kind(ErrorKind::Storage)?.itself().map(|own| own.address),
             (None, None) => settings.listen.or(self.has_standard_ports.then_some(LONE_ADDRESS)),
         };
-        let Some(address) = expected.map(|expected| settings.listen_for(expected)) else { return Ok(report) };
-        report.set_default("listen", address);
-        let is_lone = self.plan.is_none() && data_dir.is_none_or(location::is_lone);
-        if self.has_standard_ports && is_lone {
-            report.warnings.extend(disabled_kubo_addresses(&beside, address));
-        }
-        if self.has_standard_ports && is_lone && leaves_kubo_addresses(&beside, address) {
-            report.set_default("http_api", KUBO_ADDRESSES.api);
-            report.set_default("http_gateway", KUBO_ADDRESSES.gateway);
-        }
-        Ok(report)
+        Ok(expected.map(|expected| settings.listen_for(expected)))
+    }
+
+    fn is_standard_single_node(&self, data_dir: Option<&Path>) -> bool {
+        self.has_standard_ports && self.plan.is_none() && data_dir.is_none_or(location::is_lone)
     }
 
     async fn serve(

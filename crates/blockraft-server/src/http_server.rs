@@ -40,7 +40,7 @@ pub(crate) async fn start(
     at_kubo_addresses: bool,
 ) -> Result<Http, anyhow::Error> {
     let (server, certificate) = match at_kubo_addresses {
-        true => (bind_free(node, KUBO_ADDRESSES, versioned(beside), &denylist).await?, None),
+        true => (bind_free(node, KUBO_ADDRESSES, without_addresses(beside), &denylist).await?, None),
         false => bind(node, beside, denylist).await?,
     };
     server.follow_hosts(hosts);
@@ -85,19 +85,10 @@ async fn bind(
     beside: &Beside,
     denylist: ActiveDenylist,
 ) -> Result<(Server, Option<Certificate>), anyhow::Error> {
-    let mut config = versioned(beside);
+    let mut config = without_addresses(beside);
     let certificate = Certificate::of(beside)?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
-    (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
-    config.public_shared = beside.http_public_shared;
-    config.tokens_on_loopback = beside.http_tokens_on_loopback;
-    config.trusted_proxies.clone_from(&beside.http_trusted_proxies);
-    config.idle_timeout = beside.http_idle_timeout.unwrap_or(config.idle_timeout);
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
-    (config.hosts, config.cors) = (beside.http_hosts.clone(), beside.http_cors);
-    config.add_defaults = beside.http_add_defaults;
-    config.api_origins.clone_from(&beside.http_api_origins);
-    config.gateway_url.clone_from(&beside.http_gateway_url);
     let server = Server::bind_sharing(node.clone(), config, denylist).await;
     let server = server.context("listening for HTTP, as the settings http_api and http_gateway say")?;
     for (api, address) in [("api", server.api_address()), ("gateway", server.gateway_address())] {
@@ -112,10 +103,19 @@ async fn bind(
     Ok((server, certificate))
 }
 
-/// A configuration without addresses.
-fn versioned(beside: &Beside) -> HttpConfig {
+/// The configuration, apart from the addresses and the certificate.
+fn without_addresses(beside: &Beside) -> HttpConfig {
     let mut config = HttpConfig::new(beside.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION));
     config.release_for_kubo = beside.http_kubo_version.is_none().then(|| VERSION_FOR_KUBO.to_owned());
+    (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
+    config.public_shared = beside.http_public_shared;
+    config.tokens_on_loopback = beside.http_tokens_on_loopback;
+    config.trusted_proxies.clone_from(&beside.http_trusted_proxies);
+    config.idle_timeout = beside.http_idle_timeout.unwrap_or(config.idle_timeout);
+    (config.hosts, config.cors) = (beside.http_hosts.clone(), beside.http_cors);
+    config.add_defaults = beside.http_add_defaults;
+    config.api_origins.clone_from(&beside.http_api_origins);
+    config.gateway_url.clone_from(&beside.http_gateway_url);
     config
 }
 

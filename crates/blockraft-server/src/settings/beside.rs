@@ -21,8 +21,7 @@ pub(crate) struct Beside {
     pub(crate) renew_from: Option<PathBuf>,
     /// How long a shutdown waits for running requests.
     pub(crate) drain_timeout: Duration,
-    /// Whether the file has a setting for HTTP beside version and denylist. Otherwise a lone node uses the default
-    /// addresses.
+    /// Whether a setting says where or to whom HTTP is exposed. Otherwise a single node uses the default addresses.
     pub(crate) names_http: bool,
     /// Those of `http_api` and `http_gateway` that were not given.
     pub(crate) unset_http_addresses: Vec<&'static str>,
@@ -82,30 +81,33 @@ impl Beside {
         usize::try_from(self.transfer_memory_bytes.unwrap_or_else(default_transfer_bytes)).unwrap_or(usize::MAX)
     }
 
+    /// Refuses the settings among `given` that have no effect on a node without the default addresses.
+    pub(super) fn require_addresses(&self, given: &[&str]) -> Result<(), Mistake> {
+        let (has_api, has_gateway) = (given.contains(&"http_api"), given.contains(&"http_gateway"));
+        let require = |keys: &[&str], is_met: bool, needed: &str| {
+            keys.iter().try_for_each(|key| Mistake::unused(&[(*key, given.contains(key) && !is_met, needed)]))
+        };
+        require(
+            &["http_denylist"],
+            has_gateway || self.swarm.is_some(),
+            "http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"",
+        )?;
+        require(
+            &["http_tokens_on_loopback", "http_trusted_proxies", "http_idle_timeout_seconds"],
+            has_api || has_gateway,
+            "an address, for example http_api = \"127.0.0.1:5001\"",
+        )?;
+        require(
+            &["http_api_origins", "http_add_defaults"],
+            has_api,
+            "http_api, for example http_api = \"127.0.0.1:5001\"",
+        )?;
+        require(&OF_THE_GATEWAY, has_gateway, GATEWAY)
+    }
+
     /// Uses `keys`, of which those in `given` were set. Relative paths start at `folder`.
     pub(super) fn of(keys: &mut Keys, given: &[&str], folder: &Path) -> Result<Self, Mistake> {
         let swarm = SwarmSettings::of(keys, folder)?;
-        // Any setting for HTTP ends the default addresses of a lone node, so one of these alone would end the gateway.
-        let needs =
-            |key, unless: bool, needed| (key, given.contains(&key) && keys.http_gateway.is_none() && !unless, needed);
-        Mistake::unused(&[needs(
-            "http_denylist",
-            swarm.is_some(),
-            "http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"",
-        )])?;
-        Mistake::unused(
-            &["http_tokens_on_loopback", "http_trusted_proxies", "http_idle_timeout_seconds"].map(|key| {
-                needs(key, keys.http_api.is_some(), "an address, for example http_api = \"127.0.0.1:5001\"")
-            }),
-        )?;
-        Mistake::unused(&["http_api_origins", "http_add_defaults"].map(|key| {
-            (
-                key,
-                given.contains(&key) && keys.http_api.is_none(),
-                "http_api, for example http_api = \"127.0.0.1:5001\"",
-            )
-        }))?;
-        Mistake::unused(&OF_THE_GATEWAY.map(|key| needs(key, false, GATEWAY)))?;
         if keys.http_tokens_on_loopback == Some(true) && keys.http_insecure == Some(true) {
             return Err(Mistake::new(
                 "http_insecure",
@@ -128,9 +130,7 @@ impl Beside {
         Ok(Self {
             renew_from: path(&mut keys.renew_from),
             drain_timeout: seconds_or(&mut keys.drain_timeout_seconds, DRAIN_TIMEOUT),
-            names_http: given
-                .iter()
-                .any(|key| key.starts_with("http_") && !["http_kubo_version", "http_denylist"].contains(key)),
+            names_http: given.iter().any(|key| OF_EXPOSURE.contains(key)),
             unset_http_addresses: ["http_api", "http_gateway"].into_iter().filter(|key| !given.contains(key)).collect(),
             http_api: keys.http_api.get_or_insert(Endpoint::Off).address(),
             http_gateway: keys.http_gateway.get_or_insert(Endpoint::Off).address(),
@@ -233,6 +233,10 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// In place of the parser's error, which would quote a password.
 const URL: &str = "must be https://HOST or http://HOST:PORT, without user or path, with a host of at most 120 bytes";
+
+/// The settings that turn off the default addresses, which need no token and so must never appear by surprise.
+const OF_EXPOSURE: [&str; 6] =
+    ["http_api", "http_gateway", "http_certificate", "http_key", "http_public_reads", "http_insecure"];
 
 /// The settings without a meaning on a node without a gateway.
 const OF_THE_GATEWAY: [&str; 5] =

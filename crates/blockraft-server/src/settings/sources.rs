@@ -79,6 +79,15 @@ impl Overrides {
 
     /// The settings of `file`, with these values in place of the file's own.
     pub(crate) fn over(&self, file: Option<&Path>) -> Result<Loaded, SettingsError> {
+        self.over_defaults(file, |_, _| false)
+    }
+
+    /// As [`over`](Self::over), for a node that may listen on the default HTTP addresses.
+    pub(crate) fn over_defaults(
+        &self,
+        file: Option<&Path>,
+        has_default_addresses: impl FnOnce(&Settings, &Beside) -> bool,
+    ) -> Result<Loaded, SettingsError> {
         let mut entries = file.map(read).transpose()?.unwrap_or_default();
         for (key, (source, text)) in &self.values {
             let typed = text.to_str().ok_or_else(|| refusal(source, format!("{key} must be UTF-8")))?;
@@ -111,6 +120,9 @@ impl Overrides {
             raft::fill(&mut keys, config);
         }
         let settings = Settings::of(&mut keys);
+        if !has_default_addresses(&settings, &beside) {
+            beside.require_addresses(&given).map_err(refuse)?;
+        }
 
         let mut values = Table::try_from(keys).expect("the forms admit only values that TOML can hold");
         let setting = |&key| Setting { key, value: values.remove(key).map(without_credentials), source: source(key) };

@@ -109,6 +109,18 @@ fn a_setting_that_turns_off_a_default_port_is_warned_of() {
 }
 
 #[test]
+fn a_single_node_keeps_its_default_ports_unless_a_setting_changes_their_exposure() {
+    let folder = tempfile::tempdir().unwrap();
+    let tokens = ("HTTP_TOKENS_ON_LOOPBACK", "true");
+    let (code, said) = run(folder.path(), "config show", &[tokens, ("HTTP_CORS", "true")]);
+    assert!(code == 0 && said.contains("127.0.0.1:5001") && said.contains("127.0.0.1:8080"), "{said}");
+    for other in [("HTTP_PUBLIC_READS", "true"), ("LISTEN", "127.0.0.1:1")] {
+        let (code, said) = run(folder.path(), "config check", &[tokens, other]);
+        assert!(code == 1 && said.contains("needs an address"), "{said}");
+    }
+}
+
+#[test]
 fn init_enables_http_only_on_request() {
     let folder = tempfile::tempdir().unwrap();
     let run = |line| run(folder.path(), line, &[]);
