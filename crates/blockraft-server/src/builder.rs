@@ -23,6 +23,7 @@ use crate::bucket::key_file::KeyFile;
 use crate::bucket::opener::DefaultOpener;
 use crate::certificates::{ADMIN_FOLDER, AuthorityFolder};
 use crate::cluster_settings::follower::{Follower, Known};
+use crate::cluster_settings::reporter::Listeners;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::denylist_file::DenylistFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
@@ -256,9 +257,11 @@ impl ServerBuilder {
         };
         let has_defaults = |settings: &Settings, beside: &Beside| {
             let address = self.listen_address(found.as_deref(), settings).ok().flatten();
-            self.is_standard_single_node(found.as_deref()) && address.is_some_and(|it| leaves_kubo_addresses(beside, it))
+            self.is_standard_single_node(found.as_deref())
+                && address.is_some_and(|it| leaves_kubo_addresses(beside, it))
         };
-        let mut loaded = self.overrides.over_defaults(file.as_deref(), has_defaults).or_kind(ErrorKind::Configuration)?;
+        let mut loaded =
+            self.overrides.over_defaults(file.as_deref(), has_defaults).or_kind(ErrorKind::Configuration)?;
         if self.settings_file.is_none() {
             let expected = file.clone().unwrap_or_else(|| self.dir.join(location::SETTINGS));
             for ignored in location::ignored_settings_files(&self.dir, file.as_deref()) {
@@ -364,7 +367,7 @@ impl ServerBuilder {
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.node.clone(), assembled.quic.local_address());
         let follower = Follower::start(&node, known, denylist.clone()).await;
-        let (hosts, lacks_gateway) = (follower.hosts(), follower.lacks_gateway());
+        let (hosts, listeners) = (follower.hosts(), follower.listeners());
         node.memory_budget().set_total(beside.memory_budget_bytes());
         node.set_scrub_policy(beside.scrub);
         node.set_inline_under_load(beside.inline_under_load);
@@ -395,7 +398,10 @@ impl ServerBuilder {
             let http = http_server::start(&node, &path, &beside, denylist, hosts, is_default).await;
             let http = http.or_kind(ErrorKind::Network)?;
             (supervisor.http, supervisor.http_drain) = (http.threads, http.drain);
-            lacks_gateway.send_replace(http.gateway.is_none());
+            let private_gateway = http.gateway.filter(|_| !beside.http_public_reads && !beside.http_public_shared);
+            let trusts_loopback = !beside.http_tokens_on_loopback
+                && http.api.into_iter().chain(private_gateway).any(|address| address.ip().is_loopback());
+            listeners.send_replace(Listeners { lacks_gateway: http.gateway.is_none(), trusts_loopback });
             Ok((http.api, http.gateway))
         };
         let listening: Result<_, ServerError> = listening.await;

@@ -10,13 +10,15 @@ mod kept;
 mod list_file;
 pub(crate) mod operations;
 mod records;
-mod reporter;
+pub(crate) mod reporter;
 mod sites;
 mod values;
 
 pub use crate::settings::shared::{DENYLIST, KEYS, is_denylist};
 pub use denylists::named_denylists;
 pub use differences::differences;
+#[doc(hidden)]
+pub use differences::token_bypass;
 pub use operations::{
     add_sites, deny, deny_in, get, is_pin_expiry_paused, list, list_sites, remove_site, replace_sites, set, unset,
 };

@@ -20,7 +20,7 @@ use tracing::{info, warn};
 
 use crate::cluster_settings::kept::{Kept, LongDenylist, PLACEHOLDER};
 use crate::cluster_settings::list_file::{FILE_RULE, Layout, ListFile, index_key};
-use crate::cluster_settings::reporter::Reporter;
+use crate::cluster_settings::reporter::{Listeners, Reporter};
 use crate::cluster_settings::sites::keep_sites;
 use crate::settings::shared::{DENYLIST, SHARE, Shared, Values, is_denylist};
 
@@ -51,7 +51,7 @@ pub(crate) struct Follower {
     denylist: ActiveDenylist,
     hosts: watch::Sender<Arc<Hosts>>,
     unusable: watch::Sender<BTreeSet<String>>,
-    lacks_gateway: watch::Sender<bool>,
+    listeners: watch::Sender<Listeners>,
 }
 
 impl Known {
@@ -83,7 +83,7 @@ impl Follower {
             denylist,
             hosts: watch::Sender::default(),
             unusable: watch::Sender::default(),
-            lacks_gateway: watch::Sender::default(),
+            listeners: watch::Sender::default(),
         };
         follower.look().await;
         if follower.read.is_none() {
@@ -96,23 +96,17 @@ impl Follower {
         self.hosts.subscribe()
     }
 
-    /// To be set once the member has started without a gateway.
-    pub(crate) fn lacks_gateway(&self) -> watch::Sender<bool> {
-        self.lacks_gateway.clone()
+    /// To be set once the member serves HTTP.
+    pub(crate) fn listeners(&self) -> watch::Sender<Listeners> {
+        self.listeners.clone()
     }
 
     /// Runs until the future is dropped.
     pub(crate) async fn run(mut self) {
         let (node, denylist) = (self.node.clone(), self.denylist.clone());
         let (own, unusable) = (self.known.own.unusual(), self.unusable.subscribe());
-        let reporter = Reporter {
-            node,
-            own,
-            denylist,
-            unusable,
-            hosts: self.hosts(),
-            lacks_gateway: self.lacks_gateway.subscribe(),
-        };
+        let reporter =
+            Reporter { node, own, denylist, unusable, hosts: self.hosts(), listeners: self.listeners.subscribe() };
         tokio::join!(reporter.run(), keep_sites(self.node.clone(), self.hosts()), self.follow());
     }
 

@@ -17,3 +17,6 @@ pub(super) const STANCES: &str = Reserved::MemberSettings.prefix();
 
 /// The node's id follows. The reference exists while the member has sites to serve, but no gateway.
 pub(super) const NO_GATEWAY: &str = Reserved::NoGateway.prefix();
+
+/// The node's id follows. The reference exists while owners have tokens, and the member needs none on loopback.
+pub(super) const OPEN_LOOPBACK: &str = "blockraft/open-loopback/";

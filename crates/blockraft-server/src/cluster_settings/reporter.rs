@@ -8,12 +8,13 @@ use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_http::{ActiveDenylist, Hosts};
 use blockraft_member::settings_records::cid_of;
+use blockraft_node::token::{TOKENS, Token};
 use blockraft_node::{ClusterVersion, Consistency, Node};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::debug;
 
-use crate::cluster_settings::records::{NO_GATEWAY, STANCES, Stance};
+use crate::cluster_settings::records::{NO_GATEWAY, OPEN_LOOPBACK, STANCES, Stance};
 use crate::settings::shared::{DENYLIST, KEYS, Values};
 
 pub(super) struct Reporter {
@@ -24,8 +25,15 @@ pub(super) struct Reporter {
     /// The keys whose value in the cluster the member can't use.
     pub(super) unusable: watch::Receiver<BTreeSet<String>>,
     pub(super) hosts: watch::Receiver<Arc<Hosts>>,
-    /// Becomes true once the member has started without a gateway.
-    pub(super) lacks_gateway: watch::Receiver<bool>,
+    pub(super) listeners: watch::Receiver<Listeners>,
+}
+
+/// What the member's HTTP listeners lack. Everything is false until they have started.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Listeners {
+    pub(crate) lacks_gateway: bool,
+    /// Whether local programs get access without a token that remote clients wouldn't get.
+    pub(crate) trusts_loopback: bool,
 }
 
 impl Reporter {
@@ -33,7 +41,7 @@ impl Reporter {
     pub(super) async fn run(self) {
         loop {
             if self.node.current_leader().is_some()
-                && let Err(error) = self.report().await.and(self.report_gateway().await)
+                && let Err(error) = self.report().await.and(self.report_listeners().await)
             {
                 debug!(%error, "own_settings_not_recorded");
             }
@@ -71,11 +79,25 @@ impl Reporter {
     }
 
     /// A member without a gateway is normal beside one that has a gateway, so this is no failing [`Stance`].
-    async fn report_gateway(&self) -> Result<(), anyhow::Error> {
+    async fn report_listeners(&self) -> Result<(), anyhow::Error> {
+        let Listeners { lacks_gateway, trusts_loopback } = *self.listeners.borrow();
+        let has_sites = self.hosts.borrow().sites().next().is_some();
+        self.mark(NO_GATEWAY, lacks_gateway && has_sites).await?;
+        let is_bypassed = trusts_loopback && self.has_tenants().await?;
+        self.mark(OPEN_LOOPBACK, is_bypassed).await
+    }
+
+    /// Whether a token in the first page has an owner.
+    async fn has_tenants(&self) -> Result<bool, anyhow::Error> {
+        let page = self.node.references(TOKENS.to_owned(), None, usize::MAX, Consistency::Local).await?.value;
+        Ok(page.references.iter().any(|(_, it)| Token::from_target(&it.target).is_ok_and(|it| it.owner().is_some())))
+    }
+
+    /// Creates or deletes the member's reference under `prefix`.
+    async fn mark(&self, prefix: &str, is_needed: bool) -> Result<(), anyhow::Error> {
         let node = &self.node;
-        let name = Label::new(format!("{NO_GATEWAY}{}", node.status().node().0))?;
+        let name = Label::new(format!("{prefix}{}", node.status().node().0))?;
         let expected = node.reference(name.clone(), Consistency::Local).await?.value.map(|mark| mark.target);
-        let is_needed = *self.lacks_gateway.borrow() && self.hosts.borrow().sites().next().is_some();
         let target = is_needed.then(|| Target(cid_of(&())));
         if expected != target {
             node.change_reference(ReferenceChange { name, expected, target }).await?;

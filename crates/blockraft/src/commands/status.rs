@@ -50,7 +50,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds), arguments.check).await?,
         None => (ask(&arguments.connection).await?, None),
     };
-    let Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused } = heard;
+    let Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused, bypass } = heard;
     let verdict = Verdict::of(&seen);
     output.remark(&verdict);
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
@@ -119,6 +119,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     if is_expiry_paused {
         output.remark(expiry::PAUSED);
     }
+    bypass.iter().for_each(|warning| output.warn(warning));
     catalog_fault.iter().for_each(|fault| output.remark(fault));
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
     Ok(match lack {

@@ -98,7 +98,10 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         let before = find_owner(&client, owner).await.map_err(|error| pin::failure(&error))?;
         let text = http_tokens::add_for(&client, &name, grant, owner.clone(), update).await.map_err(failure)?;
         match (before, quota) {
-            (None, _) => remark_on_new(owner, quota, output),
+            (None, _) => {
+                remark_on_new(owner, quota, output);
+                output.warn(LOCAL_USERS);
+            }
             (Some(before), Some(quota)) if before.quota != Some(quota) => output.warn(format_args!(
                 "the quota of {owner} changed from {} to {}, for all its tokens",
                 before.quota.map_or_else(|| "unlimited".to_owned(), size::human),
@@ -196,6 +199,8 @@ fn parse_end(text: &str) -> Result<Expiry, String> {
 fn now() -> u64 {
     UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
+
+const LOCAL_USERS: &str = "users on a node's own machine need no token unless http_tokens_on_loopback is set";
 
 const DAY: u64 = 86_400;
 

@@ -53,6 +53,17 @@ fn an_owner_is_listed_with_its_garbage_and_a_refused_pin_with_the_usage() {
 }
 
 #[test]
+fn local_access_without_a_token_is_warned_of_while_there_are_tenants() {
+    let (node, _) = LoneNode::start_with_http();
+    let warns = || node.run(&["status"]).stderr.contains("bypass the tenants' tokens on node 1");
+    assert!(!warns());
+    assert!(node.run(&["token", "add", "laptop", "--owner", "alice"]).stderr.contains("http_tokens_on_loopback"));
+    wait_until("the warning", PATIENCE, warns);
+    node.done(&["token", "rm", "laptop"]);
+    wait_until("the end of the warning", PATIENCE, || !warns());
+}
+
+#[test]
 fn a_token_is_shown_once_and_listed_until_it_is_removed() {
     let node = LoneNode::start();
     let added = node.run(&["token", "add", "ci", "--scope", "write", "--quota", "10GiB", "--expires", "90d"]);
