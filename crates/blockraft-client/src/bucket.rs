@@ -64,9 +64,10 @@ impl Client {
     pub async fn bucket(&self, operation: &BucketOperation) -> Result<(NodeId, BucketStatus), BucketError> {
         let (kind, times) = match operation {
             BucketOperation::Status => (RequestKind::Read, 1),
-            BucketOperation::Attach(_) | BucketOperation::Move(_) | BucketOperation::MoveAcceptingLoss(_) => {
-                (RequestKind::Repeatable, 3)
-            }
+            BucketOperation::Attach(_)
+            | BucketOperation::Move(_)
+            | BucketOperation::MoveIfFound(_)
+            | BucketOperation::MoveAcceptingLoss(_) => (RequestKind::Repeatable, 3),
             _ => (RequestKind::Repeatable, 1),
         };
         let mut attempts = Attempts::new(self.pool.options.request_time_max.saturating_mul(times));

@@ -188,7 +188,9 @@ const fn bucket(operation: &BucketOperation) -> Action<'_> {
         BucketOperation::Checkpoint => audited("bucket/checkpoint", Object::None),
         BucketOperation::Purge => audited("bucket/purge", Object::None),
         BucketOperation::Adopt | BucketOperation::AdoptIfNewest => audited("bucket/adopt", Object::None),
-        BucketOperation::Move(_) | BucketOperation::MoveAcceptingLoss(_) => audited("bucket/move", Object::None),
+        BucketOperation::Move(_) | BucketOperation::MoveIfFound(_) | BucketOperation::MoveAcceptingLoss(_) => {
+            audited("bucket/move", Object::None)
+        }
         BucketOperation::Status => plain("bucket/status"),
         _ => UNKNOWN,
     }

@@ -90,6 +90,17 @@ pub enum BucketError {
         /// The newest such checkpoint or restore point.
         id: String,
     },
+    /// The destination of a move lacks the cluster's marker, or can't be read.
+    #[error(
+        "nothing was changed, because {address} has no usable copy ({trouble}): check the address, and copy the cluster's \
+         prefix there. If the members can't reach that server yet, add --pause-first"
+    )]
+    NoCopy {
+        /// The destination.
+        address: String,
+        /// The failure.
+        trouble: String,
+    },
 }
 
 impl Node {
@@ -130,6 +141,11 @@ impl Node {
             (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
             (BucketOperation::Move(address), _) => {
                 return self.move_to(address, attached?, Loss::Refused).await.map(|()| self.bucket_status());
+            }
+            (BucketOperation::MoveIfFound(address), _) => {
+                let tier = attached?;
+                self.find_copy(&address, tier).await?;
+                return self.move_to(address, tier, Loss::Refused).await.map(|()| self.bucket_status());
             }
             (BucketOperation::MoveAcceptingLoss(address), _) => {
                 let tier = tier.as_ref().filter(|tier| tier.is_in_use()).ok_or(BucketError::NotAttached)?;
@@ -208,6 +224,27 @@ impl Node {
             self.change_bucket(id, ColdChange::Attach(since)).await?;
             info!(address, "attached_bucket");
             Ok(())
+        })
+    }
+
+    /// Fails unless the cluster's marker is at `address`. Changes nothing.
+    fn find_copy<'a>(&'a self, address: &'a str, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            let mut moved = tier.clone();
+            moved.address = Label::new(address).map_err(|_| BucketError::LongAddress)?;
+            if moved.address == tier.address {
+                return Ok(());
+            }
+            let check =
+                async { self.shared.reader.bucket.unchecked(&moved, Arc::default()).await?.check_marker().await };
+            let trouble = match timeout(self.shared.request_timeout / 2, check).await {
+                Ok(Ok(())) => return Ok(()),
+                Ok(Err(ColdError::Unmarked { key })) => format!("{key} is missing"),
+                Ok(Err(ColdError::TakenOver { .. })) => "another cluster holds the copy".to_owned(),
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "the request timed out".to_owned(),
+            };
+            Err(BucketError::NoCopy { address: address.to_owned(), trouble })
         })
     }
 

@@ -101,7 +101,7 @@ impl Bucket {
         Folder::name_of(self.cluster, tier)
     }
 
-    async fn unchecked(&self, tier: &Tier, has_failed: Arc<AtomicBool>) -> Result<Folder, ObjectError> {
+    pub(crate) async fn unchecked(&self, tier: &Tier, has_failed: Arc<AtomicBool>) -> Result<Folder, ObjectError> {
         Ok(Folder::new(self.store(tier.address.as_str(), has_failed).await?, self.folder_name(tier), tier.holder()))
     }
 

@@ -32,6 +32,8 @@ pub enum BucketOperation {
     /// As [`Adopt`](Self::Adopt), but fails if the old cluster saved a later state than the one that this cluster began
     /// with.
     AdoptIfNewest,
+    /// As [`Move`](Self::Move), but fails before uploads pause if the address has no copy of the cluster's prefix.
+    MoveIfFound(String),
 }
 
 /// Whether a cluster uses a bucket.

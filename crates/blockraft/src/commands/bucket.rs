@@ -70,6 +70,9 @@ pub(crate) struct MoveArguments {
     /// are lost
     #[arg(long)]
     accept_data_loss: bool,
+    /// Pause uploads even if the target has no copy yet, or the members cannot reach it yet
+    #[arg(long, conflicts_with = "accept_data_loss")]
+    pause_first: bool,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -150,15 +153,19 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
 }
 
 async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output) -> Result<(), Failure> {
-    let MoveArguments { target, accept_data_loss, .. } = arguments;
+    let MoveArguments { target, accept_data_loss, pause_first, .. } = arguments;
     let attempt = "moving to the copy";
     let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
     // The target may be the copy itself, as it was for the program that copied.
     let name = before.folder.rsplit_once('/').map(|(_, name)| name);
     let above = name.and_then(|name| target.strip_suffix(name)).filter(|above| above.ends_with('/'));
     let target = above.and_then(|above| parse_target(above).ok()).unwrap_or(target);
-    let operation = if accept_data_loss { BucketOperation::MoveAcceptingLoss } else { BucketOperation::Move };
-    let (_, status) = ask(client, attempt, &operation(target)).await?;
+    let operation = match (accept_data_loss, pause_first) {
+        (true, _) => BucketOperation::MoveAcceptingLoss(target),
+        (false, true) => BucketOperation::Move(target),
+        (false, false) => BucketOperation::MoveIfFound(target),
+    };
+    let (_, status) = ask(client, attempt, &operation).await?;
     if accept_data_loss {
         output.warn(format_args!(
             "packs found missing or damaged so far: {}. The leader uploads the blocks that members still have; \
@@ -241,10 +248,14 @@ JSON: {\"folder\"}";
 
 const MOVE_HELP: &str = "\
 First copy the cluster's prefix, keeping its name, for example with
-`rclone copy --checksum`. This command pauses all uploads and deletions. If an
-object is missing from the copy, they stay paused. Either copy again and repeat
-the command, or cancel the move by running `blockraft bucket attach` with the
-old location.
+`rclone copy --checksum`. If the target has no copy, nothing changes. Otherwise
+this command pauses all uploads and deletions. If an object is missing from the
+copy, they stay paused. Either copy again and repeat the command, or cancel the
+move by running `blockraft bucket attach` with the old location.
+
+To move to another S3 server, run the command with --pause-first, which fails
+but starts the pause. Finish the copy, give all members the new server's
+credentials, and repeat the command.
 
 The old prefix is not deleted. Never run `rclone sync` after the move: it would
 delete the new packs.

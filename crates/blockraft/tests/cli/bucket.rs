@@ -63,8 +63,11 @@ fn a_move_takes_the_address_of_the_copy_and_tells_when_nothing_moved() {
     let (bucket, other) = (new_bucket(node.folder()), node.folder().join("other").display().to_string());
     let copy = node.run(&["bucket", "attach", &bucket]).text().trim().replace(&bucket, &other);
     node.done(&["bucket", "checkpoint"]);
+    assert_refused(&node.run(&["bucket", "move", &copy]), 1, "nothing was changed");
+    // A pause would refuse this.
+    node.done(&["bucket", "checkpoint"]);
     // The pause of the failed move keeps the copy complete.
-    assert_refused(&node.run(&["bucket", "move", &copy]), 1, "uploads pause");
+    assert_refused(&node.run(&["bucket", "move", &copy, "--pause-first"]), 1, "uploads pause");
     node.kill();
     assert!(Command::new("cp").args(["-R", &bucket, &other]).status().unwrap().success());
     node.start_again();

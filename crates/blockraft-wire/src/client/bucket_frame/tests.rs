@@ -69,6 +69,7 @@ fn requests_have_golden_bytes() {
         (BucketOperation::Move("/b".to_owned()), &[6, 2, b'/', b'b']),
         (BucketOperation::MoveAcceptingLoss("/b".to_owned()), &[7, 2, b'/', b'b']),
         (BucketOperation::AdoptIfNewest, &[8]),
+        (BucketOperation::MoveIfFound("/b".to_owned()), &[9, 2, b'/', b'b']),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [&[0, 0, 15], golden].concat());

@@ -13,9 +13,13 @@ pub(super) async fn ask(
     attempt: &str,
     operation: &BucketOperation,
 ) -> Result<(NodeId, BucketStatus), Failure> {
-    let asked = client.bucket(operation).await;
+    let mut asked = client.bucket(operation).await;
+    if let (Err(BucketError::OldRelease { .. }), BucketOperation::MoveIfFound(address)) = (&asked, operation) {
+        // Such a node checks the address only during the pause, and its error says so.
+        asked = client.bucket(&BucketOperation::Move(address.clone())).await;
+    }
     let may_be_lost = matches!(asked, Err(BucketError::Failed { .. }))
-        && matches!(operation, BucketOperation::Attach(_) | BucketOperation::Move(_))
+        && matches!(operation, BucketOperation::Attach(_) | BucketOperation::Move(_) | BucketOperation::MoveIfFound(_))
         && client
             .bucket(&BucketOperation::Status)
             .await
