@@ -67,7 +67,7 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
         ),
         ProblemKind::NotFollowing(_) => format!("If this lasts, check the network between {node} and the leader"),
         ProblemKind::Catalogs(Some(CatalogAlarm::Differs(nodes))) if !nodes.is_empty() => format!(
-            "Stop node {}, create the empty file `catalog.damaged` in its data directory and start it, wait for \
+            "Stop node {}, run `blockraft rebuild-catalog --data DIR` on its data directory and start it, wait for \
              `catalog_rebuilt` in its log, then run `blockraft scrub`",
             nodes.first()?
         ),

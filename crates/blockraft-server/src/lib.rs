@@ -116,6 +116,8 @@ pub use formation::names::MemberNames;
 pub use formation::plan::{ClusterPlan, PlanError};
 pub use formation::secret::{ClusterSecret, SecretError};
 pub use parts::custom::{PartError, StoreContext, TransportContext};
+#[doc(hidden)]
+pub use rebuild::replacement::request_rebuild;
 pub use server::Server;
 
 #[cfg(any(doc, doctest))]

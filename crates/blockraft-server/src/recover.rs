@@ -290,4 +290,4 @@ fn stopped<'a>(directory: &DataDir, catalog: &Path, genesis: &'a Membership) -> 
 }
 
 /// The Raft group of every node that this program serves.
-const GROUP: GroupId = GroupId(0);
+pub(crate) const GROUP: GroupId = GroupId(0);

@@ -37,6 +37,7 @@ use crate::commands::name::NameCommand;
 use crate::commands::owner::OwnerCommand;
 use crate::commands::pin::PinCommand;
 use crate::commands::put::PutArguments;
+use crate::commands::rebuild_catalog::RebuildCatalogArguments;
 use crate::commands::recover::RecoverArguments;
 use crate::commands::reference::RefCommand;
 use crate::commands::rm::RmArguments;
@@ -164,6 +165,8 @@ pub(crate) enum Command {
     Join(JoinArguments),
     /// Force a new cluster from one surviving node after permanent quorum loss; may lose data
     Recover(RecoverArguments),
+    /// Make a stopped node rebuild its catalog after its next start
+    RebuildCatalog(RebuildCatalogArguments),
     /// Print the completion script for a shell
     #[command(after_help = COMPLETIONS_HELP)]
     Completions {

@@ -36,6 +36,7 @@ pub(crate) mod owner;
 mod owner_lookup;
 pub(crate) mod pin;
 pub(crate) mod put;
+pub(crate) mod rebuild_catalog;
 pub(crate) mod recover;
 pub(crate) mod reference;
 mod relocate;

@@ -35,7 +35,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Single blocks", &["put", "block", "has", "stat", "ls", "rm"]),
     ("Pins and garbage collection", &["pin", "ref", "gc", "imports"]),
     ("Websites and IPNS names", &["site", "name", "key"]),
-    ("Operate a cluster", &["status", "members", "scrub", "backup", "bucket", "bench", "recover"]),
+    ("Operate a cluster", &["status", "members", "scrub", "backup", "bucket", "bench", "recover", "rebuild-catalog"]),
     ("Access and certificates", &["client", "token", "owner", "lost-key", "authority"]),
     ("Shell", &["completions"]),
 ];

@@ -129,6 +129,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
             Command::Scrub(arguments) => interruptible(commands::scrub::run(arguments, output)).await,
             Command::Bench(arguments) => commands::bench::run(arguments, output).await,
             Command::Recover(arguments) => commands::recover::run(&arguments, output).await,
+            Command::RebuildCatalog(arguments) => commands::rebuild_catalog::run(&arguments, output),
             Command::Members(command) => commands::members::run(command, output).await,
             Command::Backup(command) => interruptible(commands::backup::run(command, output)).await,
             Command::Bucket(command) => interruptible(commands::bucket::run(command, output)).await,

@@ -142,9 +142,9 @@ fn open_or_rebuild(
     if !health.is_damaged() {
         ensure!(
             !seems_unmounted(&directory.catalog()),
-            "{} holds no catalog's table: mount its disk; if the catalog is lost, make the empty file {}",
+            "{} holds no catalog's table: mount its disk; if the catalog is lost, run `blockraft rebuild-catalog --data {}`",
             directory.catalog().display(),
-            health.marker().display()
+            directory.path().display()
         );
         match open() {
             Err(error) if health.is_damaged() => warn!(error = format!("{error:#}"), "catalog_not_opened"),

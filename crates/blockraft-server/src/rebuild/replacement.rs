@@ -3,10 +3,11 @@
 //! A start repeats all steps while the marker `catalog.damaged` exists. The folder `catalog/damaged` holds the old files
 //! until the new catalog has caught up.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use blockraft_catalog::MemoryTable;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_core::recovery::others_can_elect;
@@ -14,7 +15,7 @@ use blockraft_log::{Anchor, Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::{NodeConfig, lost_tail};
 use blockraft_table_rocksdb::Health;
-use blockraft_types::{ChainDigest, Membership, Position};
+use blockraft_types::{ChainDigest, Membership, NodeId, Position};
 use tracing::warn;
 
 use crate::data_dir::DataDir;
@@ -33,13 +34,37 @@ enum Source {
 }
 
 impl Source {
-    fn of(log: &LogState, remembered: Option<&Membership>, config: &NodeConfig) -> Option<Self> {
+    fn of(log: &LogState, remembered: Option<&Membership>, node: NodeId) -> Option<Self> {
         if log.anchor.position == Position::ZERO {
             return Some(Self::Log);
         }
         let newest = log.memberships.last().map(|(_, newest)| newest).or(remembered);
-        newest.filter(|newest| others_can_elect(newest, config.identity.node)).cloned().map(Self::Members)
+        newest.filter(|newest| others_can_elect(newest, node)).cloned().map(Self::Members)
     }
+}
+
+/// Asks the stopped node in `path` to rebuild its catalog after its next start. Deletes nothing.
+///
+/// # Errors
+///
+/// The node runs, is rebuilding already, or has no source for a new catalog.
+pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
+    let directory = DataDir::open(path)?;
+    // A second request would drop the log without waiting for the node's turn.
+    ensure!(!aside(path).exists(), "a rebuild is under way: start the node, and wait for `catalog_rebuilt` in its log");
+    let remembered = membership_file::read(path).context("reading the file `membership`")?;
+    let log = RocksLog::open(directory.log()).context("opening the log")?.load(recover::GROUP)?;
+    let log = log.context("the node has never run")?;
+    ensure!(
+        Source::of(&log, remembered.as_ref(), directory.identity.node).is_some(),
+        "nothing was changed, because the log lacks its first entries and the other voters are no quorum: run \
+         `blockraft recover` on a healthy member, or use `blockraft backup restore`"
+    );
+    let marker = Health::of(&directory.catalog()).marker();
+    if !marker.exists() {
+        durable_file::replace(&marker, REQUESTED).context("saving the request")?;
+    }
+    Ok(())
 }
 
 /// Whether the marker lets the node try its catalog first: no rebuild is due, or under way.
@@ -55,7 +80,7 @@ pub(crate) fn defer(
     log: &dyn LogStore,
 ) -> Result<bool, anyhow::Error> {
     let remembered = membership_file::read(directory.path()).context("reading the file `membership`")?;
-    let source = log.load(config.group)?.and_then(|log| Source::of(&log, remembered.as_ref(), config));
+    let source = log.load(config.group)?.and_then(|log| Source::of(&log, remembered.as_ref(), config.identity.node));
     let costs_log = matches!(source, Some(Source::Members(_)));
     if costs_log {
         durable_file::replace(&health.marker(), REQUESTED).context("keeping the request for a rebuild")?;
@@ -72,7 +97,7 @@ pub(crate) fn replace(
 ) -> Result<bool, anyhow::Error> {
     recover::put_in_place(directory)?;
     let remembered = membership_file::read(directory.path()).context("reading the file `membership`")?;
-    let source = |log: &LogState| Source::of(log, remembered.as_ref(), config);
+    let source = |log: &LogState| Source::of(log, remembered.as_ref(), config.identity.node);
     let may_go_on = |_, left: &LogState| match source(left) {
         Some(Source::Log) => lost_tail::judge(config, Arc::new(MemoryTable::new()), left),
         Some(Source::Members(_)) => Ok(()),

@@ -86,7 +86,7 @@ pub(crate) fn demand_rebuild(health: &Health) {
 }
 
 const NO_TURN: &str = "members rebuild one at a time, while all run and the cluster takes writes: start or remove members that \
-are away. If the other voters are a sound majority, stop this node, run `echo now > catalog.damaged` in its data directory, and start it";
+are away. If the other voters are a sound majority, you can also replace this member: see `blockraft members --help`";
 
 const NO_LEADER: &str = "start the other members; if the sound members are no majority, run `blockraft recover` on one of \
 them; if all are rebuilding, `recover` goes back to the kept files; if those are damaged, see `blockraft backup restore --help`";

@@ -22,7 +22,7 @@ use crate::rebuild::kept::aside;
 use crate::rebuild::replacement::POSTPONED;
 use crate::recover::{recover, survey};
 use crate::tests::settle::settle;
-use crate::{ErrorKind, Server, cure_for};
+use crate::{ErrorKind, Server, cure_for, request_rebuild};
 
 async fn filled(nodes: &[u64], settings: &[(&str, u64)]) -> StoredCluster {
     let cluster = StoredCluster::formed(nodes.len() as u16);
@@ -67,7 +67,9 @@ async fn a_rebuild_outlasts_restarts_without_a_vote_and_keeps_the_blocks() {
         assert!(before.hard_state.term < status.term() && aside(&dir).join("IDENTITY").exists());
         until(|| third.node().status().exchange.sweep == SweepStatus::Running).await;
         assert_eq!(third.node().status().exchange.staged_blocks, 0, "blocks count as orphans");
+        assert!(request_rebuild(&dir).unwrap_err().to_string().contains("in use"));
         stop([third]).await;
+        assert!(request_rebuild(&dir).unwrap_err().to_string().contains("under way"));
         if is_interrupted {
             fs::write(dir.join("catalog.damaged"), "").unwrap();
         }
@@ -116,7 +118,7 @@ async fn a_lone_node_rebuilds_from_a_whole_log_but_not_for_a_passing_error() {
     fs::remove_dir_all(&catalog).unwrap();
     fs::create_dir(&catalog).unwrap();
     assert!(cluster.serve(1, &[]).await.unwrap_err().to_string().contains("mount its disk"));
-    fs::write(catalog.with_extension("damaged"), "").unwrap();
+    request_rebuild(&cluster.dir(1)).unwrap();
     assert_heals(&cluster, cluster.serve(1, &[]).await.unwrap(), Vec::new()).await;
 }
 
@@ -127,6 +129,8 @@ async fn without_a_quorum_of_others_the_node_refuses_and_loses_nothing() {
     servers[0].node().remove_member(NodeId(3)).await.unwrap();
     stop(servers).await;
     cluster.fill(&[1, 2], &blocks(), COMPACTING).await;
+    assert!(request_rebuild(&cluster.dir(1)).unwrap_err().to_string().contains("no quorum"));
+    assert!(!cluster.dir(1).join("catalog.damaged").exists());
     let (catalog, away) = (cluster.dir(1).join("catalog"), cluster.dir(1).join("away"));
     fs::rename(&catalog, &away).unwrap();
     for _with_and_without_the_membership in 0..2 {

@@ -111,7 +111,7 @@ impl fmt::Display for CatalogAlarm {
     }
 }
 
-const REBUILD: &str = "Stop that member alone, create the empty file `catalog.damaged` in its data directory and start it, or \
+const REBUILD: &str = "Stop that member alone, run `blockraft rebuild-catalog --data DIR` and start it, or \
 replace the member; then run `blockraft scrub`";
 
 const MEMBERS_MAX: usize = 1_024;

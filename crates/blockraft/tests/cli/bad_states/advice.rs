@@ -108,8 +108,9 @@ const PHRASES: &[(&str, Action)] = &[
     ("stop", |cluster, nodes| nodes.iter().for_each(|node| cluster.stop(*node))),
     // The next start has the usual disk reserve, in place of one that exceeds the disk.
     ("enlarge the disk of", restart),
-    ("create the empty file `catalog.damaged` in its data directory", |cluster, nodes| {
-        fs::write(cluster.path(&cluster.data(nodes[0])).join("catalog.damaged"), "").unwrap();
+    ("`blockraft rebuild-catalog --data DIR` on its data directory", |cluster, nodes| {
+        let line = format!("rebuild-catalog --data {}", cluster.data(nodes[0]));
+        cluster.done(&line);
     }),
     ("wait for `catalog_rebuilt` in its log", |cluster, nodes| {
         cluster.trio().line_with(nodes[0], "catalog_rebuilt");
