@@ -48,7 +48,7 @@ pub(crate) async fn check(round: &Round<'_>, moved: &Tier) -> Result<(), ColdErr
         Err(ColdError::TakenOver { key }) => {
             let (_, marker) = key.split_once('/').unwrap_or_default();
             return Err(ColdError::Local(format!(
-                "another cluster holds the copy: use another prefix, or destroy that cluster and delete its marker `{marker}`"
+                "another cluster holds the copy: use another prefix, or see `blockraft backup undo-takeover --help` ({marker})"
             )));
         }
         Err(ColdError::Unmarked { key }) => return Err(ColdError::NotCopied { key }),

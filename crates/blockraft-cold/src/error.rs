@@ -53,8 +53,8 @@ pub enum ColdError {
     Local(String),
     /// Another cluster has marked the folder as its own.
     #[error(
-        "another cluster has taken over the prefix: stop one permanently. To keep this one, unless the other ran \
-         `bucket adopt`, delete {key} and run `bucket attach TARGET`"
+        "another cluster has taken over the prefix: stop one permanently. Its marker is {key}. To keep this one, \
+         see `blockraft backup undo-takeover --help`"
     )]
     TakenOver {
         /// The key of the other cluster's marker.

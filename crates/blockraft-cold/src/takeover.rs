@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use blockraft_catalog::Label;
 use blockraft_catalog::cold::{ColdChange, Epoch};
+use blockraft_packs::forks::{FORKS, origins, parse_fork};
 use blockraft_packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
 use blockraft_packs::manifest;
 use bytes::Bytes;
@@ -53,6 +54,53 @@ impl Folder {
         self.check_marker().await?;
         self.note_fork(id, epoch).await?;
         self.succession(epoch).await
+    }
+
+    /// Deletes the marker of the cluster that took this prefix over, so that its original can attach again.
+    ///
+    /// # Errors
+    /// That cluster still runs, may have deleted objects of the original, or has saved a state and `accepts_loss` is false.
+    /// Nothing was changed then.
+    #[doc(hidden)]
+    pub async fn undo_takeover(&self, hearing: Hearing, accepts_loss: bool) -> Result<(), ColdError> {
+        let refusal = |reason: &str| Err(ColdError::Local(format!("nothing was changed, because {reason}")));
+        let holders = self.names(HOLDERS).await?;
+        let Some(holder) = holders.first() else { return refusal("no takeover holds this prefix: check the address") };
+        let Some(epoch) = epoch_of(holder).filter(|_| holders.len() == 1) else {
+            return refusal("several clusters or an unknown one claim this prefix: use `blockraft backup restore`");
+        };
+        if self.is_answered(&[CALL.to_owned()], hearing).await? {
+            return refusal("the new cluster is running: stop all its members permanently");
+        }
+        let mut states = self.list(MANIFESTS, manifest::parse_id).await?;
+        states.extend(self.list(POINTS, manifest::parse_id).await?);
+        // A forced recovery of the new cluster keeps its marker, under another epoch.
+        let mut forks = origins(self.list(FORKS, parse_fork).await?.into_keys());
+        let (origin, mut epochs) = (forks.remove(&epoch.0), vec![epoch]);
+        let is_of = |epochs: &[Epoch], id: &str| epoch_of(id).is_some_and(|it| epochs.contains(&it));
+        while let Some(next) = forks.iter().find(|(_, id)| is_of(&epochs, id)).map(|(next, _)| *next) {
+            forks.remove(&next);
+            epochs.push(Epoch(next));
+        }
+        let has_saved = states.keys().any(|id| is_of(&epochs, id));
+        // Older releases leave no notices, and neither does a takeover that failed early.
+        let mut is_intact = origin.map_or(!has_saved, |id| states.contains_key(&id));
+        for epoch in epochs {
+            is_intact &= !self.has_adopted(epoch).await?;
+        }
+        if !is_intact {
+            return refusal(
+                "the new cluster has run `bucket adopt`, or may have, so the original's blocks may be gone: keep the \
+                 new cluster, or use `blockraft backup restore`",
+            );
+        }
+        if has_saved && !accepts_loss {
+            return refusal(
+                "the new cluster has run, and the original lacks its writes: copy what you need with `blockraft backup \
+                 restore`, then add --accept-data-loss",
+            );
+        }
+        self.delete_unmarked(&format!("{HOLDERS}/{holder}")).await
     }
 
     /// The change that begins `epoch` after all epochs and times in the folder.

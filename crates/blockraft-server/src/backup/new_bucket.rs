@@ -35,6 +35,20 @@ impl Takeover {
     pub fn new(folder: impl Into<String>) -> Self {
         Self { folder: folder.into(), wait: Duration::from_secs(45) }
     }
+
+    /// Lets the original cluster attach to this prefix of `bucket` again.
+    ///
+    /// # Errors
+    /// The bucket fails, or the new cluster is running, has adopted the prefix, or has writes whose loss isn't accepted.
+    #[doc(hidden)]
+    pub async fn undo(&self, opener: &dyn BucketOpener, bucket: &str, accepts_loss: bool) -> Result<(), anyhow::Error> {
+        let folder = Folder::new(opener.open(bucket).await?, self.folder.clone(), None);
+        Ok(folder.undo_takeover(self.hearing(), accepts_loss).await?)
+    }
+
+    fn hearing(&self) -> Hearing {
+        Hearing { time: self.wait, sleep: |time| tokio::time::sleep(time).boxed() }
+    }
 }
 
 /// An opened bucket.
@@ -96,8 +110,7 @@ impl NewBucket {
         let tier = self.attach(&offline, rand::random()).await.context("attaching the bucket")?;
         offline.apply(RequestCommand::RaiseVersion(ClusterVersion::Upkeep).into())?;
         let (host, address): (&dyn Host, _) = (&*offline, self.address_of(&takeover.folder));
-        let hearing = Hearing { time: takeover.wait, sleep: |time| tokio::time::sleep(time).boxed() };
-        let taken = folder.take_over(&backup.id, epoch, hearing).await;
+        let taken = folder.take_over(&backup.id, epoch, takeover.hearing()).await;
         ensure!(
             !matches!(taken, Err(ColdError::Outdated)),
             "{address} lacks {}: if its cluster has just replaced that checkpoint, stop the cluster and repeat the restore",

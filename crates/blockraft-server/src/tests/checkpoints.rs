@@ -19,7 +19,7 @@ use tempfile::TempDir;
 
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{files, stop, until};
-use crate::backup::{RestoreOptions, Restored, Takeover, restore};
+use crate::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
 use crate::blocks::BlockStore;
 use crate::location::lasting_address;
 use crate::{Server, ServerError};
@@ -232,6 +232,42 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
     assert!(packs.keys().any(|pack| !moved.join("packs").join(pack.file_name().unwrap()).exists()));
     assert_has(&server, blocks(1..42)).await;
     stop([server]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_takeover_is_undone_only_if_the_new_cluster_is_stopped_and_has_not_adopted() {
+    let (original, server) = Original::start(Vec::new()).await;
+    stop([server]).await;
+    let name = original.folder.file_name().unwrap().to_str().unwrap();
+    let takeover = |seconds| Takeover { wait: Duration::from_secs(seconds), ..Takeover::new(name) };
+    let (opener, bucket) = (s3_opener(S3Settings::new()), original.with_bucket().bucket.unwrap());
+    let undo = async |seconds: u64, accepts_loss: bool| {
+        let undone = takeover(seconds).undo(&*opener, &bucket, accepts_loss).await;
+        undone.map_or_else(|error| error.to_string(), |()| "undone".to_owned())
+    };
+    assert!(undo(0, true).await.contains("no takeover"));
+
+    original.restore("new", RestoreOptions { takeover: Some(takeover(0)), ..original.with_bucket() }).await.unwrap();
+    let new = builder(&original.path("new")).start().await.unwrap();
+    hurry(&new);
+    put(&new, blocks(40..41)).await;
+    checkpoint(&new).await;
+    assert!(undo(60, true).await.contains("is running"));
+    stop([new]).await;
+    assert!(undo(0, false).await.contains("--accept-data-loss"));
+
+    let marker = files(&original.folder.join("holders")).remove(0);
+    let adoption = original.folder.join("adoptions").join(marker.to_str().unwrap().rsplit('-').next().unwrap());
+    fs::create_dir_all(adoption.parent().unwrap()).unwrap();
+    fs::write(&adoption, "\n").unwrap();
+    assert!(undo(0, true).await.contains("bucket adopt") && marker.exists());
+    fs::remove_file(adoption).unwrap();
+
+    assert_eq!(undo(0, true).await, "undone");
+    let returned = builder(&original.path("old")).start().await.unwrap();
+    returned.node().bucket(BucketOperation::Attach(bucket.clone())).await.unwrap();
+    assert!(original.folder.join("cluster").exists() && !marker.exists());
+    stop([returned]).await;
 }
 
 #[derive(Debug)]

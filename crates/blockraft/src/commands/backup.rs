@@ -8,6 +8,7 @@ mod restore;
 mod restore_root;
 mod state;
 mod target;
+mod undo_takeover;
 mod verify;
 
 use clap::Subcommand;
@@ -29,6 +30,8 @@ pub(crate) enum BackupCommand {
     Prune(prune::Arguments),
     /// Restore a backup as a new single-node cluster, or restore one DAG into a running cluster
     Restore(Box<restore::Arguments>),
+    /// Give a bucket prefix back to the original cluster after `restore --take-over`
+    UndoTakeover(undo_takeover::Arguments),
     /// Create a key file for encrypted backups
     Keygen(keygen::Arguments),
 }
@@ -40,6 +43,7 @@ pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<E
         BackupCommand::Verify(arguments) => verify::run(arguments, output).await,
         BackupCommand::Prune(arguments) => prune::run(arguments, output).await,
         BackupCommand::Restore(arguments) => restore::run(*arguments, output).await,
+        BackupCommand::UndoTakeover(arguments) => undo_takeover::run(arguments, output).await,
         BackupCommand::Keygen(arguments) => keygen::run(&arguments, output),
     }
 }

@@ -1,0 +1,50 @@
+//! `blockraft backup undo-takeover`.
+
+use blockraft_server::backup::{Takeover, s3_opener};
+use clap::Args;
+use serde_json::json;
+
+use crate::commands::backup::target::TargetArgument;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    target: TargetArgument,
+    /// Give up everything that was written to the new cluster
+    #[arg(long)]
+    accept_data_loss: bool,
+}
+
+pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+    let target = arguments.target.for_reading(output).await?;
+    let unfit = || Failure::usage("name the cluster's own prefix, such as s3://bucket/prefix/FOLDER");
+    let (bucket, name) = target.split().ok_or_else(unfit)?;
+    let (takeover, opener) = (Takeover::new(name), s3_opener(target.settings()?.clone()));
+    output.remark(format_args!(
+        "Checking that the new cluster is stopped: it has {} s to respond.",
+        takeover.wait.as_secs()
+    ));
+    let undone = takeover.undo(&*opener, &bucket, arguments.accept_data_loss).await;
+    undone.map_err(|error| Failure::failed("undoing the takeover", error.as_ref()))?;
+    output.line("undone", || json!({ "outcome": "undone" }))?;
+    output.flush()?;
+    output.remark(format_args!("Start the original cluster, and run `blockraft bucket attach {bucket}` on it."));
+    Ok(Exit::Done)
+}
+
+const AFTER_HELP: &str = "\
+Examples:
+  blockraft backup undo-takeover s3://bucket/prefix
+
+Undoes `backup restore --take-over`, even one that failed. Stop the new cluster
+permanently first. The command deletes only that cluster's ownership marker.
+Afterwards, run `blockraft bucket attach` on the original cluster.
+
+It refuses while the new cluster is running, and after `bucket adopt`. If the
+new cluster has saved a state, it requires --accept-data-loss. Such states stay
+in the prefix, so select the right one with --id in a later restore.
+
+JSON: {\"outcome\": \"undone\"}";
