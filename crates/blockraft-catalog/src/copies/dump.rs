@@ -149,7 +149,7 @@ impl DumpPage {
         if let Content::Rows(rows) = &self.0 { rows } else { &[] }
     }
 
-    /// The complete pins on this page, without those of the mutable folders.
+    /// The complete pins on this page, without those of the mutable folders and of denylists.
     ///
     /// # Errors
     /// A record is malformed, or of a newer release.
@@ -168,7 +168,7 @@ impl DumpPage {
         }
         for (_, value) in self.records(Kind::Pins) {
             let pin = GradualPin::decode(value)?;
-            if pin.phase == PinPhase::Complete && !pin.is_of_folders() {
+            if pin.phase == PinPhase::Complete && !pin.is_internal() {
                 let (root, GradualPin { mode, name, notes, owner, created, expires, .. }) = (pin.spelled_root(), pin);
                 pins.push(DumpedPin { root, mode, name, notes, owner, created, expires });
             }

@@ -37,9 +37,9 @@ impl Entry {
         }
     }
 
-    /// `None` for a pin that is being released, or that belongs to the mutable folders.
+    /// `None` for a pin that is being released, or is internal.
     pub(crate) fn gradual(id: PinId, pin: &GradualPin) -> Option<Self> {
-        if pin.phase == PinPhase::Releasing || pin.is_of_folders() {
+        if pin.phase == PinPhase::Releasing || pin.is_internal() {
             return None;
         }
         let (ordered, name, reference) = (pin.notes.ordered_at(), pin.name.as_str(), pin.name.kept_reference());

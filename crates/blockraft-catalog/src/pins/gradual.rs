@@ -179,7 +179,7 @@ impl GradualRun {
             let is_last = pairs.len() < SEARCH_PAGE;
             for (key, id) in pairs {
                 let id = decode(&id).map_err(|source| RowError::Pin { source })?;
-                let pin = self.pin(dag, &id)?.filter(|pin| !pin.is_of_folders());
+                let pin = self.pin(dag, &id)?.filter(|pin| !pin.is_internal());
                 if pin.is_some_and(|pin| pin.spelled_root().matches(&root) && passes(&pin)) {
                     found.push(id);
                 }

@@ -13,6 +13,7 @@ use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_root::PinRoot;
 use crate::references::folders::FOLDERS_PIN;
+use crate::references::settings_records::DENYLIST_PIN;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
 /// A pin that takes hold of its blocks step by step.
@@ -242,6 +243,13 @@ impl GradualPin {
     #[must_use]
     pub fn is_of_folders(&self) -> bool {
         self.name.as_str() == FOLDERS_PIN
+    }
+
+    /// Whether the pin holds the cluster's own data. Listings, sharing and removals by root pass over such a pin.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_internal(&self) -> bool {
+        self.is_of_folders() || (self.owner.is_none() && self.name.as_str() == DENYLIST_PIN)
     }
 
     /// Whether the pin is complete, and shares its graph with other pins only after steps of

@@ -103,7 +103,7 @@ fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: 
 /// A pin without name and notes is shared by all plain requests for its root.
 fn is_replaceable(pin: &GradualPin) -> bool {
     let is_plain = pin.name.as_str().is_empty() && pin.notes.as_map().is_empty();
-    pin.phase != PinPhase::Releasing && !is_plain && !pin.is_of_folders()
+    pin.phase != PinPhase::Releasing && !is_plain && !pin.is_internal()
 }
 
 /// The most unfinished replacements in a row that go with the last one. The number belongs to the format.

@@ -106,6 +106,11 @@ pub const PARTS: &str = Reserved::SettingPart.prefix();
 /// The beginning of the names of heads. The key follows.
 pub const SETTINGS: &str = Reserved::Setting.prefix();
 
+/// The name of the pins of denylist files. It is hidden like [`FOLDERS_PIN`](crate::FOLDERS_PIN), so that no cleanup of
+/// pins loses a list.
+#[doc(hidden)]
+pub const DENYLIST_PIN: &str = "\0blockraft/denylist";
+
 /// The key of the setting that pauses pin expiry. Every value except `false` pauses it.
 pub const PIN_EXPIRY_PAUSED: &str = "pin_expiry_paused";
 

@@ -158,7 +158,7 @@ impl Search<'_> {
         if self.blocks.needs_mark {
             return Ok(pin.name.as_str().starts_with(SHARED_PREFIX));
         }
-        let Some(owner) = &pin.owner else { return Ok(!pin.is_of_folders()) };
+        let Some(owner) = &pin.owner else { return Ok(!pin.is_internal()) };
         let record = record_in::<OwnerRecord>(self.view, &OwnerRecord::key(self.keys, owner))?;
         Ok(record.is_some_and(|record| record.may_share))
     }

@@ -193,7 +193,8 @@ fn pins_of<T: Table>(
             rows.pins_of_root(&multihash, after.as_ref(), LIST_LIMIT_MAX)?.value
         };
         after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map(|(_, pin)| pin.clone());
-        pins.extend(page.into_iter().filter_map(PinInfo::gradual));
+        let info = if matches!(names, PinNames::Only(_)) { PinInfo::by_name } else { PinInfo::gradual };
+        pins.extend(page.into_iter().filter_map(info));
         if after.is_none() {
             pins.retain(|pin| pin.root.matches(&root) && names.contains(&pin.name));
             pins.sort_by_key(|pin| pin.id);

@@ -57,8 +57,13 @@ impl PinInfo {
         }
     }
 
-    /// `None` for a pin that is being released, or that belongs to the mutable folders.
+    /// `None` for a pin that is being released, or is internal.
     pub(crate) fn gradual((id, pin): (PinId, GradualPin)) -> Option<Self> {
+        if pin.is_internal() { None } else { Self::by_name((id, pin)) }
+    }
+
+    /// For a caller that gave the pin's name. `None` for a pin that is being released, or belongs to the mutable folders.
+    pub(crate) fn by_name((id, pin): (PinId, GradualPin)) -> Option<Self> {
         (pin.phase != PinPhase::Releasing && !pin.is_of_folders()).then(|| Self {
             root: pin.spelled_root(),
             cid: pin.spelled_root().cid(),

@@ -2,6 +2,7 @@
 
 use blockraft_blocks::Block;
 use blockraft_catalog::Target;
+use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_client::{
     Client, Consistency, GraphError, OnUnknown, PinExtent, PinOptions, PutError, UnpinExtents, UnpinOptions,
 };
@@ -145,7 +146,7 @@ async fn upload(client: &Client, key: &str, file: &ListFile, blocks: Vec<Block>)
     let failed = client.put_many(blocks, OnUnknown::default()).await.into_iter().find_map(Result::err);
     let stored = match failed {
         None => {
-            let (pins, options) = (client.pin_set(), PinOptions::new(PinExtent::Recursive).named(PIN_NAME));
+            let (pins, options) = (client.pin_set(), PinOptions::new(PinExtent::Recursive).named(DENYLIST_PIN));
             pins.add(&file.root, &options).await.map(|_| true).map_err(ClusterSettingError::from)
         }
         Some(PutError::BlockTooLong { .. }) => Ok(false),
@@ -171,7 +172,7 @@ async fn delete_files(client: &Client, key: &str, files: &[ListFile]) {
 
 async fn try_delete_files(client: &Client, key: &str, files: &[ListFile]) -> Result<(), ClusterSettingError> {
     let (pins, options) =
-        (client.pin_set(), UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(PIN_NAME));
+        (client.pin_set(), UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(DENYLIST_PIN));
     let mut deleted = Vec::new();
     for file in files {
         pins.remove(&file.root, &options).await?;
@@ -198,5 +199,3 @@ const INLINE_BYTES_MAX: usize = 32 << 10;
 const NAMES_MAX: usize = 256;
 
 const _: () = assert!(3 * NAMES_MAX <= blockraft_blocks::store::LIST_LIMIT_MAX);
-
-const PIN_NAME: &str = "blockraft/denylist";

@@ -223,34 +223,57 @@ impl Follower {
         long: &mut BTreeMap<String, LongDenylist>,
     ) -> Result<Option<String>, ReadError> {
         let placeholder = format!("{PLACEHOLDER}{}", Multihash::of(HashCode::Sha2_256, value.as_bytes()));
+        let mut list = None;
         if !self.is_unsaved && self.known.kept.values.get(key) == Some(&placeholder) {
-            if self.lists.get(key) == Some(&placeholder) {
+            if self.read.is_some() && self.lists.get(key) == Some(&placeholder) {
                 return Ok(Some(placeholder));
             }
-            // The blocks may be only in a bucket, so the member's copy comes first.
-            let (kept, dir, name) = (Arc::clone(&self.known.kept), self.known.data_dir.clone(), key.to_owned());
-            if let Ok(Ok(rules)) = spawn_blocking(move || kept.denylist(&dir, &name)).await {
-                long.insert(key.to_owned(), LongDenylist { rules, staged: None });
-                return Ok(Some(placeholder));
+            // The member's copy has no checksum, so it only stands in for blocks that are unavailable, as in a bucket.
+            let block_time = self.node.adaptive_timeout(BLOCK_TIME_WITH_COPY, 1);
+            list = self.read_denylist(key, value, index, block_time).await.ok().flatten();
+            if list.is_none() {
+                let (kept, dir, name) = (Arc::clone(&self.known.kept), self.known.data_dir.clone(), key.to_owned());
+                let rules = spawn_blocking(move || kept.denylist(&dir, &name)).await.ok().and_then(Result::ok);
+                list = rules.map(|rules| LongDenylist { rules, staged: None });
             }
         }
-        let Some(layout) = Layout::of(value, index) else { return Ok(None) };
-        let ((sender, mut pages), dir, name) = (mpsc::channel(PAGES_MAX), self.known.data_dir.clone(), key.to_owned());
-        let parsed =
-            spawn_blocking(move || LongDenylist::read(&dir, &name, core::iter::from_fn(|| pages.blocking_recv())));
-        let (is_whole, parsed) = tokio::join!(self.send_list(layout, sender), parsed);
-        let (true, Ok(Some(list))) = (is_whole?, parsed) else { return Ok(None) };
+        if list.is_none() {
+            list = self.read_denylist(key, value, index, Duration::MAX).await?;
+        }
+        let Some(list) = list else { return Ok(None) };
         long.insert(key.to_owned(), list);
         Ok(Some(placeholder))
     }
 
+    /// `None` if the list is damaged, or a block takes longer than `block_time`.
+    async fn read_denylist(
+        &self,
+        key: &str,
+        value: &str,
+        index: &str,
+        block_time: Duration,
+    ) -> Result<Option<LongDenylist>, ReadError> {
+        let Some(layout) = Layout::of(value, index) else { return Ok(None) };
+        let ((sender, mut pages), dir, name) = (mpsc::channel(PAGES_MAX), self.known.data_dir.clone(), key.to_owned());
+        let parsed =
+            spawn_blocking(move || LongDenylist::read(&dir, &name, core::iter::from_fn(|| pages.blocking_recv())));
+        let (is_whole, parsed) = tokio::join!(Box::pin(self.send_list(layout, sender, block_time)), parsed);
+        Ok(if is_whole? { parsed.ok().flatten() } else { None })
+    }
+
     /// Sends the text of a list, and returns whether it has all its blocks.
-    async fn send_list(&self, layout: Layout<'_>, pages: mpsc::Sender<Vec<u8>>) -> Result<bool, ReadError> {
+    async fn send_list(
+        &self,
+        layout: Layout<'_>,
+        pages: mpsc::Sender<Vec<u8>>,
+        block_time: Duration,
+    ) -> Result<bool, ReadError> {
         for page in layout.before.as_bytes().chunks(PAGE_BYTES) {
             let _unless_unwanted = pages.send(page.to_vec()).await;
         }
         for chunk in layout.chunks {
-            let Some(block) = self.node.get(chunk, Consistency::Local).await?.value else { return Ok(false) };
+            let read = timeout(block_time, self.node.get(chunk, Consistency::Local)).await.ok().transpose()?;
+            let Some(block) = read.and_then(|read| read.value) else { return Ok(false) };
             let _unless_unwanted = pages.send(ListFile::text_of(&block).to_vec()).await;
         }
         if !layout.after.is_empty() {
@@ -364,6 +387,9 @@ fn length(runs: &[Stored]) -> usize {
 const PAGES_MAX: usize = 4;
 
 const PAGE_BYTES: usize = 1 << 20;
+
+/// How long a member waits for a block of a list before it uses its own copy.
+const BLOCK_TIME_WITH_COPY: Duration = Duration::from_secs(5);
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 

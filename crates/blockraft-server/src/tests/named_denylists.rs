@@ -1,13 +1,26 @@
 //! Tests of named denylists, and of lists that are stored as files.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_client::{CollectPurpose, Consistency};
+use blockraft_catalog::ClusterVersion;
+use blockraft_catalog::settings_records::DENYLIST_PIN;
+use blockraft_client::{Client, ClientConfig, CollectPurpose, Consistency, GraphError, UnpinExtents, UnpinOptions};
 use blockraft_member::settings_records::{PART_BYTES, PARTS};
+use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::{Network, SendError, Transport};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use futures::future::try_join_all;
 
+use crate::Server;
 use crate::cluster_settings::{ClusterSettingError, DENYLIST, deny, deny_in, get, named_denylists, set, unset};
+use crate::init::{self, InitOptions};
+use crate::location::lasting_address;
 use crate::tests::cluster_settings::{admin, block, lone, status};
+use crate::tests::stored_cluster::{stop, until};
 
 const PUBLIC: &str = "http_denylist.public";
 
@@ -45,26 +58,101 @@ async fn a_refresh_lifts_no_takedown_of_another_list() {
 }
 
 #[tokio::test]
-async fn a_list_file_is_not_served_and_survives_gc_and_the_loss_of_the_local_copy() {
+async fn a_list_file_is_hidden_and_survives_unpinning_gc_and_a_damaged_local_copy() {
     let (folder, (_, denied)) = (tempfile::tempdir().unwrap(), block("denied"));
     let server = lone(folder.path()).start().await.unwrap();
     let client = admin(&server).await;
     set(&client, DENYLIST, &large(&denied)).await.unwrap();
-    assert_eq!(client.collect(None, CollectPurpose::Remove).await.unwrap().blocks, 0);
     let parts = client.references(PARTS, None, 100, Consistency::Linearizable).await.unwrap();
     assert!(parts.references.len() * PART_BYTES < 1_000, "the catalog only names the blocks");
+    assert!(client.pin_set().list().next().await.unwrap().is_none());
 
-    let root = client.pin_set().list().next().await.unwrap().unwrap().root;
-    let links = client.get(&root, Consistency::Linearizable).await.unwrap().unwrap().into_bytes();
-    let chunk = Cid::from_bytes(&links[links.len() - 36..]).unwrap();
-    assert_eq!(chunk.codec(), Codec::RAW);
-    for cid in [root, chunk] {
+    let blocks = server.node().list(None, 10, blockraft_node::Consistency::Linearizable).await.unwrap().value.entries;
+    assert_eq!(blocks.len(), 3);
+    for (multihash, _) in blocks {
+        let cid = Cid::v1(Codec::DAG_CBOR, multihash);
         assert_eq!(status(&server, &format!("/ipfs/{cid}?format=raw")).await, 410);
+        assert_eq!(client.pin_set().remove(&cid, &UnpinOptions::new(UnpinExtents::Both)).await.unwrap(), None);
     }
+    assert_eq!(client.collect(None, CollectPurpose::Remove).await.unwrap().blocks, 0);
     server.shutdown().await.unwrap();
 
-    fs::remove_file(crate::init::lone_data_dir(&folder.path().join("data")).join("cluster-denylist")).unwrap();
+    fs::write(crate::init::lone_data_dir(&folder.path().join("data")).join("cluster-denylist"), "# cut off").unwrap();
     let server = lone(folder.path()).start().await.unwrap();
     assert_eq!([status(&server, &denied).await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
     server.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
+    let (folder, (_, denied)) = (tempfile::tempdir().unwrap(), block("denied"));
+    let server = lone(folder.path()).start().await.unwrap();
+    let client = admin(&server).await;
+    set(&client, DENYLIST, &large(&denied)).await.unwrap();
+    assert_eq!(status(&server, &denied).await, 410);
+    let blocks = server.node().list(None, 10, blockraft_node::Consistency::Linearizable).await.unwrap().value.entries;
+    let options = UnpinOptions::new(UnpinExtents::Both).named(DENYLIST_PIN);
+    for (multihash, _) in &blocks {
+        client.pin_set().remove(&Cid::v1(Codec::DAG_CBOR, *multihash), &options).await.unwrap();
+    }
+    let names: Vec<_> = blocks.iter().map(|(multihash, _)| *multihash).collect();
+    assert!(client.delete_many(&names).await.iter().all(Result::is_ok));
+    assert!(matches!(get(&client, DENYLIST).await, Err(ClusterSettingError::Foreign(_))));
+    server.shutdown().await.unwrap();
+
+    let server = lone(folder.path()).start().await.unwrap();
+    assert_eq!([status(&server, &denied).await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
+    server.shutdown().await.unwrap();
+}
+
+/// Greets its peers with wire version 11, as release 0.4.0 does.
+struct OldRelease(Box<dyn Transport>);
+
+impl Hooks for OldRelease {
+    fn inner(&self) -> &dyn Transport {
+        &*self.0
+    }
+
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        let frame = match frame[..] {
+            [b'b', b'S', kind, _, _] => Bytes::from(vec![b'b', b'S', kind, 11, 0]),
+            _ => frame,
+        };
+        self.0.send(to, frame)
+    }
+}
+
+#[tokio::test]
+async fn beside_older_members_a_large_list_stays_in_the_catalog_and_a_named_list_is_refused() {
+    let (folder, network, mut addresses) = (tempfile::tempdir().unwrap(), Network::new(), BTreeSet::new());
+    while addresses.len() < 3 {
+        addresses.insert(lasting_address());
+    }
+    let options = InitOptions { dir: folder.path().join("cluster"), addresses: addresses.into_iter().collect() };
+    let formed = init::run(options).unwrap();
+    let starts = formed.members.iter().map(|member| {
+        let network = network.clone();
+        Server::builder(member.data_dir.clone())
+            .set("disk_reserve_bytes", 0)
+            .set("http_gateway", "127.0.0.1:0")
+            .transport(async move |context| {
+                Ok(Arc::new(Hooked(OldRelease(Box::new(network.endpoint(context.peer()))))))
+            })
+            .start()
+    });
+    let servers = try_join_all(starts).await.unwrap();
+    until(|| servers.iter().all(|server| server.node().cluster_version() == ClusterVersion::Hosting)).await;
+    let client = Client::connect(ClientConfig::load(&formed.client_dir).unwrap()).await.unwrap();
+
+    let (_, denied) = block("denied");
+    let list = format!("{}\n{denied}\n", "#".repeat(32 << 10));
+    set(&client, DENYLIST, &list).await.unwrap();
+    assert!(get(&client, DENYLIST).await.unwrap() == Some(list));
+    let refused = set(&client, PUBLIC, &denied).await;
+    assert!(matches!(refused, Err(ClusterSettingError::Cluster(GraphError::MemberTooOld { .. }))), "{refused:?}");
+    for server in &servers {
+        server.node().count(blockraft_node::Consistency::Linearizable).await.unwrap();
+        assert_eq!((status(server, &denied).await, server.node().status().catalog.blocks), (410, 0));
+    }
+    stop(servers).await;
 }
