@@ -8,13 +8,15 @@ use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
 use blockraft_catalog::{BatchLimits, Catalog, Command, MemoryTable, batch};
 use blockraft_files::StoreAccess;
 use blockraft_objects::{MemoryObjects, ObjectStore};
-use blockraft_types::{BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, Position, Term};
+use blockraft_types::{
+    BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, NodeId, Position, Term,
+};
 use bytes::Bytes;
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::{Backup, BackupError, Cause, OnLack, Repository, Source, SourcePage};
+use crate::{Backup, BackupError, Cause, OnLack, Repository, Source, SourcePage, SwarmKey};
 
 pub(super) struct Cluster {
     pub(super) id: u8,
@@ -104,6 +106,10 @@ impl Source for Cluster {
         self.time
     }
 
+    async fn swarm_keys(&self) -> (Vec<SwarmKey>, Vec<String>) {
+        (vec![SwarmKey::new("site".to_owned(), NodeId(1), SECRET.to_vec())], Vec::new())
+    }
+
     async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {
         if number == 0 {
             self.pages = self.catalog.reader().export()?.dump().map(|page| page.unwrap().encode()).collect();
@@ -149,3 +155,6 @@ pub(super) async fn copy_of(store: &MemoryObjects) -> MemoryObjects {
     }
     copy
 }
+
+/// The IPNS key of every [`Cluster`].
+pub(super) const SECRET: &[u8] = b"the private key of a name";

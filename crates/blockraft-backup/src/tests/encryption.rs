@@ -9,17 +9,21 @@ use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use blockraft_packs::layout::{CLUSTER_MARKER, read};
 use bytes::Bytes;
 
-use crate::tests::cluster::{Cluster, copy_of, objects, repository};
+use crate::tests::cluster::{Cluster, SECRET, copy_of, objects, repository};
 use crate::{BackupError, Depth, OnLack, Repository, Retention};
 
 async fn opened(store: &MemoryObjects, key: &EncryptionKey) -> Repository {
     repository(store).with_key(Some(key.clone())).await.unwrap()
 }
 
-/// Whether the backup is restored. Whatever is restored must be a block of `cluster`.
+/// Whether the backup is restored. Whatever is restored must be a block or the key of `cluster`.
 async fn restores(repository: &Repository, id: &str, cluster: &Cluster) -> bool {
     let blocks = StoreAccess(Arc::new(MemoryStore::new()));
-    let result = async { repository.restore_blocks(&repository.find(Some(id)).await?, &blocks, OnLack::Fail).await };
+    let result = async {
+        let backup = repository.find(Some(id)).await?;
+        assert!(matches!(&repository.swarm_keys(&backup).await?[..], [key] if key.expose() == SECRET));
+        repository.restore_blocks(&backup, &blocks, OnLack::Fail).await
+    };
     let is_restored = result.await.is_ok();
     let page = BlockStore::list(&*blocks.0, None, 1_000).await.unwrap();
     let (names, expected) = (Vec::from_iter(page.entries.iter().map(|listed| listed.multihash)), cluster.names());
@@ -39,6 +43,7 @@ async fn verify_and_restore_agree_after_each_encrypted_object_is_deleted_swapped
     let (intact, key, mut cluster) = (MemoryObjects::new(), EncryptionKey::generate(), Cluster::with(8..16));
     let id = opened(&intact, &key).await.create(&mut cluster).await.unwrap().backup.id;
     let all = Vec::from_iter(objects(&intact, "").await);
+    assert!(all.iter().any(|(name, _)| name.contains(".keys.")));
     for (number, (name, bytes)) in all.iter().enumerate() {
         let (other, other_bytes) = &all[(number + 1) % all.len()];
         let changes = [
@@ -111,6 +116,7 @@ async fn a_wrong_missing_or_needless_key_is_refused() {
     }
 
     for (name, bytes) in objects(&clear, "").await {
+        assert!(!bytes.windows(SECRET.len()).any(|window| window == SECRET), "{name}");
         encrypted.put(&name, bytes.clone()).await.unwrap();
         encrypted.put(&format!("{name}.age"), bytes).await.unwrap();
     }
