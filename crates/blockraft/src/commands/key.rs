@@ -262,7 +262,7 @@ Examples:
   blockraft key gen site
   blockraft key export site --output site.key   only encrypted backups have keys
   blockraft key import site site.key            also reads `ipfs key export` files
-  blockraft key copy                            after `ipfs key gen`
+  blockraft key copy                            to the members that lack a key
   blockraft key list
 
 All commands except `list` require the `admin` credentials. No command

@@ -98,10 +98,14 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
     let PublishArguments { reference, lifetime, ttl, sequence, allow_offline, key: KeyArguments { key, .. } } =
         arguments;
     typed::warn_of_label(reference, output);
-    let lacking = &keys.get(key).map_err(|error| swarm_failure(&error))?.lacking;
+    let mut lacking = keys.get(key).map_err(|error| swarm_failure(&error))?.lacking.clone();
     if key != SELF_KEY {
+        // The warning below covers a failed copy.
+        if let Ok(copied) = keys.copy(key).await {
+            lacking.retain(|node| !copied.changed.contains(node));
+        }
         let unasked = keys.list().unasked.values().map(|error| format!("a member may lack the key: {}", causes(error)));
-        let lack = (!lacking.is_empty()).then(|| format!("the key is missing at {}", nodes(lacking)));
+        let lack = (!lacking.is_empty()).then(|| format!("the key is missing at {}", nodes(&lacking)));
         for warning in lack.into_iter().chain(unasked) {
             output.warn(escaped(format_args!(
                 "{warning}; only members with the key publish: `blockraft key copy {}`",

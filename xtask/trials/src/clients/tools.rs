@@ -1,4 +1,4 @@
-//! Programs for single scripts, installed if possible: a browser, nginx, and the check of Prometheus.
+//! Programs for single scripts, installed if possible: a browser, nginx, age, and the check of Prometheus.
 
 use std::path::PathBuf;
 
@@ -17,6 +17,11 @@ pub(crate) fn chromium() -> Option<PathBuf> {
 /// `promtool`; `None` if the installation fails.
 pub(crate) fn promtool() -> Result<Option<PathBuf>> {
     unpacked("promtool", "prometheus")
+}
+
+/// `age`; `None` if the installation fails.
+pub(crate) fn age() -> Result<Option<PathBuf>> {
+    unpacked("age", "age")
 }
 
 /// `nginx`; `None` if the installation fails, or the installation of curl as the client.

@@ -9,6 +9,7 @@ use xtask::live::ports::free_address;
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::names::until_resolved;
 use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::tools;
 use crate::drill::disaster::Control;
 use crate::drill::site::{Site, TIMEOUT};
 use crate::s3::server::{BUCKET, Kind, Server};
@@ -54,13 +55,30 @@ fn use_cluster(site: &mut Site, settings: &str, reader: &Peer) -> Result<String>
     site.members.configure(new, settings)?;
     site.members.start(new)?;
     site.members.promote(new, TIMEOUT)?;
-    ensure!(site.members.data(new).join("swarm/keys/site").exists(), "the new member lacks the key");
+    let key_file = site.members.data(new).join("swarm/keys/site");
+    fs::remove_file(&key_file).context("the new member lacks the key")?;
+    site.run("blockraft name publish --key site www")?;
+    ensure!(key_file.exists(), "`name publish` didn't copy the key");
 
     site.run("blockraft backup keygen backup.key; blockraft backup create \"$target\" --encryption-key backup.key")?;
+    decrypt_with_age(site)?;
     // The last record of the lost cluster has a higher log index than the restored cluster will reach.
     site.run("for number in $(seq 30); do echo $number | blockraft put; done")?;
     until_resolved(reader, &name, &set_reference(site, "lost")?)?;
     Ok(name)
+}
+
+/// Checks that the `age` command turns an encrypted target into a valid clear one.
+fn decrypt_with_age(site: &mut Site) -> Result<()> {
+    let age = tools::age()?.context("age is missing (on Debian: apt-get install age)")?;
+    site.export("age", &age.display().to_string());
+    site.run("blockraft backup create encrypted --encryption-key backup.key")?;
+    site.run(
+        r#"cd encrypted; for file in */*.age; do
+            mkdir -p "../clear/${file%/*}"; "$age" -d -i ../backup.key "$file" > "../clear/${file%.age}"
+        done"#,
+    )?;
+    site.run("blockraft backup verify clear").map(drop)
 }
 
 /// Points the reference `www` at a file with this text, and returns its CID.
