@@ -90,6 +90,17 @@ impl<S: CidStore> CidBlocks<S> {
     /// Deletes blocks from this member's store, and skips those that are replicated. Call it in
     /// `RaftNode::read_blocking` with the store's own listing, to reclaim the space of deletes that the store missed.
     ///
+    /// A store misses deletes if it is rolled back, or if its member crashes while it installs a snapshot. Blocks that were in
+    /// the store before the first start are untracked too, so leave those that you need out of the listing.
+    ///
+    /// ```rust
+    /// # use blockraft_raft::RaftNode;
+    /// # use blockraft_raft_blocks::{Cid, CidBlocks, CidStore};
+    /// async fn reclaim(node: &RaftNode<CidBlocks<impl CidStore>>, all_stored: Vec<Cid>) -> anyhow::Result<()> {
+    ///     Ok(node.read_blocking(|blocks| blocks.delete_untracked(all_stored)).await??)
+    /// }
+    /// ```
+    ///
     /// # Errors
     /// The store failed.
     pub fn delete_untracked(&self, cids: impl IntoIterator<Item = Cid>) -> io::Result<()> {

@@ -1,4 +1,7 @@
 //! The keys of the replicated blocks, and which of these blocks need a repair on this member.
+//!
+//! The index is in memory, at 40 bytes for a usual CID plus the tree's overhead. A store has no transactions, so its own listing
+//! can't serve as the state.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;

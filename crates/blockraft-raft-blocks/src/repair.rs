@@ -1,6 +1,13 @@
 //! Finds the blocks that this member's store lacks, and replaces missing and damaged blocks with those of other members.
 //!
 //! A request is a list of keys. Its response has an optional block for each of the first keys. Both use postcard.
+//!
+//! The member reads a block once more, and then asks one connected peer after the other, except for those of release 0.4.0.
+//! Blocks that no peer has are requested again with backoff. No log entry protects a repaired block, so the store is flushed
+//! after each response. If a power cut tears such a block, it counts as present until the next read finds the damage.
+//!
+//! The check after a start asks the store for every key. A marker block with the position would be cheaper, but it would appear
+//! in the user's store, and wouldn't reveal single lost blocks.
 
 use core::convert::Infallible;
 use core::time::Duration;

@@ -2,6 +2,16 @@
 //!
 //! A key enters the index after its block was put, and leaves it before its block is deleted. So a replicated block that
 //! the store can't supply is damaged or lost.
+//!
+//! A put is verified before it enters the log, and again on each member. A batch of commands is reduced to its net effect, and
+//! reaches the store as one delete and one put. Many stores skip the put of a key that they have, even if a power cut has torn
+//! its bytes, so `CidBlocks` first verifies any existing copy, and deletes it if it is damaged.
+//!
+//! A failed write or flush is never retried, since a second sync may report success for lost data. The store is flushed after
+//! every 8 MiB of puts, because one large flush would stall the syncs of the log.
+//!
+//! The user declares whether a store is durable, since either default would be wrong: one loses a volatile store's blocks, and
+//! the other doubles a durable store's disk use.
 
 use core::pin::pin;
 use core::time::Duration;

@@ -2,6 +2,15 @@
 //!
 //! A full snapshot continues with a put for each key. A local snapshot continues with a count and the keys of deleted
 //! blocks that are still in the store. All parts are items of [`Snapshot::of_items`].
+//!
+//! The formats are 1 (full) and 2 (local) for `Blocks`, and 3 and 4 for `CidBlocks`.
+//!
+//! A local snapshot flushes the store first, and the log is compacted only up to that snapshot. After a power cut, replaying the
+//! log therefore repeats every write that the store may have lost. A full snapshot reads one block at a time while commands
+//! continue, and blocks that are deleted meanwhile stay in the store until it ends.
+//!
+//! Other members receive full snapshots. Sending only the index and repairing the rest would save the temporary copy. But a new
+//! member would then vote before it has the blocks, and replacing members one by one could lose data.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};

@@ -37,6 +37,41 @@ pub trait App: Send + Sync + 'static {
     /// same on every member, and commands in one entry share it. **Batches differ between members**, so the outcome
     /// must not depend on where a batch ends.
     ///
+    /// A batch may split a log entry, and indexes have gaps. Take every command and return one reply for each, or the member
+    /// stops. If your `App` wraps another, forward this method, `local_snapshot` and `repairer`.
+    ///
+    /// This store keeps a revision with each value:
+    ///
+    /// ```rust
+    /// # use std::{collections::BTreeMap, io};
+    /// # use blockraft_raft::{App, LogIndex, Snapshot, SnapshotReader};
+    /// struct Store(BTreeMap<String, (LogIndex, String)>);
+    ///
+    /// impl App for Store {
+    ///     type Command = (String, String);
+    ///     type Reply = LogIndex; // the revision
+    ///
+    ///     fn apply_batch(&mut self, commands: &mut dyn Iterator<Item = (LogIndex, Self::Command)>) -> io::Result<Vec<LogIndex>> {
+    ///         let mut replies = Vec::new();
+    ///         for (index, (key, value)) in commands {
+    ///             self.0.insert(key, (index, value));
+    ///             replies.push(index);
+    ///         }
+    ///         Ok(replies)
+    ///     }
+    ///
+    ///     fn apply(&mut self, _: Self::Command) -> LogIndex {
+    ///         unreachable!("members call only `apply_batch`")
+    ///     }
+    ///
+    ///     // `snapshot` and `restore` as usual
+    /// #   fn snapshot(&self) -> Snapshot { Snapshot::of_items(self.0.clone()) }
+    /// #   fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
+    /// #       snapshot.items().collect::<io::Result<_>>().map(|map| self.0 = map)
+    /// #   }
+    /// }
+    /// ```
+    ///
     /// # Errors
     /// An error stops the member, and the next start applies the commands again. Use it if your storage fails.
     #[doc(alias = "ApplyBatch", alias = "BatchingFSM")]
@@ -97,6 +132,49 @@ pub trait App: Send + Sync + 'static {
     ///
     /// The command is refused with [`ErrorKind::Unsupported`](crate::ErrorKind::Unsupported) until every member runs at
     /// least that version, so a rolling upgrade never sends a member a command that it can't read.
+    ///
+    /// ```rust
+    /// use blockraft_raft::{App, Snapshot, SnapshotReader};
+    ///
+    /// #[derive(serde::Serialize, serde::Deserialize)]
+    /// enum Command {
+    ///     Add(u64),
+    ///     Reset, // new in version 1
+    /// }
+    ///
+    /// struct Sum(u64);
+    ///
+    /// impl App for Sum {
+    ///     type Command = Command;
+    ///     type Reply = ();
+    ///
+    ///     fn app_version(&self) -> u32 {
+    ///         1
+    ///     }
+    ///
+    ///     fn command_version(command: &Command) -> u32 {
+    ///         match command {
+    ///             Command::Add(_) => 0,
+    ///             Command::Reset => 1,
+    ///         }
+    ///     }
+    ///
+    ///     fn apply(&mut self, command: Command) {
+    ///         self.0 = match command {
+    ///             Command::Add(number) => self.0.saturating_add(number),
+    ///             Command::Reset => 0,
+    ///         };
+    ///     }
+    ///
+    ///     fn snapshot(&self) -> Snapshot {
+    ///         Snapshot::of_items([self.0])
+    ///     }
+    ///
+    ///     fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> std::io::Result<()> {
+    ///         snapshot.item().map(|sum| self.0 = sum)
+    ///     }
+    /// }
+    /// ```
     fn command_version(_command: &Self::Command) -> u32
     where
         Self: Sized,

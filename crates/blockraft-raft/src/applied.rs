@@ -1,4 +1,7 @@
 //! The library's part of the replicated state, which every snapshot and database stores with the application's part.
+//!
+//! It has the highest sequence number that was executed for each member. A replica skips batches whose number isn't higher,
+//! and batches from removed members. The numbers belong to members, not clients, so no session expires and no reply is stored.
 
 use std::collections::BTreeMap;
 use std::io;

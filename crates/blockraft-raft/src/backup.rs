@@ -1,4 +1,8 @@
 //! Backups, which are snapshot files outside the data directory, and the first state of a group that starts from one.
+//!
+//! At group version 0, a backup has the format of `snapshot`. Otherwise its format byte is 2, and the group version precedes the
+//! application's bytes. A restore keeps the index, the version and the body, replaces the other metadata, and takes effect when
+//! `identity` records the new group. Until then, a start deletes `restoring` and `group-version`.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::fs::{self, File};

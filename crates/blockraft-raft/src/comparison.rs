@@ -2,6 +2,9 @@
 //!
 //! The comparing member announces a token to the others, and commits a marker with that token. Each member freezes its
 //! state at the marker, and hashes it while it applies later entries.
+//!
+//! A marker is an empty batch with the sequence number zero, which release 0.3.0 skips. After a restart nobody has announced the
+//! token, so replaying the marker costs nothing.
 
 use core::future::pending;
 use core::time::Duration;
@@ -61,6 +64,8 @@ impl<A: App> RaftNode<A> {
     /// This finds an `apply` that isn't deterministic, or a database that was changed from outside. The call waits for as
     /// long as a member is hashing. A member that is down is reported after the request timeout at most.
     /// While a member of blockraft 0.4 is connected, all members hash their [snapshots](App::snapshot) instead.
+    ///
+    /// Don't act on [`Agreement::Different`] during a rolling upgrade that changes the fingerprint.
     ///
     /// # Errors
     /// As [`read`](Self::read), and [`ErrorKind::Failed`] if this member's snapshot fails. The member keeps running.

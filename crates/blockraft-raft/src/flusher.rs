@@ -1,4 +1,7 @@
 //! Makes the state durable, so that the log can be compacted: writes a snapshot, or syncs the database.
+//!
+//! A failed snapshot is retried with backoff. All members snapshot the same state at about the same time, so stopping would
+//! stop the whole group.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;

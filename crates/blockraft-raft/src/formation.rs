@@ -1,4 +1,8 @@
 //! How a member on an empty storage finds its group: it asks its peers in rounds, and [`Founding`] decides.
+//!
+//! The member with the lowest listed id bootstraps the group after two identical polls in which all listed members were empty.
+//! Any other member starts only when the initial configuration, or a committed one, contains its incarnation. A wiped member
+//! therefore never votes. `add_member` admits only a node that is polling, so it can't add a member of another group.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

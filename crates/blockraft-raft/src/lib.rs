@@ -8,13 +8,14 @@
 //! # Guides
 //!
 //! Start with [Replicate your own state machine](manual::state_machine), which builds a durable program. Then read how
-//! to [operate a group](manual::raft_groups), [back it up and recover it](manual::raft_recovery), and
-//! [deduplicate client retries](manual::request_ids). To replicate a block store, use `blockraft-raft-blocks`.
+//! to [operate a group](manual::raft_groups). There are further details on [recovery](manual::raft_recovery) and on
+//! [request ids](manual::request_ids). To replicate a block store, use `blockraft-raft-blocks`.
 //!
 //! # Dependencies
 //!
 //! Layer 4, built on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-redb` and
-//! `blockraft-transport-quic`, as the example service `job-queue` does. `blockraft-testkit` simulates faults.
+//! `blockraft-transport-quic`, as the example service `job-queue` does. `blockraft-testkit` simulates faults. The IPFS
+//! node doesn't use this crate, because it replicates block data outside the log and has its own stored formats.
 //!
 //! # Example
 //!

@@ -138,6 +138,10 @@ impl<A: App> RaftNode<A> {
     /// Returns when the member votes. The member first receives the state, and the call waits for as long as the member
     /// stays connected. For a present voter, the call records the address and waits for a connection.
     ///
+    /// The address isn't verified: a new member that connects to this one is added even with a wrong address. Repeat the call
+    /// to correct it. If the snapshot for the new member can't be written or stored, the call fails with the cause. The member
+    /// then stays a learner, and retries the transfer with pauses of up to two minutes.
+    ///
     /// # Errors
     /// After [`ErrorKind::Unavailable`] the change may have begun: repeat the call, or remove the member.
     #[doc(alias = "add_voter")]

@@ -1,4 +1,8 @@
 //! The policy that a member gives to its transport.
+//!
+//! Former peers accept the connection of a wiped member in order to tell it that it has lost its data. Two groups that share an
+//! id refuse each other in the same way, so only a member that bootstrapped alone gives way. Once its group has grown, it does
+//! so only while it lists nobody else, and only to two peers, because fewer can't form a quorum without it.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

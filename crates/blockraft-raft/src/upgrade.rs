@@ -1,4 +1,7 @@
 //! Raises the group version during a rolling upgrade, and refuses commands that need a higher one.
+//!
+//! A member raises the version when the connected processes of all members report a higher one, after a read index has confirmed
+//! its membership. An older program that is added at that moment stops with `Unsupported` as soon as it hears of the version.
 
 use core::time::Duration;
 
@@ -16,6 +19,8 @@ impl<A: App> RaftNode<A> {
     ///
     /// Commands up to this [version](App::command_version) are accepted, and older programs can no longer be members.
     /// The result is 0 before this member has a group, and after it has stopped.
+    ///
+    /// A program built with blockraft 0.3.0 counts as version 0, but doesn't check the group version itself.
     #[must_use]
     #[doc(alias = "cluster_version")]
     pub fn group_version(&self) -> u32 {

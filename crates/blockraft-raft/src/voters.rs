@@ -51,6 +51,9 @@ impl<A: App> RaftNode<A> {
     /// A demoted leader hands over. For a learner, the call does nothing. [`add_member`](Self::add_member) promotes the
     /// member again.
     ///
+    /// During a demotion, [`members`](Self::members) lists the member in both `outgoing` and `learners`. An unfinished
+    /// `add_member` call on a member that runs blockraft 0.4.0 can promote a demoted member again.
+    ///
     /// # Errors
     /// [`ErrorKind::Invalid`] for a non-member or the last voter, and [`ErrorKind::Unsupported`] if the leader runs
     /// blockraft 0.4.0 or earlier. After [`ErrorKind::Unavailable`] the change may have begun: repeat the call.

@@ -2,6 +2,10 @@
 //!
 //! The member learns the fate of its batches from its own state machine. A batch that a higher number has overtaken is
 //! never executed, so its commands return to the queue.
+//!
+//! So do the commands of a batch whose number was used before a restart, which the boot nonce reveals. If a received snapshot
+//! covers the number, the outcome is `Unknown`, because snapshots contain no replies. Replies are computed locally, so they
+//! need no encoding or size limit, but a caller on a follower waits until that follower has applied the entry.
 
 use std::collections::{BTreeMap, VecDeque};
 

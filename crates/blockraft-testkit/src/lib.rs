@@ -5,7 +5,7 @@
 //!
 //! # Guides
 //!
-//! See [Simulate your state machine](manual::simulation) and [Test your program with real faults](manual::fault_tests).
+//! Start with [Test your program under faults](manual::fault_tests). Then see [what the simulation checks](manual::simulation).
 //!
 //! # Dependencies
 //!

@@ -12,7 +12,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 fn of_guide(tree: &Tree, page: &TextFile) -> Option<Finding> {
     let links: Vec<_> = tree.files.iter().filter(|file| file.is_packed_guide() && file.name() == page.name()).collect();
     let is_right = match links.as_slice() {
-        [] => !page.text.contains("```rust") || EXCERPTS.contains(&page.name()),
+        [] => !page.text.contains("```rust"),
         [link] => link.text == page.text,
         _ => false,
     };
@@ -29,9 +29,6 @@ fn of_readme(tree: &Tree) -> Option<Finding> {
 }
 
 const EXAMPLE: &str = "crates/blockraft-raft-blocks/examples/block_store.rs";
-
-/// Pages whose Rust blocks are excerpts of a tested program.
-const EXCERPTS: &[&str] = &["ipfrs.md", "job-queue.md"];
 
 #[cfg(test)]
 #[expect(dead_code, reason = "cargo runs no tests of a build script, so its conversion of links is tested here")]

@@ -1,12 +1,12 @@
 //! Keeps the guide's adapter equal to the source, and as short as the guide says.
 
-const PAGE: &str = include_str!("../../../../docs/rust/ipfrs.md");
+const PAGE: &str = include_str!("../../README.md");
 const SOURCE: &str = include_str!("../adapter.rs");
 
 #[test]
 fn the_guide_shows_the_whole_adapter() {
     let shown = PAGE.split("```").find_map(|block| block.strip_prefix("rust\n")).unwrap();
-    assert_eq!(shown, SOURCE.split_once("\n\n").unwrap().1, "update docs/rust/ipfrs.md");
+    assert_eq!(shown, SOURCE.split_once("\n\n").unwrap().1, "update tests/ipfrs/README.md");
 }
 
 #[test]
