@@ -1,4 +1,7 @@
 //! Files and directories as a tar archive, for the gateway and for `get`.
+//!
+//! Entries keep their stored modes and times. The gateway names the top entry after the CID, rounds times to seconds,
+//! and defaults to the modes 0644 and 0755 and the current time. `get` names it after the last path segment.
 
 pub(crate) mod head;
 mod open_directories;

@@ -1,4 +1,7 @@
 //! Delegated routing: names the gateways of the members as providers of stored blocks, and this node's peer for shared ones.
+//!
+//! Each node records its gateway's address in a reference under `blockraft/gateway/`. A gateway that listens on all
+//! addresses is listed with the host of its member address.
 
 mod asker;
 mod bitswap;

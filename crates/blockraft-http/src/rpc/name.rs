@@ -1,4 +1,8 @@
 //! IPNS names: `name/publish` and `name/resolve`.
+//!
+//! `name/publish` points the key's reference to the CID that the path resolves to. The root block must be stored unless
+//! `resolve` is false. If no peer accepts the record, the reference stays set and the record is published later, but
+//! the command fails without `allow-offline`. With `offline`, `name/resolve` finds only the cluster's own names.
 
 use axum::response::Response;
 use blockraft_blocks::Cid;

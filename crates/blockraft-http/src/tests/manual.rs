@@ -52,7 +52,7 @@ async fn the_reference_lists_every_overview_field() {
     let fields = objects.into_iter().flat_map(|(prefix, pointer)| {
         overview.pointer(pointer).unwrap().as_object().unwrap().keys().map(move |key| format!("{prefix}{key}"))
     });
-    assert_lists(OVERVIEW, "Field", 0, &fields.collect());
+    assert_lists(HTTP_API, "Field", 0, &fields.collect());
 }
 
 #[tokio::test]
@@ -111,5 +111,4 @@ fn rows<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
 }
 
 const HTTP_API: &str = include_str!("../../../../docs/reference/http-api.md");
-const OVERVIEW: &str = include_str!("../../../../docs/reference/overview.md");
 const METRICS: &str = include_str!("../../../../docs/reference/metrics.md");

@@ -17,7 +17,7 @@ use toml::Value;
 use crate::settings::forms::{self, ANY, Endpoint, Given, U32, Word};
 use crate::settings::memory::TRANSFER_BYTES_MIN;
 
-/// All settings, as `docs/reference/settings.md` and `swarm-settings.md` describe them.
+/// All settings, as `docs/reference/settings.md` describes them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Keys {

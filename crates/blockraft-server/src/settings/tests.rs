@@ -86,8 +86,7 @@ fn the_folder_to_renew_from_is_relative_to_the_file() {
 
 #[test]
 fn the_manual_has_a_row_for_each_setting() {
-    let page = |name| fs::read_to_string(format!("../../docs/reference/{name}.md")).expect("a page of the manual");
-    let manual = ["settings", "swarm-settings"].map(page).concat();
+    let manual = fs::read_to_string("../../docs/reference/settings.md").expect("a page of the manual");
     let rows = manual.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     let documented: BTreeSet<&str> = rows.collect();
     assert_eq!(documented, Keys::names().iter().copied().collect());

@@ -70,7 +70,12 @@ pub(crate) struct AddArguments {
     /// From now on, the reference keeps its last N versions pinned, and releases older ones
     #[arg(long, value_name = "N", requires = "reference", conflicts_with_all = ["only_hash", "no_pin"], value_parser = versions::number(1))]
     keep: Option<u8>,
-    /// Remember the CIDs of the files in FILE, and read only the files that changed since the last run with FILE
+    /// Remember the CIDs of the files in FILE, and read only the files that changed since the last run with FILE.
+    ///
+    /// A file is skipped if its path, inode, size, modification time, change time and the options match a recent run,
+    /// and the cluster still has its blocks. While a member reports blocks without a good copy, every file is read.
+    /// Don't use a cache where content can change without new timestamps, as with memory-mapped databases or a file
+    /// server whose clock is behind. FILE takes 35 bytes per block and about 80 per file, and is safe to delete.
     #[arg(long, value_name = "FILE", value_parser = typed::path())]
     cache: Option<PathBuf>,
     /// Print only the last CID

@@ -45,7 +45,11 @@ pub(crate) struct GetArguments {
     #[arg(short, long)]
     force: bool,
     /// Resume the download of a path: write in place, and keep partial output after a failure. With --force, also
-    /// overwrite files whose content differs
+    /// overwrite files whose content differs.
+    ///
+    /// The output is complete only after exit code 0. Existing files are hashed, and a partial file resumes from its
+    /// last byte. Extra files are left alone, and symbolic links are never followed. If one file fails, the others are
+    /// still written.
     #[arg(short = 'c', long = "continue")]
     resumes: bool,
     #[command(flatten)]
