@@ -1,7 +1,20 @@
 //! Room for a snapshot: a full store drops the blocks that the snapshot doesn't name.
 //!
 //! The store and the snapshot both list names in order, so a page of each is enough for the comparison.
-//! `docs/design/snapshots.md` tells why the node's own rows and entries needn't protect these blocks.
+//!
+//! Until the snapshot is installed, the follower's old rows and entries may have no payloads. This is safe without a
+//! marker on disk:
+//!
+//! - No needed copy is deleted. The snapshot is committed and newer than every entry that this log has held, and any
+//!   append stops the deletions. So every put of a dropped block in this log was either undone by a committed delete or
+//!   will never commit.
+//! - Blocks in a trusted pack can be dropped too, because the snapshot is newer than the entries that needed a local copy.
+//! - A later put doesn't rely on the old copy, because the gate checks the block store, never the catalog.
+//! - The follower can't become leader before it has the deletes, because a log that lacks a committed entry can't win an
+//!   election. Its log is unchanged, so it can still vote.
+//! - A row without a payload is treated as damage: a read fetches the block or fails.
+//! - Log replication may resume instead, under a leader that has retained more entries. If the follower later becomes
+//!   leader, a member that waits for a dropped payload counts as stuck and gets a snapshot.
 
 use std::collections::VecDeque;
 

@@ -6,7 +6,7 @@
 //!                       └─▶ history ─▶ judge ───────────┴ answers ◀─ outages
 //! ```
 //!
-//! `docs/design/history-format.md` has the rules.
+//! `xtask/README.md` lists the phases and the violations.
 
 mod ending;
 mod history;

@@ -2,6 +2,15 @@
 //!
 //! Each function uses the caller's simulated [`Process`] if there is one, and otherwise tokio and the operating system.
 //! Monotonic time comes from `tokio::time`, which a simulation pauses.
+//!
+//! In a simulation, threads and blocking work become tasks, which a test can delay, pause or crash. To keep runs
+//! reproducible, follow these rules in `node`, `peers`, `member`, `keeper` and `cold`:
+//!
+//! - Don't spawn, read the system clocks or draw random numbers directly.
+//! - Make every `select!` `biased`. Put stop signals first and the busiest branch last, so that none starves.
+//! - Don't let the iteration order of a hash map affect behaviour.
+//! - Wrap a wait for a `watch` channel in `ordered` if it can run inside `FuturesUnordered`, `buffered` or `join_all`.
+//!   Tokio wakes such waiters in random order.
 
 use core::future::poll_fn;
 use core::num::NonZero;

@@ -1,4 +1,15 @@
 //! The rules of an upload: when it opens an import, who pays, and what a failure leaves behind.
+//!
+//! An owner's upload keeps an import open, and its charges carry a number that is derived from the import's id. It ends in
+//! one of three ways:
+//!
+//! - It succeeds. Pins have removed the charges, or the node acknowledges the blocks by charging them again without a
+//!   number. The node responds only if the import was still open afterwards.
+//! - It fails. The node waits for its puts, discards the charges with its number, and ends the import.
+//! - The node stops, or the discard fails. The import expires, and the leader discards the charges.
+//!
+//! A fetch, and an upload of one unpinned block, need no import. They use a random even number, which only their own node
+//! discards.
 
 use std::sync::Arc;
 

@@ -99,7 +99,8 @@
 //! commands. Resource limits are checked every 25 ticks of a node. When a link fails in one direction, both ends close
 //! the connection, so only the core's tests cover lasting one-way partitions.
 //!
-//! Timing: timers round up to a millisecond.
+//! Timing: timers round up to a millisecond. Runs with owners shorten two production timers to 10 seconds: the refund of
+//! lost uploads, and the distrust of a clock that jumped.
 //!
 //! Checks: GC must spare the pins that its node had applied when it began to select garbage; later pins may lose blocks.
 //! The temporary pin of a deployment expires after a day, which is longer than any run.

@@ -22,6 +22,60 @@
 //! traffic from unknown peers can't delay Raft heartbeats.
 //!
 //! Layer 5, built on `blockraft-node`. No other library of the workspace depends on this crate, or on libp2p.
+//!
+//! # How it works
+//!
+//! **Fetching.** Among the providers that have already delivered a block, a fetch asks the one expected to deliver
+//! soonest. Once it has waited twice as long as a faster provider would need, it asks that one too. Other providers only
+//! get probes, which nothing waits for. `blockraft_node::swarm` traverses the DAG and handles failover.
+//!
+//! **Serving.** `share.rs` alone decides whether a block is shared, for Bitswap, announcements and routing. It reads the
+//! local replica, and needs the leader only to confirm that the cluster settings are current. It rechecks a cached pin and
+//! its owner at every use, so unpinning takes effect immediately. The node verifies only a block's checksum, since the
+//! receiver hashes the block. If a block is unreadable, the node doesn't respond, because `DONT_HAVE` would be untrue.
+//!
+//! **Announcing.** New roots have the highest priority, then old roots, then files and directories, then other blocks. A
+//! *sweep* sorts a batch of keys by hash, so that one lookup serves all keys of a region. Each burst of provider records
+//! is followed by a `FIND_NODE`, whose response serves as the acknowledgement. The saved cursor never moves past an
+//! unacknowledged key. A local outage looks like many failing peers, so if most deliveries fail, the sweep tests its
+//! connection and sends again before it blames a peer.
+//!
+//! **IPNS.** A record's sequence number is the log index of the latest change to the name's binding or reference, plus an
+//! offset in the binding. All members therefore sign the same value with the same number, and can publish without a
+//! leader. A member that reads back a record that outranks its own raises the offset. `name publish` and a restore raise
+//! it to the current time, because earlier records may be unreachable. The DHT and each router have separate publishing
+//! loops, so an unresponsive router delays no other.
+//!
+//! # Resource limits
+//!
+//! | resource | limit |
+//! |---|---|
+//! | blocks received but not yet stored | 64 MiB, plus 32 MiB for partial messages |
+//! | messages over 64 KiB from peers that the node wants nothing from | 16 MiB; beyond that, the stream is reset |
+//! | messages being read from one peer | 8 MiB of messages over 64 KiB, and 256 KiB of smaller ones |
+//! | blocks being sent | 64 MiB each for fast and for slow readers, and 4 MiB per peer |
+//! | wants from one peer | 1,024; further wants are dropped, as in Kubo |
+//! | wants sent to one peer | 128 want-block and 256 want-have |
+//! | items of one kind decoded from a message | 4,096 |
+//! | idle timeout | 60 s; 300 s for one stream of a peer that sends on another |
+//! | connections | 256 incoming, 1,024 outgoing and 3 per peer, with 256 streams each |
+//!
+//! # Design decisions
+//!
+//! - Bitswap is our own. The existing crates need an older libp2p, never send `DONT_HAVE`, or write to all peers from one
+//!   loop.
+//! - The DHT client is our own. libp2p's Kademlia waits for every unresponsive peer in every lookup, and needs one lookup
+//!   per announced key. It can't send provider records to chosen peers, or tell whether they were read. The tests use it
+//!   as the server.
+//! - libp2p's QUIC and TLS aren't used, because their crates would add a second cryptography provider.
+//! - Each node has its own peer id. If two nodes shared an id, dialling the second would succeed without reaching it.
+//! - DNS resolution and the address filter are our own. libp2p's DNS transport panics on a response with only additional
+//!   records. Its filter checks the first IP address, while its TCP transport dials the last.
+//! - Yamux is used directly, because libp2p's wrapper lets a connection's windows grow to 1 GiB.
+//! - With 128 handshakes in progress, a new connection evicts one. With a plain limit, idle sockets could lock out all
+//!   peers.
+//! - Private keys are never written to the log, because replicated data ends up in backups and buckets. Nor do they travel
+//!   between members, whose transport may be a custom one without encryption. The `admin` client carries them.
 
 mod address;
 mod announcer;

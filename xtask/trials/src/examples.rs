@@ -3,9 +3,9 @@
 pub(crate) const CLUSTER: &str = "\
 Examples:
   cargo xtask cluster --seconds 120 --seed 7
-      Kill and pause nodes, and check the clients' histories (docs/design/history-format.md).
+      Kill and pause nodes, and check the clients' histories (xtask/README.md).
   cargo xtask cluster --all --seconds 60 --seed 7
-      Check features together, also under partitions and catalog rebuilds (docs/design/fault-runs.md).
+      Check features together, also under partitions and catalog rebuilds (xtask/README.md).
   cargo xtask cluster --members --seconds 120 --seed 7
       Invite, remove, wipe and replace nodes with the CLI. Compares each write pause with that of an election.
   cargo xtask cluster --files --seconds 60 --seed 7

@@ -1,4 +1,9 @@
 //! Limits the disk space that an owner uses outside its quota, whether or not continuous GC is on.
+//!
+//! The catalog records an *origin* for each block that an owner with a quota adds, until anybody else stores the block.
+//! While such a block is neither pinned nor charged, it is that owner's garbage. Open imports, incomplete pins and the
+//! catalog alarm protect it as usual. Any client's import can therefore delay the deletion, so an owner is refused for its
+//! garbage only at a much higher limit. The thresholds are not part of the replicated rules.
 
 use std::collections::BTreeMap;
 
