@@ -21,24 +21,36 @@ pub(crate) struct UploadReader<R> {
     reservation: Reservation,
     has_waited: bool,
     is_throttled: bool,
+    has_ended: bool,
 }
 
 impl<R: AsyncRead + Unpin> UploadReader<R> {
     pub(crate) fn new(input: R, sink: &BlockSink, block_bytes: usize) -> Self {
         let reservation = sink.memory_budget().charge(0);
         let sink = sink.clone();
-        Self { input, sink, block_bytes, pending_bytes: 0, reservation, has_waited: false, is_throttled: false }
+        Self {
+            input,
+            sink,
+            block_bytes,
+            pending_bytes: 0,
+            reservation,
+            has_waited: false,
+            is_throttled: false,
+            has_ended: false,
+        }
     }
 
     /// The next piece; no bytes mean the end.
     pub(crate) async fn next_piece(&mut self) -> io::Result<Bytes> {
         let length = self.reserve_piece().await;
+        if self.has_ended {
+            // Otherwise each file would cost a second buffer and a further read.
+            return Ok(Bytes::new());
+        }
         let mut piece = BytesMut::with_capacity(length);
-        while piece.len() < length {
+        while piece.len() < length && !self.has_ended {
             let mut rest = (&mut self.input).take((length - piece.len()) as u64);
-            if rest.read_buf(&mut piece).await? == 0 {
-                break;
-            }
+            self.has_ended = rest.read_buf(&mut piece).await? == 0;
         }
         self.pending_bytes += piece.len();
         Ok(piece.freeze())

@@ -1,9 +1,12 @@
+use std::pin::Pin;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
+use std::task::{Context, Poll};
 
 use blockraft_graph::profile::Profile;
 use futures::TryStreamExt;
 use proptest::prelude::*;
+use tokio::io::{AsyncRead, ReadBuf};
 
 use crate::add::{AddError, add, add_file};
 use crate::cat::cat;
@@ -60,6 +63,25 @@ fn small_files_share_requests() {
         let ((), written) = write(&store, &|_| {}, produce).await.unwrap();
         assert_eq!((written.created, written.present, written.bytes), (10_000, 0, 40_000));
         assert!(store.puts.load(Ordering::Relaxed) < 200, "{:?}", store.puts);
+    });
+}
+
+/// Gives one of its texts for each read, as a terminal does. An empty text ends the input.
+struct Terminal(std::vec::IntoIter<&'static str>);
+
+impl AsyncRead for Terminal {
+    fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<std::io::Result<()>> {
+        buffer.put_slice(self.0.next().unwrap_or_default().as_bytes());
+        Poll::Ready(Ok(()))
+    }
+}
+
+#[test]
+fn a_file_is_not_read_after_its_end() {
+    run(async {
+        let mut input = Terminal(vec!["one", "two", "", "later"].into_iter());
+        let file = add(&Counted::new(), &mut input, Profile::default(), &|_| {}).await.unwrap();
+        assert_eq!((file.file_size, input.0.next()), (6, Some("later")));
     });
 }
 
