@@ -1,4 +1,33 @@
 //! The default of `transfer_memory_bytes`, which follows the memory of the machine or the cgroup.
+//!
+//! Read-ahead uses only the first third of that budget. Beyond that, each transfer holds about one block, or waits for
+//! it. If stalled clients hold the whole budget, the node exceeds it by one block per second.
+//!
+//! A node's other large buffers have fixed limits:
+//!
+//! | Area | Use | Limit in MiB |
+//! |---|---|---|
+//! | Databases | Raft log | 30 |
+//! | | Catalog and index, with the default `database_cache_bytes` | 88 each |
+//! | | Key filters of the catalog and index. Above 200 million keys, no filter is built | 256 each |
+//! | Clients | Requests that arrive over the native protocol | 64 |
+//! | Block store | Blocks from members and puts, waiting for the disk | 128 |
+//! | | Small blocks from the log, waiting for the disk | 16 |
+//! | | Idle receive buffers | 32 |
+//! | | Write buffers | 16 |
+//! | Replication | Blocks fetched for log entries and for snapshots | 32 each |
+//! | | Blocks fetched for repairs and other purposes | 16 |
+//! | | Blocks read for other members | 64 |
+//! | Log entries | Proposed | 64 |
+//! | | Received, decoded, and being applied | 32 each |
+//! | | Cached, and waiting for their blocks | 16 each |
+//! | Tiered storage | Cold reads and read-ahead | 48 each |
+//! | | Cached cold blocks, and those being written back to disk | 32 each |
+//! | | Three packs being uploaded by the leader | about 100 |
+//! | IPFS network | Incoming blocks | 96 |
+//! | | Unsolicited messages | 16, plus buffers for each connection |
+//! | | CAR files from each server in `swarm_gateways` | about 48 |
+//! | | CAR files from all other servers | about 96 |
 
 use std::fs;
 use std::path::Path;

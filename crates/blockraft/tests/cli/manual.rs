@@ -42,7 +42,7 @@ fn run_at_home(folder: &Path, script: &str) {
 
 #[test]
 fn the_single_node_of_the_manual_works() {
-    let fences = fences("docs/setup/cluster.md", "console");
+    let fences = fences("docs/setup/install.md", "console");
     let fence = fences.iter().find(|fence| fence.starts_with("$ blockraft serve --data single ")).unwrap();
     let fence = fence.lines().filter_map(|line| line.strip_prefix("$ ")).collect::<Vec<_>>().join("\n");
     let script = fence.replace("blockraft serve ", &format!("blockraft serve --listen {} ", free_addresses(1)[0]));
@@ -51,30 +51,17 @@ fn the_single_node_of_the_manual_works() {
 
 #[test]
 fn the_manual_for_operators_works_from_start_to_end() {
-    let fences = TOUR.iter().flat_map(|page| commands(&format!("docs/{page}"))).collect::<Vec<_>>();
+    // Every page of the index continues on the cluster that the first one starts.
+    let index = include_str!("../../../../docs/README.md");
+    let pages = index.lines().filter_map(|item| item.strip_prefix("- [")?.split_once("](")?.1.split(')').next());
+    let fences = pages.flat_map(|page| commands(&format!("docs/{page}"))).collect::<Vec<_>>();
     assert!(10 < fences.len(), "{} fences", fences.len());
-    let mut script = fences.join("\n");
-    let free = free_addresses(3 + ADDRESSES.len());
-    let (founders, others) = free.split_at(3);
-    let (addresses, port) = (founders.join(" --address "), free_ports());
+    let script = fences.join("\n");
+    assert!(!script.contains("127.0.0.1:"), "the manual names an address that this test doesn't replace");
+    let (addresses, port) = (free_addresses(3).join(" --address "), free_ports());
     let init = format!("blockraft init --http --address {addresses} --api-port {port} --gateway-port {}\n", port + 3);
     assert!(script.starts_with("blockraft init --http\n"), "the manual begins with a cluster on one machine");
-    script = script.replacen("blockraft init --http\n", &init, 1);
-    let is_replaced = |text: &str| ADDRESSES.iter().any(|named| text.starts_with(named));
-    let mut named = fences.iter().flat_map(|fence| fence.match_indices("127.0.0.1:").map(|(at, _)| fence.get(at..)));
-    assert!(named.all(|text| text.is_some_and(is_replaced)), "an address of the manual is missing in this test");
-    for (named, free) in ADDRESSES.iter().zip(others) {
-        script = script.replace(named, free);
-    }
-    run(&script);
-}
-
-#[test]
-fn the_tour_has_every_page_with_commands_in_the_order_of_the_index() {
-    let index = include_str!("../../../../docs/README.md");
-    let listed = index.lines().filter_map(|row| row.strip_prefix("| [")?.split_once("](")?.1.split(')').next());
-    let toured = listed.filter(|page| !commands(&format!("docs/{page}")).is_empty());
-    assert_eq!(toured.collect::<Vec<_>>(), TOUR);
+    run(&script.replacen("blockraft init --http\n", &init, 1));
 }
 
 #[test]
@@ -136,29 +123,5 @@ fn the_replacements_for_ipfs_cluster_ctl_work() {
     }
 }
 
-/// The pages with examples for the same cluster, in order.
-const TOUR: &[&str] = &[
-    "setup/cluster.md",
-    "use/storing.md",
-    "use/sites.md",
-    "use/remote-access.md",
-    "use/owners.md",
-    "operate/members.md",
-    "operate/certificates.md",
-    "operate/backup.md",
-    "operate/recovery.md",
-    "operate/upgrades.md",
-];
-
 /// The address of Kubo in the manual.
 const KUBO: &str = "http://127.0.0.1:5001";
-
-const ADDRESSES: &[&str] = &[
-    "127.0.0.1:4004",
-    "127.0.0.1:4005",
-    "127.0.0.1:4102",
-    "127.0.0.1:4201",
-    "127.0.0.1:4202",
-    "127.0.0.1:4205",
-    "127.0.0.1:4301",
-];

@@ -87,7 +87,7 @@ pub(crate) fn start(
     addresses.iter().try_for_each(|address| wait::for_listener(PATIENCE, *address)).map(|()| nginx)
 }
 
-const MANUAL: &str = "docs/use/remote-access.md";
+const MANUAL: &str = "docs/setup/https.md";
 const SECTION: &str = "## Behind nginx";
 const CLUSTER_SECTION: &str = "### Several nodes";
 pub(crate) const MANUAL_API: &str = "http://127.0.0.1:5001";
