@@ -116,7 +116,7 @@ fn transfer(recipe: &str) -> (String, bool, bool) {
 
 #[test]
 fn the_documented_transfer_to_an_owner_keeps_name_metadata_and_other_pins() {
-    let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/use/owners.md")).unwrap();
+    let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/use/tenants.md")).unwrap();
     let section = page.split("\n## ").find(|section| section.starts_with("Transfer a pin")).unwrap();
     let commands = Vec::from_iter(section.lines().filter_map(|line| line.trim().strip_prefix("$ ")));
     let (said, is_same, is_readable) = transfer(&commands.join("\n"));

@@ -66,7 +66,9 @@ fn the_manual_for_operators_works_from_start_to_end() {
 
 #[test]
 fn the_commands_that_take_data_from_kubo_work() {
-    let fences = ["docs/use/kubo.md", "docs/use/pinning-service.md"].map(|page| fences(page, "console")).concat();
+    let exports =
+        fences("docs/use/tenants.md", "console").into_iter().filter(|fence| fence.contains("ipfs dag export"));
+    let fences = fences("docs/use/kubo.md", "console").into_iter().chain(exports).collect::<Vec<_>>();
     let typed = fences.iter().flat_map(|fence| fence.lines()).filter_map(|line| line.strip_prefix("$ "));
     let script = typed.filter(|line| line.contains("blockraft ")).collect::<Vec<_>>().join("\n");
     assert_eq!(script.matches("://").count(), script.matches(KUBO).count(), "an unknown address in {script}");
