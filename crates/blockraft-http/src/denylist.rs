@@ -1,4 +1,13 @@
 //! Content that the gateway refuses to serve, as lists in the compact denylist format of IPFS tell.
+//!
+//! - An identity CID denies every URL that resolves to it, but not a larger file or CAR file that contains it.
+//! - A legacy hash, `//HEX`, is matched with the codecs raw, dag-pb, dag-cbor, dag-json, dag-jose, cbor and json.
+//! - `/ipns/NAME` with a path denies only that URL. If the path is invalid, the whole name is denied.
+//! - If a path contains a space, `?` or `#`, both the full path and the part before that character are denied. An
+//!   exception must spell them `%20`, `%3F` and `%23`.
+//! - `*` is allowed only at the end of a path, and a trailing comment starts with a `#` between spaces.
+//! - The hint for status 451 is `gateway_status=451` or `gateway_status:451`.
+//! - Rules also apply to sites, subdomains, `_redirects` files and their targets.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead};

@@ -6,6 +6,24 @@
 //! A node that fetches does so for each order with missing blocks. Any other pin without all its blocks is `failed`, and
 //! names the missing blocks: `ipfs pin remote add` would wait for ever on a pin that stays `queued`. `failed` isn't final:
 //! the pin goes on as soon as the missing blocks are uploaded and a client asks again.
+//!
+//! - A pin whose blocks arrive also completes without a request, but the leader checks only about 100 waiting pins per
+//!   second.
+//! - Each origin must have a peer ID or be a gateway, or the status is 400. A fetch uses 20 origins. `info.ignored`
+//!   lists up to 5 more, and counts the rest. `delegates` has up to 20 addresses of the responding node.
+//! - For 10 seconds after a request, a node that fetches reports `queued` even if the fetch isn't recorded yet.
+//! - Query parameters of `POST` and `DELETE` have no effect, and are listed in the response header `Blockraft-Ignored`.
+//! - A pin without a recorded creation time has a `created` in 1970.
+//!
+//! A replacement with the same CID and name changes the metadata and expiry in place, and keeps the `requestid`.
+//! Otherwise the old pin remains until the new one is complete, with these special cases:
+//!
+//! - If the new pin already existed with missing blocks, the client must repeat the replacement after they have
+//!   arrived.
+//! - If the new pin is being fetched and the old pin has no root block, the old pin is removed immediately, unless it
+//!   is itself a replacement.
+//! - Requesting or editing the old pin cancels its pending replacements, and both pins remain.
+//! - Deleting or replacing the new pin reverts the replacement.
 
 use std::sync::Arc;
 use std::time::Duration;

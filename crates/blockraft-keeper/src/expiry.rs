@@ -1,4 +1,9 @@
 //! The expiry of pins: each voter reports its clock, and the leader releases the pins that are due for a majority.
+//!
+//! A report is valid for at most a minute, and only until the next election or membership change. A member withholds
+//! its reports for an hour after its clock jumps forward by over a minute, unless the clock is corrected. It does the
+//! same after starting with a pin that is over ten minutes overdue, until no such pin is left. It doesn't remember a
+//! jump across a restart.
 
 use core::ops::RangeInclusive;
 use core::time::Duration;

@@ -1,4 +1,9 @@
 //! Announces shared pins in the DHT: checks the keys of a round, and hands them to sweeps in batches.
+//!
+//! New roots don't wait for older roots or other blocks. While a batch of new roots runs, up to 8 of the newest waiting
+//! roots are announced beside it. Blocks that are neither files nor directories use at most half of
+//! `swarm_announce_blocks`. A key that is already in a batch is sent even if its pin is removed. The existing pins of
+//! an owner who gains the right to share are announced in the next round.
 
 use core::mem::{replace, take};
 use core::sync::atomic::{AtomicUsize, Ordering};

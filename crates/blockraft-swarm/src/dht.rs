@@ -1,4 +1,13 @@
 //! A client of the DHT: providers, peers and records.
+//!
+//! Some risks remain. A record that only a slow peer has may be missed when faster peers respond. A peer that invents a
+//! few new peers in every response can delay each lookup once. Anyone who controls the 20 peers closest to a key can
+//! hide that key.
+//!
+//! If no peer responds, the node suspects its own connection: it keeps its routing table and queued keys, and penalises
+//! no peer. It connects to its closest peers every 10 s, or every 2 minutes with 20 or more live peers, because a
+//! restarted server forgets provider addresses and readers ask those peers. Without bootstrap peers, it joins through
+//! any DHT server in `swarm_peers` or added by hand.
 
 pub(crate) mod atlas;
 pub(crate) mod lookup;

@@ -1,4 +1,12 @@
 //! Trustless gateways as sources of blocks: `swarm_gateways`, and HTTP providers and origins.
+//!
+//! A gateway's multiaddress ends in `/http`, `/https` or `/tls/http`, optionally followed by `/http-path/PREFIX` and
+//! `/p2p/ID`. The peer ID isn't verified, and the server must support HTTP/1.1.
+//!
+//! Concurrent requests are limited per fetch, per server, and for all servers outside `swarm_gateways` together. Half
+//! of those 512 slots are reserved for one request per server. Nine unresponsive servers can therefore limit other HTTP
+//! origins and providers to one request at a time, and 256 can make them wait. Peers and `swarm_gateways` have separate
+//! slots.
 
 use core::time::Duration;
 use std::collections::HashMap;

@@ -1,4 +1,7 @@
 //! Yamux as a muxer of libp2p, with a bound on the windows of a connection.
+//!
+//! A hostile connection can make Yamux buffer 80 MiB beyond the limits on messages: 256 streams of 256 KiB, and the
+//! windows' growth.
 
 use core::convert::Infallible;
 use core::future::{Ready, ready};

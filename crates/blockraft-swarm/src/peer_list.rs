@@ -1,4 +1,7 @@
 //! The peers that DNS lists under `/dnsaddr/HOST`.
+//!
+//! In `swarm_peers` and `swarm_bootstrap`, such an address stands for up to 16 peers, refreshed every five minutes. In
+//! `ipfs swarm connect`, it stands for the first peer that responds. Without `/p2p/ID`, it isn't valid as an origin.
 
 use core::future::pending;
 use core::sync::atomic::Ordering;

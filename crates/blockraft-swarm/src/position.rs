@@ -1,4 +1,13 @@
 //! How far a round of announcements has come, and the file that keeps it across restarts.
+//!
+//! A round starts every 22 hours, but not before the previous one has sent all roots. After a restart, a member
+//! announces the remaining roots, and the pins completed in the meantime. A new round starts immediately in these
+//! cases:
+//!
+//! - The peer ID, the addresses, `swarm_share`, `swarm_announce_blocks`, `swarm_dht`, `swarm_bootstrap` or the private
+//!   network key changed.
+//! - The file is missing, corrupt or dated in the future.
+//! - None of the 16 newest pins that the member had seen exists, as happens with another cluster's catalog.
 
 use core::time::Duration;
 use std::path::Path;

@@ -1,4 +1,7 @@
 //! The providers that routers and the DHT name, and how many of them one lookup uses.
+//!
+//! A lookup uses up to 32 providers with a supported and allowed address. It also takes up to 16 without one, and looks
+//! up their addresses.
 
 use std::collections::HashSet;
 

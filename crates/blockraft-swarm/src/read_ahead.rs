@@ -3,6 +3,9 @@
 //! When the fetch wants a child of a block that came alone, the CAR file of that block begins. A section counts only if a
 //! verified block links to it, and leaves only for a want. No want depends on a file: if the file stalls or ends, the caller
 //! asks for the block alone.
+//!
+//! CAR files save a round trip per block. A fetch goes back to single blocks if a file is refused, is corrupt, stalls
+//! for two seconds or has a block over 1 MiB, or if the files have mostly contained blocks that the node already has.
 
 use core::hash::BuildHasher;
 use core::sync::atomic::{AtomicI64, Ordering};

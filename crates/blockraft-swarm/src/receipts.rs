@@ -1,4 +1,6 @@
 //! The keys that a round has announced last. A restart skips them, although the position hasn't passed them.
+//!
+//! Keys from the last second before a restart, and up to 8,192 in flight per batch, are sent again.
 
 use std::collections::HashSet;
 use std::fs::{self, File};

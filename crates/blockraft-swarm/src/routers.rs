@@ -1,4 +1,8 @@
 //! The client of delegated routing (`/routing/v1`): providers, the addresses of peers, and IPNS records.
+//!
+//! All routers are queried in parallel, and providers in a streamed response are tried as they arrive. Providers that
+//! offer neither Bitswap nor a trustless gateway are skipped. Each router gets up to 64 concurrent lookups, and a
+//! response is limited to one minute and 1 MiB.
 
 use core::time::Duration;
 use std::sync::Arc;

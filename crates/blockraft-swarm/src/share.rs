@@ -1,4 +1,9 @@
 //! The one decision whether a block is shared.
+//!
+//! A recursive pin shares its whole DAG, a direct pin one block, and an incomplete pin the blocks that it has so far.
+//! The node caches the shared pin of 32,768 to 65,536 recent blocks and links, so reading down from a root costs a few
+//! lookups per block. For any other block, it walks up the DAG to the pins. Long walks run one at a time, separately
+//! from other responses.
 
 use blockraft_blocks::Multihash;
 use blockraft_node::swarm::{SHARED_PREFIX, Sharing, SwarmConfig};

@@ -1,4 +1,12 @@
 //! HTTP requests. Every host that the operator didn't name passes the dial filter, also after a redirect.
+//!
+//! Servers in `swarm_routers` and `swarm_gateways` may have any address, and use the system's resolver, `HTTP_PROXY`
+//! and `HTTPS_PROXY`. Origins, providers and redirects to other servers are treated like peers, and never use a proxy.
+//! HTTPS needs the system's CA certificates.
+//!
+//! A request follows up to four redirects, and a password in a URL is sent only to that URL's server. Kubo redirects
+//! `localhost` to a subdomain, which counts as the same server. After status 429, or 503 with `Retry-After`, the server
+//! gets no requests for that time: 5 s by default, and 5 minutes at most.
 
 use core::time::Duration;
 use std::collections::HashMap;

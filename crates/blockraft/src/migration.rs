@@ -1,4 +1,7 @@
 //! Takes blocks and pins over from Kubo and IPFS Cluster: `blockraft import --from`.
+//!
+//! A migration processes 32 pins at a time, and keeps the pin list in a temporary file. In memory, it holds at most 96
+//! blocks, the links still to follow, the hashes of skipped blocks, and a hash and expiry per pin.
 
 use std::path::Path;
 

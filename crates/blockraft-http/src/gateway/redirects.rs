@@ -1,4 +1,9 @@
 //! The rules of a `_redirects` file: <https://specs.ipfs.tech/http-gateways/web-redirects-file/>.
+//!
+//! The file must be UTF-8 with LF or CRLF line endings, and comments must be on their own lines. Rules can't be forced
+//! with `!`, and don't apply to formats such as `?format=car`. A rule for `/docs/*` doesn't match `/docs/`. They also
+//! apply to subdomains, and to a domain whose TXT record links to a CID without a path. As in Kubo 0.40.1,
+//! `ipfs-404.html` has no special meaning.
 
 use axum::http::StatusCode;
 use bytes::Bytes;

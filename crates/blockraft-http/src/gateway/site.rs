@@ -1,4 +1,7 @@
 //! Web sites whose root is the target of a reference, and so can change.
+//!
+//! Each request reads the reference once, and a node without a leader serves the last version that it knows. A site's
+//! host name serves only that site, without `/ipfs/CID` or routing.
 
 use std::time::Duration;
 

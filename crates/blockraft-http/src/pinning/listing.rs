@@ -6,6 +6,10 @@
 //! Clients ask for the next page by the time of the oldest pin, and some keep only whole milliseconds. So a page takes all
 //! pins of its oldest millisecond, also beyond the limit: the pins of one log entry, or simultaneous orders. A shorter page
 //! would look like the last one.
+//!
+//! A filter by an exact name reads the pins with that name. A partial name, or `match=iexact` with non-ASCII letters,
+//! reads all names. A filter by an incomplete status reads all incomplete pins, and one by `meta` reads all pins that
+//! the owner and name leave.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

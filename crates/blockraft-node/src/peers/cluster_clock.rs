@@ -2,6 +2,11 @@
 //!
 //! Each member asks the others for their clocks, and advances the readings by its monotonic clock. Use this time for
 //! whatever is stored or compared on another machine. The expiry of pins doesn't: there each voter reports its own clock.
+//!
+//! A member uses its own clock until it has reached a majority of the voters, and a client does if no member knows the
+//! cluster's time. If the known clocks split evenly, lifetimes count from the later time, and dates use the member's
+//! own clock. Certificates, join and renewal tokens, backup locks and MFS modification times always use the local
+//! clock.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

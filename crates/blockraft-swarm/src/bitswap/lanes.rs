@@ -1,4 +1,7 @@
 //! The memory for blocks on their way to peers. Slow readers have a room of their own, and so delay only each other.
+//!
+//! A reader is slow if it takes over a second to read a message. While their 64 MiB are full, one that takes another 10
+//! s is dropped.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;

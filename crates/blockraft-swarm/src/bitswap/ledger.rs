@@ -1,4 +1,7 @@
 //! The blocks that one peer wants from this node.
+//!
+//! A want for a block that isn't stored yet is checked again for two minutes. After that, Kubo repeats its request, but
+//! Helia doesn't.
 
 use core::cmp::Reverse;
 use core::time::Duration;

@@ -1,4 +1,6 @@
 //! The places for incoming connections. An idle peer keeps its place until places run short.
+//!
+//! Above 224 incoming connections, the node drops the peers that have gone longest without a block.
 
 use core::cmp::Reverse;
 use core::time::Duration;

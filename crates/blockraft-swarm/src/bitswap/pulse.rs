@@ -1,4 +1,7 @@
 //! The signs of life of a sender. They count for all of its streams, since these share one link.
+//!
+//! If the memory for incoming blocks is full and throughput is at most a quarter of its peak, the node disconnects
+//! peers that take over 10 s to send a message.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use core::time::Duration;

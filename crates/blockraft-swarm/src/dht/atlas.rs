@@ -1,4 +1,6 @@
 //! The regions of the key space that look-ups have explored, and their peers.
+//!
+//! Once the routing table has over 40 peers, new batches reuse the results of earlier lookups for up to 10 minutes.
 
 use core::time::Duration;
 use std::collections::HashMap;

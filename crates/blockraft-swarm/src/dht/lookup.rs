@@ -1,4 +1,11 @@
 //! The decisions of a look-up: whom to ask next, and for whom to wait.
+//!
+//! - A lookup waits for a peer three times the median response time, and at least 1 s (3 s while most responses are
+//!   missing). For the next 10 minutes, an unresponsive peer is queried but not waited for, until it responds within 1
+//!   s.
+//! - If a peer returns more than five dead peers that no one else knows, lookups don't wait for peers that only it
+//!   returns, for 10 minutes.
+//! - An address may be stale or false, so the addresses from other responses are dialled in parallel.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, HashMap, HashSet};

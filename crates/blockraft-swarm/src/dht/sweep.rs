@@ -1,4 +1,8 @@
 //! The announcement of many keys, in their order in the key space. A look-up serves all keys of its region.
+//!
+//! Each key goes to the 20 closest peers that respond. A sweep waits for a slow peer twice as long as half of the peers
+//! took, and at least 1 s longer. Then it also sends the keys to the next closest peer. If most peers near a key don't
+//! respond, it repeats the lookup up to twice, or the delivery once, before it uses more distant peers.
 
 use core::mem::{replace, take};
 use core::time::Duration;

@@ -1,4 +1,11 @@
 //! Follows IPNS names and DNSLink domains to a CID.
+//!
+//! The cluster's own names resolve from their references, and others through the DHT and routers. After the first
+//! record arrives, slower sources have one second to supply a better one. Records are cached for their TTL, up to 5
+//! minutes, and an older record doesn't replace a valid cached one unless the client disables the cache.
+//!
+//! Visitors to a public gateway can trigger lookups: up to 16 for keys and 16 for domains at once. Concurrent readers
+//! of a name share one. Invalid TXT records are skipped, and a CID without `/ipfs/` is accepted.
 
 use core::time::Duration;
 use std::collections::HashMap;

@@ -1,4 +1,11 @@
 //! Where IPNS records are kept: in the DHT, and at delegated routers.
+//!
+//! Records go to the DHT and all routers in parallel. Status 404, 405 or 501 means that a router doesn't accept
+//! records, and causes no warning. After other failures, that router's retry delay doubles from 5 s to about 5 minutes,
+//! but a new value is sent immediately.
+//!
+//! The records that a gateway serves come from its own keys, the cache or the DHT, never from routers. Two nodes can
+//! therefore use each other as routers.
 
 use core::time::Duration;
 use std::sync::Arc;

@@ -1,4 +1,10 @@
 //! Finds the suppliers of one fetch.
+//!
+//! Gateways, providers and, with `swarm_ask_connected`, up to 256 connected peers are asked once a block has had no
+//! source for 1 s, or is still missing after 10 s. A lookup is repeated after 1 s, and the pause doubles up to a
+//! minute. Repeated lookups of all fetches share a limit of about 64 responses a second for the DHT and for each
+//! router, so with hundreds of stuck pins they can be minutes apart. The first lookups of a new pin don't count towards
+//! this limit.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;

@@ -1,6 +1,9 @@
 //! The client's side of WebSocket, on a connected socket.
 //!
 //! libp2p's transport bounds only the connections that it accepts: a dialled peer could claim 256 MiB with one header.
+//!
+//! Redirects aren't followed. With `/wss`, `/tls/ws` or `/tls/sni/NAME/ws`, the certificate must come from a CA on the
+//! built-in Mozilla list.
 
 use core::pin::Pin;
 use core::task::{Context, Poll, ready};

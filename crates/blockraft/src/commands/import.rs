@@ -334,6 +334,23 @@ can only be read from a running Kubo. After importing a repository from disk,
 pin each root with `blockraft pin add CID`. Blocks over the size limit are
 listed and skipped, and the exit code is then 1.
 
+Percent-encode special characters in Kubo's credentials. They are sent
+unencrypted, and appear in the process list. MFS needs the `admin` credentials.
+A path that conflicts with the cluster's MFS is skipped, with exit code 1.
+
+A pin that the cluster already has keeps its creation time, and gets the later
+expiry. It fails if the source has new metadata, so remove it first. At the end,
+the command compares both sides, and exits with 1 if the cluster lacks a pin.
+Pins that only the cluster has, or with another expiry, are only reported.
+
+--pinset also reads the output of `ipfs pin ls --stream --names --enc=json` and
+`ipfs pin remote ls --enc=json`. A pin fails if its name is reserved or exceeds
+255 bytes, or if it has too much metadata. Nothing is truncated.
+
+--keys reports each key as `stored`, `present`, `would be stored` or, with exit
+code 1, `stays behind`. --peer-id needs a response from every member. The chosen
+member keeps its old key as former-PEER_ID, and continues to publish its name.
+
 Prints `CID  file` for each root.
 Exit code 3: all blocks in the files were stored, but a DAG is incomplete.
 Complete DAGs are still pinned, and the reference is not changed.

@@ -269,6 +269,12 @@ All commands except `list` require the `admin` credentials. No command
 overwrites a key. If a member is skipped, a warning names it and the command to
 run later. The exit code is then 1, unless that member's IPFS swarm is disabled.
 
+A node stores up to 1,000 keys: Ed25519, secp256k1, ECDSA P-256, or RSA of 2,048,
+3,072 or 4,096 bits. A name has at most 64 bytes, with no slash, control
+character or leading dot. Unpublish a key's IPNS name before you remove the key.
+A new member doesn't get an unpublished key that some voter lacks, because it may
+have been removed.
+
 JSON: {\"name\", \"id\": the IPNS name, \"nodes\": the changed members, \"left\": the
   skipped members}
 JSON of list: {\"name\": null for a published key that no member has, \"id\",

@@ -156,5 +156,16 @@ pass --allow-offline. It does not make the content available to IPFS peers: use
 credentials. In a large DHT, `publish` and `resolve` may take a minute longer
 than --timeout.
 
+Resolvers use the record with the highest sequence number. `publish` raises it
+to the Unix time in microseconds, above Kubo's numbers, and never lowers it.
+Publish again after a forced recovery. If an earlier publisher used higher
+numbers, pass --sequence, also after each `unpublish`. To migrate back to Kubo,
+unpublish the name. Then run `ipfs name publish --sequence N` once, with N above
+the number that `ipfs name inspect` shows for the last record.
+
+A published reference's name has at most 100 bytes. If you delete the reference,
+the cluster stops resolving the name. Kubo's `ipfs name publish` sets the key's
+reference, ipns/KEY by default, and pins nothing. It rejects paths under /ipns/.
+
 JSON: {\"id\": the IPNS name, \"key\", \"reference\": null after unpublish}
 JSON of resolve: {\"name\", \"path\", \"ttl\": in seconds}";

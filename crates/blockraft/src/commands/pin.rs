@@ -579,6 +579,11 @@ With --fetch, results are printed as they complete. If you interrupt the command
 continues to fetch until `pin rm`. A failed fetch leaves an incomplete pin, and exits with 3.
 `ls CID` prints the state of a fetch on standard error.
 
+Without --name, `edit` and `expire` select the unnamed pin, or else the unnamed request to /pins.
+A new owner needs enough quota, permission to share for a public/ pin, and no pin with the same
+CID and name. A renewal needs no quota. Versions that a reference keeps can't be changed.
+In a duration, larger units come first, and m means minutes. A time without an offset is UTC.
+
 JSON: {\"cid\", \"type\", \"outcome\", \"error\"}
 ls: {\"cid\", \"type\", \"name\": null without a name, \"complete\"}
 `ls --long` adds \"id\", \"owner\", \"bytes\", \"created\" and \"expires\" as Unix times, \"state\",

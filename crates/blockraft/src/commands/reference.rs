@@ -481,6 +481,11 @@ moved or deleted. After `keep`, the reference manages its own pins instead, name
 blockraft/ref/NAME; earlier pins remain until `pin rm --nameless`. Without --json, `set`, `keep`
 and `rm` list the versions that they unpin on standard error.
 
+With `keep`, NAME has at most 241 bytes, and every update creates a version, even with --no-pin.
+A version with missing blocks waits for them, and doesn't displace a complete one. Rolling back to
+a kept version makes it the newest. An interrupted deployment can leave a temporary pin of the same
+name, which expires after a day. A site keeps its current version in the same way.
+
 `log` shows the current CID and up to 8 previous ones. A time is `-` if the node that handled the
 change ran a release before 0.4.0, or failed to record it.
 

@@ -3,6 +3,9 @@
 //! Early versions write one array, and later ones an object a line. Depending on the version, a CID is a string or a
 //! link, a type is a number or a word, and all fields but the CID may be absent. The JSON lines of
 //! `ipfs pin ls --stream` and `ipfs pin remote ls` are read too, and so are the pins of a pinning service.
+//!
+//! The text is UTF-8 or UTF-16. Expired pins are skipped, and a sharded DAG becomes one recursive pin of its root.
+//! Milliseconds are added to timestamps in whole seconds, so that `/pins` can paginate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;

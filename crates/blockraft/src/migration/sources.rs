@@ -1,6 +1,9 @@
 //! The Kubos of a move, and which of them is asked for a block.
 //!
 //! They are asked in turn, the quickest first. A silent one is passed over until it answers again.
+//!
+//! A Kubo that is down, rejects the credentials or doesn't serve the RPC API isn't used again. Pins that only a silent
+//! Kubo can complete are tried last, except in a dry run, and fail after two minutes without a response.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
