@@ -43,7 +43,7 @@ pub(crate) fn bucket(workspace: &Workspace) -> Result<()> {
 }
 
 pub(crate) fn drill(workspace: &Workspace) -> Result<()> {
-    trial(workspace, "drill backup")
+    trial(workspace, "drill backup planned")
 }
 
 pub(crate) fn drills(workspace: &Workspace) -> Result<()> {

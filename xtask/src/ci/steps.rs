@@ -98,7 +98,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "drill",
-        about: "the manual's procedure restores a lost cluster from a backup",
+        about: "the manual's procedures restore a backup and change the members",
         when: When::Waiting,
         run: runs::drill,
     },

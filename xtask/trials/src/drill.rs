@@ -2,10 +2,13 @@
 
 mod course;
 mod disaster;
+mod hosts;
 mod names;
 mod owners;
+mod planned;
 mod runbook;
 mod site;
+mod timeout;
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -57,9 +60,11 @@ impl Drills {
             let commands = runbook::commands(&manual, disaster.procedure())?;
             let (scratch, begun) = (Scratch::claim(None, &format!("drill-{name}"))?, Instant::now());
             let site = Site::new(scratch.path(), &programs, &faketime)?;
+            let backup = runbook::commands(&manual, "backup.md#make-a-backup")?;
             let outcome = match disaster {
-                Disaster::Names => names::run(site, &commands, self.control),
-                _ => course::run(site, disaster, &commands, self.control),
+                Disaster::Names => names::run(site, &backup, &commands, self.control),
+                Disaster::Planned => planned::run(site, &commands),
+                _ => course::run(site, disaster, &backup, &commands, self.control),
             };
             let verdict = judge(outcome, self.control);
             match &verdict {

@@ -1,20 +1,24 @@
 //! The course of a drill: ten days of use, the disaster, the procedure, and the checks.
 
-use std::fs;
-
 use anyhow::{Context, Result, ensure};
-use xtask::live::daemon::Daemon;
-use xtask::live::members::API;
-use xtask::live::ports::free_address;
 use xtask::live::reply::Reply;
 
 use crate::drill::disaster::{Control, Disaster};
+use crate::drill::hosts::Host;
 use crate::drill::owners::{LAPSED, LEASE, Owners, SHARED};
-use crate::drill::site::{DAYS, Site, TIMEOUT, until};
+use crate::drill::site::{DAYS, Site};
+use crate::drill::timeout::{TIMEOUT, until};
 
-pub(super) fn run(site: Site, disaster: Disaster, commands: &[String], control: Option<Control>) -> Result<()> {
+/// `backup` has the manual's commands that make a backup, and `commands` those of the procedure.
+pub(super) fn run(
+    site: Site,
+    disaster: Disaster,
+    backup: &[String],
+    commands: &[String],
+    control: Option<Control>,
+) -> Result<()> {
     let mut course = Course { site, owners: Owners::default(), disaster, control };
-    course.use_cluster().context("before the disaster")?;
+    course.use_cluster(backup).context("before the disaster")?;
     course.strike().context("during the disaster")?;
     course.follow(commands)?;
     course.check()
@@ -29,7 +33,7 @@ struct Course {
 
 impl Course {
     /// Leaves the owners expecting what the manual promises for this disaster.
-    fn use_cluster(&mut self) -> Result<()> {
+    fn use_cluster(&mut self, backup: &[String]) -> Result<()> {
         let Self { site, owners, disaster, .. } = self;
         site.start(DAYS)?;
         site.run("mkdir bucket; blockraft status --wait 60")?;
@@ -42,12 +46,13 @@ impl Course {
         if disaster.has_bucket() {
             site.run("blockraft bucket attach \"$PWD/bucket\"; blockraft bucket checkpoint")?;
         }
-        let (id, saved) = (site.run("blockraft backup create backups")?, owners.pins.clone());
+        backup.iter().try_for_each(|command| site.enter(command))?;
+        let id = site.run("blockraft backup ls backups --encryption-key backup.key | cut -d' ' -f1")?;
+        let saved = owners.pins.clone();
         site.export("id", &id);
-        site.export("notes", owners.shared_cid()?);
         site.export("cid", owners.shared_cid()?);
         site.stop()?;
-        site.run("cp -a blockraft-data snapshots; cp -a bucket mirror")?;
+        site.run("for host in host-*; do cp -a $host/volume $host/snapshot; done; cp -a bucket mirror")?;
 
         site.start(DAYS / 2)?;
         owners.check(site)?;
@@ -61,7 +66,7 @@ impl Course {
         if disaster.has_bucket() {
             site.run("blockraft bucket checkpoint")?;
         }
-        site.members.level(TIMEOUT)?;
+        site.await_replication()?;
         if matches!(disaster, Disaster::Backup | Disaster::Snapshot) {
             owners.pins = saved;
         }
@@ -70,19 +75,29 @@ impl Course {
 
     fn strike(&mut self) -> Result<()> {
         let Self { site, owners, disaster, .. } = self;
-        for &place in disaster.lost() {
-            site.members.kill(place);
-        }
+        disaster.lost().iter().try_for_each(|host| site.hosts.lose(host))?;
+        let replacements: Vec<(&str, &str)> = disaster
+            .lost()
+            .iter()
+            .map(|&name| (if *disaster == Disaster::Host { "db-4" } else { name }, name))
+            .collect();
+        site.hosts.install(&replacements)?;
+        let roll_back = |host: &Host| format!("cd {}; rm -r volume; mv snapshot volume", host.directory);
         match disaster {
-            Disaster::Disk | Disaster::Quorum | Disaster::Takeover | Disaster::Backup | Disaster::Names => {}
+            Disaster::Host | Disaster::Quorum | Disaster::Takeover | Disaster::Backup => {}
+            Disaster::Names | Disaster::Planned => {}
+            Disaster::Disk => {
+                site.hosts.get_mut("db-3")?.kill();
+                site.run(&format!("rm -r {}/node/log", site.hosts.get("db-3")?.volume()))?;
+            }
             Disaster::StaleStart => {
-                site.run("rm -r blockraft-data; mv snapshots blockraft-data")?;
+                site.hosts.lost.iter().try_for_each(|host| site.run(&roll_back(host)).map(drop))?;
                 self.start_lost_members()?;
-                self.site.stop()?;
+                self.site.hosts.lost.iter_mut().try_for_each(Host::stop)?;
             }
             Disaster::Snapshot => {
-                site.members.kill(0);
-                site.run("rm -r blockraft-data/node-1; mv snapshots/node-1 blockraft-data")?;
+                site.hosts.get_mut("db-1")?.kill();
+                site.run(&roll_back(site.hosts.get("db-1")?))?;
             }
             Disaster::Bucket => drop(site.run("mv bucket lost-bucket")?),
             Disaster::Pin | Disaster::PinPoint => {
@@ -92,7 +107,7 @@ impl Course {
                 }
                 owners.unpin(site, "alice")?;
                 // The newest backup pins the file too, but only for the other owner.
-                site.run("blockraft backup create backups")?;
+                site.run("blockraft backup create backups --encryption-key backup.key")?;
                 owners.withdraw(site, "bob")?;
                 site.run("blockraft gc --remove; ! blockraft has \"$cid\"")?;
             }
@@ -101,13 +116,12 @@ impl Course {
     }
 
     fn follow(&mut self, commands: &[String]) -> Result<()> {
-        let Self { site, owners, control, .. } = self;
-        let address = free_address()?.to_string();
+        let Self { site, owners, disaster, control } = self;
         for command in commands {
-            let line = EXAMPLES.iter().fold(command.clone(), |line, (example, ours)| line.replace(example, ours));
-            let words =
-                line.split(' ').map(|word| if word.starts_with("127.0.0.1:") { address.as_str() } else { word });
-            let mut line = words.collect::<Vec<_>>().join(" ");
+            let mut line = command.clone();
+            if line.contains("bucket adopt") && !disaster.has_bucket() {
+                continue;
+            }
             if line.contains("pin expire") {
                 owners.get_tokens(site, "second")?;
                 site.run("blockraft status 2>&1 | grep 'pin expiry is paused'; blockraft gc --remove")?;
@@ -150,45 +164,34 @@ impl Course {
 
     /// Waits until the members have elected a leader, which sweeps the bucket, or one has learned of its removal.
     fn start_lost_members(&mut self) -> Result<()> {
-        let (site, lost) = (&mut self.site, self.disaster.lost());
-        let count = |site: &Site| -> Result<usize> {
-            let events = |log: String| log.matches("became_leader").count() + log.matches("fenced_as_removed").count();
-            lost.iter().map(|place| Ok(events(fs::read_to_string(site.members.log(*place))?))).sum()
-        };
-        let before = count(site)?;
-        lost.iter().try_for_each(|place| site.members.start(*place))?;
+        let lost = &mut self.site.hosts.lost;
+        lost.iter_mut().try_for_each(Host::start)?;
         until("the lost members have a leader, are fenced or exit", || {
-            let exit = lost.iter().find_map(|place| site.members.node(*place)?.ended());
-            ensure!(exit.is_none_or(|exit| exit.code() == Some(REMOVED)), "{:?}", site.members.fallen());
-            Ok(lost.is_empty() || exit.is_some() || before < count(site)?)
+            let mut is_settled = lost.is_empty();
+            for host in lost.iter_mut() {
+                let (exit, log) = (host.ended(), host.log());
+                ensure!(exit.is_none_or(|exit| exit.code() == Some(REMOVED)), "a lost member has failed: {log}");
+                is_settled |= exit.is_some() || log.contains("became_leader") || log.contains("fenced_as_removed");
+            }
+            Ok(is_settled)
         })?;
         if self.disaster.has_bucket() {
-            for place in lost {
+            for api in lost.iter().map(|host| host.api).collect::<Vec<_>>() {
                 until("each lost member exits or knows that it was removed or replaced", || {
-                    let ready =
-                        Reply::send(site.members.http(API, *place)?, "GET /ready", &[], TIMEOUT).unwrap_or_default();
+                    let ready = Reply::send(api, "GET /ready", &[], TIMEOUT).unwrap_or_default();
                     let knows =
                         ready.status == 503 && ["removed", "replaced"].iter().any(|it| ready.text().contains(it));
-                    Ok(knows || lost.iter().any(|place| site.members.node(*place).and_then(Daemon::ended).is_some()))
+                    Ok(knows || lost.iter_mut().any(|host| host.ended().is_some()))
                 })?;
             }
         }
         if matches!(self.disaster, Disaster::Takeover | Disaster::StaleStart) {
-            site.run("! echo refused | blockraft put --client blockraft-data/client --timeout 3")?;
+            let volume = lost.first().context("no host is lost")?.volume();
+            self.site.run(&format!("! echo refused | blockraft put --client {volume}/client --timeout 3"))?;
         }
         Ok(())
     }
 }
-
-/// The manual's example values, and those of the drill. Addresses on loopback are replaced too.
-const EXAMPLES: &[(&str, &str)] = &[
-    ("s3://bucket/prefix", "\"$PWD/bucket\""),
-    ("s3://mirror/prefix", "\"$PWD/mirror\""),
-    ("--with 5", "--with 4"),
-    ("--lost 2,5", "--lost 2,3"),
-    ("2027-01-01 05:20:10", "$time"),
-    ("--take-over", "--take-over --wait 1"),
-];
 
 /// The exit code of a removed member.
 const REMOVED: i32 = 6;

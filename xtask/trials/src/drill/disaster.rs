@@ -6,6 +6,8 @@ use clap::ValueEnum;
 pub(super) enum Disaster {
     /// One member loses its disk
     Disk,
+    /// One host is lost, and its replacement has another address
+    Host,
     /// Two of three members are lost
     Quorum,
     /// All members are lost, and the bucket is left
@@ -24,35 +26,38 @@ pub(super) enum Disaster {
     Pin,
     /// An owner removes a pin by mistake, and a restore point has it
     PinPoint,
+    /// Nothing is lost: a member is added and removed, and leadership is transferred
+    Planned,
 }
 
 impl Disaster {
-    /// The link to the procedure, as in the table of the page "Disaster recovery".
+    /// The link to the procedure, as in the table of the page "Recover from a loss".
     pub(super) const fn procedure(self) -> &'static str {
         match self {
-            Self::Disk => "members.md#replace-a-member",
-            Self::Quorum => "recovery.md#recover-from-permanent-quorum-loss",
-            Self::Takeover | Self::StaleStart => "takeover.md#restore-without-copying",
-            Self::Backup => "backup.md#restore-a-cluster",
-            Self::Names => "#restore-an-encrypted-backup",
+            Self::Disk => "members.md#replace-a-lost-disk",
+            Self::Host => "members.md#replace-a-lost-host",
+            Self::Quorum => "#recover-a-lost-quorum",
+            Self::Takeover | Self::StaleStart => "#take-over-the-bucket",
+            Self::Backup | Self::Names => "backup.md#restore-a-cluster",
             Self::Snapshot => "#start-from-a-disk-snapshot",
             Self::Bucket => "#replace-a-lost-bucket",
             Self::Pin => "backup.md#undo-a-delete",
-            Self::PinPoint => "restore-points.md#point-in-time-recovery",
+            Self::PinPoint => "#point-in-time-recovery",
+            Self::Planned => "members.md#planned-changes",
         }
     }
 
     pub(super) const fn has_bucket(self) -> bool {
-        !matches!(self, Self::Backup | Self::Names | Self::Snapshot | Self::Pin)
+        !matches!(self, Self::Backup | Self::Names | Self::Snapshot | Self::Pin | Self::Planned)
     }
 
-    /// The places of the members that are lost, and return after the procedure.
-    pub(super) const fn lost(self) -> &'static [usize] {
+    /// The hosts that are lost, and return after the procedure.
+    pub(super) const fn lost(self) -> &'static [&'static str] {
         match self {
-            Self::Disk => &[2],
-            Self::Quorum | Self::Snapshot => &[1, 2],
-            Self::Takeover | Self::StaleStart | Self::Backup | Self::Names => &[0, 1, 2],
-            Self::Bucket | Self::Pin | Self::PinPoint => &[],
+            Self::Host => &["db-3"],
+            Self::Quorum | Self::Snapshot => &["db-2", "db-3"],
+            Self::Takeover | Self::StaleStart | Self::Backup | Self::Names => &["db-1", "db-2", "db-3"],
+            Self::Disk | Self::Bucket | Self::Pin | Self::PinPoint | Self::Planned => &[],
         }
     }
 }

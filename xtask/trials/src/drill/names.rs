@@ -1,20 +1,16 @@
 //! The drill of an encrypted backup: all nodes are lost, and Kubo follows their IPNS name to the restored cluster.
 
-use std::fs;
-
 use anyhow::{Context, Result, ensure};
-use xtask::live::members::API;
-use xtask::live::ports::free_address;
 
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::names::until_resolved;
 use crate::clients::swarm::peer::{Peer, Role};
-use crate::clients::tools;
 use crate::drill::disaster::Control;
-use crate::drill::site::{Site, TIMEOUT};
+use crate::drill::hosts::THREE;
+use crate::drill::site::Site;
 use crate::s3::server::{BUCKET, Kind, Server};
 
-pub(super) fn run(mut site: Site, commands: &[String], control: Option<Control>) -> Result<()> {
+pub(super) fn run(mut site: Site, backup: &[String], commands: &[String], control: Option<Control>) -> Result<()> {
     let s3 = Server::start(Kind::Garage, &site.directory.join("s3"))?;
     for (name, value) in s3.variables() {
         site.export(name, &value);
@@ -23,62 +19,45 @@ pub(super) fn run(mut site: Site, commands: &[String], control: Option<Control>)
     let bootstrap = Peer::start(&site.directory.join("bootstrap"), Role::Seeker)?;
     let reader = Peer::start(&site.directory.join("reader"), Role::Seeker)?;
     reader.join(&bootstrap)?;
-    let settings =
+    site.hosts.settings =
         format!("swarm_bootstrap = \"{}\"\nswarm_dht = \"lan\"\nswarm_allow = \"127.0.0.0/8\"\n", bootstrap.address()?);
-    let name = use_cluster(&mut site, &settings, &reader).context("before the disaster")?;
-    let peer_id = Rpc(site.members.http(API, 0)?).json("id", &[])?["ID"].take();
+    let name = use_cluster(&mut site, backup, &reader).context("before the disaster")?;
+    let peer_id = Rpc(site.api()?).json("id", &[])?["ID"].take();
 
-    (0..site.members.count()).for_each(|place| site.members.kill(place));
-    site.run("rm -r blockraft-data; mkdir saved; echo recovered > index.html")?;
-    fs::write(site.directory.join("saved/blockraft.toml"), settings)?;
+    ["db-1", "db-2", "db-3", "db-4"].into_iter().try_for_each(|host| site.hosts.lose(host))?;
+    site.run("rm -r host-*/volume")?;
+    site.hosts.install(THREE)?;
 
-    let address = free_address()?.to_string();
-    for command in commands {
-        let line = command.replace("s3://bucket/backups", "\"$target\"").replace("127.0.0.1:4301", &address);
-        site.enter(&if control == Some(Control::NoKeys) { line.replace(" --with-keys", "") } else { line })?;
+    // No pin has an expiry here, so the manual's reader skips the step that resumes it.
+    for command in commands.iter().filter(|command| !command.contains("--overdue") && !command.contains("pin_expiry")) {
+        let has_keys = command.contains("backup restore") && control != Some(Control::NoKeys);
+        site.enter(&if has_keys { format!("{command} --with-keys") } else { command.clone() })?;
     }
-    until_resolved(&reader, &name, &site.run("blockraft add --quiet index.html")?)?;
-    let restored = Rpc(site.api).json("id", &[])?["ID"].take();
+    until_resolved(&reader, &name, &set_reference(&site, "recovered")?)?;
+    let restored = Rpc(site.api()?).json("id", &[])?["ID"].take();
     ensure!(peer_id.is_string() && restored == peer_id, "the peer id was {peer_id}, and is now {restored}");
     Ok(())
 }
 
 /// Publishes a name, adds a member, makes the backup, and changes the name's value. Returns the name.
-fn use_cluster(site: &mut Site, settings: &str, reader: &Peer) -> Result<String> {
-    (0..3).try_for_each(|place| site.members.configure_http(place, &[API], settings))?;
+fn use_cluster(site: &mut Site, backup: &[String], reader: &Peer) -> Result<String> {
     site.start(0)?;
     let name = site.run("blockraft key gen site | cut -d' ' -f1")?;
     set_reference(site, "first")?;
     site.run("blockraft name publish --key site www")?;
 
-    let new = site.members.join()?;
-    site.members.configure(new, settings)?;
-    site.members.start(new)?;
-    site.members.promote(new, TIMEOUT)?;
-    let key_file = site.members.data(new).join("swarm/keys/site");
-    fs::remove_file(&key_file).context("the new member lacks the key")?;
-    site.run("blockraft name publish --key site www")?;
-    ensure!(key_file.exists(), "`name publish` didn't copy the key");
+    site.hosts.install(&[("db-4", "db-4")])?;
+    site.enter("db-4# systemctl start blockraft")?;
+    site.enter("db-1$ blockraft members admit db-4.example:4001 --timeout 600")?;
+    let key = site.directory.join(site.hosts.get("db-4")?.volume()).join("node/swarm/keys/site");
+    ensure!(key.exists(), "the new member lacks the key");
 
-    site.run("blockraft backup keygen backup.key; blockraft backup create \"$target\" --encryption-key backup.key")?;
-    decrypt_with_age(site)?;
+    // The target is in S3, so it needs no directory.
+    backup.iter().filter(|command| !command.contains("install -d ")).try_for_each(|command| site.enter(command))?;
     // The last record of the lost cluster has a higher log index than the restored cluster will reach.
     site.run("for number in $(seq 30); do echo $number | blockraft put; done")?;
     until_resolved(reader, &name, &set_reference(site, "lost")?)?;
     Ok(name)
-}
-
-/// Checks that the `age` command turns an encrypted target into a valid clear one.
-fn decrypt_with_age(site: &mut Site) -> Result<()> {
-    let age = tools::age()?.context("age is missing (on Debian: apt-get install age)")?;
-    site.export("age", &age.display().to_string());
-    site.run("blockraft backup create encrypted --encryption-key backup.key")?;
-    site.run(
-        r#"cd encrypted; for file in */*.age; do
-            mkdir -p "../clear/${file%/*}"; "$age" -d -i ../backup.key "$file" > "../clear/${file%.age}"
-        done"#,
-    )?;
-    site.run("blockraft backup verify clear").map(drop)
 }
 
 /// Points the reference `www` at a file with this text, and returns its CID.

@@ -6,7 +6,8 @@ use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 use xtask::live::reply::{FORM, Reply, file_form};
 
-use crate::drill::site::{Site, TIMEOUT, until};
+use crate::drill::site::Site;
+use crate::drill::timeout::{TIMEOUT, until};
 
 #[derive(Debug, Default)]
 pub(super) struct Owners {
@@ -101,7 +102,7 @@ impl Owners {
         let (request, mut reply) =
             (format!("POST /api/v0/{command} | Authorization: Bearer {token}"), Reply::default());
         let answered = until("the node is available", || {
-            reply = Reply::send(site.api, &request, body.as_bytes(), TIMEOUT)?;
+            reply = Reply::send(site.api()?, &request, body.as_bytes(), TIMEOUT)?;
             Ok(reply.status != 503)
         });
         let text = reply.text();

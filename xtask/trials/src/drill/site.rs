@@ -7,29 +7,24 @@ use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::daemon::Daemon;
-use xtask::live::members::{API, Lifetime, Members};
-use xtask::live::ports::free_address;
 use xtask::live::programs::Programs;
-use xtask::live::reply::{Reply, is_ready};
-use xtask::live::{signal, wait};
+use xtask::live::signal;
 use xtask::process;
 
+use crate::drill::hosts::{Host, Hosts, SECRET, THREE};
+use crate::drill::timeout::{TIMEOUT, until};
+
 pub(super) struct Site {
-    pub(super) members: Members,
+    pub(super) hosts: Hosts,
     pub(super) directory: PathBuf,
-    /// The HTTP address that the owners use: that of node 1, or of the node that the operator started last.
-    pub(super) api: SocketAddr,
     variables: BTreeMap<String, String>,
-    jobs: Vec<Daemon>,
     transcript: File,
 }
 
 impl Site {
-    /// Creates three members, which don't run yet. The clock is [`DAYS`] behind.
+    /// Creates the secret. The clock is [`DAYS`] behind.
     pub(super) fn new(directory: &Path, programs: &Programs, faketime: &Path) -> Result<Self> {
         let (home, blockraft) = (directory.display(), directory.join("blockraft"));
         let wrapper = format!(
@@ -42,57 +37,88 @@ impl Site {
         fs::write(&blockraft, wrapper)?;
         fs::set_permissions(&blockraft, fs::Permissions::from_mode(0o755))?;
         fs::write(directory.join("days-ago"), format!("{DAYS}\n"))?;
-        let programs = Programs { blockraft, load: programs.load.clone() };
-        let mut members = Members::form(&programs, &directory.join("blockraft-data"), 3, Lifetime::Ours)?;
-        (0..3).try_for_each(|place| members.configure_http(place, &[API], ""))?;
-        Ok(Self {
-            api: members.http(API, 0)?,
-            members,
+        let variables = [("PATH", format!("{home}:{}", std::env::var("PATH")?)), ("target", "backups".to_owned())];
+        let site = Self {
+            hosts: Hosts::new(directory),
             directory: directory.to_owned(),
-            variables: BTreeMap::from([("PATH".to_owned(), format!("{home}:{}", std::env::var("PATH")?))]),
-            jobs: Vec::new(),
+            variables: variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
             transcript: File::create(directory.join("transcript"))?,
+        };
+        site.run(&format!("blockraft secret --out {SECRET}"))?;
+        Ok(site)
+    }
+
+    /// Sets the clock, and starts the stopped members. The first call installs three hosts.
+    pub(super) fn start(&mut self, days_ago: u8) -> Result<()> {
+        fs::write(self.directory.join("days-ago"), format!("{days_ago}\n"))?;
+        if self.hosts.present.is_empty() {
+            self.hosts.install(THREE)?;
+        }
+        self.hosts.present.values_mut().try_for_each(Host::start)?;
+        until("the members are ready", || Ok(self.hosts.present.values().all(Host::is_ready)))
+    }
+
+    /// Stops the members with SIGTERM.
+    pub(super) fn stop(&mut self) -> Result<()> {
+        self.hosts.present.values_mut().try_for_each(Host::stop)
+    }
+
+    /// Waits until three members have applied the same entries.
+    pub(super) fn await_replication(&self) -> Result<()> {
+        until("the members are up to date", || {
+            let lines = self.run("blockraft status --json || true")?;
+            let reports = lines.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+            let applied: Vec<u64> = reports.filter_map(|report| report["applied"].as_u64()).collect();
+            Ok(matches!(applied[..], [first, second, third] if first == second && second == third))
         })
     }
 
-    /// Sets the clock, and starts the stopped members.
-    pub(super) fn start(&mut self, days_ago: u8) -> Result<()> {
-        fs::write(self.directory.join("days-ago"), format!("{days_ago}\n"))?;
-        self.members.start_all()?;
-        let is_up = |place| self.members.api_address(place).is_ok_and(|api| is_ready(api, TIMEOUT));
-        until("the members are ready", || Ok((0..3).all(is_up)))
-    }
-
-    /// Stops the original members with SIGTERM.
-    pub(super) fn stop(&mut self) -> Result<()> {
-        (0..self.members.count()).try_for_each(|place| self.members.stop(place))
+    /// The HTTP address that the owners use.
+    pub(super) fn api(&self) -> Result<SocketAddr> {
+        Ok(self.hosts.get(FIRST)?.api)
     }
 
     pub(super) fn export(&mut self, name: &str, value: &str) {
         self.variables.insert(name.to_owned(), value.to_owned());
     }
 
-    /// Runs a line of the manual. Variables and background jobs last until the end of the drill.
+    /// Runs a line of the manual on the host that its prompt names, or on all hosts.
     pub(super) fn enter(&mut self, line: &str) -> Result<()> {
-        if let Some((name, value)) = line.strip_prefix("export ").and_then(|rest| rest.split_once('=')) {
-            self.export(name, value);
-        } else if line == "kill $(jobs -p); wait" {
-            self.stop()?;
-        } else if let Some((serve, _)) = line.split_once(" &").filter(|_| line.contains("blockraft serve ")) {
-            self.api = free_address()?;
-            let mut shell = self.shell(&format!("exec env BLOCKRAFT_HTTP_API={} {serve}", self.api))?;
-            self.jobs.push(Daemon::start(&mut shell, self.directory.join("job.log"))?);
-            until("the node listens", || Ok(Reply::send(self.api, "GET /health", &[], TIMEOUT).is_ok()))?;
-        } else {
-            self.run(line)?;
+        let (prompt, command) = line.split_once(' ').context("a command has no prompt")?;
+        let prompts: Vec<String> = match prompt.trim_end_matches(['$', '#']) {
+            "all" => self.hosts.present.keys().cloned().collect(),
+            prompt => vec![prompt.to_owned()],
+        };
+        let mut command = EXAMPLES.iter().fold(command.to_owned(), |line, (example, ours)| line.replace(example, ours));
+        for (prompt, host) in &self.hosts.present {
+            command = command.replace(&format!("{prompt}.example:4001"), &host.address.to_string());
+        }
+        for prompt in prompts {
+            if let Some(arguments) = command.strip_prefix("systemctl ") {
+                writeln!(&self.transcript, "{prompt}# {command}")?;
+                self.hosts.systemctl(&prompt, arguments)?;
+            } else {
+                let host = self.hosts.get(&prompt)?;
+                let command = command.replace("/var/lib/blockraft", &host.volume());
+                let command = command.replace("/etc/blockraft/", &format!("{}/", host.directory));
+                let is_foreign = ["/var/", "/etc/", ".example"].iter().any(|text| command.contains(text));
+                ensure!(!is_foreign, "the drill has no replacement for a path or host in `{command}`");
+                self.run_on(Some(host), &command)?;
+            }
         }
         Ok(())
     }
 
-    /// Runs a shell command that must succeed, and returns its standard output.
+    /// Runs a shell command that must succeed, as a client of the first host, and returns its standard output.
     pub(super) fn run(&self, line: &str) -> Result<String> {
+        self.run_on(self.hosts.present.get(FIRST), line)
+    }
+
+    fn run_on(&self, host: Option<&Host>, line: &str) -> Result<String> {
         let [output, errors] = ["stdout", "stderr"].map(|name| self.directory.join(name));
-        let child = self.shell(line)?.stdout(File::create(&output)?).stderr(File::create(&errors)?).spawn()?;
+        let mut shell = self.shell(line)?;
+        shell.envs(host.map(|host| ("BLOCKRAFT_CLIENT", format!("{}/client", host.volume()))));
+        let child = shell.stdout(File::create(&output)?).stderr(File::create(&errors)?).spawn()?;
         let status = process::wait(child, TIMEOUT);
         let (output, errors) = (fs::read_to_string(output)?, fs::read_to_string(errors)?);
         write!(&self.transcript, "{errors}{output}")?;
@@ -116,12 +142,20 @@ impl Site {
     }
 }
 
-pub(super) fn until(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
-    let result = wait::until(TIMEOUT, || holds().map(|holds| holds.then_some(())).transpose());
-    result.with_context(|| format!("timed out waiting until {what}"))?
-}
-
 /// The time between the backup and the disaster.
 pub(super) const DAYS: u8 = 10;
 
-pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
+/// The host whose node the owners use.
+const FIRST: &str = "db-1";
+
+/// The manual's example values, and those of the drill. The hosts' paths and addresses are replaced too.
+const EXAMPLES: &[(&str, &str)] = &[
+    (" -o blockraft -g blockraft", ""),
+    ("/etc/blockraft-backup.key", "installed.key"),
+    ("/var/backups/blockraft", "\"$target\""),
+    ("s3://bucket/prefix", "\"$PWD/bucket\""),
+    ("s3://mirror/prefix", "\"$PWD/mirror\""),
+    ("20270102T195338Z-2fe5e88a", "\"$id\""),
+    ("2027-01-01 05:20:10", "$time"),
+    ("--take-over", "--take-over --wait 1"),
+];
