@@ -108,9 +108,11 @@ fn the_manual_replaces_a_lost_host_without_stopping_writes() {
     let advice = deployment.line_with(2, "waiting_for_admission");
     assert!(advice.contains("members remove 3") && advice.contains(&format!("members admit {address}")), "{advice}");
 
-    let page = include_str!("../../../../docs/setup/hosts.md");
+    let page = include_str!("../../../../docs/operate/members.md");
     let section = page.split("\n## ").find(|section| section.starts_with("Replace a lost host")).unwrap();
-    let commands = section.lines().filter_map(|line| line.trim().strip_prefix("$ blockraft "));
+    let commands = section.lines().filter_map(|line| line.trim().strip_prefix("db-1$ blockraft "));
+    let commands: Vec<&str> = commands.filter(|command| command.starts_with("members ")).collect();
+    assert_eq!(commands.len(), 2, "{commands:?}");
     thread::scope(|scope| {
         let steps = scope.spawn(|| {
             for command in commands {

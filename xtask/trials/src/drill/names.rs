@@ -1,10 +1,13 @@
 //! The drill of an encrypted backup: all nodes are lost, and Kubo follows their IPNS name to the restored cluster.
 
+use std::fs;
+
 use anyhow::{Context, Result, ensure};
 
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::names::until_resolved;
 use crate::clients::swarm::peer::{Peer, Role};
+use crate::clients::tools;
 use crate::drill::disaster::Control;
 use crate::drill::hosts::THREE;
 use crate::drill::site::Site;
@@ -49,15 +52,31 @@ fn use_cluster(site: &mut Site, backup: &[String], reader: &Peer) -> Result<Stri
     site.hosts.install(&[("db-4", "db-4")])?;
     site.enter("db-4# systemctl start blockraft")?;
     site.enter("db-1$ blockraft members admit db-4.example:4001 --timeout 600")?;
-    let key = site.directory.join(site.hosts.get("db-4")?.volume()).join("node/swarm/keys/site");
-    ensure!(key.exists(), "the new member lacks the key");
+    let key_file = site.directory.join(site.hosts.get("db-4")?.volume()).join("node/swarm/keys/site");
+    fs::remove_file(&key_file).context("the new member lacks the key")?;
+    site.run("blockraft name publish --key site www")?;
+    ensure!(key_file.exists(), "`name publish` didn't copy the key");
 
     // The target is in S3, so it needs no directory.
     backup.iter().filter(|command| !command.contains("install -d ")).try_for_each(|command| site.enter(command))?;
+    decrypt_with_age(site)?;
     // The last record of the lost cluster has a higher log index than the restored cluster will reach.
     site.run("for number in $(seq 30); do echo $number | blockraft put; done")?;
     until_resolved(reader, &name, &set_reference(site, "lost")?)?;
     Ok(name)
+}
+
+/// Checks that the `age` command turns an encrypted target into a valid clear one.
+fn decrypt_with_age(site: &mut Site) -> Result<()> {
+    let age = tools::age()?.context("age is missing (on Debian: apt-get install age)")?;
+    site.export("age", &age.display().to_string());
+    site.run("blockraft backup create encrypted --encryption-key backup.key")?;
+    site.run(
+        r#"cd encrypted; for file in */*.age; do
+            mkdir -p "../clear/${file%/*}"; "$age" -d -i ../backup.key "$file" > "../clear/${file%.age}"
+        done"#,
+    )?;
+    site.run("blockraft backup verify clear").map(drop)
 }
 
 /// Points the reference `www` at a file with this text, and returns its CID.
