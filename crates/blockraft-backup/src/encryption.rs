@@ -1,4 +1,7 @@
 //! Decides whether a repository is encrypted, and checks the key before any other request.
+//!
+//! A key is accepted if it opens any of several headers, so the check depends on no single object. The only clear object
+//! is `cluster`, with a fixed text: releases without encryption take it for a cluster's marker, and don't write there.
 
 use blockraft_objects::ObjectStore;
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey, SUFFIX};

@@ -1,4 +1,13 @@
 //! Tells apart the clusters that formed under one id.
+//!
+//! Members that all start on empty volumes bootstrap an empty cluster with the old id. A *formation* number identifies
+//! each bootstrap, so that pruning doesn't discard real backups in favour of newer, empty ones. Before a dump, the client
+//! stores it in the reference `blockraft/formation`, unless that exists. The manifest takes the number from the dump, so it
+//! always matches the saved state.
+//!
+//! A fresh cluster gets a random number. A cluster with earlier backups gets the time of the last one, which lets a restore
+//! treat old and new backups as one history. Pruning doesn't rely on that link: backups without a number may come from
+//! several formations, and count as a separate one. Checkpoints need no number, because each attachment has its own prefix.
 
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;

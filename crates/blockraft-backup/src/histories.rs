@@ -1,4 +1,8 @@
 //! Decides which states in a cluster's prefix belong to a history that the operator has discarded.
+//!
+//! After `bucket adopt`, these are the states that the old cluster saved after the recovery or takeover began. The states of
+//! another recovery or takeover, such as a rehearsal with access to the bucket, aren't marked. They have another epoch (the
+//! last eight digits of an id), and the operator must then select a state with `--id`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

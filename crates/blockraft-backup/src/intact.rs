@@ -1,4 +1,11 @@
 //! Decides whether a saved state can be restored, and finds the newest checkpoint or restore point that can.
+//!
+//! A state is *intact* if its manifest and catalog can be read, the catalog passes the checks of a restore, and every block
+//! has a good copy. Restores, `verify`, `recover` and `bucket adopt` share this search. It remembers damaged chunks and
+//! missing blocks, so it skips the restore points that share them without reading their catalogs.
+//!
+//! If the newest state's manifest is deleted, the previous state counts as the newest, without a warning. A restore never
+//! falls back from one ordinary backup to another.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,28 @@
 //! Incremental backups of a blockraft cluster in an object store.
 //!
 //! A [`Repository`] stores any number of backups and deduplicates their blocks. Each backup captures one state of the
-//! catalog, and is complete once its manifest is written. See `docs/design/backups.md` for the formats and the design.
+//! catalog, and is complete once its manifest is written. `blockraft-packs` describes the formats. Backups are made by a
+//! client, so nodes need neither credentials for the target nor a special log command.
+//!
+//! # Steps of a backup
+//!
+//! 1. The client writes a lock, and reads all pack indexes into a temporary file that is sorted by multihash.
+//! 2. A node gets a read index, suspends log compaction, and opens a fixed view of its catalog. The client copies this
+//!    *dump* to a temporary file.
+//! 3. The client fetches the missing blocks in log order, verifies their hashes, and uploads them as packs. The node
+//!    retains deleted blocks meanwhile, for up to an hour, unless its disk is full.
+//! 4. If the node fails, or a deleted block is no longer available, the client finishes its packs and starts again.
+//! 5. The client uploads the whole catalog and finally the manifest, checking its lock before and after.
+//!
+//! A restore installs the dump as the snapshot of a new cluster, without the old members, sessions and open imports.
+//! The new log starts at the backup's position, because block ages and pin ids are log indexes.
+//!
+//! # Lost blocks
+//!
+//! A block is *lost* if no member has it in two passes, on disk or in the bucket, and its record is the same in both
+//! dumps. While a member or the bucket is down, an unreadable block makes the backup fail instead. The backup keeps the
+//! record, and the manifest counts the block. Once the block is uploaded again, the next backup also completes the
+//! earlier ones.
 //!
 //! # Dependencies
 //!
@@ -26,6 +47,8 @@
 //!
 //! Block lists are sorted in temporary files, so memory use grows by less than a byte per block. Sorting blocks the
 //! calling thread, so don't run backups on a node's runtime.
+//!
+//! In S3, a key with control characters, `//` or `..` under one of the backup's own prefixes makes a listing fail.
 
 mod bucket;
 mod catalog_chunks;

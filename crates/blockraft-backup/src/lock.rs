@@ -2,6 +2,11 @@
 //!
 //! A run stores a lock and then lists all locks, so of two runs at least one sees the other. A run removes
 //! expired locks. No key is written again once it counts, so the owner of a removed lock finds out at the next check.
+//!
+//! Some S3 servers lack conditional writes. A backup whose lock was broken deletes its manifest, and a prune checks its
+//! lock before each delete. If a live process is wrongly presumed dead, two races remain, each one request long: a delete
+//! that is already in flight, and a backup that is killed right after writing its manifest. `verify --quick` detects the
+//! damage from both. The lifetime of a lock that is dated in the future starts when it first blocks a command.
 
 use std::sync::Arc;
 use std::time::Duration;

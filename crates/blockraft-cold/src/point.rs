@@ -1,4 +1,41 @@
 //! The leader stores restore points between the checkpoints.
+//!
+//! A state stores the catalog in *layers*: a full dump, followed by increments with the new value or a tombstone for each
+//! changed record. Increments hold records rather than log entries, because replaying a log needs sessions, imports and a
+//! writable catalog, and because entries contain inlined blocks that a purge would have to find.
+//!
+//! 1. Each member writes the keys of changed records to a local journal, atomically with the change. So any member has a
+//!    journal when it becomes the leader.
+//! 2. The leader chooses an intact parent state that its journal covers, and commits `Begin`.
+//! 3. It opens a fixed view of the catalog, packs the queued blocks, and uploads the increment.
+//! 4. It uploads the manifest and commits `Publish`. To make a checkpoint a restore point, it just copies the manifest.
+//! 5. After the retention period, it deletes the old manifests, commits `Expire`, and deletes unused chunks.
+//!
+//! The catalog has one record for all points, because there are 1,440 a day and the record is rewritten with every batch.
+//!
+//! # Rules
+//!
+//! The mutation tests cite the first four as `point rule 1` to `point rule 4`.
+//!
+//! 1. **Merging the layers gives the same result as a full dump at that position.** An increment is never built from a
+//!    journal with a gap, or on a parent from another epoch. A catalog alarm leaves a gap in every journal. A batch that
+//!    spans the parent's position is a gap too, because the journal has only the batch's net changes.
+//! 2. **A pack is kept while its last change is newer than the oldest point.** The oldest point only moves forward, and
+//!    never past the newest. Later points have later states, because a leader discards its view if another point was
+//!    started in the meantime.
+//! 3. **A chunk is kept while it may be part of a layer.** The catalog rejects a point that builds on an older dump than an
+//!    earlier point does. Older chunks can therefore belong only to checkpoints, whose manifests are read before a delete.
+//! 4. **After a graceful shutdown, the last point has every acknowledged write.** That point needs a quorum, so a stopping
+//!    member waits for it. A voter commits `SetStopping` first, and clears it after its next start. While the remaining
+//!    voters are no quorum, the leader acknowledges only bucket commands, for up to 30 seconds.
+//! 5. **No state builds on a missing chunk.** The leader lists `catalogs/` before each increment. If the parent lacks a
+//!    chunk, the leader stores a checkpoint that doesn't need it.
+//!
+//! # During a catalog alarm
+//!
+//! A leader continues to store points if it has passed the recount and the alarm names only other members. It starts with
+//! a full checkpoint, because of rule 1. Nothing is deleted during an alarm, and the catalog records at most 128
+//! checkpoints, so periodic checkpoints pause. They also pause while a second cluster in the prefix prevents deletes.
 
 use core::time::Duration;
 

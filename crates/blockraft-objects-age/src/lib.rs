@@ -12,6 +12,11 @@
 //!
 //! let store = EncryptedObjects::new(Arc::new(MemoryObjects::new()), EncryptionKey::generate());
 //! ```
+//!
+//! The object `KEY` is stored as `KEY.age`. An extra header stanza, `blockraft-object`, holds the plaintext length (four
+//! bytes, big-endian) and `KEY`, so a swapped object is detected. Headers have random lengths, so a listing reads the first
+//! KiB of each object. A ranged read fetches only the header and its own chunks of 64 KiB. Damage affects the whole chunk,
+//! and damage to the header affects the whole object.
 
 mod header;
 mod key;

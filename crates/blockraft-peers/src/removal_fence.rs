@@ -6,6 +6,12 @@
 //! stop.
 //!
 //! A healthy cluster makes no false report: a node reports only committed removals, and ids are never reused.
+//!
+//! If at least half of the voters that the node knows report the removal, `blockraft serve` exits with code 6. If fewer do,
+//! and for 15 seconds the node reaches no majority among the others, it exits with code 1. The fence isn't stored.
+//!
+//! A report counts only if it comes from the voter's configured address, and a recovered node doesn't dial the removed ones.
+//! An operator can therefore rehearse a forced recovery on a copy of a volume, and serve the copy at another address.
 
 use core::future::pending;
 use core::time::Duration;

@@ -1,4 +1,18 @@
 //! Which saved states are intact, and which old checkpoints must therefore be kept.
+//!
+//! The leader checks all checkpoints and the newest point against a listing: after its election, after each checkpoint,
+//! when a scrub compares the catalogs, and periodically. Except after a checkpoint, it also hashes a 16 MiB sample of their
+//! chunks. If the newest checkpoint or point is damaged, it stores a full checkpoint. Older damaged checkpoints are replaced
+//! at the checkpoint interval, even in an idle cluster. Checkpoints skip blocks that were lost before they were packed, so
+//! the last one from before such a loss is kept until there is a newer complete one, or a purge.
+//!
+//! All increments depend on their dump, so the leader also keeps a *spare*: the newest intact checkpoint on another dump.
+//!
+//! - If there is no spare, as after the first checkpoint, the leader stores another full checkpoint at once.
+//! - Once the spare is a day old and the cluster has changed, the next checkpoint is full, and its predecessor becomes the
+//!   spare. Losing the newest dump and all members together can therefore cost about a day of writes.
+//! - A purge stores two full checkpoints before it drops the earlier ones.
+//! - With `bucket_checkpoints = 1` there is no spare.
 
 use core::time::Duration;
 

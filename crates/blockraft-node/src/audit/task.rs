@@ -1,4 +1,11 @@
 //! The task of comparisons: every member reports, and the leader judges and begins the periodic rounds.
+//!
+//! The leader compares digests once per scrub period. It repeats an incomplete comparison within a day, and one that found
+//! a problem within an hour. After startup, a node first waits one period, but at least a minute and at most an hour. Each
+//! member reads its entire catalog on one thread, without the scrub's rate limit.
+//!
+//! The recount trusts the recorded links, and doesn't verify pin sizes. Until a comparison detects a wrong count, garbage
+//! collection uses it, and a backup may copy it. A restored cluster has no alarm until its own first comparison.
 
 use core::error::Error;
 use core::time::Duration;

@@ -1,4 +1,9 @@
 //! Notices files that are removed under a running node: segments are rescued, and a lost store stops the node.
+//!
+//! A deleted segment that the node has open is copied to a new one while writes pause; the node must not stop before it logs
+//! `segment_rescued`. The blocks of any other deleted segment are fetched from other members. The node exits if the data
+//! directory, `blocks`, or the `CURRENT` file of the log or catalog is deleted. The check uses file names, so it doesn't
+//! detect a replaced file, and it doesn't cover the other files of the log and catalog.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;

@@ -252,7 +252,22 @@ original cluster responds. Afterwards the original cluster can no longer use its
 prefix, so do not use this option to rehearse a restore.
 
 --root accepts any CID in a backup; `blockraft backup ls TARGET --id ID` lists
-the pinned ones. Existing pins and references are not changed.
+the pinned ones. Existing pins and references are not changed. Pins return with
+their name, metadata, owner and expiry, except in these cases:
+- A CID that had no pin of its own, such as a kept version of a reference, gets
+  a plain pin.
+- A direct pin restores only the root block, unless you add --recursive.
+- A Pinning Service API request becomes an ordinary pin.
+- A pin that has expired since returns without an expiry.
+- If the owner was removed, or lacks the quota or permission, a plain pin
+  protects the blocks, and the exit code is 1.
+A cluster that shares all content also shares the restored blocks.
+
+From a cluster's prefix, --data restores the newest intact state, and warns if
+it skips damaged ones. With --accept-data-loss, only the catalog must be intact.
+--id restores exactly that state or fails. The restore also fails if the running
+cluster deletes the state meanwhile: run it again. --id is required if a target
+has backups of several clusters, or of several bootstraps of one cluster.
 
 JSON with --data: {\"backup\": as in `backup ls`, \"data_dir\", \"client_dir\",
   \"lost_blocks\", \"bucket_folder\", \"not_restored\": [\"ipns_keys\",

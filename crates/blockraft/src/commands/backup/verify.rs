@@ -75,7 +75,9 @@ if the cluster still runs, wait until `blockraft bucket status` shows no damaged
 of the newest state with an intact catalog";
 
 const AFTER_HELP: &str = "\
-Reads all blocks and verifies their hashes. No running cluster is needed.
+Reads all blocks and verifies their hashes. No running cluster is needed. In a
+cluster's prefix, checks all checkpoints but only the newest restore point. Run
+--repair also after you replace a damaged pack with an intact copy.
 
 Prints `ID  ok` or an error for each backup.
 JSON: {\"id\", \"restorable\", \"error\"}
