@@ -37,7 +37,7 @@ impl S3Settings {
 
     /// Reads `AWS_ENDPOINT_URL_S3` or else `AWS_ENDPOINT_URL`, `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`,
     /// `AWS_SESSION_TOKEN`, `AWS_REGION` or else `AWS_DEFAULT_REGION`, and `AWS_CA_BUNDLE`. Also reads the variables for
-    /// roles, virtual hosts, checksums, encryption and storage classes, which `docs/operate/providers.md` lists.
+    /// roles, virtual hosts, checksums, encryption and storage classes, which `docs/operate/bucket.md` lists.
     ///
     /// White space and one pair of quotes around a value are dropped, and an empty value counts as unset.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {

@@ -108,7 +108,7 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
         .find(|known| known.eq_ignore_ascii_case(name.trim()))
         .ok_or(
             "has an unknown name: use AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, \
-         AWS_SESSION_TOKEN, AWS_CA_BUNDLE, or another name from docs/operate/providers.md",
+         AWS_SESSION_TOKEN, AWS_CA_BUNDLE, or another name from docs/operate/bucket.md",
         )?;
     let quoted = |quote: char| Some(written.trim_start().strip_prefix(quote)?.split_once(quote));
     let value = match quoted('"').or_else(|| quoted('\'')) {

@@ -65,6 +65,29 @@ fn the_manual_for_operators_works_from_start_to_end() {
 }
 
 #[test]
+fn the_commands_for_certificates_work_in_a_cluster_with_a_secret() {
+    let page = include_str!("../../../../docs/operate/security.md").split_once("\n## Certificates\n").unwrap().1;
+    let lines = page.lines().map(str::trim_start);
+    let typed: Vec<_> = lines.filter_map(|line| line.strip_prefix("$ ").or_else(|| line.strip_prefix("# "))).collect();
+    assert!(10 < typed.len(), "{typed:?}");
+    let (typed, address) = (typed.join("\n").replace("/var/lib/blockraft", "volume"), free_addresses(1).remove(0));
+    // The functions stand in for the commands that need root.
+    run(&format!(
+        "start() {{
+             blockraft serve --data volume --secret-file secret --name db-1 --members db-1={address} & node=$!
+             blockraft status --wait 60
+         }}
+         install() {{ mv new.secret secret; }}
+         systemctl() {{ kill $node; wait $node; start; }}
+         export BLOCKRAFT_CLIENT=volume/client
+         blockraft secret --out secret
+         start
+         {typed}
+         blockraft status --client reports"
+    ));
+}
+
+#[test]
 fn the_commands_that_take_data_from_kubo_work() {
     let exports =
         fences("docs/use/tenants.md", "console").into_iter().filter(|fence| fence.contains("ipfs dag export"));
