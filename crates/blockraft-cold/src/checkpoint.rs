@@ -1,4 +1,12 @@
 //! The leader stores checkpoints, and removes old ones. A checkpoint is a backup that shares the cluster's packs.
+//!
+//! A checkpoint retains all packs that were verified before its catalog view, and packs the view's queued blocks, even
+//! those deleted since. Its manifest is written after `CompleteCheckpoint` commits. A damaged pack affects all
+//! checkpoints that share it. Checkpoints and restore points continue however many blocks are lost, but restoring them
+//! then needs `--accept-data-loss`.
+//!
+//! A full checkpoint survives a bucket outage of an hour, but starts over after a failover. Restore points continue
+//! meanwhile if they have an earlier state to build on.
 
 mod survey;
 

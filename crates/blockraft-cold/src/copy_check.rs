@@ -1,4 +1,9 @@
 //! During a move, each member compares the copy of the folder with its catalog, whose packs stand still.
+//!
+//! An object that the copy lacks fails the move if the old bucket has it, and not if it is missing there too. If the
+//! old bucket is unreachable or has no marker, the move needs `--accept-data-loss`. Afterwards the leader lists the new
+//! prefix, marks missing packs as damaged, and writes a checkpoint. Missing packs can still be copied in later. A copy
+//! that another cluster has taken over is refused.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{PackState, Stamp, Tier};

@@ -2,6 +2,11 @@
 //!
 //! A first walk through the store measures the bytes by rank, and a second walk evicts. So the chore keeps no list of
 //! blocks, and also finds copies that a repair has brought back.
+//!
+//! A block can be evicted only after its pack was read back and recorded in the log, and not if the bucket reports the
+//! pack missing. While a node helps another member catch up, it keeps the blocks that were packed during the transfer,
+//! so a long transfer under heavy writes can fill its local storage. A member that is short of space compacts its log
+//! early, and followers that lag further get a snapshot.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

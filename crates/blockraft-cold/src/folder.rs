@@ -1,4 +1,12 @@
 //! The folder of a cluster in a bucket. The folder has the layout of a repository of backups.
+//!
+//! The prefix is `PREFIX/CLUSTER-RANDOM`. A pack's name consists of its epoch, the position of its `Reserve` command,
+//! and a random number. The object `cluster` marks the prefix, or after a takeover an object in `holders/`. A member
+//! that can't find its marker assumes that it has reached the wrong server, and uploads nothing.
+//!
+//! A move writes the new address to `notices/moved` in the old prefix, and `backup` commands print it in a warning.
+//! Cancelling the move, or moving back, deletes the notice. It is ignored in a prefix that has a later saved state, so
+//! copying it does no harm.
 
 use core::ops::Range;
 use std::sync::Arc;

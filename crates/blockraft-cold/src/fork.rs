@@ -1,6 +1,13 @@
 //! Notices in the prefix that say where an epoch left the old history, and whether it has adopted that history.
 //!
 //! The catalog soon forgets the first, and the old cluster can't see the second.
+//!
+//! - `forks/ID-EPOCH` is written by a takeover or forced recovery whose new epoch continues the state `ID`. It lets
+//!   `bucket adopt` refuse to discard later states unasked.
+//! - `adoptions/EPOCH` is written after `bucket adopt`, for the delete guard of members that return.
+//!
+//! A restore skips the states that an epoch saved after the fork of an adopted history. A fork alone discards nothing,
+//! because the recovery may be a rehearsal. An adoption counts only while its epoch has a saved state.
 
 use std::collections::BTreeMap;
 

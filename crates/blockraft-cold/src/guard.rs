@@ -2,6 +2,9 @@
 //!
 //! The catalog can't provide that proof: it may come from an old disk, and it knows nothing of takeovers and forced
 //! recoveries that happened without it. So the prefix is searched for the markers and saved states of other histories.
+//!
+//! Each member checks at startup, every ten minutes, and when a member reports a new failure. The check also precedes
+//! every checkpoint and restore point, since a new state would hide the evidence of a newer history.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,9 @@
 //! The recent reads of a member's clients, which decide the order of evictions.
+//!
+//! Blocks that were read at most once are evicted first, so that one scan of an archive doesn't displace a popular
+//! site. Blocks that were read more often follow, and blocks in which a pin found links come last. Within a class, the
+//! least recently used block is first. Backups don't count as reads. The reads of about a million blocks are kept, in
+//! memory only.
 
 use std::collections::BTreeMap;
 

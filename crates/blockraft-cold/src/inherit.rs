@@ -1,4 +1,9 @@
 //! A restored catalog records packs that are in its folder already. Only their indexes are read.
+//!
+//! In a takeover, the log advances past the id of each pack whose index lists a needed block, and `Inherit`, `Locate`
+//! and `Seal` record the pack. A repeated ordinary restore reuses the packs of its earlier attempt in the same way, but
+//! only after reading them back. If a restore skips more than 32 blocks, it records them as damaged packs without an
+//! object, which disappear once their blocks are uploaded again or deleted.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Place, Stamp, Tier};

@@ -2,6 +2,16 @@
 //!
 //! A checkpoint builds on the last checkpoint, and a point on the last point, so chains stay short. Each falls back on the
 //! other kind: the journal of a member that took a snapshot may not reach the last checkpoint.
+//!
+//! A checkpoint contains the full catalog only if:
+//!
+//! - the catalog is 256 KiB or smaller;
+//! - the accumulated changes are larger than the last full checkpoint, or 255 increments depend on it;
+//! - there were more than 8 million record changes since the last restore point;
+//! - a purge, forced recovery or catalog alarm occurred in between;
+//! - the leader received a snapshot after the last restore point;
+//! - the spare checkpoint is missing, or outdated and a day old;
+//! - a chunk of the previous catalog is missing or damaged. The leader checks every hour, but hashes only a sample.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,9 @@
 //! A member without a bound fetches the packed blocks that it lacks, as after a join or a restore.
 //!
 //! A first walk through the packs counts, and a second walk fetches. The copies are the only lasting state.
+//!
+//! If fetching would leave less free space than 1 GiB plus an eighth of the missing bytes, the member fetches nothing
+//! and reports the problem.
 
 use core::time::Duration;
 

@@ -2,6 +2,8 @@
 //!
 //! The record names an attachment and an epoch. So it applies to no cluster that a restore, a takeover or a forced recovery
 //! creates from this catalog, whichever release does that.
+//!
+//! It is the reference `blockraft/replaced`. Only a successful check that began after the record was read deletes it.
 
 use blockraft_catalog::cold::Tier;
 use blockraft_catalog::{AsOf, Label, ReferenceChange, Reserved, RowError, Target};

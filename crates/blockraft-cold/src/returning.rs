@@ -1,6 +1,8 @@
 //! A member with a bound stores copies of the blocks that its clients have read from packs.
 //!
 //! The copies take the path of a repair, so the data plane reclaims them after a delete like all others.
+//!
+//! Caching stops at 11/16 of `local_bytes`, because blocks that await upload take priority.
 
 use blockraft_blocks::Block;
 use futures::future::join_all;

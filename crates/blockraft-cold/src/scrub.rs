@@ -1,4 +1,8 @@
 //! The leader reads each pack now and then, and hashes its live blocks.
+//!
+//! The pack that was checked longest ago is first. A missing or corrupt pack is marked as damaged, whether a read, an
+//! eviction, a listing or this scrub finds it. `blockraft scrub` detects only missing and truncated packs: each member
+//! requests the last byte of every pack in use.
 
 use core::time::Duration;
 use std::collections::BTreeSet;

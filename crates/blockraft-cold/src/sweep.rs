@@ -1,4 +1,12 @@
 //! The leader compares the bucket with the catalog: it marks missing packs, and removes objects without a record.
+//!
+//! An object without a record waits for the deletion delay, counted from when this process first listed it. Only a
+//! purge deletes it immediately.
+//!
+//! After a forced recovery, eviction waits until the recorded packs have been compared with the bucket, and unrecorded
+//! and unfinished packs have been searched for missing blocks. Those packs are kept until the epoch's first checkpoint.
+//! Before an unrecorded pack is deleted, the chosen copies of its blocks are verified. Until `bucket adopt`, the
+//! cluster rejects a purge, doesn't rewrite intact old packs, and neither caches nor evicts their blocks.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

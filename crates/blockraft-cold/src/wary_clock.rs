@@ -1,4 +1,11 @@
 //! The time by which restore points expire.
+//!
+//! A forward clock jump shortens the retention of earlier points by at most a minute, because the leader waits a full
+//! retention period before it trusts the jump. Idle time before an election looks like a jump, so points may be kept
+//! longer. A new leader trusts the timestamp of the newest point.
+//!
+//! Timestamps never decrease, and future-dated points don't expire until real time catches up, although a purge can
+//! remove them. `bucket status` reports a timestamp that is more than five minutes ahead.
 
 /// Follows a leap of the clock only after the restore period, when all points from before the leap are surely old.
 #[derive(Debug)]

@@ -1,4 +1,27 @@
 //! The lines of the audit log and of the request log. Public only for the node's front ends; may change in any release.
+//!
+//! # Audited actions and their objects
+//!
+//! - `block/rm`: the blocks. Native requests carry no codec, so they are logged as raw CIDs.
+//! - `pin/rm`, `pin/update`, `DELETE /pins/ID`, `POST /pins/ID`: the CIDs, with the pin name and owner where known.
+//! - `pin/edit`, `pin/set-expiry`, `pin/expire`: the CID, pin name and owner, and what changes.
+//! - `owner/set`, `owner/rm`, `PUT /page/quota`, `DELETE /page/tokens`: the owner and the change, or the token's name.
+//! - `repo/gc`, `owner/gc`: the number of deleted blocks.
+//! - `files/rm`, `files/mv`, `files/cp`, `files/write`, `files/chroot`: the arguments.
+//! - `ref/set`, `ref/rm`, `ref/keep`, `PUT /references/NAME`: the name, and the CIDs or number of versions. Under
+//!   `blockraft/`, only the name is logged: `token/…` for tokens, `lost-key/…` for revoked keys, and `backup` for a
+//!   completed backup.
+//! - `config/set`, `config/unset`: the key. `config/begin` marks a change that failed at its first step.
+//! - `members/change`, `members/transfer`: `add:ID`, `promote:ID`, `remove:ID`, `revert` or `to:ID`.
+//! - `bucket/…`: the cluster's prefix, on success.
+//! - `key/…`, `name/publish`, `name/unpublish`: the key name and what it publishes.
+//! - `swarm/connect`, `swarm/disconnect`: the addresses.
+//! - `backup/begin`, `catalogs/compare`: the type of comparison, if any.
+//!
+//! Strings are escaped and truncated to 512 characters, and a token secret in a path or argument is redacted. A retried
+//! request is logged again. Requests that are rejected for overload or for lack of a valid token aren't audited, so
+//! that unauthenticated clients can't flood the log, but authenticated requests that lack permission are. Direct calls
+//! to a node from Rust aren't audited.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -1,4 +1,13 @@
 //! HTTP to an S3 server, with time limits on silence alone.
+//!
+//! A slow transfer doesn't time out while it makes progress. Transient failures are retried:
+//!
+//! - A refused connection, 408, 429, most 5xx, and 400 for a timeout, KMS throttling or a damaged upload get up to five
+//!   attempts, at most 2 s apart.
+//! - A request without a response for 30 s gets one retry.
+//! - A download that stalls for 35 s resumes at the same byte, within the five attempts.
+//! - An upload that stalls gets one retry. Its timeout is 30 s, plus the time spent so far, plus the time to drain
+//!   buffers.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;

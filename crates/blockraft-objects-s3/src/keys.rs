@@ -1,4 +1,7 @@
 //! Access keys that are read again while a store is open.
+//!
+//! They are reread before a request, at most once a second. The previous keys stay in use while the source is missing,
+//! is incomplete or has a different endpoint.
 
 use std::fmt;
 use std::sync::Arc;

@@ -2,6 +2,9 @@
 //!
 //! With an incomplete configuration, the library asks AWS or a metadata address. So a role is complete or refused, and
 //! its connection reaches only the named service.
+//!
+//! Credentials are refreshed five minutes before they expire, and the token file is reread each time. `AWS_CA_BUNDLE`
+//! also applies to the credential service. Requests for `container` and `instance` roles bypass any proxy.
 
 use std::path::Path;
 use std::sync::Arc;

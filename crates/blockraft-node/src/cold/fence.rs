@@ -1,4 +1,7 @@
 //! Refuses writes in a cluster that was replaced, since it could never save them to the bucket.
+//!
+//! After a start, writes wait up to three seconds for the first check of the bucket. If the bucket is unreachable, they
+//! wait only until the member has caught up with the log, and the catalog's record decides.
 
 use core::time::Duration;
 use std::sync::{Arc, OnceLock, Weak};

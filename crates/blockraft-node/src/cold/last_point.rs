@@ -1,4 +1,8 @@
 //! The restore point that a node asks for before a clean stop.
+//!
+//! If stopping this member will break the quorum, the others acknowledge no more writes, so the point is complete. It
+//! fails if the bucket is down, the backlog is too large, a move has paused uploads, or the quorum broke early. The
+//! writes are then still on the members' disks.
 
 use core::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Slows puts to the pace of the uploads.
+//!
+//! Only the limit of the node that receives a put can slow it down, which is why all members should have the same
+//! `local_bytes`. A put waits until uploads free space, or the leader reports that they are failing.
 
 use core::time::Duration;
 

@@ -1,4 +1,13 @@
 //! What a front end needs to serve cold blocks: read-ahead, and whether another node would serve them better.
+//!
+//! The gateway and the RPC read files in groups of 16 blocks. After the first group, they read ahead by up to 64 blocks
+//! of the requested range. Read-ahead ends with the request, and is suspended while GETs are queued or slow.
+//!
+//! A read waits as long as data arrives. A native client waits beyond its timeout, up to an hour per request, while its
+//! node receives 64 KiB about every 20 s. If a GET fails, or no data arrives for about 10 s, the node asks the other
+//! members for a copy, and then fails the read. Later reads fail within a second, until the bucket responds again.
+//!
+//! A node without `local_bytes` that can't open the bucket stays ready until a cold read fails.
 
 use blockraft_blocks::Multihash;
 
