@@ -4,6 +4,7 @@
 #![warn(clippy::wildcard_enum_match_arm)]
 
 use blockraft_blocks::{Cid, Multihash};
+use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Reserved, Target};
 use blockraft_node::settings_gate::{Head, SETTINGS};
 use blockraft_types::{MembershipChange, NodeId};
@@ -63,6 +64,18 @@ impl<'a> Action<'a> {
             AnyRequest::Swarm(operation) => swarm(operation),
         }
     }
+
+    /// Whether the request adds, changes or removes the hidden pin of a denylist file.
+    pub(crate) fn names_denylist_pin(&self) -> bool {
+        matches!(
+            self.2,
+            Object::Vertex(_, Some(DENYLIST_PIN))
+                | Object::Pin(_, Some(DENYLIST_PIN))
+                | Object::OwnedPin(_, Some(DENYLIST_PIN), _)
+                | Object::Expiry(_, DENYLIST_PIN, _)
+                | Object::Edit(_, DENYLIST_PIN, ..)
+        )
+    }
 }
 
 fn basic(operation: &Operation) -> Action<'_> {
@@ -82,7 +95,7 @@ fn basic(operation: &Operation) -> Action<'_> {
     }
 }
 
-fn graph(operation: &GraphOperation) -> Action<'_> {
+pub(crate) fn graph(operation: &GraphOperation) -> Action<'_> {
     match operation {
         GraphOperation::InSession { change, .. } => in_session(change),
         GraphOperation::Unpin { root, .. } => audited("pin/rm", Object::Vertex(root, Some(""))),
@@ -196,7 +209,7 @@ const fn bucket(operation: &BucketOperation) -> Action<'_> {
     }
 }
 
-fn swarm(operation: &SwarmOperation) -> Action<'_> {
+pub(crate) fn swarm(operation: &SwarmOperation) -> Action<'_> {
     match operation {
         SwarmOperation::AddKey(name, key) => {
             audited(if key.is_some() { "key/import" } else { "key/gen" }, Object::Name(name))

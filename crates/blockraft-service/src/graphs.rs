@@ -9,6 +9,7 @@ use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, Survey};
 use blockraft_wire::client::{GiveUpReason, GraphChange, GraphRequest, GraphResponse, Refusal};
 
+use crate::actions;
 use crate::lifetimes;
 use crate::operations::{ADMINISTRATOR, unread, unwritten};
 use crate::owners;
@@ -76,6 +77,9 @@ pub(crate) async fn perform(
 }
 
 fn needs_administrator(operation: &GraphOperation) -> bool {
+    if actions::graph(operation).names_denylist_pin() {
+        return true;
+    }
     let reference = match operation {
         GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } | GraphOperation::Sweep { .. } => return true,
         GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => change,

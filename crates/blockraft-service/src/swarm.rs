@@ -15,6 +15,7 @@ use blockraft_wire::client::swarm::{
 use blockraft_wire::client::{GiveUpReason, PinTerms, Refusal, Response};
 use blockraft_wire::frame::{EncodeError, Frame};
 
+use crate::actions;
 use crate::operations::{ADMINISTRATOR, unread, unwritten};
 use crate::owners;
 use crate::pin_lists::{stored_id, told_id};
@@ -52,7 +53,7 @@ pub(crate) async fn answer(
     }
 }
 
-const fn needs_administrator(operation: &SwarmOperation) -> bool {
+fn needs_administrator(operation: &SwarmOperation) -> bool {
     matches!(
         operation,
         SwarmOperation::AddKey(..)
@@ -63,7 +64,7 @@ const fn needs_administrator(operation: &SwarmOperation) -> bool {
             | SwarmOperation::PublishWith { .. }
             | SwarmOperation::SetPeerKey(_)
             | SwarmOperation::Unpublish(_)
-    )
+    ) || actions::swarm(operation).names_denylist_pin()
 }
 
 type Answered = (Position, SwarmAnswer);

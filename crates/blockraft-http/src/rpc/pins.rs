@@ -2,6 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
+use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{FOLDERS_PIN, Vertex};
 use blockraft_node::{Node, PinError, PinExtent, PinOptions, PinSet};
 
@@ -15,7 +16,7 @@ pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOption
     if LABEL_BYTES_MAX < name.len() {
         return Err(Failure::bad_request(format!("a pin's name has at most {LABEL_BYTES_MAX} bytes")));
     }
-    if name == FOLDERS_PIN {
+    if [FOLDERS_PIN, DENYLIST_PIN].contains(&name) {
         return Err(Failure::bad_request(format!("the name {name:?} is taken; use another")));
     }
     Ok(PinOptions::new(extent).named(name).exact_cid().exclusive())

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
+use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{FOLDERS_PIN, Label, Notes, ORDER_NOTE, PinId, PinRoot};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::LogIndex;
@@ -70,7 +71,7 @@ impl Order {
     /// # Errors
     /// The name or a key is reserved, or the metadata is too large.
     pub fn new(cid: Cid, name: Label, meta: BTreeMap<Label, Label>, milliseconds: u64) -> Result<Self, OrderError> {
-        if [NAMELESS, FOLDERS_PIN].contains(&name.as_str()) || name.kept_reference().is_some() {
+        if [NAMELESS, FOLDERS_PIN, DENYLIST_PIN].contains(&name.as_str()) || name.kept_reference().is_some() {
             return Err(OrderError::NameTaken(name));
         }
         if meta.keys().any(|key| key.as_str() == ORDER_NOTE) {

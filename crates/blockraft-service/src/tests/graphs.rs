@@ -3,6 +3,7 @@
 #![expect(deprecated, reason = "these tests also cover the released ways to pin")]
 
 use blockraft_blocks::{Block, Codec, HashCode};
+use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Label, Notes, PinMode};
 use blockraft_log::MemoryDisk;
 use blockraft_transport::Network;
@@ -97,6 +98,21 @@ async fn only_the_administrator_removes_what_has_no_pin() {
     let operation = GraphOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Remove };
     let refused = GraphResponse::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
     assert_eq!(ask(&service, "alice", operation).await, refused);
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn only_the_administrator_adds_or_removes_the_pin_of_a_denylist() {
+    let service = service(1 << 20).await;
+    let block = &blocks(1)[0];
+    put(&service, std::slice::from_ref(block)).await;
+    let (root, extent, name) = (raw(block), PinExtent::Recursive, || DENYLIST_PIN.to_owned());
+    let refused = GraphResponse::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
+    for (client, is_refused) in [("alice", true), ("admin", false)] {
+        let add = GraphOperation::PinNamed { root, extent, name: name() };
+        for operation in [add, GraphOperation::UnpinNamed { root, extent, name: Some(name()) }] {
+            assert_eq!(ask(&service, client, operation).await == refused, is_refused, "{client}");
+        }
+    }
 }
 
 #[tokio::test(crate = "virtual_time")]

@@ -13,6 +13,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use blockraft_blocks::Cid;
+use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{FOLDERS_PIN, Label, ORDER_NOTE};
 use blockraft_input::date;
 use blockraft_input::shown::escaped;
@@ -151,7 +152,10 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
         pin.meta.insert(key, value);
     }
     let is_version = Label::new(&pin.name).is_ok_and(|name| name.kept_reference().is_some());
-    if is_version || [FOLDERS_PIN, ORDER_NOTE].contains(&pin.name.as_str()) || pin.meta.contains_key(ORDER_NOTE) {
+    if is_version
+        || [FOLDERS_PIN, DENYLIST_PIN, ORDER_NOTE].contains(&pin.name.as_str())
+        || pin.meta.contains_key(ORDER_NOTE)
+    {
         return Err("its name or a key begins with `blockraft`, and is taken; change it, and repeat".to_owned());
     }
     let kind = exported.kind.map_or_else(|| "pin".to_owned(), |kind| kind.to_string());

@@ -87,7 +87,11 @@ async fn content_stays_without_a_pin_and_goes_with_its_last_path() {
     assert!(served.post(&format!("pin/rm?arg={root}")).await.failure().contains("not pinned"));
     served.post(&format!("pin/add?arg={root}")).await.json();
     served.post(&format!("pin/rm?arg={root}")).await.json();
-    assert!(served.post(&format!("pin/add?arg={root}&name=%00blockraft/files")).await.failure().contains("is taken"));
+    for name in ["files", "denylist"] {
+        assert!(
+            served.post(&format!("pin/add?arg={root}&name=%00blockraft/{name}")).await.failure().contains("is taken")
+        );
+    }
     assert_eq!(blocks_after_collection(&served).await, 5);
     assert_eq!(served.post("files/read?arg=/d/f").await.text(), "added");
     change(&served, "rm?arg=/d&arg=/w&recursive").await;
