@@ -61,7 +61,8 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
          `blockraft recover` on a healthy member, or use `blockraft backup restore`"
     );
     let marker = Health::of(&directory.catalog()).marker();
-    if !marker.exists() {
+    // A start clears a postponed marker, and with it the request.
+    if !marker.exists() || fs::read(&marker).is_ok_and(|marker| marker == POSTPONED) {
         durable_file::replace(&marker, REQUESTED).context("saving the request")?;
     }
     Ok(())

@@ -118,6 +118,7 @@ async fn a_lone_node_rebuilds_from_a_whole_log_but_not_for_a_passing_error() {
     fs::remove_dir_all(&catalog).unwrap();
     fs::create_dir(&catalog).unwrap();
     assert!(cluster.serve(1, &[]).await.unwrap_err().to_string().contains("mount its disk"));
+    fs::write(catalog.with_extension("damaged"), POSTPONED).unwrap();
     request_rebuild(&cluster.dir(1)).unwrap();
     assert_heals(&cluster, cluster.serve(1, &[]).await.unwrap(), Vec::new()).await;
 }
