@@ -8,6 +8,7 @@ use core::time::Duration;
 use std::time::UNIX_EPOCH;
 
 use blockraft::certificates::WARNING_DAYS;
+use blockraft_client::unavailable::{MemberTrouble, Trouble};
 use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
 use blockraft_health::{Observations, State, Verdict, catalog_fault, catch_up};
 use blockraft_server::MemberNames;
@@ -51,8 +52,14 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         None => (ask(&arguments.connection).await?, None),
     };
     let Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused, bypass } = heard;
-    let verdict = Verdict::of(&seen);
-    output.remark(&verdict);
+    let mut verdict = Verdict::of(&seen);
+    let reached = nodes.iter().any(|(_, status)| status.is_ok());
+    if !reached && nodes.iter().any(refuses_key) {
+        verdict.next_step = Some(RENEW_KEY.to_owned());
+        output.remark(format_args!("access denied, so the cluster's health is unknown. {RENEW_KEY}."));
+    } else {
+        output.remark(&verdict);
+    }
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
     let names = arguments.connection.names_from(&nodes).await?;
@@ -121,7 +128,6 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     }
     bypass.iter().for_each(|warning| output.warn(warning));
     catalog_fault.iter().for_each(|fault| output.remark(fault));
-    let reached = nodes.iter().any(|(_, status)| status.is_ok());
     Ok(match lack {
         _ if !reached => Exit::Unreachable,
         _ if arguments.check => match verdict.state {
@@ -133,6 +139,10 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         None if catalog_fault.is_some() => Exit::Failed,
         None => Exit::Done,
     })
+}
+
+const fn refuses_key((_, status): &Asked) -> bool {
+    matches!(status, Err(StatusError::Unreachable(MemberTrouble { trouble: Trouble::LostKey, .. })))
 }
 
 fn print_table(
@@ -324,6 +334,8 @@ fn reaches(group: &GroupStatus) -> Vec<u64> {
 fn uptime(ms: u64) -> String {
     span::human(ms / 1_000)
 }
+
+const RENEW_KEY: &str = "This client's key was revoked: get a new one with `blockraft client renew`";
 
 const AFTER_HELP: &str = "\
 Examples:

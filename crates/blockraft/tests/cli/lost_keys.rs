@@ -32,6 +32,8 @@ fn the_keys_of_a_stolen_laptop_are_refused_by_all_nodes_also_after_a_restart() {
     assert_eq!(lost.len(), 2, "{lost:?}");
     assert!(lost.iter().all(|key| key["outcome"] == json!("refused") && key["holder"] == json!("client laptop")));
     trio.wait_until("refusing both keys", |trio| is_refused(trio, "laptop") && is_refused(trio, "backup"));
+    let status = trio.run(&["status", "--client", "laptop"]);
+    assert!(status.code == 5 && status.stderr.starts_with("access denied"), "{}", status.stderr);
     assert_eq!(trio.done(&["lost-key", "ls"]).len(), 2);
     assert_eq!(trio.done(&["lost-key", "add", "laptop"])[0]["outcome"], json!("already refused"));
 
