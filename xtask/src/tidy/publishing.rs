@@ -71,6 +71,7 @@ const CATEGORIES: &[&str] = &[
     "asynchronous",
     "command-line-utilities",
     "concurrency",
+    "cryptography",
     "data-structures",
     "database",
     "database-implementations",
