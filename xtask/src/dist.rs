@@ -89,7 +89,7 @@ fn texts(workspace: &Workspace) -> Result<Files> {
     Ok(texts)
 }
 
-/// The manual and the pages at the root. The paths are as in the checkout, so links between the pages work.
+/// The manual, the READMEs and the pages at the root. The paths are as in the checkout, so links between the pages work.
 fn documents(workspace: &Workspace) -> Result<Files> {
     let mut documents = Files::default();
     for path in workspace.files()?.into_iter().filter(|path| files::is_document(path)) {
@@ -116,6 +116,9 @@ mod tests {
         for path in
             ["README.md", "CHANGELOG.md", "docs/README.md", "docs/reference/settings.md", "docs/monitoring/alerts.yml"]
         {
+            documents.get(path).unwrap();
+        }
+        for path in ["xtask/README.md", "crates/job-queue/README.md", "tests/clients/table/README.md"] {
             documents.get(path).unwrap();
         }
         assert!(documents.get("Cargo.toml").is_err());

@@ -56,10 +56,10 @@ impl Files {
     }
 }
 
-/// Whether a path of the checkout is part of a package's documentation.
+/// Whether a path of the checkout is part of a package's documentation. The manual links to the READMEs.
 pub(crate) fn is_document(path: &Path) -> bool {
-    let places = ["README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "docs", "deploy"];
-    places.iter().any(|place| path.starts_with(place)) || path == Path::new("crates/README.md")
+    let places = ["CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "docs", "deploy"];
+    places.iter().any(|place| path.starts_with(place)) || path.ends_with("README.md")
 }
 
 fn make_folder(path: &Path) -> Result<()> {
