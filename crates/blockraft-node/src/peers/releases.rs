@@ -43,7 +43,10 @@ impl Releases {
             return None;
         }
         const {
-            assert!(matches!(ClusterVersion::NEWEST, ClusterVersion::Denylists), "a new version needs its wire version");
+            assert!(
+                matches!(ClusterVersion::NEWEST, ClusterVersion::Denylists),
+                "a new version needs its wire version"
+            );
         };
         self.older_than(match version {
             ClusterVersion::Requests => REQUESTS_SINCE,

@@ -77,7 +77,7 @@ async fn a_list_file_is_hidden_and_survives_unpinning_gc_and_a_damaged_local_cop
     assert_eq!(client.collect(None, CollectPurpose::Remove).await.unwrap().blocks, 0);
     server.shutdown().await.unwrap();
 
-    fs::write(crate::init::lone_data_dir(&folder.path().join("data")).join("cluster-denylist"), "# cut off").unwrap();
+    fs::write(init::lone_data_dir(&folder.path().join("data")).join("cluster-denylist"), "# cut off").unwrap();
     let server = lone(folder.path()).start().await.unwrap();
     assert_eq!([status(&server, &denied).await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
     server.shutdown().await.unwrap();
