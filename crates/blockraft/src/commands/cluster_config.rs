@@ -95,19 +95,27 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
 }
 
 async fn replace_denylist(client: &Client, key: &str, list: &str, output: &Output) -> Result<(), Failure> {
-    let old = match cluster_settings::get(client, key).await {
-        Err(ClusterSettingError::Cluster(error)) => return Err(pin::failure(&error)),
-        // A damaged list must stay replaceable.
-        old => old.ok().flatten().and_then(|old| old.parse::<Denylist>().ok()),
-    };
+    let old = current_denylist(client, key).await?;
     cluster_settings::set(client, key, list).await.map_err(failure)?;
     let lifted = old.and_then(|old| list.parse::<Denylist>().ok().map(|new| old.denials_dropped_by(&new)));
-    if let Some(lifted @ 1..) = lifted {
-        let advice = "Use --append to add rules, and give each public list its own key: http_denylist.NAME";
-        output.warn(format_args!("takedowns lifted: {lifted}, unless other rules cover them. {advice}"));
-    }
+    let advice = ". Use --append to add rules, and give each public list its own key: http_denylist.NAME";
+    warn_of_lifted_takedowns(lifted, if key == DENYLIST { advice } else { "" }, output);
     warn_of_invalid_names(list, output);
     Ok(())
+}
+
+async fn current_denylist(client: &Client, key: &str) -> Result<Option<Denylist>, Failure> {
+    match cluster_settings::get(client, key).await {
+        Err(ClusterSettingError::Cluster(error)) => Err(pin::failure(&error)),
+        // A damaged list must stay replaceable and removable.
+        list => Ok(list.ok().flatten().and_then(|list| list.parse().ok())),
+    }
+}
+
+fn warn_of_lifted_takedowns(lifted: Option<usize>, advice: &str, output: &Output) {
+    if let Some(lifted @ 1..) = lifted {
+        output.warn(format_args!("takedowns lifted: {lifted}, unless other rules cover them{advice}"));
+    }
 }
 
 /// Such rules aren't refused, because earlier releases accepted them.
@@ -173,7 +181,9 @@ fn read_list(typed: &str) -> Result<String, Failure> {
 }
 
 async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Failure> {
+    let old = if is_denylist(key) { current_denylist(client, key).await? } else { None };
     let existed = cluster_settings::unset(client, key).await.map_err(failure)?;
+    warn_of_lifted_takedowns(old.map(|old| old.denials_dropped_by(&Denylist::default())), "", output);
     let (word, exit) = if existed { ("unset", Exit::Done) } else { ("not set", Exit::Absent) };
     output.line(format_args!("{key}  {word}"), || json!({ "key": key, "outcome": word }))?;
     Ok(exit)

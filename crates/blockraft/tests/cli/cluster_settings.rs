@@ -176,8 +176,20 @@ fn lifted_takedowns_and_rules_that_never_match_are_reported() {
     assert_eq!(set(&format!("{key}\n{key}\n/ipns/a.test\n/ipns/b.test/x*\n!/ipns/c.test"), &[]), "");
     let said = set("/ipns/A.test\n/ipns/site", &[]);
     assert!(said.contains("takedowns lifted: 2,") && said.contains("line 2 can never match"), "{said}");
+    assert!(said.contains("cover them. Use --append"), "{said}");
     let said = set(&format!("{}\n/ipns/blog/a.html", key.trim_end_matches('y')), &["--append"]);
     assert!(said.contains("line 1 and 1 more can never match") && !said.contains("lifted"), "{said}");
+
+    let lifted = |count: usize| format!("warning: takedowns lifted: {count}, unless other rules cover them\n");
+    let refresh = |list: &str| node.run_with(&["config", "set", "http_denylist.public", "-"], list.as_bytes()).stderr;
+    assert_eq!(refresh("/ipns/a.test\n/ipns/b.test"), "");
+    assert_eq!(refresh("/ipns/b.test"), lifted(1));
+    for (key, code, said) in
+        [("http_denylist.public", 0, lifted(1)), ("http_denylist", 0, lifted(4)), ("http_denylist", 3, String::new())]
+    {
+        let run = node.run(&["config", "unset", key]);
+        assert_eq!((run.code, run.stderr), (code, said), "{key}");
+    }
 }
 
 #[test]
