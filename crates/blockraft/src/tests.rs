@@ -86,7 +86,8 @@ fn a_name_in_place_of_a_cid_is_answered_with_ref_get() {
 #[test]
 fn no_help_names_a_release_by_its_commit() {
     let is_commit = |word: &str| {
-        word.len() == 7 && word.chars().all(|digit| digit.is_ascii_hexdigit()) && word.parse::<u32>().is_err()
+        let is_hex = word.chars().all(|digit| digit.is_ascii_hexdigit()) && !word.eq_ignore_ascii_case("ed25519");
+        word.len() == 7 && is_hex && word.parse::<u32>().is_err()
     };
     let names_a_commit = |text: &str| text.split(|letter: char| !letter.is_alphanumeric()).any(is_commit);
     assert!(names_a_commit("Commit 868a06d, which"));

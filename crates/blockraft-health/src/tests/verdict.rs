@@ -90,7 +90,12 @@ fn problems_of_the_whole_cluster_degrade_it() {
         &[
             (survivors_view, 0, "node 2 was removed", "Stop node 2 and node 3 permanently"),
             (|it| group(it, 3).blocks = 8, 1, "the members' catalogs are inconsistent", "scrub --holds"),
-            (alarm, 1, "the members' catalogs are inconsistent: that of node 2", "Stop node 2, create"),
+            (
+                alarm,
+                1,
+                "the members' catalogs are inconsistent: that of node 2",
+                "Stop node 2, run `blockraft rebuild-catalog",
+            ),
             (replaced, 0, "this cluster was replaced", "keep their disks"),
             (replaced_in_0_4, 0, "this cluster was replaced", "keep their disks"),
             (|it| attach(it, Some("denied"), |_| {}), 1, "the bucket needs attention: it fails for node 2", "status"),
