@@ -1,7 +1,7 @@
 //! Encrypts a whole object, and decrypts any range of it. age authenticates each chunk of 64 KiB separately.
 
 use std::cell::RefCell;
-use std::io::{self, BufRead, Read, Seek, SeekFrom, Write};
+use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 
 use age::{Decryptor, Encryptor};
@@ -53,15 +53,27 @@ fn stored_length(header: &Header) -> u64 {
     header.bytes.len() as u64 + header.length + header.length.div_ceil(CHUNK_BYTES).max(1) * TAG_BYTES
 }
 
-/// The plaintext of `range`, from the `chunks` in its [`stored_range`]. `None` if a chunk isn't authentic.
-pub(crate) fn decrypt(key: &EncryptionKey, header: &Header, chunks: &[u8], range: &Range<u64>) -> Option<Vec<u8>> {
-    let file = PartialFile { header: &header.bytes, chunks, offset: stored_range(header, range).start, position: 0 };
-    let mut reader = Decryptor::new_buffered(file).ok()?.decrypt([key.identity()].into_iter()).ok()?;
+/// Overwrites the `chunks` in the [`stored_range`] of `range` with its plaintext. `None` if a chunk isn't authentic.
+pub(crate) fn decrypt(key: &EncryptionKey, header: &Header, chunks: Vec<u8>, range: &Range<u64>) -> Option<Vec<u8>> {
+    let (object, offset) = (RefCell::new(chunks), stored_range(header, range).start);
+    let file = PartialFile { header: &header.bytes, chunks: &object, offset, position: 0 };
+    let mut reader = Decryptor::new_buffered(BufReader::with_capacity(header.bytes.len(), file))
+        .ok()?
+        .decrypt([key.identity()].into_iter())
+        .ok()?;
     // A seek to the start of a chunk reads the end of the file, unless that chunk is already loaded.
     reader.seek(SeekFrom::Start(range.start | 1)).ok()?;
     reader.seek(SeekFrom::Start(range.start)).ok()?;
-    let mut plain = vec![0; (range.end - range.start) as usize];
-    reader.read_exact(&mut plain).ok()?;
+    let length = (range.end - range.start) as usize;
+    let mut piece = vec![0; length.min(CHUNK_BYTES as usize)];
+    // The reader has taken a whole chunk before it returns any of it, so no unread ciphertext is overwritten.
+    for start in (0..length).step_by(CHUNK_BYTES as usize) {
+        piece.truncate(length - start);
+        reader.read_exact(&mut piece).ok()?;
+        object.borrow_mut().get_mut(start..start + piece.len())?.copy_from_slice(&piece);
+    }
+    let mut plain = object.take();
+    plain.truncate(length);
     Some(plain)
 }
 
@@ -80,27 +92,18 @@ impl Write for Pending<'_> {
 /// A stored object of which only the header and the chunks at `offset` were fetched.
 struct PartialFile<'a> {
     header: &'a [u8],
-    chunks: &'a [u8],
+    chunks: &'a RefCell<Vec<u8>>,
     offset: u64,
     position: u64,
 }
 
-impl BufRead for PartialFile<'_> {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        let (part, at) =
-            self.position.checked_sub(self.offset).map_or((self.header, self.position), |at| (self.chunks, at));
-        Ok(part.get(at as usize..).unwrap_or_default())
-    }
-
-    fn consume(&mut self, count: usize) {
-        self.position += count as u64;
-    }
-}
-
 impl Read for PartialFile<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.fill_buf()?.read(buffer)?;
-        self.consume(count);
+        let chunks = self.chunks.borrow();
+        let (part, at) =
+            self.position.checked_sub(self.offset).map_or((self.header, self.position), |at| (chunks.as_slice(), at));
+        let count = part.get(at as usize..).unwrap_or_default().read(buffer)?;
+        self.position += count as u64;
         Ok(count)
     }
 }

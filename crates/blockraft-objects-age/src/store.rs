@@ -110,7 +110,7 @@ impl EncryptedObjects {
         let stored = stored_range(&header, &range);
         let chunks = self.read_stored(name, stored, progress).await?.ok_or_else(|| damaged(name))?;
         let key = self.key.clone();
-        let plain = spawn_blocking(move || decrypt(&key, &header, &chunks, &range)).await;
+        let plain = spawn_blocking(move || decrypt(&key, &header, chunks.into(), &range)).await;
         plain.map_err(|error| failed("decrypt", name, &error))?.map(Bytes::from).ok_or_else(|| damaged(name))
     }
 
