@@ -76,7 +76,7 @@ impl Restarts {
 fn upstream(example: &str, name: &str, nodes: &[SocketAddr]) -> Result<String> {
     let mut block = example.replace("upstream blockraft ", &format!("upstream {name} "));
     for (place, address) in nodes.iter().enumerate() {
-        let host = format!("node-{}.example:5001", place + 1);
+        let host = format!("db-{}.example:5001", place + 1);
         ensure!(block.contains(&host), "the manual's upstream block no longer lists {host}");
         block = block.replace(&host, &address.to_string());
     }
