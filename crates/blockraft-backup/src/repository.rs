@@ -24,7 +24,7 @@ pub struct Repository {
     pub(crate) store: Arc<dyn ObjectStore>,
     /// The store without patience.
     pub(crate) direct: Arc<dyn ObjectStore>,
-    /// The store without patience and encryption.
+    /// The store without timeouts, retries and encryption.
     pub(crate) raw: Arc<dyn ObjectStore>,
     key: Option<EncryptionKey>,
     patience: Patience,

@@ -149,7 +149,7 @@ impl DumpPage {
         if let Content::Rows(rows) = &self.0 { rows } else { &[] }
     }
 
-    /// The complete pins on this page, without those of the mutable folders and of denylists.
+    /// The complete pins on this page, without those of MFS and of denylists.
     ///
     /// # Errors
     /// A record is malformed, or of a newer release.

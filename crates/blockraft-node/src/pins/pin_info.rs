@@ -62,7 +62,7 @@ impl PinInfo {
         if pin.is_internal() { None } else { Self::by_name((id, pin)) }
     }
 
-    /// For a caller that gave the pin's name. `None` for a pin that is being released, or belongs to the mutable folders.
+    /// For a caller that gave the pin's name. `None` for a pin that is being released, or belongs to MFS.
     pub(crate) fn by_name((id, pin): (PinId, GradualPin)) -> Option<Self> {
         (pin.phase != PinPhase::Releasing && !pin.is_of_folders()).then(|| Self {
             root: pin.spelled_root(),
