@@ -41,7 +41,7 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
         ProblemKind::Down(_) => {
             // A node at a new address dials the other members, but clients don't find it.
             let moved = match reaches(view?, first.node?) {
-                true => format!(" If its address has changed, run {MOVE}."),
+                true => format!(" If its address has changed, {MOVE}."),
                 false => String::new(),
             };
             format!(
@@ -62,7 +62,7 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
         }
         ProblemKind::CutOff(peers, _) => format!(
             "Check that UDP passes between {node} and {}, at the addresses in `blockraft members list`. If an address \
-             has changed, run {MOVE}",
+             has changed, {MOVE}",
             listed(peers)
         ),
         ProblemKind::NotFollowing(_) => format!("If this lasts, check the network between {node} and the leader"),
@@ -115,4 +115,6 @@ fn nodes_with(problems: &[Problem], has: fn(&ProblemKind) -> bool) -> Vec<NodeId
     problems.iter().filter(|problem| has(&problem.kind)).filter_map(|problem| problem.node).collect()
 }
 
-const MOVE: &str = "`blockraft members move --data DIR --address HOST:PORT`";
+/// Reports don't tell whether a cluster was created from a secret or by `init`.
+const MOVE: &str = "restart the members with the new member list; in a cluster created by `init`, run \
+                    `blockraft members move --data DIR --address HOST:PORT`";
