@@ -7,7 +7,7 @@ mod cluster;
 mod faults;
 mod front_ends;
 
-use self::advice::follow;
+use self::advice::{follow, is_outdated};
 use self::cluster::Cluster;
 use self::front_ends::{Expected, agreed_verdict, assert_consequences};
 
@@ -51,7 +51,9 @@ fn diagnose_and_repair(cluster: &mut Cluster, expected: &Expected) {
     while let Some(step) = verdict.next_step {
         assert!(followed.len() < STEPS_MAX, "the advice leads nowhere: {followed:#?}");
         follow(cluster, &step);
-        verdict = agreed_verdict(cluster, |verdict| verdict.next_step.as_ref() != Some(&step));
+        verdict = agreed_verdict(cluster, |verdict| {
+            verdict.next_step.as_ref().is_none_or(|next| *next != step && !is_outdated(cluster, next))
+        });
         followed.push(step);
     }
     assert_eq!(verdict.state, "healthy");

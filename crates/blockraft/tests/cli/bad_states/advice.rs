@@ -32,6 +32,13 @@ pub(super) fn follow(cluster: &mut Cluster, step: &str) {
     }
 }
 
+/// Whether `step` asks to stop a removed node that is stopped already. The members notice that separately for each
+/// node, some seconds after its last dial.
+pub(super) fn is_outdated(cluster: &Cluster, step: &str) -> bool {
+    let is_stopped = |node| cluster.removed.contains(node) && !cluster.running.contains(node);
+    step.starts_with("Stop node ") && first_nodes(step).iter().any(is_stopped)
+}
+
 /// The instruction in a sentence, unless it has a condition that doesn't hold.
 fn applicable<'a>(cluster: &Cluster, sentence: &'a str, step: &str) -> Option<&'a str> {
     if !["If ", "Once ", "To "].iter().any(|word| sentence.starts_with(word)) {
