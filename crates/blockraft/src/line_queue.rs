@@ -11,14 +11,18 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
-/// Writes lines in order, on a thread that lives as long as the process.
+/// Writes lines in order. What the caller can't write without blocking goes to a thread that lives as long as the process.
 pub(crate) struct LineQueue {
     state: Mutex<State>,
     has_lines: Condvar,
     has_written: Condvar,
     bytes_max: usize,
+    try_write: TryWrite,
     losses: Losses,
 }
+
+/// Writes as many bytes to the output as it accepts without blocking, and returns their number.
+pub(crate) type TryWrite = Box<dyn Fn(&[u8]) -> usize + Send + Sync>;
 
 /// How a queue reports lines that it drops or fails to write.
 pub(crate) struct Losses {
@@ -48,6 +52,7 @@ impl LineQueue {
     /// The queue holds at most `bytes_max` and one more line.
     pub(crate) fn start(
         output: impl Write + Send + 'static,
+        try_write: TryWrite,
         bytes_max: usize,
         losses: Losses,
     ) -> io::Result<Arc<Self>> {
@@ -63,15 +68,16 @@ impl LineQueue {
             wait_left: WAIT_MAX,
             wait_reset_at: now,
         });
-        let queue = Arc::new(Self { state, has_lines: Condvar::new(), has_written: Condvar::new(), bytes_max, losses });
+        let (has_lines, has_written) = (Condvar::new(), Condvar::new());
+        let queue = Arc::new(Self { state, has_lines, has_written, bytes_max, try_write, losses });
         let writer = Arc::clone(&queue);
         thread::Builder::new().name("output".into()).spawn(move || writer.write_to(output))?;
         Ok(queue)
     }
 
-    /// Queues a line, or drops it if the queue is full. All callers together wait at most [`WAIT_MAX`] per
+    /// Writes or queues a line, or drops it if the queue is full. All callers together wait at most [`WAIT_MAX`] per
     /// [`WAIT_PERIOD`], and once that is used up, not again until the queue is empty.
-    pub(crate) fn push(&self, line: &[u8]) {
+    pub(crate) fn push(&self, mut line: &[u8]) {
         let (mut state, now) = (self.state.lock(), Instant::now());
         state.is_full |= self.bytes_max <= state.bytes;
         if state.is_full {
@@ -79,6 +85,13 @@ impl LineQueue {
             return (self.losses.count)();
         }
         if state.written == state.pushed {
+            // This saves two thread switches per line. Only the thread reports losses.
+            if state.unreported == 0 {
+                line = line.get((self.try_write)(line)..).unwrap_or_default();
+            }
+            if line.is_empty() {
+                return;
+            }
             state.moved_at = now;
             if state.wait_reset_at + WAIT_PERIOD <= now {
                 (state.wait_left, state.wait_reset_at) = (WAIT_MAX, now);

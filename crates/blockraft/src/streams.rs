@@ -2,12 +2,14 @@
 
 use std::fmt::Arguments;
 use std::io::{self, Write};
+#[cfg(target_os = "linux")]
+use std::os::fd::AsFd;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tracing::warn;
 
-use crate::line_queue::{LineQueue, Losses};
+use crate::line_queue::{LineQueue, Losses, TryWrite};
 
 /// A standard stream. Writes block as usual unless [`start_queues`] was called.
 #[derive(Clone, Copy, Debug)]
@@ -23,10 +25,27 @@ pub(crate) fn start_queues() -> io::Result<()> {
         count: Box::new(blockraft_http::count_dropped_log_line),
         report: Box::new(|lines| warn!(lines, "log_lines_dropped")),
     };
-    let stdout = LineQueue::start(io::stdout(), QUEUE_BYTES_MAX, ignored)?;
-    let stderr = LineQueue::start(io::stderr(), QUEUE_BYTES_MAX, logged)?;
+    let stdout = LineQueue::start(io::stdout(), try_write(io::stdout()), QUEUE_BYTES_MAX, ignored)?;
+    let stderr = LineQueue::start(io::stderr(), try_write(io::stderr()), QUEUE_BYTES_MAX, logged)?;
     QUEUES.get_or_init(|| Queues { stdout, stderr });
     Ok(())
+}
+
+/// Works for sockets and, since Linux 6.4, for pipes. Terminals and most files accept nothing. `O_NONBLOCK` is no
+/// alternative, because it would also affect other processes that share the output.
+#[cfg(target_os = "linux")]
+fn try_write(output: impl AsFd + Send + Sync + 'static) -> TryWrite {
+    use rustix::io::{ReadWriteFlags, pwritev2};
+
+    const CURRENT_OFFSET: u64 = u64::MAX;
+    Box::new(move |bytes| {
+        pwritev2(&output, &[io::IoSlice::new(bytes)], CURRENT_OFFSET, ReadWriteFlags::NOWAIT).unwrap_or(0)
+    })
+}
+
+#[cfg(not(target_os = "linux"))]
+fn try_write(_output: impl Write) -> TryWrite {
+    Box::new(|_| 0)
 }
 
 /// Waits a limited time until the queued lines are written.

@@ -34,14 +34,27 @@ struct Fixture {
 
 impl Fixture {
     fn new(bytes_max: usize) -> Self {
+        Self::accepting(0, bytes_max)
+    }
+
+    /// The output takes up to `direct_max` bytes of each line without blocking.
+    fn accepting(direct_max: usize, bytes_max: usize) -> Self {
         let ((results, awaited), (told, events)) = (channel(), channel());
         let lost = Arc::new(AtomicU64::new(0));
         let (counted, output) = (Arc::clone(&lost), Gated { results: awaited, events: told.clone() });
+        let direct = told.clone();
+        let try_write = Box::new(move |line: &[u8]| {
+            let accepted = &line[..line.len().min(direct_max)];
+            if !accepted.is_empty() {
+                direct.send(format!("direct {}", String::from_utf8_lossy(accepted))).unwrap();
+            }
+            accepted.len()
+        });
         let losses = Losses {
             count: Box::new(move || _ = counted.fetch_add(1, Ordering::Relaxed)),
             report: Box::new(move |lines| drop(told.send(format!("{lines} lost")))),
         };
-        Self { queue: LineQueue::start(output, bytes_max, losses).unwrap(), results, events, lost }
+        Self { queue: LineQueue::start(output, try_write, bytes_max, losses).unwrap(), results, events, lost }
     }
 
     fn allow(&self, writes: usize) {
@@ -86,6 +99,25 @@ fn a_failed_write_is_counted_and_reported_after_the_next_successful_one() {
     fixture.queue.push(b"second");
     assert_eq!(fixture.next(2), ["second", "1 lost"]);
     assert_eq!(fixture.lost.load(Ordering::Relaxed), 1);
+}
+
+#[test]
+fn a_line_is_written_directly_only_if_nothing_is_queued() {
+    let fixture = Fixture::accepting(3, 100);
+    ["one", "three", "two"].iter().for_each(|line| fixture.queue.push(line.as_bytes()));
+    fixture.allow(2);
+    assert_eq!(fixture.next(4), ["direct one", "direct thr", "ee", "two"]);
+}
+
+#[test]
+fn direct_writes_do_not_hide_a_loss() {
+    let fixture = Fixture::accepting(3, 100);
+    fixture.results.send(Err(io::ErrorKind::StorageFull.into())).unwrap();
+    fixture.allow(1);
+    fixture.queue.push(b"three");
+    fixture.queue.drain(TIMEOUT);
+    fixture.queue.push(b"two");
+    assert_eq!(fixture.next(3), ["direct thr", "two", "1 lost"]);
 }
 
 const TIMEOUT: Duration = Duration::from_secs(60);
