@@ -31,13 +31,19 @@ pub(crate) fn start_queues() -> io::Result<()> {
     Ok(())
 }
 
-/// Works for sockets and, since Linux 6.4, for pipes. Terminals and most files accept nothing. `O_NONBLOCK` is no
-/// alternative, because it would also affect other processes that share the output.
+/// Works for sockets and, since Linux 6.4, for pipes. `O_NONBLOCK` is no alternative, because it would also affect other
+/// processes that share the output.
 #[cfg(target_os = "linux")]
 fn try_write(output: impl AsFd + Send + Sync + 'static) -> TryWrite {
+    use rustix::fs::{FileType, fstat};
     use rustix::io::{ReadWriteFlags, pwritev2};
 
     const CURRENT_OFFSET: u64 = u64::MAX;
+    // Despite the flag, a write to a file waits for other writers of the descriptor, and for a frozen file system.
+    let is_stream = |kind| matches!(kind, FileType::Fifo | FileType::Socket | FileType::CharacterDevice);
+    if !fstat(&output).is_ok_and(|stat| is_stream(FileType::from_raw_mode(stat.st_mode))) {
+        return Box::new(|_| 0);
+    }
     Box::new(move |bytes| {
         pwritev2(&output, &[io::IoSlice::new(bytes)], CURRENT_OFFSET, ReadWriteFlags::NOWAIT).unwrap_or(0)
     })
