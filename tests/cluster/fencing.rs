@@ -46,7 +46,7 @@ async fn an_old_majority_with_one_fenced_member_acknowledges_nothing_until_the_r
             other.put(block(3)),
             other.count(Consistency::Linearizable),
         );
-        let reason = Obstacle::Superseded { by };
+        let reason = Obstacle::Superseded;
         for result in [present, deleted].into_iter().chain(many) {
             assert_eq!(result, Err(WriteError::NotProposed { within: Duration::ZERO, reason, leader: None }));
         }

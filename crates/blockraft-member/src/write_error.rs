@@ -63,7 +63,7 @@ impl From<ForeignOutcome> for WriteError {
 
 /// The time limit in words, except for obstacles that are reported before the limit.
 fn time_limit(within: Duration, reason: Obstacle) -> String {
-    if matches!(reason, Obstacle::DiskFull | Obstacle::Replaced | Obstacle::Superseded { .. }) {
+    if matches!(reason, Obstacle::DiskFull | Obstacle::Replaced | Obstacle::Superseded) {
         String::new()
     } else {
         format!(" within {within:?}")
@@ -103,12 +103,6 @@ pub enum Obstacle {
     #[error("this cluster was replaced, and accepts no writes: see `blockraft bucket status`")]
     Replaced,
     /// A voter reports this node as removed, usually after a forced recovery.
-    #[error(
-        "node {by} reports that this node was removed from the cluster: use node {by}, or stop it if it was recovered by \
-         mistake"
-    )]
-    Superseded {
-        /// The voter.
-        by: NodeId,
-    },
+    #[error("a voter reports that this node was removed from the cluster: see `blockraft status`")]
+    Superseded,
 }

@@ -287,7 +287,7 @@ pub(crate) fn unwritten(served: &Served, error: &WriteError) -> Refusal {
             Obstacle::NoQuorum => Refusal::RetryLater { reason: RetryLaterReason::NotEnoughCopies },
             Obstacle::DiskFull => Refusal::RetryLater { reason: RetryLaterReason::DiskFull },
             Obstacle::LeaderChanging => Refusal::RetryLater { reason: RetryLaterReason::NoLeader },
-            Obstacle::StoreFailed | Obstacle::Replaced | Obstacle::Superseded { .. } => {
+            Obstacle::StoreFailed | Obstacle::Replaced | Obstacle::Superseded => {
                 elsewhere(served, RetryElsewhereReason::Stopping)
             }
             // Obstacles added by later releases of the node.

@@ -4,7 +4,6 @@ use core::time::Duration;
 
 use blockraft_member::write_course::Done;
 use blockraft_member::write_error::{Obstacle, WriteError};
-use blockraft_types::NodeId;
 
 use crate::write::writer::Writer;
 
@@ -12,7 +11,7 @@ impl Writer {
     /// Fails if this node is superseded, or if its cluster was replaced.
     pub(super) async fn pass_fences(&self) -> Result<(), WriteError> {
         match self.removal_fence.superseded_by() {
-            Some(by) => Err(superseded(by)),
+            Some(_) => Err(SUPERSEDED),
             None => self.fence.pass().await,
         }
     }
@@ -23,12 +22,11 @@ impl Writer {
             (Some(_), Ok(_) | Err(WriteError::Unknown { .. })) => {
                 Err(WriteError::Unknown { reason: "a voter reports that this node was removed from the cluster" })
             }
-            (Some(by), Err(WriteError::NotProposed { .. })) => Err(superseded(by)),
+            (Some(_), Err(WriteError::NotProposed { .. })) => Err(SUPERSEDED),
             (_, result) => result,
         }
     }
 }
 
-const fn superseded(by: NodeId) -> WriteError {
-    WriteError::NotProposed { within: Duration::ZERO, reason: Obstacle::Superseded { by }, leader: None }
-}
+const SUPERSEDED: WriteError =
+    WriteError::NotProposed { within: Duration::ZERO, reason: Obstacle::Superseded, leader: None };
