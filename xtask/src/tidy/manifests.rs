@@ -1,11 +1,24 @@
-//! Checks the manifest of each crate: description, floor, shared lints, and no features.
+//! Checks the manifest of each crate: description, floor, shared lints, no features, and exact versions of our crates.
 
 use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 use crate::workspace::Member;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
-    tree.members.iter().flat_map(|member| of_member(tree, member)).collect()
+    tree.members.iter().flat_map(|member| of_member(tree, member)).chain(inexact_versions(tree)).collect()
+}
+
+/// Our crates use each other's hidden items, which any release may change. So cargo must never mix two releases.
+fn inexact_versions(tree: &Tree) -> Vec<Finding> {
+    let is_inexact =
+        |line: &str| line.starts_with("blockraft") && line.contains("version = \"") && !line.contains("version = \"=");
+    let mut findings = Vec::new();
+    for file in tree.files.iter().filter(|file| file.name() == "Cargo.toml") {
+        findings.extend((1..).zip(file.text.lines()).filter(|(_, line)| is_inexact(line)).map(|(number, _)| {
+            Finding::at_line(&file.path, number, "a crate of ours in a range of versions", "begin the version with `=`")
+        }));
+    }
+    findings
 }
 
 fn of_member(tree: &Tree, member: &Member) -> Vec<Finding> {
@@ -64,6 +77,14 @@ mod tests {
     #[test]
     fn a_whole_manifest_passes() {
         assert!(check(&tree(WHOLE)).is_empty());
+    }
+
+    #[test]
+    fn our_crates_need_an_exact_version() {
+        let findings = |dependency| check(&Tree::of_files(&[("Cargo.toml", dependency)])).len();
+        assert_eq!(findings("blockraft-log = { version = \"0.6.0\", path = \"log\" }"), 1);
+        assert_eq!(findings("blockraft-log = { version = \"=0.6.0\", path = \"log\" }"), 0);
+        assert_eq!(findings("bytes = { version = \"1\" }"), 0);
     }
 
     #[test]
