@@ -8,7 +8,7 @@ on:
   workflow_call:
     inputs:
       full:
-        description: Run every step, and fail if one is skipped
+        description: Also run the long steps, and fail if anything is skipped
         type: boolean
         default: false
 
@@ -32,8 +32,6 @@ jobs:
 
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          # The API check needs the last release, and recent commits choose the second tier's steps.
-          fetch-depth: 0
           persist-credentials: false
 
       # xtask installs RocksDB, Kubo, the S3 servers and its other tools with micromamba.

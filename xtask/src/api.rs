@@ -1,6 +1,7 @@
 //! `cargo xtask api`: compares the public Rust items with those of the last release, by cargo-semver-checks.
 
-mod comparison;
+mod exports;
+mod merge;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,126 +12,148 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde_json::Value;
 
-use crate::api::comparison::Comparison;
+use crate::api::exports::Exports;
 use crate::live::programs;
-use crate::process::{self, script};
-use crate::rustdoc;
-use crate::setup;
-use crate::skipped::Skipped;
 use crate::tool::Tool;
 use crate::workspace::Workspace;
+use crate::{process, rustdoc, setup};
 
-/// Check that the published crates have no breaking change since the last release
+/// Check that the published crates have no breaking change since the last release, and that new types can grow
 ///
-/// Runs cargo-semver-checks, which is installed on first use. An item that moved to another crate is followed if its
-/// old path re-exports it by name. The tool doesn't detect changed types of arguments, results or fields, and doesn't
-/// check items that the release already re-exported from another crate.
-#[derive(Debug, Args)]
+/// Runs cargo-semver-checks, which is installed on first use. Re-exports between our crates are followed. The tool
+/// doesn't detect changed types of arguments, results or fields; the programs in tests/released cover many of those.
+#[derive(Debug, Default, Args)]
 pub(crate) struct Api {
     /// Check only these crates
     #[arg(long = "package", short, value_name = "CRATE")]
     packages: Vec<String>,
 
-    /// The commit to compare with
-    #[arg(long, value_name = "COMMIT", default_value = LAST_RELEASE)]
-    against: String,
+    /// Compare with this commit instead of the last release, whose API is stored in tests/released
+    #[arg(long, value_name = "COMMIT")]
+    against: Option<String>,
+
+    /// Store the API of the last release again, after a release or a change of the toolchain
+    #[arg(long, conflicts_with_all = ["packages", "against"])]
+    save: bool,
 }
 
 impl Api {
-    /// All published crates against the last release.
-    pub(crate) fn whole() -> Self {
-        Self { packages: Vec::new(), against: LAST_RELEASE.to_owned() }
-    }
-
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         setup::ensure(workspace)?;
-        let git =
-            |arguments: &[&str]| process::capture(Command::new("git").current_dir(workspace.root()).args(arguments));
-        let commit = git(&["rev-parse", "--verify", &format!("{}^{{commit}}", self.against)])
-            .with_context(|| Skipped(format!("this clone lacks {}; try `git fetch --unshallow`", self.against)))?;
         let work = programs::target(workspace)?.join("api");
-        let release = work.join(commit.trim());
-        fs::create_dir_all(&release)?;
-        let archive = work.join("release.tar");
-        git(&["archive", &format!("--output={}", archive.display()), commit.trim()])?;
-        process::capture(Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(&release))?;
-
-        let published = published(&release)?;
-        for name in &self.packages {
-            ensure!(published.contains(name), "{} has no library {name}, only {}", self.against, published.join(", "));
+        fs::create_dir_all(&work)?;
+        if self.save {
+            return store(workspace, &of_commit(workspace, LAST_RELEASE, &work)?);
         }
-        let names = if self.packages.is_empty() { published } else { self.packages };
-        let tool = SEMVER_CHECKS.find_or_install()?;
-        let (old, new) = (release.join("target"), work.join("current"));
-        let mut cargo = rustdoc::of_libraries(workspace)?;
-        cargo.arg("--manifest-path").arg(release.join("Cargo.toml"));
-        cargo.arg("--config").arg(profile(workspace, &work)?);
-        // Without a wrapper of the release's own, cargo could take the crates of one checkout for those of the other.
-        cargo.env("RUSTC_WORKSPACE_WRAPPER", script(release.join("rustc-wrapper"), "exec")?);
-        document(workspace, cargo, &old)?;
-        document(workspace, rustdoc::of_libraries(workspace)?, &new)?;
-        let current = |name: &str| read(&new, name);
-        let mut broken = Vec::new();
-        for name in &names {
-            for Comparison { about, old, new } in comparison::all(name, read(&old, name)?, &current(name)?, current)? {
-                println!("\n== {about}");
-                fs::write(work.join("old.json"), old.to_string())?;
-                fs::write(work.join("new.json"), new.to_string())?;
-                let mut check = Command::new(&tool);
-                // Judged by version numbers, a step from 0.1 to 0.2 would allow every break.
-                check.current_dir(&work).args(["semver-checks", "--release-type=minor"]);
-                check.args(["--baseline-rustdoc=old.json", "--current-rustdoc=new.json"]);
-                broken.extend(process::run(&mut check, LIMIT).err().map(|_| about));
-            }
+        let (release, mut old) = match &self.against {
+            Some(commit) => (commit.as_str(), of_commit(workspace, commit, &work)?),
+            None => (LAST_RELEASE, stored(workspace)?),
+        };
+        let mut new = merged(workspace.root(), &rustdoc::of_workspace(workspace)?)?;
+        ensure!(old["format_version"] == new["format_version"], "the toolchain's JSON format has changed\n  {SAVE}");
+        if !self.packages.is_empty() {
+            let known = keep_packages(&mut new, &self.packages);
+            keep_packages(&mut old, &self.packages);
+            ensure!(known == self.packages.len(), "not all are published libraries: {}", self.packages.join(", "));
         }
-        ensure!(broken.is_empty(), "the comparison with {} failed for: {}", self.against, broken.join("; "));
-        println!("\nNo break since {} was found in: {}.", self.against, names.join(", "));
+        let mut errors = own_findings(&Exports::of(&old), &Exports::of(&new));
+        errors.extend(semver_checks(&old, &new, &work).err().map(|error| format!("{error:#}")));
+        ensure!(errors.is_empty(), "the comparison with {release} failed:\n{}", errors.join("\n"));
+        let count = new["index"]["0"]["inner"]["module"]["items"].as_array().map_or(0, Vec::len);
+        println!("No break since {release} was found in {count} crates, and all new types can grow.");
         Ok(())
     }
 }
 
-/// The packages of a checkout that may go to a registry. Each has a library.
-fn published(checkout: &Path) -> Result<Vec<String>> {
+/// Installs cargo-semver-checks, and returns its path.
+pub(crate) fn install_tool() -> Result<PathBuf> {
+    SEMVER_CHECKS.find_or_install()
+}
+
+fn own_findings(old: &Exports<'_>, new: &Exports<'_>) -> Vec<String> {
+    let lost = new.lost_reexports(old).into_iter().map(|path| format!("{path} is no longer re-exported"));
+    let exhaustive = new.new_exhaustive_types(old).into_iter().map(|path| {
+        format!(
+            "{path} is new, and could never get another variant or field\n  Fix: add `#[non_exhaustive]`, or say why \
+             not in `#[expect(clippy::exhaustive_enums, reason = \"…\")]` (for a struct, `exhaustive_structs`)."
+        )
+    });
+    lost.chain(exhaustive).collect()
+}
+
+fn semver_checks(old: &Value, new: &Value, work: &Path) -> Result<()> {
+    fs::write(work.join("old.json"), old.to_string())?;
+    fs::write(work.join("new.json"), new.to_string())?;
+    let mut check = Command::new(install_tool()?);
+    // Judged by version numbers, a step from 0.1 to 0.2 would allow every break.
+    check.current_dir(work).args(["semver-checks", "--release-type=minor"]);
+    process::run_quoted(check.args(["--baseline-rustdoc=old.json", "--current-rustdoc=new.json"]), LIMIT)
+}
+
+/// Leaves only `packages` in the root of a merged crate, and returns how many of them it has.
+fn keep_packages(api: &mut Value, packages: &[String]) -> usize {
+    let names: Vec<String> = packages.iter().map(|package| package.replace('-', "_")).collect();
+    let mut modules = api["index"]["0"]["inner"]["module"]["items"].as_array().cloned().unwrap_or_default();
+    modules.retain(|id| names.iter().any(|name| api["index"][id.to_string()]["name"] == *name));
+    let count = modules.len();
+    api["index"]["0"]["inner"]["module"]["items"] = modules.into();
+    count
+}
+
+fn of_commit(workspace: &Workspace, commit: &str, work: &Path) -> Result<Value> {
+    let git = |arguments: &[&str]| process::capture(Command::new("git").current_dir(workspace.root()).args(arguments));
+    let commit = git(&["rev-parse", "--verify", &format!("{commit}^{{commit}}")])
+        .with_context(|| format!("this clone lacks {commit}; try `git fetch --unshallow`"))?;
+    let (checkout, archive) = (work.join(commit.trim()), work.join("release.tar"));
+    fs::create_dir_all(&checkout)?;
+    git(&["archive", &format!("--output={}", archive.display()), commit.trim()])?;
+    process::capture(Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(&checkout))?;
+    merged(&checkout, &rustdoc::of_checkout(workspace, &checkout)?)
+}
+
+/// The API of all packages of `checkout` that may go to a registry, from rustdoc's files in `directory`.
+fn merged(checkout: &Path, directory: &Path) -> Result<Value> {
     let mut cargo = process::cargo();
     let text = process::capture(cargo.current_dir(checkout).args(["metadata", "--no-deps", "--format-version=1"]))?;
     let metadata: Value = serde_json::from_str(&text).context("can't understand `cargo metadata`")?;
     let packages = metadata["packages"].as_array().context("`cargo metadata` names no packages")?;
     let published = packages.iter().filter(|package| package["publish"].is_null());
-    Ok(published.filter_map(|package| package["name"].as_str().map(str::to_owned)).collect())
+    let read = |name: &str| {
+        let path = directory.join(format!("{}.json", name.replace('-', "_")));
+        let text = fs::read_to_string(&path).with_context(|| format!("can't read {}", path.display()))?;
+        Ok(serde_json::from_str(&text)?)
+    };
+    merge::merge(&published.filter_map(|package| package["name"].as_str()).map(read).collect::<Result<Vec<_>>>()?)
 }
 
-/// Writes rustdoc's JSON below `target`. The tool itself would compile the dependencies once per crate, in unlocked
-/// versions.
-fn document(workspace: &Workspace, mut cargo: Command, target: &Path) -> Result<()> {
-    let shared = programs::target(workspace)?;
-    // Set for cargo, the variable would make build scripts run again.
-    cargo.env("RUSTDOC", script(shared.join("api/rustdoc"), "RUSTC_BOOTSTRAP=1 exec rustdoc")?);
-    cargo.env("CARGO_BUILD_BUILD_DIR", shared).env("CARGO_TARGET_DIR", target).env("RUSTDOCFLAGS", AS_JSON);
-    process::run(&mut cargo, LIMIT)
+/// With the stored API, the check needs neither the git history nor a build of the release.
+fn stored(workspace: &Workspace) -> Result<Value> {
+    let path = stored_path(workspace).with_extension("json.gz");
+    let text = process::capture(Command::new("gzip").args(["--decompress", "--stdout"]).arg(path));
+    Ok(serde_json::from_str(&text.with_context(|| format!("can't read the API of {LAST_RELEASE}\n  {SAVE}"))?)?)
 }
 
-fn read(target: &Path, package: &str) -> Result<Value> {
-    let path = target.join(format!("doc/{}.json", package.replace('-', "_")));
-    let text = fs::read_to_string(&path).with_context(|| format!("can't read {}", path.display()))?;
-    Ok(serde_json::from_str(&text)?)
+fn store(workspace: &Workspace, api: &Value) -> Result<()> {
+    let path = stored_path(workspace);
+    fs::write(&path, api.to_string())?;
+    process::capture(Command::new("gzip").args(["--best", "--no-name", "--force"]).arg(&path))?;
+    println!("Wrote {}.gz. Commit it, and delete the file of the release before.", path.display());
+    Ok(())
 }
 
-/// Writes the current profiles into a file for `--config`, since cargo shares only dependencies with equal settings.
-fn profile(workspace: &Workspace, work: &Path) -> Result<PathBuf> {
-    let mut manifest: toml::Table = toml::from_str(&fs::read_to_string(workspace.root().join("Cargo.toml"))?)?;
-    manifest.retain(|key, _| key == "profile");
-    let path = work.join("profile.toml");
-    fs::write(&path, manifest.to_string())?;
-    Ok(path)
+fn stored_path(workspace: &Workspace) -> PathBuf {
+    workspace.root().join(format!("tests/released/{LAST_RELEASE}-api.json"))
 }
 
-/// Release 0.4.0.
-const LAST_RELEASE: &str = "6716dd11";
+/// Release 0.5.0.
+const LAST_RELEASE: &str = "2b6153d4";
+
+const SAVE: &str = "Fix: run `cargo xtask api --save`.";
 
 /// The version has to read the JSON of the pinned toolchain.
 const SEMVER_CHECKS: Tool = Tool { name: "cargo-semver-checks", version: "0.51.0" };
 
-const AS_JSON: &str =
-    "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow";
-
 const LIMIT: Duration = Duration::from_secs(45 * 60);
+
+#[cfg(test)]
+mod tests;

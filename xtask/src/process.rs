@@ -37,20 +37,6 @@ pub fn run(command: &mut Command, limit: Duration) -> Result<()> {
     judge(command, wait(child, limit)?)
 }
 
-/// `command` at the lowest priority.
-pub(crate) fn nice(command: &Command) -> Command {
-    let mut nice = Command::new("nice");
-    nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
-    nice.current_dir(command.get_current_dir().unwrap_or(".".as_ref()));
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => nice.env(name, value),
-            None => nice.env_remove(name),
-        };
-    }
-    nice
-}
-
 /// Like [`run`], but hands each line of standard output to `line` instead of printing it.
 pub fn run_lines(command: &mut Command, limit: Duration, mut line: impl FnMut(&str) + Send) -> Result<()> {
     eprintln!("$ {}", shown(command));

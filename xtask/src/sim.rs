@@ -28,7 +28,7 @@ impl Sim {
         setup::ensure(workspace)?;
         let plants = self.arguments.iter().any(|argument| argument == "--seeded-bugs" || argument == "--bug");
         let mut cargo = workspace.cargo();
-        cargo.args(["build", "--locked", "--bin=blockraft-sim"]).args(programs::FEATURES_OF_TESTS);
+        cargo.args(["build", "--locked", "--workspace", "--bin=blockraft-sim"]);
         let target = if plants { seeded::build_with(&mut cargo, workspace)? } else { programs::target(workspace)? };
         process::run(&mut cargo, BUILD_TIME_MAX)?;
         let mut simulator = std::process::Command::new(target.join("debug/blockraft-sim"));

@@ -2,10 +2,11 @@
 //!
 //! With cargo-nextest, tests of all binaries run side by side, each under the time limit of `.config/nextest.toml`.
 
-mod fast_suite;
+pub(crate) mod fast_suite;
 mod functions;
 mod rest;
 mod runner;
+pub(crate) mod timings;
 
 use std::num::NonZeroUsize;
 use std::process::Command;
@@ -15,6 +16,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use clap::Args;
 
+use crate::test::functions::Seeds;
 use crate::test::runner::Runner;
 use crate::workspace::Workspace;
 use crate::{process, setup};
@@ -29,6 +31,10 @@ pub(crate) struct Test {
     /// Run only what the fast suite leaves out or shortens, and fail if a test is in neither part
     #[arg(long, conflicts_with_all = ["full", "arguments"])]
     rest: bool,
+
+    /// With --rest, give random tests only as many seeds and rounds as the fast suite does
+    #[arg(long, requires = "rest")]
+    few_seeds: bool,
 
     /// The same as the default
     #[arg(long, hide = true, conflicts_with_all = ["full", "rest"])]
@@ -52,8 +58,10 @@ impl Test {
         setup::ensure(workspace)?;
         let threads = thread::available_parallelism()?.saturating_mul(self.overlap).to_string();
         let mut defaults = vec![("RUST_TEST_THREADS", threads.as_str()), ("NEXTEST_TEST_THREADS", threads.as_str())];
+        let profile = if self.full || self.rest { "full" } else { "default" };
         if self.full || self.rest {
-            defaults.extend([("FULL_SIZE_TESTS", "1"), ("NEXTEST_PROFILE", "full")]);
+            let size = if self.few_seeds { "few-seeds" } else { "1" };
+            defaults.extend([("FULL_SIZE_TESTS", size), ("NEXTEST_PROFILE", profile)]);
         }
         defaults.retain(|(name, _)| std::env::var_os(name).is_none());
 
@@ -63,19 +71,24 @@ impl Test {
         }
         let limit = self.minutes.map_or(Duration::MAX, |minutes| Duration::from_secs(minutes.saturating_mul(60)));
         let (started, mut result) = (Instant::now(), Ok(()));
-        for mut command in self.commands(workspace, &runner)? {
+        for (number, mut command) in self.commands(workspace, &runner)?.into_iter().enumerate() {
             command.envs(defaults.iter().copied());
             result = result.and(process::run(&mut command, limit.saturating_sub(started.elapsed())));
+            timings::keep(workspace, profile, &format!("{profile}-{number}"))?;
         }
         result.context("not every test passed")?;
         if self.rest {
-            rest::check(workspace, &runner)?;
+            rest::check(workspace, &runner, self.seeds())?;
         }
         println!("\nThe tests passed, in {} s with their build.", started.elapsed().as_secs());
         if !self.full && !self.rest && self.arguments.is_empty() {
             println!("{}", fast_suite::left_out());
         }
         Ok(())
+    }
+
+    const fn seeds(&self) -> Seeds {
+        if self.few_seeds { Seeds::Few } else { Seeds::All }
     }
 
     fn commands(&self, workspace: &Workspace, runner: &Runner<'_>) -> Result<Vec<Command>> {
@@ -87,7 +100,8 @@ impl Test {
         if !self.full && !self.rest {
             return Ok(fast_suite::selections().iter().map(|selection| runner.run(selection)).collect());
         }
-        let selection = if self.rest { rest::selection(workspace)? } else { vec!["--workspace".to_owned()] };
+        let selection =
+            if self.rest { rest::selection(workspace, self.seeds())? } else { vec!["--workspace".to_owned()] };
         // Nextest runs no doctests. Its summary comes last, where readers of a long log begin.
         let doctests = runner.has_nextest().then(|| {
             let mut cargo = workspace.cargo();

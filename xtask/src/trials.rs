@@ -30,7 +30,7 @@ impl Trial {
 }
 
 /// Builds the program, and returns its path.
-pub(crate) fn build(workspace: &Workspace) -> Result<PathBuf> {
+fn build(workspace: &Workspace) -> Result<PathBuf> {
     process::run(workspace.cargo().args(["build", "--locked", "--package", "xtask-trials"]), BUILD_TIME_MAX)?;
     Ok(programs::target(workspace)?.join("debug/xtask-trials"))
 }

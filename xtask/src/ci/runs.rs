@@ -1,4 +1,4 @@
-//! The steps that run the programs which the tests built.
+//! The steps that run real programs.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -8,9 +8,9 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use crate::live::programs;
+use crate::process;
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
-use crate::{process, trials};
 
 /// Builds what is missing, and returns the folder with the programs. Later calls don't wait for cargo's lock, which a
 /// step in the background may hold.
@@ -19,11 +19,11 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
     if let Some(folder) = BUILT.get() {
         return Ok(folder);
     }
-    trials::build(workspace)?;
     let targets = [
         "--bin=blockraft",
         "--bin=blockraft-load",
         "--bin=blockraft-sim",
+        "--bin=xtask-trials",
         "--example=block_fault_test",
         "--example=check_bucket",
         "--example=fault_test",
@@ -88,8 +88,8 @@ pub(crate) fn clients(workspace: &Workspace) -> Result<()> {
 
 /// Counts seeds and not seconds, so that all machines meet the same situations.
 pub(crate) fn sim(workspace: &Workspace, arguments: &str) -> Result<()> {
-    let simulator = Command::new(build(workspace)?.join("blockraft-sim"));
-    process::run_quoted(process::nice(&simulator).args(arguments.split(' ')), 3 * LIMIT)
+    let mut simulator = Command::new(build(workspace)?.join("blockraft-sim"));
+    process::run_quoted(simulator.args(arguments.split(' ')), 3 * LIMIT)
 }
 
 fn trial(workspace: &Workspace, arguments: &str) -> Result<()> {

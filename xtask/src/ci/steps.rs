@@ -4,199 +4,144 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 
-use crate::api::Api;
-use crate::ci::{bare, deny, dependents, doc, package, runs, seeded};
+use crate::api::{self, Api};
+use crate::ci::{bare, deny, dependents, features, package, runs, seeded};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
-use crate::{kubo, process};
+use crate::{kubo, process, rustdoc};
 
 /// A check that must pass.
 pub(crate) struct Step {
     pub(crate) name: &'static str,
     pub(crate) about: &'static str,
-    pub(crate) when: When,
     pub(crate) run: fn(&Workspace) -> Result<()>,
+    pub(crate) tier: Tier,
+    pub(crate) queue: Queue,
+    after: Option<Queue>,
 }
 
-/// The place of a step in a run. The first three belong to the first tier.
+impl Step {
+    /// A step that every run has in the foreground.
+    pub(crate) const fn new(name: &'static str, about: &'static str, run: fn(&Workspace) -> Result<()>) -> Self {
+        Self { name, about, run, tier: Tier::Both, queue: Queue::Foreground, after: None }
+    }
+
+    const fn only(self, tier: Tier) -> Self {
+        Self { tier, ..self }
+    }
+
+    pub(crate) const fn on(self, queue: Queue) -> Self {
+        Self { queue, ..self }
+    }
+
+    /// Makes the step wait for the steps of `queue` that stand before it in the list.
+    pub(crate) const fn after(self, queue: Queue) -> Self {
+        Self { after: Some(queue), ..self }
+    }
+
+    pub(crate) fn waits_for(&self, earlier: &Self) -> bool {
+        self.after == Some(earlier.queue)
+    }
+}
+
+/// The runs that have a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum When {
-    /// At the beginning, with the whole machine.
-    Alone,
-    /// The step spends much of its time on timers and downloads.
-    Waiting,
-    /// The step needs only processor time, and runs at the lowest priority beside the waiting steps.
-    Background,
-    /// The start of the second tier, unless the machine is so slow that CI would be aborted.
-    Afterwards {
-        /// The step takes up to about this share of the first tier's time.
-        percent: u32,
-    },
-    /// The second tier, when it is the step's turn or time allows.
-    Rotating {
-        /// In a clean clone, the step takes up to about this share of the first tier's time.
-        percent: u32,
-        /// The step gets priority if the path of a changed file contains one of these.
-        paths: &'static [&'static str],
-    },
+pub(crate) enum Tier {
+    Both,
+    /// Only the run without `--full`, because a step of the full run contains this one.
+    Short,
+    Full,
+}
+
+/// Each queue runs one step at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Queue {
+    /// Has every step with timeouts of real processes, so that no two of them compete.
+    Foreground,
+    /// Compiles at a low priority while the foreground waits. Its steps hold cargo's lock.
+    Compiler,
+    /// Uses the CPU time that is left, and never holds cargo's lock for long.
+    Idle,
 }
 
 /// All steps, in order.
 pub(crate) const STEPS: &[Step] = &[
-    Step { name: "fmt", about: "the sources look as rustfmt wants them", when: When::Alone, run: fmt },
-    Step { name: "tidy", about: "names, first lines, links, manifests, banned calls", when: When::Alone, run: tidy },
-    Step {
-        name: "arrows",
-        about: "dependencies between crates and files follow the layers, without cycles",
-        when: When::Alone,
-        run: arrows,
-    },
-    Step {
-        name: "bare",
-        about: "the core and the interface crates pull in no storage, network or runtime, and RaftNode few packages",
-        when: When::Alone,
-        run: bare::check,
-    },
-    Step {
-        name: "deny",
-        about: "licences, banned crates and sources of all dependencies",
-        when: When::Alone,
-        run: deny::check,
-    },
-    Step { name: "lock", about: "the lock files outside the workspace fit our crates", when: When::Alone, run: lock },
-    Step {
-        name: "package",
-        about: "every published crate can be packed, with its licence texts and guides",
-        when: When::Alone,
-        run: package::check,
-    },
-    Step { name: "test", about: "the README's test command: the fast suite", when: When::Alone, run: test },
-    Step {
-        name: "test-rest",
-        about: "all other tests and the full sizes; no test is in neither part",
-        when: When::Alone,
-        run: test_rest,
-    },
-    Step { name: "tutorial", about: "the tutorial works with Kubo's own command", when: When::Alone, run: tutorial },
-    Step {
-        name: "programs",
-        about: "the programs of the next steps build",
-        when: When::Alone,
-        run: |workspace| runs::build(workspace).map(drop),
-    },
-    Step {
-        name: "s3",
-        about: "the S3 adapter, backups and restores work with a real S3 server",
-        when: When::Waiting,
-        run: runs::s3,
-    },
-    Step {
-        name: "cluster",
-        about: "real processes keep every guarantee under kills, pauses, partitions and membership changes",
-        when: When::Waiting,
-        run: runs::cluster,
-    },
-    Step {
-        name: "drill",
-        about: "the manual's procedures restore a backup and change the members",
-        when: When::Waiting,
-        run: runs::drill,
-    },
-    Step {
-        name: "restarts",
-        about: "no request fails behind nginx while the nodes restart one after another",
-        when: When::Waiting,
-        run: runs::restarts,
-    },
-    Step {
-        name: "clients",
-        about: "unmodified IPFS clients get correct responses, also while the leader is killed",
-        when: When::Waiting,
-        run: runs::clients,
-    },
-    Step { name: "clippy", about: "no warning in any target", when: When::Background, run: clippy },
-    Step { name: "doc", about: "the documentation builds without a warning", when: When::Background, run: doc::check },
-    Step {
-        name: "sim",
-        about: "200 simulated clusters violate no invariant",
-        when: When::Background,
-        run: |workspace| runs::sim(workspace, "--seeds 200"),
-    },
-    Step {
-        name: "seeds",
-        about: "2,000 simulated clusters violate no invariant, and meet every situation",
-        when: When::Afterwards { percent: 25 },
-        run: |workspace| runs::sim(workspace, "--seeds 2000 --all-marks"),
-    },
-    Step {
-        name: "seeded",
-        about: "tests and simulated clusters detect every injected bug",
-        when: When::Rotating {
-            percent: 38,
-            paths: &[
-                "mistakes",
-                "seeded",
-                "-core/",
-                "-driver/",
-                "-exchange/",
-                "-catalog/",
-                "-member/",
-                "-keeper/",
-                "-cold/",
-                "-node/",
-                "-peers/",
-                "-raft/src/",
-                "-raft-blocks/src/",
-                "-sim/",
-            ],
-        },
-        run: seeded::check,
-    },
-    Step {
-        name: "api",
-        about: "the published crates offer all that the last release did",
-        when: When::Rotating { percent: 45, paths: &["/src/lib.rs", "xtask/src/api"] },
-        run: |workspace| Api::whole().run(workspace),
-    },
-    Step {
-        name: "dependents",
-        about: "outside the workspace, the program installs, and the programs of the README and the guides build",
-        when: When::Rotating {
-            percent: 30,
-            paths: &[
-                "Cargo.",
-                "README.md",
-                "state-machine.md",
-                "embedding.md",
-                "build.rs",
-                "/examples/",
-                "ci/dependents",
-            ],
-        },
-        run: dependents::check,
-    },
-    Step {
-        name: "bucket",
-        about: "a cluster stores more than its disks hold in a real S3 server, under kills and an outage",
-        when: When::Rotating { percent: 20, paths: &["bucket", "-cold/", "-packs/", "-objects", "-backup/"] },
-        run: runs::bucket,
-    },
-    Step {
-        name: "drills",
-        about: "every disaster recovery procedure of the manual preserves every owner's data",
-        when: When::Rotating { percent: 25, paths: &["drill", "recover", "restore", "takeover"] },
-        run: runs::drills,
-    },
-    Step {
-        name: "ipfrs",
-        about: "three members replicate the SledBlockStore of the crate ipfrs-storage",
-        when: When::Rotating { percent: 15, paths: &["tests/ipfrs/", "-raft-blocks/src/"] },
-        run: ipfrs,
-    },
+    Step::new("api-tool", "cargo-semver-checks installs", |_| api::install_tool().map(drop)).on(Queue::Idle),
+    Step::new("fmt", "the sources look as rustfmt wants them", fmt),
+    Step::new("tidy", "names, first lines, links, manifests, banned calls", tidy),
+    Step::new("arrows", "dependencies between crates and files follow the layers, without cycles", arrows),
+    Step::new(
+        "bare",
+        "the core and the interface crates pull in no storage, network or runtime, and RaftNode few packages",
+        bare::check,
+    ),
+    Step::new("features", "plain cargo, the demo and the tests share one build", features::check),
+    Step::new("deny", "licences, banned crates and sources of all dependencies", deny::check),
+    Step::new("lock", "the lock files outside the workspace fit our crates", lock),
+    Step::new("package", "every published crate can be packed, with its licence texts and guides", package::check),
+    Step::new("programs", "the programs of the next steps build", |workspace| runs::build(workspace).map(drop)),
+    Step::new("test-build", "the tests build", build_tests).on(Queue::Compiler).after(Queue::Foreground),
+    Step::new("clippy", "no warning in any target", clippy).on(Queue::Compiler),
+    Step::new("doc", "the documentation builds without a warning", rustdoc::check).on(Queue::Compiler),
+    Step::new("s3", "the S3 adapter, backups and restores work with a real S3 server", runs::s3),
+    Step::new(
+        "cluster",
+        "real processes keep every guarantee under kills, pauses, partitions and membership changes",
+        runs::cluster,
+    ),
+    Step::new("drill", "the manual's procedures restore a backup and change the members", runs::drill)
+        .only(Tier::Short),
+    Step::new("restarts", "no request fails behind nginx while the nodes restart one after another", runs::restarts),
+    Step::new(
+        "clients",
+        "unmodified IPFS clients get correct responses, also while the leader is killed",
+        runs::clients,
+    ),
+    Step::new("api", "the published crates offer all that the last release did, and new types can grow", check_api)
+        .on(Queue::Idle)
+        .after(Queue::Compiler),
+    // The simulator's own tests run the seeds below 70.
+    Step::new("sim", "simulated clusters up to seed 200 violate no invariant", |workspace| {
+        runs::sim(workspace, "--from 70 --to 200")
+    })
+    .on(Queue::Idle)
+    .only(Tier::Short),
+    Step::new("test", "the README's test command: the fast suite", |workspace| test(workspace, &[]))
+        .after(Queue::Compiler),
+    Step::new(
+        "test-rest",
+        "all other tests and the full sizes, with few seeds; no test is in neither part",
+        |workspace| test(workspace, &["--rest", "--few-seeds"]),
+    )
+    .only(Tier::Short),
+    Step::new("test-full", "all other tests, the full sizes and all seeds", |workspace| test(workspace, &["--rest"]))
+        .only(Tier::Full),
+    Step::new("tutorial", "the tutorial works with Kubo's own command", tutorial),
+    Step::new("seeds", "2,000 simulated clusters violate no invariant, and meet every situation", |workspace| {
+        runs::sim(workspace, "--seeds 2000 --all-marks")
+    })
+    .after(Queue::Idle)
+    .only(Tier::Full),
+    Step::new("seeded", "tests and simulated clusters detect every injected bug", seeded::check).only(Tier::Full),
+    Step::new(
+        "dependents",
+        "outside the workspace, the program installs, and the programs of the README and the guides build",
+        dependents::check,
+    )
+    .only(Tier::Full),
+    Step::new(
+        "bucket",
+        "a cluster stores more than its disks hold in a real S3 server, under kills and an outage",
+        runs::bucket,
+    )
+    .only(Tier::Full),
+    Step::new("drills", "every disaster recovery procedure of the manual preserves every owner's data", runs::drills)
+        .only(Tier::Full),
+    Step::new("ipfrs", "three members replicate the SledBlockStore of the crate ipfrs-storage", ipfrs).only(Tier::Full),
 ];
 
 /// The steps that `--quick` runs.
-pub(crate) const QUICK: [&str; 8] = ["fmt", "tidy", "arrows", "bare", "lock", "test", "clippy", "sim"];
+pub(crate) const QUICK: [&str; 9] = ["fmt", "tidy", "arrows", "bare", "features", "lock", "clippy", "sim", "test"];
 
 fn fmt(workspace: &Workspace) -> Result<()> {
     process::run(workspace.cargo().args(["fmt", "--all", "--check"]), minutes(2))
@@ -210,7 +155,7 @@ fn arrows(workspace: &Workspace) -> Result<()> {
     crate::arrows::Arrows::default().run(workspace)
 }
 
-/// The first tier doesn't build these workspaces, whose lock files also list the dependencies of our crates.
+/// Only `--full` and benchmarks build these workspaces, whose lock files also list the dependencies of our crates.
 fn lock(workspace: &Workspace) -> Result<()> {
     [IPFRS_MANIFEST, "tests/other-rafts/Cargo.toml"].into_iter().try_for_each(|manifest| {
         let mut cargo = workspace.cargo();
@@ -219,20 +164,24 @@ fn lock(workspace: &Workspace) -> Result<()> {
 }
 
 fn clippy(workspace: &Workspace) -> Result<()> {
-    let mut cargo = process::nice(&workspace.cargo());
+    let mut cargo = workspace.cargo();
     process::run_quoted(
         cargo.args(["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"]),
-        minutes(45),
+        minutes(60),
     )
 }
 
-/// Uses the command line, and so tests exactly what users type.
-fn test(workspace: &Workspace) -> Result<()> {
-    process::run_quoted(workspace.cargo().args(["xtask", "test"]), Duration::MAX)
+fn build_tests(workspace: &Workspace) -> Result<()> {
+    process::run_quoted(workspace.cargo().args(["test", "--no-run", "--locked", "--workspace"]), minutes(75))
 }
 
-fn test_rest(workspace: &Workspace) -> Result<()> {
-    process::run_quoted(workspace.cargo().args(["xtask", "test", "--rest"]), Duration::MAX)
+fn check_api(workspace: &Workspace) -> Result<()> {
+    Api::default().run(workspace)
+}
+
+/// Uses the command line, and so tests exactly what users type.
+fn test(workspace: &Workspace, options: &[&str]) -> Result<()> {
+    process::run_quoted(workspace.cargo().args(["xtask", "test"]).args(options), Duration::MAX)
 }
 
 fn tutorial(workspace: &Workspace) -> Result<()> {

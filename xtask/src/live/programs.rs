@@ -96,7 +96,7 @@ impl Programs {
 /// Builds `targets` from the same compiled crates as the tests, and returns the folder with the programs.
 pub fn build_as_tests(workspace: &Workspace, targets: &[&str]) -> Result<PathBuf> {
     setup::ensure(workspace)?;
-    process::run(workspace.cargo().args(["build", "--locked"]).args(FEATURES_OF_TESTS).args(targets), BUILD_TIME_MAX)?;
+    process::run(workspace.cargo().args(["build", "--locked", "--workspace"]).args(targets), BUILD_TIME_MAX)?;
     Ok(target(workspace)?.join("debug"))
 }
 
@@ -107,8 +107,5 @@ pub fn target(workspace: &Workspace) -> Result<PathBuf> {
     let folder = metadata["target_directory"].as_str().context("`cargo metadata` names no target folder")?;
     Ok(PathBuf::from(folder))
 }
-
-/// With the whole workspace and any example, cargo gives all dependencies the features that they have in the tests.
-pub(crate) const FEATURES_OF_TESTS: [&str; 2] = ["--workspace", "--example=tcp_transport"];
 
 const BUILD_TIME_MAX: Duration = Duration::from_secs(90 * 60);

@@ -13,12 +13,20 @@ pub(crate) struct TestFunction {
     pub(crate) package: String,
     pub(crate) file: PathBuf,
     pub(crate) name: String,
-    /// Whether it calls `sized` or `rounds` of `blockraft-test-inputs`.
+    /// Whether it does more at full size, by `sized` or `rounds` of `blockraft-test-inputs`.
     pub(crate) is_sized: bool,
 }
 
+/// How many seeds and rounds a test has at full size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Seeds {
+    /// As many as in the fast suite.
+    Few,
+    All,
+}
+
 /// The test functions of all crates of the workspace, except those whose names come from a macro.
-pub(crate) fn all(workspace: &Workspace) -> Result<Vec<TestFunction>> {
+pub(crate) fn all(workspace: &Workspace, seeds: Seeds) -> Result<Vec<TestFunction>> {
     let (members, mut functions) = (workspace.members()?, Vec::new());
     for file in workspace.files()?.iter().filter(|file| file.extension().is_some_and(|extension| extension == "rs")) {
         let directory = file.ancestors().find(|directory| workspace.root().join(directory).join("Cargo.toml").exists());
@@ -28,13 +36,14 @@ pub(crate) fn all(workspace: &Workspace) -> Result<Vec<TestFunction>> {
                 &member.name,
                 file,
                 &text.with_context(|| format!("can't read {}", file.display()))?,
+                seeds,
             )?);
         }
     }
     Ok(functions)
 }
 
-fn of_file(package: &str, file: &Path, text: &str) -> Result<Vec<TestFunction>> {
+fn of_file(package: &str, file: &Path, text: &str, seeds: Seeds) -> Result<Vec<TestFunction>> {
     let mut functions: Vec<TestFunction> = Vec::new();
     // The configuration of a `proptest!` block stands before its tests. All later tests of the file count as sized.
     let (mut is_in_test, mut has_sized_config) = (false, false);
@@ -47,7 +56,7 @@ fn of_file(package: &str, file: &Path, text: &str) -> Result<Vec<TestFunction>> 
                 functions.push(TestFunction { package, file, name, is_sized: has_sized_config });
             }
         }
-        if !calls_size(item.code) || WITHOUT_SIZES.contains(&package) {
+        if !grows(item.code, seeds) || WITHOUT_SIZES.contains(&package) {
             continue;
         }
         match functions.last_mut() {
@@ -64,9 +73,21 @@ fn of_file(package: &str, file: &Path, text: &str) -> Result<Vec<TestFunction>> 
     Ok(functions)
 }
 
-fn calls_size(code: &str) -> bool {
-    let mut calls = ["sized(", "rounds(", "rounds::<"].into_iter().flat_map(|call| code.match_indices(call));
-    calls.any(|(start, _)| !code[..start].ends_with(|before: char| before.is_alphanumeric() || before == '_'))
+/// Whether a line asks for more at full size than at the small one.
+fn grows(code: &str, seeds: Seeds) -> bool {
+    let calls = |name: &'static str| {
+        let is_in_word =
+            |start: usize| code[..start].ends_with(|before: char| before.is_alphanumeric() || before == '_');
+        code.match_indices(name).filter(move |(start, _)| !is_in_word(*start)).map(|(start, _)| &code[start..])
+    };
+    let has_equal_counts = |call: &str| {
+        call.split(['(', ')'])
+            .nth(1)
+            .and_then(|counts| counts.split_once(", "))
+            .is_some_and(|(small, full)| small == full)
+    };
+    calls("sized(").next().is_some()
+        || (seeds == Seeds::All && calls("rounds(").chain(calls("rounds::<")).any(|call| !has_equal_counts(call)))
 }
 
 /// A line that starts like this ends the function before it.
@@ -77,10 +98,11 @@ const WITHOUT_SIZES: [&str; 2] = ["blockraft-test-inputs", "xtask"];
 
 #[cfg(test)]
 mod tests {
-    use super::of_file;
+    use super::{Seeds, grows, of_file};
 
     fn found(lines: &[&str]) -> Result<Vec<(String, bool)>, String> {
-        let functions = of_file("a", "a.rs".as_ref(), &lines.join("\n")).map_err(|error| error.to_string())?;
+        let functions =
+            of_file("a", "a.rs".as_ref(), &lines.join("\n"), Seeds::All).map_err(|error| error.to_string())?;
         Ok(functions.into_iter().map(|function| (function.name, function.is_sized)).collect())
     }
 
@@ -93,6 +115,13 @@ mod tests {
         let expected = [("looping", true), ("plain", false), ("property", true), ("property", true)];
         let functions = found(&[&looping[..], &plain, &property, &property[1..], &generated].concat()).unwrap();
         assert_eq!(functions, expected.map(|(name, is_sized)| (name.to_owned(), is_sized)));
+    }
+
+    #[test]
+    fn a_test_is_repeated_only_if_it_would_do_more() {
+        let lines = ["sized(1, 2)", "rounds::<u32>(1, 2)", "0..rounds(24, 24) {", "rounds(9, 9) + sized(1, 2)"];
+        assert_eq!(lines.map(|line| grows(line, Seeds::All)), [true, true, false, true]);
+        assert_eq!(lines.map(|line| grows(line, Seeds::Few)), [true, false, false, true]);
     }
 
     #[test]

@@ -4,30 +4,28 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 
-use crate::process;
 use crate::seeded::selection::Selection;
 use crate::test::fast_suite;
-use crate::test::functions::{self, TestFunction};
+use crate::test::functions::{self, Seeds, TestFunction};
 use crate::test::runner::{CompiledTest, Runner};
 use crate::workspace::Workspace;
 
 /// Nextest's arguments for the tests that the fast suite leaves out, or runs at a smaller size.
-pub(crate) fn selection(workspace: &Workspace) -> Result<Vec<String>> {
-    let sized = functions::all(workspace)?.into_iter().filter(|function| function.is_sized);
+pub(crate) fn selection(workspace: &Workspace, seeds: Seeds) -> Result<Vec<String>> {
+    let sized = functions::all(workspace, seeds)?.into_iter().filter(|function| function.is_sized);
     let sized = sized.map(|TestFunction { package, name, .. }| format!("package({package}) & test(/\\b{name}$/)"));
     let filters = fast_suite::complement().into_iter().chain(sized).map(|filter| format!("--filterset={filter}"));
     Ok(["--workspace".to_owned()].into_iter().chain(filters).collect())
 }
 
-/// Fails if a test is in neither part, if both parts run it at the same size, or if they can't share their build.
-pub(crate) fn check(workspace: &Workspace, runner: &Runner<'_>) -> Result<()> {
-    check_features(workspace)?;
+/// Fails if a test is in neither part, or if both parts run it at the same size.
+pub(crate) fn check(workspace: &Workspace, runner: &Runner<'_>, seeds: Seeds) -> Result<()> {
     let mut fast = BTreeSet::new();
     for selection in fast_suite::selections() {
         fast.extend(runner.list(&selection)?);
     }
-    let (rest, all) = (runner.list(&selection(workspace)?)?, runner.list(&["--workspace".to_owned()])?);
-    let mut functions = functions::all(workspace)?;
+    let (rest, all) = (runner.list(&selection(workspace, seeds)?)?, runner.list(&["--workspace".to_owned()])?);
+    let mut functions = functions::all(workspace, seeds)?;
     let for_mutations = Selection::find(workspace)?;
     functions.retain(|function| !for_mutations.names().any(|name| *name == function.name));
     let mut errors = overlaps_and_gaps(&fast, &rest, &all, &functions);
@@ -78,25 +76,6 @@ fn key_of_function(function: &TestFunction) -> (&str, &str) {
 
 fn key_of_test(test: &CompiledTest) -> (&str, &str) {
     (&test.package, test.name.rsplit("::").next().unwrap_or_default())
-}
-
-/// Cargo compiles a dependency again, and everything above it, if the selected packages give it other features.
-fn check_features(workspace: &Workspace) -> Result<()> {
-    let features = |packages: &[String]| -> Result<BTreeSet<String>> {
-        let mut cargo = workspace.cargo();
-        cargo.args(["tree", "--locked", "--edges=normal,build,dev", "--prefix=none", "--format={p} {f}"]);
-        let tree = process::capture(cargo.args(packages))?;
-        Ok(tree.lines().map(|line| line.trim_end_matches("(*)").trim().to_owned()).collect())
-    };
-    let (fast, all) = (features(&fast_suite::packages())?, features(&["--workspace".to_owned()])?);
-    let different: Vec<&str> = fast.difference(&all).map(String::as_str).collect();
-    ensure!(
-        different.is_empty(),
-        "the fast suite would compile these again, with fewer features than the demo: {}\n  Fix: add the missing \
-         features to the dev-dependencies in tests/released/Cargo.toml.",
-        different.join("; ")
-    );
-    Ok(())
 }
 
 #[cfg(test)]

@@ -1,0 +1,37 @@
+//! Checks that plain cargo, the demo and every part of the tests share one build.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, ensure};
+
+use crate::process;
+use crate::test::fast_suite;
+use crate::workspace::Workspace;
+
+/// Cargo compiles a dependency again, and everything above it, if the selected targets give it other features.
+pub(crate) fn check(workspace: &Workspace) -> Result<()> {
+    let whole = ["--workspace".to_owned()];
+    let of_all_tests = features(workspace, WITH_TESTS, &whole)?;
+    for (build, edges, packages) in
+        [("`cargo build`", "normal,build", &whole[..]), ("the fast suite", WITH_TESTS, &fast_suite::packages())]
+    {
+        let different = Vec::from_iter(features(workspace, edges, packages)?.difference(&of_all_tests).cloned());
+        ensure!(
+            different.is_empty(),
+            "{build} gives these fewer features than `cargo test`: {}\n  Fix: add the missing features to the unused \
+             dependencies in tests/released/Cargo.toml.",
+            different.join("; ")
+        );
+    }
+    Ok(())
+}
+
+/// A line for each package, with its features.
+fn features(workspace: &Workspace, edges: &str, packages: &[String]) -> Result<BTreeSet<String>> {
+    let mut cargo = workspace.cargo();
+    cargo.args(["tree", "--locked", "--prefix=none", "--format={p} {f}", "--edges", edges]);
+    let tree = process::capture(cargo.args(packages))?;
+    Ok(tree.lines().map(|line| line.trim_end_matches("(*)").trim().to_owned()).collect())
+}
+
+const WITH_TESTS: &str = "normal,build,dev";
