@@ -1,4 +1,4 @@
-//! The data directories and the backup that the example `job-queue` of release 0.4.0 left when it was killed.
+//! The data directories and backups that the example `job-queue` of releases 0.4.0 and 0.5.0 left when it was killed.
 //!
 //! Job N has the payload `job N` and the request id `kN`, for N from 1 to 100. The databases hold about half of the
 //! jobs, and the redb logs hold the rest.
@@ -17,13 +17,39 @@ use crate::stored::archive::unpacked;
 
 #[tokio::test]
 async fn the_job_queue_of_6716dd11_keeps_its_jobs_and_request_ids() {
-    let archive = unpacked(COMMIT);
+    assert_members_keep_their_jobs(&RELEASE_0_4).await;
+}
+
+#[tokio::test]
+async fn the_job_queue_of_2b6153d4_keeps_its_jobs_and_request_ids() {
+    assert_members_keep_their_jobs(&RELEASE_0_5).await;
+}
+
+#[tokio::test]
+async fn the_job_queue_backup_of_6716dd11_restores_its_jobs_and_request_ids() {
+    assert_backup_restores_the_jobs(&RELEASE_0_4).await;
+}
+
+#[tokio::test]
+async fn the_job_queue_backup_of_2b6153d4_restores_its_jobs_and_request_ids() {
+    assert_backup_restores_the_jobs(&RELEASE_0_5).await;
+}
+
+struct Sample {
+    commit: &'static str,
+    backup: &'static str,
+    /// The stored addresses. The network is in memory, so no port is opened.
+    members: &'static str,
+}
+
+async fn assert_members_keep_their_jobs(sample: &Sample) {
+    let archive = unpacked(sample.commit);
     let mut jobs = JOBS;
     for _upgrade_then_restart in 0..2 {
         let network = Network::new();
         let start = |id| {
             let data = archive.path().join(format!("job-queue/data-{id}"));
-            builder(id, &data, &network).members(MEMBERS).start()
+            builder(id, &data, &network).members(sample.members).start()
         };
         let nodes = try_join_all([1, 2, 3].map(start)).await.unwrap();
         for node in &nodes {
@@ -36,13 +62,12 @@ async fn the_job_queue_of_6716dd11_keeps_its_jobs_and_request_ids() {
     }
 }
 
-#[tokio::test]
-async fn the_job_queue_backup_of_6716dd11_restores_its_jobs_and_request_ids() {
-    let archive = unpacked(COMMIT);
+async fn assert_backup_restores_the_jobs(sample: &Sample) {
+    let archive = unpacked(sample.commit);
     let data = archive.path().join("restored");
     fs::create_dir(&data).unwrap();
     let builder = builder(1, &data, &Network::new()).members("1=restored:1");
-    let node = builder.bootstrap_from(archive.path().join(BACKUP)).start().await.unwrap();
+    let node = builder.bootstrap_from(archive.path().join(sample.backup)).start().await.unwrap();
     assert_jobs_and_submit_one(&node, JOBS).await;
     node.shutdown().await;
 }
@@ -75,9 +100,16 @@ async fn assert_jobs_and_submit_one(node: &Node, count: u64) {
     assert_eq!(submit(next, next).await.unwrap(), Ok(Reply::Submitted(next)));
 }
 
-const COMMIT: &str = "6716dd11";
-const BACKUP: &str = "job-queue/data-1/backups/1798857715057.backup";
-const JOBS: u64 = 100;
+const RELEASE_0_4: Sample = Sample {
+    commit: "6716dd11",
+    backup: "job-queue/data-1/backups/1798857715057.backup",
+    members: "1=127.0.0.1:19061,2=127.0.0.1:19062,3=127.0.0.1:19063",
+};
 
-/// The stored addresses. The network is in memory, so no port is opened.
-const MEMBERS: &str = "1=127.0.0.1:19061,2=127.0.0.1:19062,3=127.0.0.1:19063";
+const RELEASE_0_5: Sample = Sample {
+    commit: "2b6153d4",
+    backup: "job-queue/data-1/backups/1798952254719.backup",
+    members: "1=127.0.0.1:20061,2=127.0.0.1:20062,3=127.0.0.1:20063",
+};
+
+const JOBS: u64 = 100;

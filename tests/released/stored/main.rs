@@ -1,4 +1,4 @@
-//! Data stored by the program of commit 868a06d, served and read by the current programs, and `RaftNode` data of 0.4.0.
+//! Data stored by the program of commit 868a06d, and by the `RaftNode` of 0.4.0 and 0.5.0, opened by the current code.
 //!
 //! The certificates of the clusters expire in December 2031. By then the authority in each cluster's folder has to
 //! issue new ones.
@@ -6,6 +6,7 @@
 #![expect(clippy::unwrap_used, reason = "in a test, a panic is how a claim fails")]
 
 mod archive;
+mod cid_blocks;
 mod cluster;
 mod job_queue;
 mod process;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use blockraft_blocks::fault::{Faults, FaultyStore};
 use blockraft_log_redb::RedbLog;
-use blockraft_raft::{Builder, Network, NodeId, RaftConfig, RaftNode};
+use blockraft_raft::{App, Builder, Network, NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::{Block, BlockStore, Blocks, Command, HashCode, MemoryStore};
 use futures::future::{join_all, try_join_all};
 
@@ -72,8 +72,9 @@ async fn start(archive: &Path, apps: [Blocks; 3]) -> Vec<RaftNode<Blocks>> {
     try_join_all((1..).zip(apps).map(start)).await.unwrap()
 }
 
-fn builder(id: u64, blocks: Blocks, archive: &Path, network: &Network) -> Builder<Blocks> {
-    RaftNode::builder(NodeId(id), blocks)
+/// Opens the directory `raft-ID` on a network in memory.
+pub(super) fn builder<A: App>(id: u64, app: A, archive: &Path, network: &Network) -> Builder<A> {
+    RaftNode::builder(NodeId(id), app)
         .config(RaftConfig::default().with_request_timeout(Duration::from_secs(60)))
         .on_disk(archive.join(format!("raft-{id}")), RedbLog::opener())
         .transport(network.clone())

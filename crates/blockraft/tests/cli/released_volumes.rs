@@ -9,6 +9,8 @@
 
 mod release_0_3;
 mod release_0_4;
+mod release_0_5;
+mod sample;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -86,8 +88,7 @@ impl Archive {
         let start = |name| {
             let secret = ClusterSecret::read(self.path("cluster.secret")).unwrap();
             let plan = ClusterPlan::new(name, &format!("m1={first},m2={second},m3={third}"), secret).unwrap();
-            let builder = self.builder(name).member_of(plan).swarm_opener(Arc::new(Libp2p));
-            self.runtime.block_on(builder.set("swarm_listen", "127.0.0.1:0").start()).unwrap()
+            self.start_with_swarm(self.builder(name).member_of(plan))
         };
         let servers = ["m1", "m2", "m3"].map(start);
         // Until then, a client would learn the stored addresses from the members, and dial them.
@@ -97,11 +98,21 @@ impl Archive {
         servers.into()
     }
 
-    /// Runs `backup restore` into the directory `restored`, and starts the new node.
+    fn start_with_swarm(&self, builder: ServerBuilder) -> Server {
+        let builder = builder.swarm_opener(Arc::new(Libp2p)).set("swarm_listen", "127.0.0.1:0");
+        self.runtime.block_on(builder.start()).unwrap()
+    }
+
+    /// Restores a new node, and starts it without a swarm.
     fn restore(&self, arguments: &str) -> Server {
+        self.runtime.block_on(self.restored(arguments).start()).unwrap()
+    }
+
+    /// Runs `backup restore` into the directory `restored`, and returns the builder of the new node.
+    fn restored(&self, arguments: &str) -> ServerBuilder {
         let address = free_addresses(1).remove(0);
         self.run(&format!("backup restore {arguments} --data restored --address {address} --with-tokens"));
-        self.runtime.block_on(self.builder("restored").start()).unwrap()
+        self.builder("restored")
     }
 
     fn builder(&self, volume: &str) -> ServerBuilder {
@@ -134,9 +145,12 @@ impl Archive {
         assert_eq!(self.state(server, client) + &added_state(&run), self.text("state.txt"), "node {}", server.id());
         let parse = |line: &str| serde_json::from_str::<serde_json::Map<String, Value>>(line).unwrap();
         let mut owners = Vec::from_iter(run("owner ls --json").text().lines().map(parse));
+        let recorded = Vec::from_iter(self.text("owners.json").lines().map(parse));
         // Releases up to 0.4.0 don't print this field.
-        assert!(owners.iter_mut().all(|owner| owner.remove("garbage_bytes").is_some_and(|bytes| bytes.is_u64())));
-        assert_eq!(owners, Vec::from_iter(self.text("owners.json").lines().map(parse)));
+        if !recorded[0].contains_key("garbage_bytes") {
+            assert!(owners.iter_mut().all(|owner| owner.remove("garbage_bytes").is_some_and(|bytes| bytes.is_u64())));
+        }
+        assert_eq!(owners, recorded);
         assert_eq!(run(list_pins).text(), self.text("pins.json"));
         assert_eq!(run("config get http_denylist").text(), self.text("denylist.txt"));
     }
