@@ -8,22 +8,27 @@
 //! of command lines and gateway requests has to get the same answers from the nodes as from Kubo. In a swarm on loopback,
 //! Kubo's daemons are the nodes' peers.
 //!
-//! If a client's interpreter is missing or its registry can't be reached, a `skipped:` line says so, and the rest runs.
+//! If a client or tool can't be installed, a `skipped:` line says so, and the rest runs. Only the JavaScript clients
+//! need npm.
 
 pub(crate) mod kit;
 
 mod answer;
+mod browser;
 mod cases;
 mod client;
 mod compare;
 mod daemon;
 mod folders;
 pub(crate) mod kubo;
+pub(crate) mod lineup;
 #[cfg(test)]
 mod manual;
 pub(crate) mod nginx;
 mod options;
 mod page;
+mod promtool;
+mod read_back;
 mod registry;
 mod row;
 pub(crate) mod rpc;
@@ -32,6 +37,7 @@ mod sample;
 mod script;
 mod sequences;
 mod side;
+mod stage;
 pub(crate) mod swarm;
 mod tally;
 pub(crate) mod tools;
@@ -51,11 +57,13 @@ use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::workspace::Workspace;
 
-use crate::clients::client::{Client, Task};
+use crate::clients::browser::Browser;
+use crate::clients::client::Task;
 use crate::clients::compare::Comparison;
 use crate::clients::folders::Folders;
-use crate::clients::kit::{Kit, WRONG_CID};
+use crate::clients::kit::{Dependencies, Kit, WRONG_CID};
 use crate::clients::kubo::{Kubo, LACKING};
+use crate::clients::lineup::{CAR_READER, Installed, Lineup, or_skip};
 use crate::clients::page::Page;
 use crate::clients::row::{Row, table};
 use crate::clients::sample::Sample;
@@ -116,9 +124,6 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        if self.page.is_chosen {
-            runtimes::check_node()?;
-        }
         let is_for_swarm = self.control.is_some_and(|control| control != Control::WrongCid);
         ensure!(self.swarm.swarm || !is_for_swarm, "this fault needs --swarm");
         let profile = match (self.swarm.swarm, self.only.as_deref()) {
@@ -130,10 +135,16 @@ impl Clients {
         let scratch = Scratch::claim(self.dir.as_deref(), "clients")?;
         let mut rows = Vec::new();
         let mut ends = Vec::new();
-        if !self.page.is_chosen {
+        if self.page.is_chosen {
+            ends.push(self.run_page(workspace, &programs, scratch.path(), &mut rows));
+        } else {
             ends.push(self.run_kubo(workspace, &programs, scratch.path(), &mut rows));
         }
-        if self.checks_all() || self.page.is_chosen {
+        if self.checks_all() || self.folders.alone {
+            let writers = || self.folders.check_writers(&programs, scratch.path(), self.control.is_some());
+            rows.push(stage::timed("MFS writers", writers));
+        }
+        if self.checks_all() {
             ends.push(self.run_scripts(workspace, &programs, scratch.path(), &mut rows));
         }
         print!("\n{}", table(&rows));
@@ -158,70 +169,75 @@ impl Clients {
         if self.control.is_some() {
             kit.expect_a_wrong_cid()?;
         }
-        let (clients, skipped) = if self.page.is_chosen {
-            kit.install_javascript()?;
-            (vec![Client::JavaScript], Vec::new())
-        } else {
-            Client::available(|client| client.install(&kit))?
-        };
-        for line in skipped {
+        let lineup = Lineup::decide(Installed {
+            javascript: stage::timed("installing the JavaScript clients", || kit.install_javascript()),
+            python: stage::timed("installing the Python client", || {
+                kit.install_python(Dependencies::Included).map(drop)
+            }),
+            promtool: stage::timed("installing promtool", tools::promtool),
+            browser: Browser::install(workspace, &folder.join("browser")),
+        })?;
+        for line in &lineup.skipped {
             println!("{line}");
         }
-        let mut members = Members::open(programs, &folder.join("cluster"), "")?;
-        let played = if self.page.is_chosen {
-            let chromium = tools::chromium().context(NO_CHROMIUM)?;
-            use_page(&mut members, &kit, &self.page, &chromium, folder).map(|row| rows.push(row))
-        } else if clients.contains(&Client::JavaScript) {
-            play(&mut members, &kit, &clients, folder, rows)
-                .and_then(|()| watch(&mut members, &kit, &self.page, workspace, folder, rows))
-        } else {
-            play(&mut members, &kit, &clients, folder, rows)
-        };
-        let mut failures = members.fallen();
-        failures.extend(played.err().map(|error| format!("{error:#}")));
-        ensure!(failures.is_empty(), "{}", failures.join("\n"));
-        Ok(())
+        stage::timed("clients, promtool and browser", || {
+            with_cluster(programs, folder, |members| {
+                play(members, &kit, &lineup, folder, rows)?;
+                watch(members, &lineup, &self.page, workspace, folder, rows)
+            })
+        })
+    }
+
+    fn run_page(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
+        let browser = Browser::install(workspace, &folder.join("browser"))?;
+        with_cluster(programs, folder, |members| {
+            use_page(members, &browser, &self.page, folder).map(|row| rows.push(row))
+        })
     }
 
     fn run_kubo(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
-        let Some(kubo) = Kubo::prepare(&folder.join("kubo"))? else {
+        let Some(kubo) = stage::timed("installing Kubo", || Kubo::prepare(&folder.join("kubo")))? else {
             ensure!(self.checks_all(), "{LACKING}");
             println!("skipped: {LACKING}");
             return Ok(());
         };
         if self.checks_all() || self.compare {
             let comparison = Comparison { only: self.only.as_deref(), control: self.control.is_some() };
-            let ended = Ended::of(|| comparison.check(workspace, programs, &kubo, &folder.join("comparison")));
+            let check = || comparison.check(workspace, programs, &kubo, &folder.join("comparison"));
+            let ended = stage::timed("table of cases", || Ended::of(check));
             rows.push(Row { scenario: "table of cases", client: "Kubo", place: 0, ended });
         }
         if self.checks_all() || self.folders.alone {
-            rows.extend(self.folders.check(programs, folder, self.control.is_some()));
+            let sequences = || self.folders.check_sequences(programs, folder, self.control.is_some());
+            rows.push(stage::timed("MFS sequences", sequences));
         }
         if self.checks_all() || self.swarm.swarm {
             let sizes = self.swarm.sizes(self.file_mib);
             let plan = Plan { workspace, programs, folder: folder.join("swarm"), sizes, control: self.control };
-            self.swarm.check(&plan, self.only.as_deref(), rows)?;
+            stage::timed("swarm", || self.swarm.check(&plan, self.only.as_deref(), rows))?;
         }
         if self.compare || self.folders.alone || self.swarm.swarm {
             return Ok(());
         }
-        let samples = self.samples(&kubo, folder)?;
         let ended = Ended::of(|| options::check(workspace, &kubo));
         rows.push(Row { scenario: "table of options", client: "Kubo", place: 0, ended });
-        if let Some(program) = tools::nginx()? {
-            let ended = Ended::of(|| nginx::check(workspace, programs, &kubo, &program, &folder.join("nginx")));
+        let program = stage::timed("installing nginx", tools::nginx);
+        if let Some(program) = if self.kubo { Some(program?) } else { or_skip(program, "the nginx test")? } {
+            let check = || nginx::check(workspace, programs, &kubo, &program, &folder.join("nginx"));
+            let ended = stage::timed("nginx", || Ended::of(check));
             rows.push(Row { scenario: "behind nginx", client: "Kubo and curl", place: 0, ended });
-        } else {
-            ensure!(!self.kubo, "{}", tools::NO_NGINX);
-            println!("skipped: {}", tools::NO_NGINX);
         }
+        stage::timed("uploads", || self.run_uploads(programs, &kubo, folder, rows))
+    }
+
+    fn run_uploads(&self, programs: &Programs, kubo: &Kubo, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
+        let samples = self.samples(kubo, folder)?;
         let cluster = folder.join("upload");
         for round in 1..=self.rounds.get() {
             for (scenario, sample) in &samples {
                 let mut members = Members::open(programs, &cluster, "")?;
                 let cast = members.cast()?;
-                let ended =
-                    Ended::of(|| upload::check(&mut members, cast, &kubo, sample, round, &cluster.join("copy")));
+                let ended = Ended::of(|| upload::check(&mut members, cast, kubo, sample, round, &cluster.join("copy")));
                 println!("round {round}, {scenario}: {}", ended.failure.as_deref().unwrap_or("ok"));
                 rows.push(Row { scenario, client: "Kubo", place: cast.own, ended });
                 drop(members);
@@ -247,15 +263,25 @@ impl Clients {
     }
 }
 
+/// Runs `scripts` against a new cluster, and fails if a node crashed meanwhile.
+fn with_cluster(programs: &Programs, folder: &Path, scripts: impl FnOnce(&mut Members) -> Result<()>) -> Result<()> {
+    let mut members = Members::open(programs, &folder.join("cluster"), "")?;
+    let played = scripts(&mut members);
+    let mut failures = members.fallen();
+    failures.extend(played.err().map(|error| format!("{error:#}")));
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
+}
+
 /// Runs all scripts one after another, since each removes all blocks without a pin.
-fn play(members: &mut Members, kit: &Kit, clients: &[Client], folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
-    for (place, client) in clients.iter().enumerate() {
+fn play(members: &mut Members, kit: &Kit, lineup: &Lineup, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
+    for (place, client) in lineup.clients.iter().enumerate() {
         let mut command = client.command(kit, Task::UseAll);
         command.arg(members.api(place)?);
         let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
         rows.push(Row { scenario: "all calls", client: client.name(), place, ended });
     }
-    for client in clients {
+    for client in &lineup.clients {
         let cast = members.cast()?;
         let mut command = client.command(kit, Task::UseAll);
         command.arg(members.api(cast.own)?);
@@ -269,15 +295,13 @@ fn play(members: &mut Members, kit: &Kit, clients: &[Client], folder: &Path, row
         command.arg(members.api(cast.own)?).arg(&list);
         let ended = run_and_kill(members, cast, command, ROUNDS_BEFORE, SCRIPT_TIME_MAX)?;
         rows.push(Row { scenario: "storing, leader killed", client: client.name(), place: cast.own, ended });
-        if clients.contains(&Client::JavaScript) {
-            let command = client::read_back(kit, &members.gateway(cast.other)?, &list);
+        let gateway = members.gateway_address(cast.other)?;
+        let ended = Ended::of(|| read_back::check(gateway, &list));
+        rows.push(Row { scenario: "reading back all that was stored", client: "gateway", place: cast.other, ended });
+        if lineup.has_car_reader {
+            let command = client::read_cars(kit, &members.gateway(cast.other)?, &list);
             let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
-            rows.push(Row {
-                scenario: "reading back all that was stored",
-                client: "gateway",
-                place: cast.other,
-                ended,
-            });
+            rows.push(Row { scenario: "reading back as CAR files", client: CAR_READER, place: cast.other, ended });
         }
         members.recover()?;
     }
@@ -287,36 +311,31 @@ fn play(members: &mut Members, kit: &Kit, clients: &[Client], folder: &Path, row
 /// Lets Prometheus judge metrics and alerts. A browser visits sites, and uses the web page while the leader is killed.
 fn watch(
     members: &mut Members,
-    kit: &Kit,
+    lineup: &Lineup,
     page: &Page,
     workspace: &Workspace,
     folder: &Path,
     rows: &mut Vec<Row>,
 ) -> Result<()> {
     let cast = members.cast()?;
-    if let Some(promtool) = tools::promtool()? {
-        let mut command = kit.node("promtool.js");
-        command.arg(members.api(cast.leader)?).arg(promtool).arg(workspace.root().join(ALERTS));
-        let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
+    if let Some(program) = &lineup.promtool {
+        let api = members.api_address(cast.leader)?;
+        let ended = Ended::of(|| promtool::check(workspace, program, api, folder));
         rows.push(Row { scenario: "metrics and alert rules", client: "promtool", place: cast.leader, ended });
-    } else {
-        println!("skipped: promtool is missing (on Debian: apt-get install prometheus)");
     }
-    let Some(chromium) = tools::chromium() else {
-        println!("skipped: {NO_CHROMIUM}");
-        return Ok(());
-    };
-    let mut command = kit.node("site.js");
-    command.arg(members.api(cast.own)?).arg(members.gateway(cast.other)?).arg(&chromium).arg(folder.join("site"));
+    let Some(browser) = &lineup.browser else { return Ok(()) };
+    let mut command = browser.script("site.js");
+    command.arg(members.api(cast.own)?).arg(members.gateway(cast.other)?);
+    command.arg(&browser.chromium).arg(folder.join("site"));
     let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
     rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", place: cast.own, ended });
-    rows.push(use_page(members, kit, page, &chromium, folder)?);
+    rows.push(use_page(members, browser, page, folder)?);
     Ok(())
 }
 
-fn use_page(members: &mut Members, kit: &Kit, page: &Page, chromium: &Path, folder: &Path) -> Result<Row> {
-    let (mut command, cast) = (page.script(members, kit, folder)?, members.cast()?);
-    command.arg(members.api(cast.own)?).arg(chromium).arg(folder.join("page"));
+fn use_page(members: &mut Members, browser: &Browser, page: &Page, folder: &Path) -> Result<Row> {
+    let (mut command, cast) = (page.script(members, browser, folder)?, members.cast()?);
+    command.arg(members.api(cast.own)?).arg(&browser.chromium).arg(folder.join("page"));
     let ended = run_and_kill(members, cast, command, 1, SCRIPT_TIME_MAX + page.filling_time_max())?;
     Ok(Row { scenario: "web page, leader killed", client: "Chromium", place: cast.own, ended })
 }
@@ -338,10 +357,6 @@ fn run_and_kill(members: &mut Members, cast: Cast, command: Command, before: usi
 
 /// The file for Kubo in a run with all clients.
 const SMALL_FILE_MIB: u32 = 40;
-
-const NO_CHROMIUM: &str = "Chromium is missing (on Debian: apt-get install chromium), or name it in BLOCKRAFT_CHROMIUM";
-
-const ALERTS: &str = "deploy/monitoring/alerts.yml";
 
 /// The beginning of a script's line after each step.
 const STEP_DONE: &str = "ok ";

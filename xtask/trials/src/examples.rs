@@ -42,7 +42,7 @@ Examples:
   cargo xtask clients
       Run the JavaScript and Python clients, and read every acknowledged write back through another node.
       Also runs --compare, --page, short rounds of --kubo, --folders and --swarm, and promtool on metrics and alerts.
-      Needs Node.js and Python. Parts are skipped without micromamba, Chromium or promtool.
+      A part that lacks npm, pip, micromamba, nginx, Chromium or promtool prints `skipped:`, and the rest runs.
   cargo xtask clients --compare
       Fail on any difference from an offline Kubo that docs/reference/compatibility.md doesn't explain.
       The cases are in tests/clients/table.

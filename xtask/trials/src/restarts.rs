@@ -16,6 +16,7 @@ use xtask::live::signal::Signal;
 use xtask::live::{wait, words};
 use xtask::workspace::Workspace;
 
+use crate::clients::lineup::or_skip;
 use crate::clients::nginx::{self, MANUAL_API, Manual};
 use crate::clients::tools;
 use crate::restarts::traffic::Traffic;
@@ -32,10 +33,7 @@ pub(crate) struct Restarts {
 
 impl Restarts {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        let Some(program) = tools::nginx()? else {
-            println!("skipped: {}", tools::NO_NGINX);
-            return Ok(());
-        };
+        let Some(program) = or_skip(tools::nginx(), "the rolling restart test")? else { return Ok(()) };
         let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
         let (manual, scratch) = (Manual::read(workspace)?, Scratch::claim(None, "restarts")?);
         let directory = scratch.path().join("cluster");

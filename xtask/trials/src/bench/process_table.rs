@@ -50,8 +50,14 @@ pub(crate) fn bytes_to_disk(id: u32) -> Result<u64> {
 pub(crate) fn cpu_seconds(id: u32) -> Result<f64> {
     let path = format!("/proc/{id}/stat");
     let text = fs::read_to_string(&path).with_context(|| format!("can't read {path}: Linux tells such things"))?;
-    let ticks = ticks(&text).with_context(|| format!("{path} tells no processor time"))?;
+    let ticks = ticks(&text, OWN_TIME).with_context(|| format!("{path} tells no processor time"))?;
     Ok(ticks as f64 / TICKS_PER_SECOND)
+}
+
+/// The processor time of this process and of the children that it has waited for; `None` without `/proc`.
+pub(crate) fn own_cpu_seconds() -> Option<f64> {
+    let text = fs::read_to_string("/proc/self/stat").ok()?;
+    Some((ticks(&text, OWN_TIME)? + ticks(&text, CHILDREN_TIME)?) as f64 / TICKS_PER_SECOND)
 }
 
 /// Waits until the processes take less than a fifth of a core, for at most half a minute. Then syncs the disk of
@@ -74,9 +80,9 @@ pub(crate) fn await_idle(ids: &[u32], folder: &Path) -> Result<()> {
 }
 
 /// The time in user mode and in the kernel. The program's name, which may have spaces, ends with the last bracket.
-fn ticks(text: &str) -> Option<u64> {
+fn ticks(text: &str, position: usize) -> Option<u64> {
     let (_, behind_name) = text.rsplit_once(')')?;
-    let mut fields = behind_name.split_whitespace().skip(11);
+    let mut fields = behind_name.split_whitespace().skip(position);
     let mut field = || fields.next()?.parse::<u64>().ok();
     Some(field()? + field()?)
 }
@@ -92,18 +98,22 @@ fn parse(text: &str, field: &str) -> Option<u64> {
     line.split_whitespace().next()?.parse().ok()
 }
 
+/// Positions in `/proc/ID/stat`, counted from the end of the name.
+const OWN_TIME: usize = 11;
+const CHILDREN_TIME: usize = 13;
+
 /// The unit of processor time that Linux reports to programs, whatever the kernel uses itself.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 #[cfg(test)]
 mod tests {
-    use super::{parse, ticks};
+    use super::{CHILDREN_TIME, OWN_TIME, parse, ticks};
 
     #[test]
     fn processor_time_is_found_behind_any_name() {
-        let text = "7 (a (b) c) S 1 7 7 0 -1 4194560 100 0 0 0 250 50 0 0 20 0 1 0";
-        assert_eq!(ticks(text), Some(300));
-        assert_eq!(ticks("7 (a) S 1"), None);
+        let text = "7 (a (b) c) S 1 7 7 0 -1 4194560 100 0 0 0 250 50 7 2 20 0 1 0";
+        assert_eq!((ticks(text, OWN_TIME), ticks(text, CHILDREN_TIME)), (Some(300), Some(9)));
+        assert_eq!(ticks("7 (a) S 1", OWN_TIME), None);
     }
 
     #[test]

@@ -3,10 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::Result;
-
 use crate::clients::kit::Kit;
-use crate::clients::registry::Unavailable;
 
 /// An unmodified client of Kubo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,31 +22,6 @@ pub(crate) enum Task {
 }
 
 impl Client {
-    /// Returns the clients that `install` could install, and a `skipped:` line for each one that is [`Unavailable`].
-    pub(crate) fn available(install: impl Fn(Self) -> Result<()>) -> Result<(Vec<Self>, Vec<String>)> {
-        let (mut clients, mut skipped) = (Vec::new(), Vec::new());
-        for (client, part) in [
-            (Self::JavaScript, "JavaScript part (kubo-rpc-client, reading back, promtool, Chromium)"),
-            (Self::Python, "Python part (ipfshttpclient)"),
-        ] {
-            match install(client) {
-                Ok(()) => clients.push(client),
-                Err(error) if error.is::<Unavailable>() => {
-                    skipped.push(format!("skipped: the {part} can't run: {error}"));
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        Ok((clients, skipped))
-    }
-
-    pub(crate) fn install(self, kit: &Kit) -> Result<()> {
-        match self {
-            Self::JavaScript => kit.install_javascript(),
-            Self::Python => kit.install_python(),
-        }
-    }
-
     /// The name of the client's package.
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -69,36 +41,9 @@ impl Client {
     }
 }
 
-/// The script for reading all files of `list` through a gateway.
-pub(crate) fn read_back(kit: &Kit, gateway: &str, list: &Path) -> Command {
-    let mut command = kit.node("read_back.js");
+/// The script that reads the CAR files of `list` through a gateway.
+pub(crate) fn read_cars(kit: &Kit, gateway: &str, list: &Path) -> Command {
+    let mut command = kit.node("read_cars.js");
     command.arg(gateway).arg(list);
     command
-}
-
-#[cfg(test)]
-mod tests {
-    use anyhow::{bail, ensure};
-
-    use super::{Client, Unavailable};
-
-    #[test]
-    fn an_unavailable_client_is_reported_and_the_other_still_runs() {
-        for (missing, other) in [(Client::JavaScript, Client::Python), (Client::Python, Client::JavaScript)] {
-            let install = |client: Client| {
-                ensure!(client != missing, Unavailable("no registry".to_owned()));
-                Ok(())
-            };
-            let (clients, skipped) = Client::available(install).unwrap();
-            assert_eq!((clients, skipped.len()), (vec![other], 1));
-            assert!(skipped[0].starts_with(&format!("skipped: the {missing:?} part")), "{skipped:?}");
-            assert!(skipped[0].ends_with("no registry"), "{skipped:?}");
-        }
-    }
-
-    #[test]
-    fn any_other_error_of_an_installation_fails() {
-        assert!(Client::available(|_| bail!("broken lock file")).is_err());
-        assert!(Client::available(|_| Ok(())).unwrap().1.is_empty());
-    }
 }

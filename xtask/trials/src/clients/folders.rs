@@ -35,12 +35,16 @@ pub(crate) struct Folders {
 }
 
 impl Folders {
-    pub(crate) fn check(&self, programs: &Programs, folder: &Path, control: bool) -> [Row; 2] {
-        let sequences = Ended::of(|| self.play(programs, folder, control));
+    /// Needs Kubo.
+    pub(crate) fn check_sequences(&self, programs: &Programs, folder: &Path, control: bool) -> Row {
+        let ended = Ended::of(|| self.play(programs, folder, control));
+        Row { scenario: "random sequences of ipfs files", client: "RPC", place: 0, ended }
+    }
+
+    pub(crate) fn check_writers(&self, programs: &Programs, folder: &Path, control: bool) -> Row {
         let time = Duration::from_secs(self.seconds);
-        let writers = Ended::of(|| writers::check(programs, &folder.join("writers"), time, control));
-        [("random sequences of ipfs files", sequences), ("three writers, nodes killed", writers)]
-            .map(|(scenario, ended)| Row { scenario, client: "RPC", place: 0, ended })
+        let ended = Ended::of(|| writers::check(programs, &folder.join("writers"), time, control));
+        Row { scenario: "three writers, nodes killed", client: "RPC", place: 0, ended }
     }
 
     fn play(&self, programs: &Programs, folder: &Path, control: bool) -> Result<()> {

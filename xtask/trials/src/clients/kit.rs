@@ -1,6 +1,5 @@
 //! The installed clients and their scripts.
 
-use std::ffi::OsStr;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::os::unix::fs::symlink;
@@ -10,16 +9,22 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use xtask::cache;
-use xtask::process;
 use xtask::workspace::Workspace;
 
-use crate::clients::registry::{INSTALL_TIME_MAX, NPM, PYPI};
+use crate::clients::registry::{NPM, PYPI};
 use crate::clients::runtimes;
 
 /// A copy of the scripts, with links to the installed packages.
 #[derive(Debug)]
 pub(crate) struct Kit {
     scripts: PathBuf,
+}
+
+/// Whether pip also installs the packages that the listed ones depend on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Dependencies {
+    Included,
+    Omitted,
 }
 
 impl Kit {
@@ -41,23 +46,35 @@ impl Kit {
         let read = |name| fs::read_to_string(self.scripts.join(name)).with_context(|| format!("can't read {name}"));
         check_lock(&read("package.json")?, &read("package-lock.json")?)?;
         runtimes::check_node()?;
-        self.install(&["package.json", "package-lock.json"], "node_modules", |folder| {
+        self.install(&["package.json", "package-lock.json"], "", "node_modules", |folder| {
             NPM.install(|| command_in(folder, "npm"))
         })
     }
 
-    /// Prepares for [`python`](Self::python).
-    pub(crate) fn install_python(&self) -> Result<()> {
-        runtimes::check_python()?;
-        self.install(&["requirements.txt"], "python", |folder| {
-            process::run(command_in(folder, "python3").args(["-m", "venv", "python"]), INSTALL_TIME_MAX)?;
-            PYPI.install(|| command_in(folder, folder.join(PYTHON)))
-        })
+    /// Prepares for [`python`](Self::python), and returns the directory of the packages.
+    ///
+    /// A virtual environment would take several seconds to install its own pip, so the packages get a plain directory.
+    pub(crate) fn install_python(&self, dependencies: Dependencies) -> Result<PathBuf> {
+        self.install(&["requirements.txt"], &runtimes::check_python()?, PYTHON_PACKAGES, |folder| {
+            PYPI.install(|| {
+                let mut python = command_in(folder, "python3");
+                python.envs(PIP_SETTINGS).envs((dependencies == Dependencies::Omitted).then_some(("PIP_NO_DEPS", "1")));
+                python
+            })
+        })?;
+        Ok(self.scripts.join(PYTHON_PACKAGES))
     }
 
-    /// Links the directory `packages`, which `create` makes from the files `pins` once per machine.
-    fn install(&self, pins: &[&str], packages: &str, create: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+    /// Links the directory `packages`, which `create` makes from the files `pins` once per machine and `runtime`.
+    fn install(
+        &self,
+        pins: &[&str],
+        runtime: &str,
+        packages: &str,
+        create: impl FnOnce(&Path) -> Result<()>,
+    ) -> Result<()> {
         let mut hasher = DefaultHasher::new();
+        runtime.hash(&mut hasher);
         for name in pins {
             fs::read(self.scripts.join(name)).with_context(|| format!("can't read {name}"))?.hash(&mut hasher);
         }
@@ -95,9 +112,9 @@ impl Kit {
     }
 
     pub(crate) fn python(&self, script: &str) -> Command {
-        let mut command = Command::new(self.scripts.join(PYTHON));
-        // Unbuffered output tells at once how far the script is.
-        command.arg("-u").arg(self.scripts.join(script));
+        let mut command = Command::new("python3");
+        // Unbuffered output tells at once how far the script is. `-S` hides the system's packages.
+        command.env("PYTHONPATH", self.scripts.join(PYTHON_PACKAGES)).args(["-u", "-S"]).arg(self.scripts.join(script));
         command
     }
 }
@@ -113,7 +130,7 @@ fn check_lock(manifest: &str, lock: &str) -> Result<()> {
     Ok(())
 }
 
-fn command_in(folder: &Path, program: impl AsRef<OsStr>) -> Command {
+fn command_in(folder: &Path, program: &str) -> Command {
     let mut command = Command::new(program);
     command.current_dir(folder);
     command
@@ -125,7 +142,12 @@ fn with_wrong_cid(script: &str) -> Result<String> {
     Ok(script.replacen(RIGHT_CID, WRONG_CID, 1))
 }
 
-const PYTHON: &str = "python/bin/python";
+/// The `--target` of [`PYPI`].
+const PYTHON_PACKAGES: &str = "python";
+
+/// Turns off pip's rules for installations into the system, which don't apply to `--target`.
+const PIP_SETTINGS: [(&str, &str); 3] =
+    [("PIP_USER", "0"), ("PIP_REQUIRE_VIRTUALENV", "0"), ("PIP_ROOT_USER_ACTION", "ignore")];
 
 /// The file `hello world`.
 const RIGHT_CID: &str = "Qmf412jQZiuVUtdgnB36FXFX7xg5V6KEbSJ4dpQuhkLyfD";

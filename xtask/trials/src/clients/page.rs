@@ -9,7 +9,7 @@ use anyhow::Result;
 use clap::Args;
 use xtask::live::members::Members;
 
-use crate::clients::kit::Kit;
+use crate::clients::browser::Browser;
 use crate::clients::rpc::Rpc;
 
 #[derive(Debug, Args)]
@@ -30,7 +30,7 @@ pub(crate) struct Page {
 
 impl Page {
     /// Prepares the cluster, and returns the script without its arguments.
-    pub(crate) fn script(&self, members: &Members, kit: &Kit, folder: &Path) -> Result<Command> {
+    pub(crate) fn script(&self, members: &Members, browser: &Browser, folder: &Path) -> Result<Command> {
         let run = |line: &str| members.blockraft(line.split(' '));
         run("ref set www bafkqaaa")?;
         let note = folder.join("kept.txt");
@@ -42,7 +42,7 @@ impl Page {
         run("config set http_sites www.localhost=www")?;
         run("owner set ann --ref ann-site")?;
         members.blockraft(["backup", "create", &folder.join("page-backups").to_string_lossy()])?;
-        let mut command = kit.node("page.js");
+        let mut command = browser.script("page.js");
         command.env("OWNER_TOKEN", token.trim()).env("PINS", self.pins.to_string());
         if let Some(picture) = &self.picture {
             for (owner, name, life, lines) in [("alice", "photos", "never", 400_000), ("ci", "nightly", "30d", 90_000)]

@@ -11,7 +11,7 @@ use xtask::process;
 #[derive(Debug)]
 pub(crate) struct Registry {
     name: &'static str,
-    /// Arguments for a single request, which gives up within half a minute.
+    /// Arguments for a single request, which gives up after about ten seconds.
     probe: &'static str,
     /// The probe's output contains one of these if the registry can't be reached.
     unreachable: &'static [&'static str],
@@ -42,7 +42,7 @@ impl Registry {
     }
 }
 
-/// The error for a client that this machine can't install, although nothing is wrong with the repository.
+/// The error for a client or tool that this machine can't install, although nothing is wrong with the repository.
 #[derive(Debug)]
 pub(crate) struct Unavailable(pub(crate) String);
 
@@ -62,7 +62,7 @@ fn failure(command: &mut Command) -> Result<Option<String>> {
 
 pub(crate) const NPM: Registry = Registry {
     name: "npm's registry",
-    probe: "ping --fetch-retries=1 --fetch-retry-mintimeout=1000 --fetch-timeout=10000",
+    probe: "ping --fetch-retries=1 --fetch-retry-mintimeout=1000 --fetch-timeout=5000",
     unreachable: &[
         "code EAI_AGAIN",
         "code ENOTFOUND",
@@ -87,7 +87,7 @@ pub(crate) const NPM: Registry = Registry {
 pub(crate) const PYPI: Registry = Registry {
     name: "PyPI",
     // Without `-vv`, pip reports an unreachable index like a missing package.
-    probe: "-m pip index versions pip -vv --disable-pip-version-check --retries=1 --timeout=10",
+    probe: "-m pip index versions pip -vv --disable-pip-version-check --retries=1 --timeout=5",
     unreachable: &[
         ": connection error: ",
         "too many 502 error responses",
@@ -95,12 +95,12 @@ pub(crate) const PYPI: Registry = Registry {
         "502 Server Error",
         "504 Server Error",
     ],
-    install: "-m pip install --quiet --disable-pip-version-check -r requirements.txt",
+    install: "-m pip install --quiet --disable-pip-version-check --no-compile --target python -r requirements.txt",
     offline: "--no-index",
     not_cached: "No matching distribution found",
 };
 
-pub(crate) const INSTALL_TIME_MAX: Duration = Duration::from_secs(5 * 60);
+const INSTALL_TIME_MAX: Duration = Duration::from_secs(5 * 60);
 
 #[cfg(test)]
 mod tests {

@@ -17,12 +17,12 @@ pub(crate) fn check_node() -> Result<()> {
     Ok(())
 }
 
-/// Fails with [`Unavailable`] and a remedy if Python or its virtual environments are missing.
-pub(crate) fn check_python() -> Result<()> {
-    let modules = process::capture(Command::new("python3").args(["-c", "import ensurepip, venv"]));
-    let missing = "Python 3 is needed, with its module `venv` (on Debian: apt-get install python3-venv)";
-    ensure!(modules.is_ok(), Unavailable(missing.to_owned()));
-    Ok(())
+/// Identifies the interpreter that packages are installed for. Fails with [`Unavailable`] and a remedy if Python or pip
+/// is missing.
+pub(crate) fn check_python() -> Result<String> {
+    let version = process::capture(Command::new("python3").args(["-c", "import pip, sys; print(sys.version)"]));
+    let missing = "Python 3 is needed, with pip (on Debian: apt-get install python3-pip)";
+    version.map_err(|_| Unavailable(missing.to_owned()).into())
 }
 
 /// Whether `version`, such as `v20.1.0`, is a supported release of Node.js.

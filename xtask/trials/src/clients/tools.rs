@@ -2,43 +2,64 @@
 
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Context, Result, ensure};
 use xtask::{apt, cache, process};
 
-/// Chromium, as `BLOCKRAFT_CHROMIUM` or the `PATH` names it; `None` if the installation fails.
-pub(crate) fn chromium() -> Option<PathBuf> {
+use crate::clients::registry::Unavailable;
+
+/// Chromium, as `BLOCKRAFT_CHROMIUM` or the `PATH` names it. Like all tools here, it is [`Unavailable`] if the
+/// installation fails.
+pub(crate) fn chromium() -> Result<PathBuf> {
     if let Some(chosen) = std::env::var_os("BLOCKRAFT_CHROMIUM") {
-        return Some(PathBuf::from(chosen));
+        return Ok(PathBuf::from(chosen));
     }
     let find = || ["chromium", "chromium-browser", "google-chrome"].into_iter().find(|name| process::exists(name));
-    find().or_else(|| apt::install_as_root("chromium").then(find).flatten()).map(PathBuf::from)
+    let found = find().or_else(|| apt::install_as_root("chromium").then(find).flatten());
+    found.map(PathBuf::from).with_context(|| missing("Chromium (or BLOCKRAFT_CHROMIUM)", "chromium"))
 }
 
-/// `promtool`; `None` if the installation fails.
-pub(crate) fn promtool() -> Result<Option<PathBuf>> {
+pub(crate) fn promtool() -> Result<PathBuf> {
     unpacked("promtool", "prometheus")
 }
 
-/// `age`; `None` if the installation fails.
-pub(crate) fn age() -> Result<Option<PathBuf>> {
+pub(crate) fn age() -> Result<PathBuf> {
     unpacked("age", "age")
 }
 
-/// `nginx`; `None` if the installation fails, or the installation of curl as the client.
-pub(crate) fn nginx() -> Result<Option<PathBuf>> {
-    let has_curl = process::exists("curl") || apt::install_as_root("curl");
-    Ok(unpacked("nginx", "nginx")?.filter(|_| has_curl))
+/// `nginx`. Also installs curl, as its client.
+pub(crate) fn nginx() -> Result<PathBuf> {
+    ensure!(process::exists("curl") || apt::install_as_root("curl"), missing("curl", "curl"));
+    unpacked("nginx", "nginx")
 }
 
 /// A program of the `PATH` or of a package. The package is only unpacked: an installation would start a service.
-fn unpacked(name: &str, package: &str) -> Result<Option<PathBuf>> {
+fn unpacked(name: &str, package: &str) -> Result<PathBuf> {
     if process::exists(name) {
-        return Ok(Some(PathBuf::from(name)));
+        return Ok(PathBuf::from(name));
     }
     let _lock = cache::lock(name)?;
     let folder = cache::folder()?.join(name);
     let find = || ["usr/bin", "usr/sbin"].iter().map(|below| folder.join(below).join(name)).find(|path| path.is_file());
-    Ok(find().or_else(|| apt::unpack(package, &folder).ok().and_then(|()| find())))
+    if find().is_none()
+        && let Err(error) = apt::unpack(package, &folder)
+    {
+        eprintln!("can't fetch {package}: {error:#}");
+    }
+    find().with_context(|| missing(name, package))
 }
 
-pub(crate) const NO_NGINX: &str = "nginx or curl is missing (on Debian: apt-get install nginx curl)";
+fn missing(name: &str, package: &str) -> Unavailable {
+    Unavailable(format!("{name} is missing (on Debian: apt-get install {package})"))
+}
+
+#[cfg(test)]
+mod tests {
+    use anyhow::Context as _;
+
+    use super::{Unavailable, missing};
+
+    #[test]
+    fn a_missing_tool_counts_as_unavailable() {
+        assert!(None::<()>.with_context(|| missing("age", "age")).unwrap_err().is::<Unavailable>());
+    }
+}

@@ -4,6 +4,7 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 
+use crate::clients::lineup::or_skip;
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::names::until_resolved;
 use crate::clients::swarm::peer::{Peer, Role};
@@ -68,7 +69,7 @@ fn use_cluster(site: &mut Site, backup: &[String], reader: &Peer) -> Result<Stri
 
 /// Checks that the `age` command turns an encrypted target into a valid clear one.
 fn decrypt_with_age(site: &mut Site) -> Result<()> {
-    let age = tools::age()?.context("age is missing (on Debian: apt-get install age)")?;
+    let Some(age) = or_skip(tools::age(), "the decryption with age")? else { return Ok(()) };
     site.export("age", &age.display().to_string());
     site.run("blockraft backup create encrypted --encryption-key backup.key")?;
     site.run(

@@ -11,7 +11,7 @@ use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, specification: Option<&Path>, steps: &mut Steps<'_>) -> Result<()> {
     let specification = specification.map(Path::canonicalize).transpose().context("can't find --specification")?;
-    let mut command = plan.kit()?.node("compliance.js");
+    let Some(mut command) = plan.javascript("pinning-service-compliance", "compliance.js")? else { return Ok(()) };
     let members = Members::open_each(plan.programs, &plan.folder.join("cluster"), NODES, |listen| {
         format!("swarm_fetch = true\nswarm_listen = \"{listen}\"\nhttp_tokens_on_loopback = true\n")
     })?;

@@ -1,6 +1,7 @@
 //! Pins that nobody can supply delay no other pin, and misbehaving peers cause no election and take bounded memory.
 
 use std::fs;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -18,9 +19,13 @@ use crate::clients::swarm::steps::Steps;
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let mut scene = Scene::open(plan, LOOPBACK, "")?;
     let origin = scene.peer(Role::Direct)?;
-    let leader = scene.members.cast()?.leader;
-    steps.run("misbehaving peers and 20 readers", ("js-libp2p", leader), || under_load(plan, &mut scene, &origin));
-    scene.members.recover()?;
+    if let Some(command) = plan.javascript("js-libp2p", "load.js")? {
+        let leader = scene.members.cast()?.leader;
+        steps.run("misbehaving peers and 20 readers", ("js-libp2p", leader), || {
+            under_load(plan, command, &mut scene, &origin)
+        });
+        scene.members.recover()?;
+    }
     steps.run("a good pin beside 100 stuck ones", ("/pins", 0), || beside_stuck_pins(plan, &scene, &origin));
     scene.close()
 }
@@ -62,8 +67,7 @@ fn beside_stuck_pins(plan: &Plan<'_>, scene: &Scene, origin: &Peer) -> Result<()
 }
 
 /// All of the load goes to the leader.
-fn under_load(plan: &Plan<'_>, scene: &mut Scene, origin: &Peer) -> Result<()> {
-    let mut command = plan.kit()?.node("load.js");
+fn under_load(plan: &Plan<'_>, mut command: Command, scene: &mut Scene, origin: &Peer) -> Result<()> {
     let options = ["--raw-leaves", "--chunker=size-1048576"];
     let cid = content::file(origin, &plan.folder, plan.sizes.file_mib.clamp(8, READ_MIB_MAX), &options)?;
     order(scene.nodes[0], &cid, &[origin.address()?])?;

@@ -1,6 +1,7 @@
 //! What a run in the swarm checks, at which sizes, and with which planted fault.
 
 use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -9,6 +10,7 @@ use xtask::live::programs::Programs;
 use xtask::workspace::Workspace;
 
 use crate::clients::kit::Kit;
+use crate::clients::lineup::or_skip;
 
 #[derive(Debug)]
 pub(crate) struct Plan<'a> {
@@ -99,11 +101,10 @@ impl Plan<'_> {
         self.control == Some(control)
     }
 
-    /// The scripts for Node.js. A part calls this once.
-    pub(crate) fn kit(&self) -> Result<Kit> {
+    /// The script of a JavaScript client, or `None` after a `skipped:` line. A part calls this once.
+    pub(crate) fn javascript(&self, client: &str, script: &str) -> Result<Option<Command>> {
         let kit = Kit::copy(self.workspace, "tests/clients/swarm", &self.folder.join("scripts"))?;
-        kit.install_javascript()?;
-        Ok(kit)
+        Ok(or_skip(kit.install_javascript(), client)?.map(|()| kit.node(script)))
     }
 
     /// The time for a step whose work grows with the sizes.

@@ -1,5 +1,7 @@
 //! After the origins have stopped, readers that know only the bootstrap peer get the same bytes from the nodes.
 
+use std::process::Command;
+
 use anyhow::{Context, Result, ensure};
 
 use crate::clients::kubo::output;
@@ -76,7 +78,9 @@ pub(crate) fn check(plan: &Plan<'_>, scene: &mut Scene, shelf: &Shelf, steps: &m
     if plan.sizes.round == Round::Whole {
         steps.run("reading all roots", ("fresh Kubo", 0), || all_roots(scene));
         steps.run("reading a file by its own CID", ("fresh Kubo", 0), || own_cid(scene));
-        steps.run("reading from each node, and by DHT", ("Helia", 0), || helia(plan, scene, shelf));
+        if let Some(command) = plan.javascript("Helia", "helia.js")? {
+            steps.run("reading from each node, and by DHT", ("Helia", 0), || helia(command, scene, shelf));
+        }
     }
     let cast = scene.members.cast()?;
     scene.members.kill(cast.leader);
@@ -85,11 +89,10 @@ pub(crate) fn check(plan: &Plan<'_>, scene: &mut Scene, shelf: &Shelf, steps: &m
     Ok(())
 }
 
-fn helia(plan: &Plan<'_>, scene: &Scene, shelf: &Shelf) -> Result<()> {
+fn helia(mut command: Command, scene: &Scene, shelf: &Shelf) -> Result<()> {
     ensure!(!shelf.small.is_empty(), "nothing was pinned");
     let files: Vec<_> =
         shelf.small.iter().chain(&shelf.file).map(|item| format!("{}={}", item.cid, item.digest)).collect();
-    let mut command = plan.kit()?.node("helia.js");
     command.arg(scene.bootstrap.address()?).arg(scene.addresses.join(",")).args(files);
     println!("{}", output(command)?);
     Ok(())

@@ -7,7 +7,6 @@ import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 
-import { create } from 'kubo-rpc-client'
 import { chromium } from 'playwright-core'
 
 const PATIENCE_MS = 30_000
@@ -18,18 +17,20 @@ if (!folder) {
   process.exit(2)
 }
 
-const client = create({ url: api })
+/** Calls the RPC, and returns the last JSON line of the response. */
+const rpc = async (command, body) => {
+  const response = await fetch(new URL(`/api/v0/${command}`, api), { method: 'POST', body })
+  const text = await response.text()
+  assert.equal(response.status, 200, `${command}: ${text}`)
+  return JSON.parse(text.trim().split('\n').at(-1))
+}
 const publish = async (files) => {
-  const entries = Object.entries(files).map(([path, content]) => ({ path, content }))
-  let root
-  for await (const added of client.addAll(entries, { cidVersion: 1, wrapWithDirectory: true })) root = added.cid
-  return root
+  const form = new FormData()
+  for (const [path, content] of Object.entries(files)) form.append('file', new Blob([content]), encodeURIComponent(path))
+  return (await rpc('add?cid-version=1&wrap-with-directory=true', form)).Hash
 }
 const subdomain = (root) => `http://${root}.ipfs.localhost:${new URL(gateway).port}`
-const isPinned = async (root) => {
-  for await (const pin of client.pin.ls({ type: 'recursive' })) if (pin.cid.equals(root)) return true
-  return false
-}
+const isPinned = async (root) => root in ((await rpc('pin/ls?type=recursive')).Keys ?? {})
 
 const secret = randomUUID()
 const shop = await publish({
