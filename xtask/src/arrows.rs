@@ -81,20 +81,3 @@ fn judge(faults: Vec<String>) -> Result<()> {
     }
     bail!("{} of the arrows above must not be", faults.len())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::{floors, rooms_of};
-    use crate::workspace::Workspace;
-
-    #[test]
-    fn this_house_has_no_arrow_that_points_up_or_in_a_circle() {
-        let workspace = Workspace::find().unwrap();
-        let members = workspace.members().unwrap();
-        let mut faults = floors::faults(&members);
-        for member in &members {
-            faults.extend(rooms_of(&workspace, member).unwrap().faults(&member.name));
-        }
-        assert!(faults.is_empty(), "{}", faults.join("\n\n"));
-    }
-}

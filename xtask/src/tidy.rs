@@ -64,16 +64,3 @@ fn findings(tree: &Tree) -> Vec<Finding> {
     ];
     checks.iter().flat_map(|check| check(tree)).collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::{Tree, findings};
-    use crate::workspace::Workspace;
-
-    #[test]
-    fn this_house_is_tidy() {
-        let tree = Tree::read(&Workspace::find().unwrap()).unwrap();
-        let findings: Vec<String> = findings(&tree).iter().map(ToString::to_string).collect();
-        assert!(findings.is_empty(), "{}", findings.join("\n"));
-    }
-}

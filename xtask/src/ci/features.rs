@@ -12,14 +12,16 @@ use crate::workspace::Workspace;
 pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let whole = ["--workspace".to_owned()];
     let of_all_tests = features(workspace, WITH_TESTS, &whole)?;
-    for (build, edges, packages) in
-        [("`cargo build`", "normal,build", &whole[..]), ("the fast suite", WITH_TESTS, &fast_suite::packages())]
-    {
+    for (build, edges, packages, manifest) in [
+        ("`cargo build`", WITHOUT_TESTS, &whole[..], "tests/released"),
+        ("the fast suite", WITH_TESTS, &fast_suite::packages(), "tests/released"),
+        ("`cargo xtask`", WITHOUT_TESTS, &["--package=xtask".to_owned()], "xtask"),
+    ] {
         let different = Vec::from_iter(features(workspace, edges, packages)?.difference(&of_all_tests).cloned());
         ensure!(
             different.is_empty(),
-            "{build} gives these fewer features than `cargo test`: {}\n  Fix: add the missing features to the unused \
-             dependencies in tests/released/Cargo.toml.",
+            "{build} gives these fewer features than `cargo test`: {}\n  Fix: add the missing features to the \
+             dependencies in {manifest}/Cargo.toml.",
             different.join("; ")
         );
     }
@@ -34,4 +36,5 @@ fn features(workspace: &Workspace, edges: &str, packages: &[String]) -> Result<B
     Ok(tree.lines().map(|line| line.trim_end_matches("(*)").trim().to_owned()).collect())
 }
 
+const WITHOUT_TESTS: &str = "normal,build";
 const WITH_TESTS: &str = "normal,build,dev";

@@ -49,7 +49,7 @@ fn lower_priority(queue: Queue) {
 mod tests {
     use std::sync::OnceLock;
 
-    use anyhow::{bail, ensure};
+    use anyhow::{Context, bail, ensure};
     use rustix::process::getpriority_process;
 
     use super::{Instant, Queue, Step, Workspace, run};
@@ -63,11 +63,14 @@ mod tests {
     fn queues_overlap_and_a_step_waits_for_the_queue_that_it_names() {
         static STARTED: OnceLock<()> = OnceLock::new();
         static BUILT: OnceLock<()> = OnceLock::new();
-        let build = |_: &Workspace| Ok(*BUILT.get_or_init(|| *STARTED.wait()));
-        let test = |_: &Workspace| BUILT.get().copied().ok_or_else(|| anyhow::anyhow!("too early"));
+        let build = |_: &Workspace| {
+            STARTED.wait();
+            BUILT.set(()).ok().context("built twice")
+        };
+        let test = |_: &Workspace| BUILT.get().copied().context("too early");
         let steps = [
             Step::new("build", "", build).on(Queue::Compiler),
-            Step::new("cluster", "", |_| Ok(*STARTED.get_or_init(|| ()))),
+            Step::new("cluster", "", |_| STARTED.set(()).ok().context("started twice")),
             Step::new("test", "", test).after(Queue::Compiler),
         ];
         assert_eq!(outcomes(&steps), [("build", true), ("cluster", true), ("test", true)]);
