@@ -213,7 +213,9 @@ impl Clients {
         }
         if self.checks_all() || self.swarm.swarm {
             let sizes = self.swarm.sizes(self.file_mib);
-            let plan = Plan { workspace, programs, folder: folder.join("swarm"), sizes, control: self.control };
+            let needs_clients = self.only.is_some() || self.control.is_some();
+            let plan =
+                Plan { workspace, programs, folder: folder.join("swarm"), sizes, control: self.control, needs_clients };
             stage::timed("swarm", || self.swarm.check(&plan, self.only.as_deref(), rows))?;
         }
         if self.compare || self.folders.alone || self.swarm.swarm {

@@ -20,6 +20,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) folder: PathBuf,
     pub(crate) sizes: Sizes,
     pub(crate) control: Option<Control>,
+    /// Whether the user named a part or a control, which must then fail if its client is missing.
+    pub(crate) needs_clients: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -104,7 +106,8 @@ impl Plan<'_> {
     /// The script of a JavaScript client, or `None` after a `skipped:` line. A part calls this once.
     pub(crate) fn javascript(&self, client: &str, script: &str) -> Result<Option<Command>> {
         let kit = Kit::copy(self.workspace, "tests/clients/swarm", &self.folder.join("scripts"))?;
-        Ok(or_skip(kit.install_javascript(), client)?.map(|()| kit.node(script)))
+        let installed = kit.install_javascript().map(|()| kit.node(script));
+        if self.needs_clients { installed.map(Some) } else { or_skip(installed, client) }
     }
 
     /// The time for a step whose work grows with the sizes.
