@@ -24,8 +24,8 @@ use crate::{process, rustdoc, setup};
 /// doesn't detect changed types of arguments, results or fields; the programs in tests/released cover many of those.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Api {
-    /// Check only these crates
-    #[arg(long = "package", short, value_name = "CRATE")]
+    /// All crates are checked together, since their APIs contain each other's types
+    #[arg(long = "package", short, value_name = "CRATE", hide = true)]
     packages: Vec<String>,
 
     /// Compare with this commit instead of the last release, whose API is stored in tests/released
@@ -45,16 +45,14 @@ impl Api {
         if self.save {
             return store(workspace, &of_commit(workspace, LAST_RELEASE, &work)?);
         }
-        let (release, mut old) = match &self.against {
+        let (release, old) = match &self.against {
             Some(commit) => (commit.as_str(), of_commit(workspace, commit, &work)?),
             None => (LAST_RELEASE, stored(workspace)?),
         };
-        let mut new = merged(workspace.root(), &rustdoc::of_workspace(workspace)?)?;
+        let new = merged(workspace.root(), &rustdoc::of_workspace(workspace)?)?;
         ensure!(old["format_version"] == new["format_version"], "the toolchain's JSON format has changed\n  {SAVE}");
         if !self.packages.is_empty() {
-            let known = keep_packages(&mut new, &self.packages);
-            keep_packages(&mut old, &self.packages);
-            ensure!(known == self.packages.len(), "not all are published libraries: {}", self.packages.join(", "));
+            println!("One run covers all crates, and not only {}.", self.packages.join(", "));
         }
         let mut errors = own_findings(&Exports::of(&old), &Exports::of(&new));
         errors.extend(semver_checks(&old, &new, &work).err().map(|error| format!("{error:#}")));
@@ -88,16 +86,6 @@ fn semver_checks(old: &Value, new: &Value, work: &Path) -> Result<()> {
     // Judged by version numbers, a step from 0.1 to 0.2 would allow every break.
     check.current_dir(work).args(["semver-checks", "--release-type=minor"]);
     process::run_quoted(check.args(["--baseline-rustdoc=old.json", "--current-rustdoc=new.json"]), LIMIT)
-}
-
-/// Leaves only `packages` in the root of a merged crate, and returns how many of them it has.
-fn keep_packages(api: &mut Value, packages: &[String]) -> usize {
-    let names: Vec<String> = packages.iter().map(|package| package.replace('-', "_")).collect();
-    let mut modules = api["index"]["0"]["inner"]["module"]["items"].as_array().cloned().unwrap_or_default();
-    modules.retain(|id| names.iter().any(|name| api["index"][id.to_string()]["name"] == *name));
-    let count = modules.len();
-    api["index"]["0"]["inner"]["module"]["items"] = modules.into();
-    count
 }
 
 fn of_commit(workspace: &Workspace, commit: &str, work: &Path) -> Result<Value> {
@@ -153,7 +141,8 @@ const SAVE: &str = "Fix: run `cargo xtask api --save`.";
 /// The version has to read the JSON of the pinned toolchain.
 const SEMVER_CHECKS: Tool = Tool { name: "cargo-semver-checks", version: "0.51.0" };
 
-const LIMIT: Duration = Duration::from_secs(45 * 60);
+/// In CI, the tool gets only the CPU time that the tests leave.
+const LIMIT: Duration = Duration::from_secs(3 * 60 * 60);
 
 #[cfg(test)]
 mod tests;

@@ -48,7 +48,7 @@ pub(crate) fn of_checkout(workspace: &Workspace, checkout: &Path) -> Result<Path
 
 fn command(workspace: &Workspace) -> Result<Command> {
     let mut cargo = workspace.cargo();
-    cargo.args(["doc", "--no-deps", "--locked", "--workspace", "--lib"]);
+    cargo.args(["doc", "--no-deps", "--locked", "--keep-going", "--workspace", "--lib"]);
     // The variables of `cargo clippy -- -D warnings`. With others, cargo would check our crates once more.
     let sysroot = process::capture(workspace.rustc().args(["--print", "sysroot"]))?;
     if let Ok(driver) = Path::new(sysroot.trim()).join("bin/clippy-driver").canonicalize() {

@@ -59,4 +59,6 @@ pub(crate) fn install_packages(specifications: &[&str], prefix: &Path) -> Result
 }
 
 const DOWNLOAD_TIME_MAX: Duration = Duration::from_secs(5 * 60);
-const BUILD_TIME_MAX: Duration = Duration::from_secs(45 * 60);
+
+/// In CI, a build may get only the CPU time that the tests leave.
+const BUILD_TIME_MAX: Duration = Duration::from_secs(3 * 60 * 60);

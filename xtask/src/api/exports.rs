@@ -78,7 +78,7 @@ fn gives_reason(item: &Value) -> bool {
     attributes(item).any(|attribute| attribute.contains("clippy::exhaustive_") && attribute.contains("reason"))
 }
 
-fn is_hidden(item: &Value) -> bool {
+pub(crate) fn is_hidden(item: &Value) -> bool {
     attributes(item).any(|attribute| attribute == "#[doc(hidden)]")
 }
 

@@ -8,6 +8,8 @@ use std::collections::{HashMap, VecDeque};
 use anyhow::{Context, Result};
 use serde_json::{Map, Value, json};
 
+use crate::api::exports::is_hidden;
+
 /// The merged crate. Ids are assigned in the order of first use, so equal inputs give equal results.
 pub(crate) fn merge(crates: &[Value]) -> Result<Value> {
     let first = crates.first().context("no crate is published")?;
@@ -111,7 +113,9 @@ impl<'a> Merger<'a> {
                 let index = &self.crates[owner]["index"];
                 for (name, value) in fields {
                     if let ("items" | "impls" | "implementations", Value::Array(ids)) = (name.as_str(), &mut *value) {
-                        ids.retain(|id| is_api(&index[id.to_string()]));
+                        ids.retain(|id| {
+                            index.get(id.to_string()).is_some_and(|item| is_api(item) && !is_hidden_path(item))
+                        });
                     }
                     self.renumber(owner, value);
                 }
@@ -125,6 +129,13 @@ impl<'a> Merger<'a> {
 fn is_api(item: &Value) -> bool {
     (item["visibility"] == "public" || item["visibility"] == "default")
         && item["inner"]["impl"]["blanket_impl"].is_null()
+}
+
+/// The tool takes a trait for sealed if it uses a type that has a hidden path, even beside a public one.
+fn is_hidden_path(item: &Value) -> bool {
+    ["use", "module"].iter().any(|kind| item["inner"].get(kind).is_some())
+        && is_hidden(item)
+        && item["deprecation"].is_null()
 }
 
 fn kind_and_path(summary: &Value) -> String {

@@ -48,6 +48,13 @@ fn of_the_private_items_only_fields_and_sealing_traits_remain() {
 }
 
 #[test]
+fn hidden_paths_are_left_out() {
+    let api =
+        api("pub struct Id;", "#[doc(hidden)] pub use lower::Id; #[doc(hidden)] pub mod all { pub use lower::*; }");
+    assert_eq!(named(&api, "upper")[0]["inner"]["module"]["items"], Value::Array(Vec::new()));
+}
+
+#[test]
 fn a_new_type_must_be_able_to_grow_or_say_why_not() {
     let old = api("", "pub enum Released { A }");
     let lower = "pub enum Released { A }

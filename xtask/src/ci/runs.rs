@@ -89,7 +89,7 @@ pub(crate) fn clients(workspace: &Workspace) -> Result<()> {
 /// Counts seeds and not seconds, so that all machines meet the same situations.
 pub(crate) fn sim(workspace: &Workspace, arguments: &str) -> Result<()> {
     let mut simulator = Command::new(build(workspace)?.join("blockraft-sim"));
-    process::run_quoted(simulator.args(arguments.split(' ')), 3 * LIMIT)
+    process::run_quoted(simulator.args(arguments.split(' ')), 8 * LIMIT)
 }
 
 fn trial(workspace: &Workspace, arguments: &str) -> Result<()> {

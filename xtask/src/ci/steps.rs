@@ -101,7 +101,7 @@ pub(crate) const STEPS: &[Step] = &[
         .on(Queue::Idle)
         .after(Queue::Compiler),
     // The simulator's own tests run the seeds below 70.
-    Step::new("sim", "simulated clusters up to seed 200 violate no invariant", |workspace| {
+    Step::new("sim", "simulated clusters with the seeds 70 to 199 violate no invariant", |workspace| {
         runs::sim(workspace, "--from 70 --to 200")
     })
     .on(Queue::Idle)
