@@ -294,7 +294,7 @@ impl GradualRun {
         Ok(GraphOutcome::ReferenceMoved)
     }
 
-    /// The complete pin that keeps `root` for the [mutable folders](crate::folders).
+    /// The complete pin that keeps `root` for MFS.
     pub(crate) fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&Target>) -> Result<Option<PinId>, RowError> {
         let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
         let pins = self.named(dag, None, root, PinMode::Recursive, &Label::folders_pin())?;

@@ -1,7 +1,7 @@
 //! The frames of [`GraphOperation`] and [`GraphAnswer`].
 //!
 //! Like the request for put times, they have types of their own beside [`Request`](crate::client::Request) and
-//! [`Response`]: a node of an older release refuses the request as malformed.
+//! `Response`: a node of an older release refuses the request as malformed.
 
 use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_frames::kind::Kind;
