@@ -84,9 +84,12 @@ impl Budget {
     }
 }
 
+/// `blockraft-released` isn't published, and names libp2p only to enable a feature for the whole workspace.
 fn further_users_of_libp2p(inverted_tree: &str) -> Vec<&str> {
     let packages = inverted_tree.lines().filter_map(|line| line.split_whitespace().next());
-    packages.filter(|package| !["libp2p", "blockraft-swarm", "blockraft"].contains(package)).collect()
+    packages
+        .filter(|package| !["libp2p", "blockraft-swarm", "blockraft", "blockraft-released"].contains(package))
+        .collect()
 }
 
 /// Lines of `cargo tree` that name storage, network or a runtime. Of tokio, `sync` and the I/O traits are allowed.
