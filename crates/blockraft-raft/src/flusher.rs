@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::app::App;
+use crate::observer::{Measurement, Observer};
 use crate::snapshot::Snapshot;
 use crate::state::{Replica, State};
 use crate::storage::checked_file;
@@ -22,6 +23,7 @@ use crate::storage::files::{Files, SNAPSHOT};
 pub(crate) struct Flusher<A> {
     pub(crate) state: Arc<State<A>>,
     pub(crate) files: Arc<dyn Files>,
+    pub(crate) observer: Arc<Observer>,
     pub(crate) has_database: bool,
     /// About the bytes of all entries applied since the start.
     pub(crate) applied_bytes: AtomicU64,
@@ -41,9 +43,15 @@ struct Stored {
 }
 
 impl<A: App> Flusher<A> {
-    pub(crate) fn new(replica: &mut Replica<A>, state: Arc<State<A>>, files: Arc<dyn Files>) -> Self {
+    pub(crate) fn new(
+        replica: &mut Replica<A>,
+        state: Arc<State<A>>,
+        files: Arc<dyn Files>,
+        observer: Arc<Observer>,
+    ) -> Self {
         let stored = Mutex::new(Stored::new(replica.applied.anchor(), 0, files.as_ref()));
-        Self { state, files, has_database: replica.app.database().is_some(), applied_bytes: AtomicU64::new(0), stored }
+        let has_database = replica.app.database().is_some();
+        Self { state, files, observer, has_database, applied_bytes: AtomicU64::new(0), stored }
     }
 
     pub(crate) fn anchor(&self) -> Anchor {
@@ -101,6 +109,7 @@ impl<A: App> Flusher<A> {
     fn write(&self, stored: &mut Stored, take: fn(&A) -> Option<Snapshot>) -> io::Result<()> {
         let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
         let Some((applied, snapshot)) = self.state.freeze_with(take)? else { return Ok(()) };
+        let _timer = self.observer.time(Measurement::Snapshot);
         checked_file::write(self.files.as_ref(), SNAPSHOT, &applied, snapshot)?;
         *stored = Stored::new(applied.anchor(), applied_bytes, self.files.as_ref());
         Ok(())

@@ -89,6 +89,7 @@ mod member_list;
 mod message;
 mod monitor;
 mod node;
+mod observer;
 mod opened;
 mod outbox;
 mod policy;
@@ -105,6 +106,7 @@ mod storage;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod timed_log;
 mod transfer;
 mod upgrade;
 mod versions;
@@ -124,6 +126,7 @@ pub use error::{Error, ErrorKind};
 pub use health::PeerHealth;
 pub use leadership::Leadership;
 pub use node::RaftNode;
+pub use observer::{Measurement, MemberStatus, RequestKind, RequestOutcome};
 #[doc(hidden)]
 pub use repair::Peers;
 pub use repair::Repairer;

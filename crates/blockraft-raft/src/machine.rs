@@ -14,6 +14,7 @@ use crate::applied::Applied;
 use crate::batch;
 use crate::digest::{Digests, Subject};
 use crate::flusher::Flusher;
+use crate::observer::{Measurement, Observer};
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::{Replica, State};
 use crate::storage::checked_file;
@@ -69,8 +70,9 @@ impl<A: App> Machine<A> {
         state: Arc<State<A>>,
         writes: Arc<Writes<A::Reply>>,
         files: Arc<dyn Files>,
+        observer: Arc<Observer>,
     ) -> Self {
-        let flusher = Arc::new(Flusher::new(&mut replica, state, files));
+        let flusher = Arc::new(Flusher::new(&mut replica, state, files, observer));
         writes.skipped(replica.applied.executed(writes.own.node));
         flusher.state.set(Some(replica));
         Self { flusher, writes, digests: Arc::default(), is_stopping: Arc::default() }
@@ -141,6 +143,7 @@ impl<A: App> StateMachine for Machine<A> {
     }
 
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<()>, ApplyError> {
+        let _timer = self.flusher.observer.time(Measurement::Apply);
         // A transaction ends at a marker, because snapshots see only committed states.
         for part in entries.split_inclusive(|entry| batch::as_marker(entry).is_some()) {
             self.execute(part)?;

@@ -28,6 +28,7 @@ use crate::health::Health;
 use crate::inbox::Inbox;
 use crate::machine::Machine;
 use crate::monitor::monitor;
+use crate::observer::report_statuses;
 use crate::opened::{Joined, Opened};
 use crate::outbox::SparingOutbox;
 use crate::policy::{Policy, REDIAL_TIME};
@@ -83,8 +84,9 @@ impl<A: App> Member<A> {
             Some(genesis) => genesis,
             None => self.find_group(opened.app.app_version()).await?,
         };
-        let first = genesis.clone();
-        let Joined { replica, log, log_state, in_force, marks } = self.blocking(move || opened.join(first)).await??;
+        let (first, observer) = (genesis.clone(), Arc::clone(&self.shared.observer));
+        let Joined { replica, log, log_state, in_force, marks } =
+            self.blocking(move || opened.join(first, observer)).await??;
         if self.listed.len() == 1 && 1 < in_force.members().count() {
             warn!(node = self.own.node.0, "list_names_no_other_member");
         }
@@ -149,6 +151,7 @@ impl<A: App> Member<A> {
                 Arc::clone(state),
                 Arc::clone(&self.shared.writes),
                 Arc::clone(&self.files),
+                Arc::clone(&self.shared.observer),
             ),
             gate: Gate(Arc::clone(&transfers)),
         };
@@ -261,6 +264,7 @@ impl<A: App> Member<A> {
         let (fence, memberships) = (Arc::clone(running.requests.removal_fence()), running.driver.memberships());
         tasks.spawn(async move { fence.maintain(memberships).await });
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
+        tasks.spawn(report_statuses(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, repairs));
         (receiving, Peers::new(Arc::<Running<A>>::clone(running), files(), self.own.boot.0, responses))
     }

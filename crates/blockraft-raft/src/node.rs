@@ -13,6 +13,7 @@ use crate::app::App;
 use crate::batch::{COMMAND_BYTES_MAX, Call};
 use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
 use crate::leadership::Leadership;
+use crate::observer::RequestKind;
 use crate::running::Running;
 use crate::shared::Shared;
 use crate::snapshot::{append_readable, encode_readable};
@@ -44,7 +45,7 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "propose", alias = "client_write")]
     pub fn append_entry(&self, command: A::Command) -> impl Future<Output = Result<A::Reply, Error>> + Send {
         let call = encode_call::<A>(&command, core::iter::empty());
-        async move { Ok(self.write(call?).await?.1) }
+        async move { Ok(self.timed_write(call).await?.1) }
     }
 
     /// Replicates `commands` as a unit, and returns their replies. This is much faster than a call for each command.
@@ -72,7 +73,8 @@ impl<A: App> RaftNode<A> {
     /// # Errors
     /// [`ErrorKind::Unavailable`], or the reason of a stop.
     pub async fn read<T>(&self, read: impl FnOnce(&A) -> T) -> Result<T, Error> {
-        self.in_time(async { Ok(self.look(self.caught_up().await?, read).await) }).await
+        let timer = self.shared().observer.request(RequestKind::Read);
+        timer.end(self.in_time(async { Ok(self.look(self.caught_up().await?, read).await) }).await)
     }
 
     /// As [`read`](Self::read), on a thread that may block, so that a slow read can't delay heartbeats.
@@ -86,6 +88,11 @@ impl<A: App> RaftNode<A> {
         &self,
         read: impl FnOnce(&A) -> T + Send + 'static,
     ) -> Result<T, Error> {
+        let timer = self.shared().observer.request(RequestKind::Read);
+        timer.end(self.read_on_thread(read).await)
+    }
+
+    async fn read_on_thread<T: Send + 'static>(&self, read: impl FnOnce(&A) -> T + Send + 'static) -> Result<T, Error> {
         let deadline = Instant::now() + self.0.shared.request_timeout;
         let running = self.in_time(self.caught_up()).await?;
         match running.state.read_blocking(deadline.saturating_duration_since(Instant::now()), read).await {
@@ -246,6 +253,14 @@ impl<A: App> RaftNode<A> {
         &self.0.shared
     }
 
+    async fn timed_write(&self, call: Result<(Call, u32), Error>) -> Result<Replies<A::Reply>, Error> {
+        let timer = self.shared().observer.request(RequestKind::Write);
+        timer.end(match call {
+            Ok(call) => self.write(call).await,
+            Err(error) => Err(error),
+        })
+    }
+
     async fn write(&self, (call, version): (Call, u32)) -> Result<Replies<A::Reply>, Error> {
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
@@ -261,7 +276,7 @@ impl<A: App> RaftNode<A> {
 
     async fn write_all(&self, call: Option<Result<(Call, u32), Error>>) -> Result<Vec<A::Reply>, Error> {
         let Some(call) = call else { return Ok(Vec::new()) };
-        let (mut replies, last) = self.write(call?).await?;
+        let (mut replies, last) = self.timed_write(call).await?;
         replies.push(last);
         Ok(replies)
     }

@@ -16,10 +16,12 @@ use crate::app::App;
 use crate::applied::Applied;
 use crate::error::{Error, ErrorKind, failed, lost};
 use crate::machine::load;
+use crate::observer::Observer;
 use crate::state::Replica;
 use crate::storage::checked_file::unreadable;
 use crate::storage::files::{FROM_BACKUP, Files, RESTORING, SNAPSHOT, WITNESS, if_found};
 use crate::storage::identity::{GROUP, Identity};
+use crate::timed_log::TimedLog;
 use crate::{backup, recovery, versions};
 
 /// How a member may come to have a group of its own.
@@ -144,7 +146,7 @@ impl<A: App> Opened<A> {
     }
 
     /// Records the group if it is new, and starts the log.
-    pub(crate) fn join(mut self, genesis: Membership) -> Result<Joined<A>, Error> {
+    pub(crate) fn join(mut self, genesis: Membership, observer: Arc<Observer>) -> Result<Joined<A>, Error> {
         if self.has_imported_backup {
             backup::adopt(&self.files, genesis.clone()).map_err(self.unwritable())?;
         }
@@ -161,6 +163,7 @@ impl<A: App> Opened<A> {
         let Self { app, applied, log, files, .. } = self;
         let applied = applied.unwrap_or_else(|| Applied::new(genesis));
         let in_force = log_state.memberships.last().map_or(&applied.membership, |(_, newest)| newest).clone();
+        let log = Box::new(TimedLog { log, observer });
         let log = if files.blocks() { LogThread::start(log) } else { LogThread::start_in_loop(log) };
         let log = log.map_err(failed(format!("opening the log in {files}")))?;
         Ok(Joined { replica: Replica { app, applied }, log, log_state, in_force, marks: marks_of(files.read(WITNESS)) })

@@ -11,6 +11,7 @@ use tokio::sync::{Notify, watch};
 use crate::app::App;
 use crate::error::{Error, ErrorKind, superseded};
 use crate::leadership::Leadership;
+use crate::observer::{Observer, report_stop};
 use crate::running::Running;
 use crate::writes::Writes;
 
@@ -18,6 +19,7 @@ pub(crate) struct Shared<A: App> {
     pub(crate) phase: watch::Sender<Phase<A>>,
     pub(crate) writes: Arc<Writes<A::Reply>>,
     pub(crate) leadership: watch::Sender<Leadership>,
+    pub(crate) observer: Arc<Observer>,
     pub(crate) shutdown: Notify,
     pub(crate) request_timeout: Duration,
 }
@@ -31,7 +33,8 @@ pub(crate) enum Phase<A: App> {
 impl<A: App> Shared<A> {
     pub(crate) fn new(own: Peer, request_timeout: Duration) -> Self {
         let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own)));
-        Self { phase, writes, leadership: watch::Sender::default(), shutdown: Notify::new(), request_timeout }
+        let observer = Arc::default();
+        Self { phase, writes, leadership: watch::Sender::default(), observer, shutdown: Notify::new(), request_timeout }
     }
 
     pub(crate) fn end_leadership(&self) {
@@ -108,6 +111,7 @@ impl<A: App> Drop for StopNotice<A> {
         let mut stats = self.shared.stats();
         (stats.state, stats.leader) = (Role::Learner, None);
         self.shared.end_leadership();
+        report_stop(&self.shared);
         self.shared.writes.close(&self.reason);
         self.shared.phase.send_replace(Phase::Stopped(self.reason.clone(), stats));
     }

@@ -1,0 +1,256 @@
+//! Reports a member's measurements to one function of the user.
+//!
+//! Without that function, a measurement costs one atomic load, and no timer runs.
+
+use core::fmt;
+use core::panic::AssertUnwindSafe;
+use core::time::Duration;
+use std::panic::catch_unwind;
+use std::sync::{Arc, OnceLock};
+
+use blockraft_driver::RaftStats;
+use blockraft_types::{LogIndex, Role};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
+
+use crate::app::App;
+use crate::error::{Error, ErrorKind};
+use crate::health::PeerHealth;
+use crate::node::RaftNode;
+use crate::running::Running;
+use crate::shared::{Phase, Shared};
+
+/// What a member reports to the function that you pass to [`RaftNode::observe`].
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Measurement<'a> {
+    /// The member's state. Reported during `observe`, every second, whenever the role, the term or the leader changes,
+    /// and when the member stops. These reports never overlap.
+    Status(&'a MemberStatus),
+    /// A call on this member has ended.
+    #[non_exhaustive]
+    Request {
+        /// What the caller asked for.
+        kind: RequestKind,
+        /// How the call ended.
+        outcome: RequestOutcome,
+        /// The time since the call's future was first polled.
+        time: Duration,
+    },
+    /// The time to apply one batch of log entries, including the wait for running reads and the database's commit.
+    Apply(Duration),
+    /// The time of one synced write to the log.
+    LogSync(Duration),
+    /// The time to write, or fail to write, the member's snapshot file.
+    Snapshot(Duration),
+}
+
+/// The calls that [`Measurement::Request`] reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum RequestKind {
+    /// [`append_entry`](RaftNode::append_entry), or [`append_entries`](RaftNode::append_entries) with any commands.
+    Write,
+    /// [`read`](RaftNode::read) or [`read_blocking`](RaftNode::read_blocking).
+    Read,
+}
+
+/// How a call ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum RequestOutcome {
+    /// The call returned a value.
+    Ok,
+    /// The call returned an error of this kind.
+    Error(ErrorKind),
+    /// The caller dropped the future. A command may still take effect.
+    Cancelled,
+}
+
+/// The value of [`Measurement::Status`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct MemberStatus {
+    /// As [`RaftNode::stats`].
+    pub stats: RaftStats,
+    /// As [`RaftNode::peers`].
+    pub peers: Vec<PeerHealth>,
+    /// The last entry of the log.
+    pub last_index: LogIndex,
+    /// The size of the entries in the log, without the storage engine's overhead.
+    pub log_bytes: u64,
+    /// The log writes since the start that took longer than an election timeout.
+    pub log_write_stalls: u64,
+    /// The messages from other members that were dropped since the start, because this member couldn't keep up.
+    pub messages_dropped: u64,
+    /// Whether the member has stopped. If so, this is the last status.
+    pub has_stopped: bool,
+}
+
+impl<A: App> RaftNode<A> {
+    /// Calls `observer` with each of this member's measurements from now on. `blockraft-raft-metrics` uses this to feed
+    /// the `metrics` crate; call it yourself for another metrics system.
+    ///
+    /// `observer` runs on the member's own task and threads, and on those of callers, so it must be quick and must not
+    /// block. Its panics are ignored. It must not own a handle of this member, or dropping the other handles won't stop
+    /// the member.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Invalid`] if the member already has an observer.
+    #[doc(alias = "metrics")]
+    pub fn observe(&self, observer: impl Fn(Measurement<'_>) + Send + Sync + 'static) -> Result<(), Error> {
+        let shared = self.shared();
+        if shared.observer.function.set(Box::new(observer)).is_err() {
+            return Err(ErrorKind::Invalid.saying("this member already has an observer"));
+        }
+        report_status(shared);
+        shared.observer.attached.notify_one();
+        Ok(())
+    }
+}
+
+/// The place for a member's observer.
+#[derive(Default)]
+pub(crate) struct Observer {
+    function: OnceLock<Function>,
+    attached: Notify,
+    /// Locked while a status is taken and reported, so that an older status never follows a newer one.
+    stop: Mutex<Stop>,
+}
+
+type Function = Box<dyn Fn(Measurement<'_>) + Send + Sync>;
+
+#[derive(Default, PartialEq, Eq)]
+enum Stop {
+    #[default]
+    NotYet,
+    Unreported,
+    Reported,
+}
+
+impl Observer {
+    /// Reports the time until the result is dropped.
+    pub(crate) fn time(&self, measurement: fn(Duration) -> Measurement<'static>) -> Timer<'_> {
+        Timer { observer: self, start: self.now(), measurement }
+    }
+
+    pub(crate) fn request(&self, kind: RequestKind) -> RequestTimer<'_> {
+        RequestTimer { observer: self, start: self.now(), kind, outcome: RequestOutcome::Cancelled }
+    }
+
+    fn now(&self) -> Option<Instant> {
+        self.function.get().map(|_| Instant::now())
+    }
+
+    /// Reports are made in destructors, where a second panic would abort the process.
+    fn report(&self, measurement: Measurement<'_>) {
+        if let Some(function) = self.function.get() {
+            let _shown_by_the_panic_hook = catch_unwind(AssertUnwindSafe(|| function(measurement)));
+        }
+    }
+}
+
+impl fmt::Debug for Observer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Observer").finish_non_exhaustive()
+    }
+}
+
+pub(crate) struct Timer<'a> {
+    observer: &'a Observer,
+    start: Option<Instant>,
+    measurement: fn(Duration) -> Measurement<'static>,
+}
+
+impl Drop for Timer<'_> {
+    fn drop(&mut self) {
+        if let Some(start) = self.start {
+            self.observer.report((self.measurement)(start.elapsed()));
+        }
+    }
+}
+
+/// Reports a request as cancelled, unless [`end`](Self::end) is called.
+pub(crate) struct RequestTimer<'a> {
+    observer: &'a Observer,
+    start: Option<Instant>,
+    kind: RequestKind,
+    outcome: RequestOutcome,
+}
+
+impl RequestTimer<'_> {
+    pub(crate) fn end<T>(mut self, result: Result<T, Error>) -> Result<T, Error> {
+        self.outcome = result.as_ref().map_or_else(|error| RequestOutcome::Error(error.kind()), |_| RequestOutcome::Ok);
+        result
+    }
+}
+
+impl Drop for RequestTimer<'_> {
+    fn drop(&mut self) {
+        if let Some(start) = self.start {
+            let (kind, outcome) = (self.kind, self.outcome);
+            self.observer.report(Measurement::Request { kind, outcome, time: start.elapsed() });
+        }
+    }
+}
+
+/// Runs in the driver's task, so it sees each role that the driver has when it yields.
+pub(crate) async fn report_statuses<A: App>(running: Arc<Running<A>>, shared: Arc<Shared<A>>) {
+    shared.observer.attached.notified().await;
+    let mut roles = running.roles.clone();
+    loop {
+        roles.mark_unchanged();
+        report_status(&shared);
+        tokio::select! {
+            biased;
+            _ = running.driver.stopped() => return report_stop(&shared),
+            Ok(()) = roles.changed() => {}
+            () = sleep(STATUS_INTERVAL) => {}
+        }
+    }
+}
+
+/// Reports the last status, now or when an observer is attached.
+pub(crate) fn report_stop<A: App>(shared: &Shared<A>) {
+    let mut stop = shared.observer.stop.lock();
+    if *stop == Stop::NotYet {
+        *stop = Stop::Unreported;
+    }
+    drop(stop);
+    report_status(shared);
+}
+
+fn report_status<A: App>(shared: &Shared<A>) {
+    let mut stop = shared.observer.stop.lock();
+    if shared.observer.function.get().is_none() || *stop == Stop::Reported {
+        return;
+    }
+    let mut status = current_status(shared);
+    if *stop == Stop::Unreported {
+        (*stop, status.has_stopped) = (Stop::Reported, true);
+        (status.stats.state, status.stats.leader, status.peers) = (Role::Learner, None, Vec::new());
+    }
+    shared.observer.report(Measurement::Status(&status));
+}
+
+fn current_status<A: App>(shared: &Shared<A>) -> MemberStatus {
+    let mut status = MemberStatus {
+        stats: shared.stats(),
+        peers: Vec::new(),
+        last_index: LogIndex::ZERO,
+        log_bytes: 0,
+        log_write_stalls: 0,
+        messages_dropped: 0,
+        has_stopped: false,
+    };
+    let running = if let Phase::Running(running) = &*shared.phase.borrow() { Some(Arc::clone(running)) } else { None };
+    if let Some(running) = running {
+        let driver = running.driver.status();
+        (status.peers, status.last_index, status.log_bytes) = (running.peers(), driver.last().index, driver.log_bytes);
+        (status.log_write_stalls, status.messages_dropped) = (driver.persist_stalls, driver.messages_dropped);
+    }
+    status
+}
+
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
