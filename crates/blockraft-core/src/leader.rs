@@ -26,6 +26,7 @@ use crate::ready::{
 };
 use crate::reconfiguration::{self, Planned, Request};
 use crate::status::ProgressStatus;
+use crate::successor;
 use crate::transit::Transit;
 use crate::transition::Transition;
 
@@ -533,9 +534,8 @@ impl Leader {
 
     /// The voter that could take over soonest.
     fn successor(&self, member: &Member) -> Option<NodeId> {
-        let able =
-            self.members().filter(|(node, progress)| member.membership().is_voter(**node) && !progress.is_fenced());
-        able.max_by_key(|(_, progress)| progress.match_index()).map(|(node, _)| *node)
+        let followers = self.members().map(|(node, progress)| (*node, progress.status()));
+        successor::ranked(member.membership(), followers, None, member.election_ticks_max()).first().copied()
     }
 }
 

@@ -224,6 +224,7 @@
 //! | [`restored.rs`](../src/blockraft_core/restored.rs.html) | the durable state from which a member starts |
 //! | [`config.rs`](../src/blockraft_core/config.rs.html) | settings and limits |
 //! | [`status.rs`](../src/blockraft_core/status.rs.html) | a member's observable state |
+//! | [`successor.rs`](../src/blockraft_core/successor.rs.html) | chooses the voter that takes over from a leader |
 //!
 //! `src/tests/paper.rs` tests each claim of the paper, and `src/tests/pitfalls.rs` tests for known bugs of other
 //! implementations. `src/tests/teeth.rs` runs mutation tests: it injects the bugs listed in the repository's
@@ -323,6 +324,7 @@ mod spare;
 pub mod config;
 pub mod restored;
 pub mod status;
+mod successor;
 
 pub use alarm::{Alarm, Proof};
 pub use append_range::{AppendRange, AppendSent};
@@ -335,6 +337,7 @@ pub use restored::{RestoreError, Restored};
 pub use sealed::Sealed;
 pub use snapshot::{Snapshot, SnapshotOffer};
 pub use status::Status;
+pub use successor::Unfit;
 pub use transit::Transit;
 
 #[cfg(test)]

@@ -525,20 +525,18 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         if self.leaving.is_some() {
             return;
         }
-        self.leaving = Some(self.tick + u64::from(self.config.handover_ticks_max));
-        let status = self.replica.status().core;
-        let successor = status.progress.iter().filter(|(node, _)| status.membership.is_voter(**node));
-        if let Some((&to, _)) = successor.max_by_key(|(_, progress)| progress.match_index) {
+        let silence_max = self.config.replica.core.options().election_ticks_max;
+        let successor = self.replica.status().core.successors(silence_max).first().copied();
+        self.leaving = Some(self.tick + successor.map_or(0, |_| u64::from(self.config.handover_ticks_max)));
+        if let Some(to) = successor {
             info!(to = to.0, "handing_over");
             self.replica.step(Event::TransferLeadership { to });
         }
     }
 
-    /// Whether the member may stop: it doesn't lead, is alone in the group, or has reached the deadline.
+    /// Whether the member may stop: it doesn't lead, or has reached the deadline, which is at once without a successor.
     fn has_left(&self) -> bool {
-        let Some(deadline) = self.leaving else { return false };
-        let alone = || self.replica.status().core.progress.is_empty();
-        deadline <= self.tick || self.replica.role().role != Role::Leader || alone()
+        self.leaving.is_some_and(|deadline| deadline <= self.tick || self.replica.role().role != Role::Leader)
     }
 
     const fn next_ticket(&mut self) -> u64 {

@@ -6,7 +6,6 @@
 //! handovers as the group has voters.
 
 use blockraft_core::Status;
-use blockraft_core::status::{ProgressState, ProgressStatus};
 use blockraft_types::{NodeId, Term};
 
 #[derive(Debug, Default)]
@@ -34,16 +33,12 @@ impl Handover {
     /// The voter that is to take over from the leader with this `status`; `None` if no other voter is reachable and up
     /// to date.
     pub(crate) fn begin(&mut self, tick: u64, status: &Status, silence_max: u32) -> Option<NodeId> {
-        let able = |(&node, progress): (&NodeId, &ProgressStatus)| {
-            let up = progress.state == ProgressState::Replicate && progress.silent_ticks < silence_max;
-            let level = progress.waiting_for.is_none() && status.commit_index <= progress.match_index;
-            (status.membership.is_voter(node) && up && level).then_some(node)
-        };
+        let able = |node: &NodeId| status.check_successor(*node, status.commit_index, silence_max).is_ok();
         // The voter asked before in the same term didn't take the role: the others come first.
         let term = status.hard_state.term;
         let behind = self.last.filter(|last| last.term == term).map_or(status.id, |last| last.to);
         // In the order of ids, beginning after `behind`.
-        let to = status.progress.iter().filter_map(able).min_by_key(|node| (*node <= behind, *node))?;
+        let to = status.successors(silence_max).into_iter().filter(able).min_by_key(|node| (*node <= behind, *node))?;
         self.last = Some(Attempt { tick, term, to });
         Some(to)
     }

@@ -1,9 +1,8 @@
 //! Transfers leadership at an operator's request.
 
-use core::cmp::Reverse;
 use core::time::Duration;
 
-use blockraft_core::status::ProgressState;
+use blockraft_core::Unfit;
 use blockraft_types::{LogIndex, NodeId};
 use blockraft_wire::client::{LeaderTransfer, TransferRefusal};
 use tokio::time::{Instant, sleep, timeout};
@@ -50,36 +49,27 @@ impl Node {
             return Err(TransferRefusal::NotLeader);
         }
         let (status, full) = (self.status(), self.full_members());
-        let (core, membership) = (&status.driver.core, &status.driver.core.membership);
-        let rank = |node: NodeId| {
-            if !membership.voters.contains_key(&node) {
-                let is_member = membership.learners.contains_key(&node) || membership.outgoing.contains_key(&node);
-                return Err(if is_member {
-                    TransferRefusal::NotAVoter(node)
-                } else {
-                    TransferRefusal::NotAMember(node)
-                });
+        let (core, silence_max) = (&status.driver.core, self.shared.election_ticks_min);
+        let is_connected = |node| status.peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
+        let check = |node: NodeId| match core.check_successor(node, goal, silence_max) {
+            Err(Unfit::NotAVoter) if core.membership.incarnation(node).is_some() => {
+                Err(TransferRefusal::NotAVoter(node))
             }
+            Err(Unfit::NotAVoter) => Err(TransferRefusal::NotAMember(node)),
             // The status of a new leader has no progress for a few ticks.
-            let progress = core.progress.get(&node).ok_or(TransferRefusal::Behind(node))?;
-            let is_connected = status.peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
-            if !is_connected || self.shared.election_ticks_min <= progress.silent_ticks {
-                Err(TransferRefusal::Down(node))
-            } else if full.contains(&node) {
-                Err(TransferRefusal::DiskFull(node))
-            } else if progress.match_index < goal || progress.state == ProgressState::Fenced {
-                Err(TransferRefusal::Behind(node))
-            } else {
-                Ok((progress.match_index, Reverse(progress.silent_ticks)))
-            }
+            _ if !core.progress.contains_key(&node) => Err(TransferRefusal::Behind(node)),
+            fit if fit == Err(Unfit::Silent) || !is_connected(node) => Err(TransferRefusal::Down(node)),
+            _ if full.contains(&node) => Err(TransferRefusal::DiskFull(node)),
+            // Under load, a follower nearly always waits for the payload of a recent entry.
+            Ok(()) | Err(Unfit::WaitingForPayload) => Ok(node),
+            Err(_) => Err(TransferRefusal::Behind(node)),
         };
         if let Some(node) = wanted {
-            return rank(node).map(|_| node);
+            return check(node);
         }
-        let others = membership.voters.keys().copied().filter(|node| *node != status.node());
-        let best = others.clone().filter_map(|node| Some((rank(node).ok()?, node))).max();
-        best.map(|(_, node)| node).ok_or_else(|| {
-            let mut refusals = others.filter_map(|node| rank(node).err());
+        core.successors(silence_max).into_iter().find_map(|node| check(node).ok()).ok_or_else(|| {
+            let others = core.membership.voters.keys().filter(|node| **node != status.node());
+            let mut refusals = others.filter_map(|node| check(*node).err());
             refusals
                 .find(|refusal| matches!(refusal, TransferRefusal::Behind(_)))
                 .unwrap_or(TransferRefusal::NoCandidate)

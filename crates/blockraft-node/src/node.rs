@@ -547,9 +547,7 @@ impl Node {
     pub async fn finish(&self, patience: Duration) {
         self.shared.writer.close();
         self.shared.requests.finish(patience).await;
-        let core = self.shared.driver.status().core;
-        let voters = core.progress.iter().filter(|(node, _)| core.membership.is_voter(**node));
-        if let Some((&to, _)) = voters.max_by_key(|(_, progress)| progress.match_index) {
+        if let Some(&to) = self.shared.driver.status().core.successors(self.shared.election_ticks_min).first() {
             self.transfer_leadership(to);
         }
     }

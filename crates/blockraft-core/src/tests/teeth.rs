@@ -16,7 +16,7 @@ use super::paper;
 use super::simulation::run;
 use super::snapshots;
 use super::stale_promotion::a_promotion_outlives_its_leader;
-use crate::planted;
+use crate::{planted, successor};
 
 const TICKS: u64 = 1200;
 
@@ -42,6 +42,7 @@ fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
         paper::s5_4_1_a_vote_goes_only_to_a_log_that_is_at_least_as_up_to_date();
         paper::s8_only_a_reply_to_a_later_heartbeat_confirms_a_read();
         paper::t6_4_a_follower_confirms_no_read_unless_it_forms_a_quorum_with_the_leader();
+        successor::tests::a_live_voter_that_is_behind_is_preferred_to_a_silent_fenced_or_outgoing_one();
         snapshots::a_snapshot_replaces_a_longer_log_that_contradicts_it();
     }));
     planted::choose(None);

@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 
+use blockraft_core::status::{ProgressState, ProgressStatus};
 use blockraft_types::{HardState, LogIndex, Membership, Position, Role};
 
 use super::*;

@@ -16,7 +16,7 @@ use crate::log_thread::LogThread;
 use crate::outbox::{Dispatch, Outbox};
 use crate::proposal::{NotProposed, ProposeError, Unknown};
 use crate::read::{Following, ReadError};
-use crate::status::RoleStatus;
+use crate::status::{DriverStatus, RoleStatus};
 use crate::stop::{StopReason, Stopped};
 use crate::tests::cluster::{GROUP, birth, membership};
 use crate::tests::trio::{Echo, POISON, Trio, within};
@@ -256,6 +256,23 @@ async fn a_leader_that_shuts_down_hands_over_first() {
     let new = trio.leader_among(trio.others(old)).await;
     assert!(term < trio.handle(new).roles().borrow().term);
     within(trio.handle(new).propose(body("goes on"))).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_shuts_down_passes_over_a_dead_voter_with_the_whole_log() {
+    let trio = Trio::start(DriverConfig { handover_ticks_max: 1_000, ..patient() });
+    let old = trio.leader().await;
+    let (handle, others) = (trio.handle(old), trio.others(old));
+    let (live, dead) = (others[0], others[1]);
+    let index = within(handle.propose(body("shared"))).await.unwrap().position.index;
+    let mut status = handle.watch_status();
+    let holds_all =
+        |node, status: &DriverStatus| status.core.progress.get(&node).is_some_and(|of| index <= of.match_index);
+    within(status.wait_for(|status| holds_all(live, status) && holds_all(dead, status))).await.unwrap();
+    trio.isolate(dead);
+    within(status.wait_for(|status| 120 <= status.core.progress[&dead].silent_ticks)).await.unwrap();
+    within(handle.shutdown()).await;
+    assert_ne!(handle.roles().borrow().role, Role::Leader, "the live voter has campaigned");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -107,11 +107,9 @@ impl Auditor {
 
 /// An up-to-date voter whose catalog is fit for snapshots and restore points, which only a leader makes.
 fn trusted_successor(node: &Node, records: &Records) -> Option<NodeId> {
-    let core = node.shared.driver.status().core;
-    let fit = core.progress.iter().filter(|(id, progress)| {
-        core.membership.is_voter(**id) && core.commit_index <= progress.match_index && records.trusts(**id)
-    });
-    fit.min_by_key(|(_, progress)| progress.silent_ticks).map(|(id, _)| *id)
+    let (core, silence_max) = (node.shared.driver.status().core, node.shared.election_ticks_min);
+    let is_fit = |id: &NodeId| core.check_successor(*id, core.commit_index, silence_max).is_ok() && records.trusts(*id);
+    core.successors(silence_max).into_iter().find(is_fit)
 }
 
 /// Whether the round after `audit` is due.
