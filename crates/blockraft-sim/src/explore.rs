@@ -9,17 +9,22 @@ mod image;
 mod law;
 mod member;
 mod space;
+mod voter_space;
+mod voters;
 mod world;
 
 use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use blockraft_core::Config;
+use blockraft_types::ChangeRefusal;
 use thiserror::Error;
 
 pub use bounds::{Begin, Bounds, Change, Disk, Order};
 pub use law::Broken;
 pub use space::{STATES_MAX, Size, Space};
+pub use voter_space::VoterSpace;
+pub use voters::VoterCoverage;
 use world::{Action, Setting, World};
 
 /// The result of an exploration.
@@ -59,30 +64,61 @@ pub fn explore(
     states_max: u64,
     choose: impl FnOnce(Config) -> Config,
 ) -> Result<Census, Box<Counterexample>> {
-    let setting = Setting::new(bounds, choose);
+    search(&Setting::new(bounds, choose), states_max, |_, _| {})
+}
+
+/// Like [`explore`], but membership changes are calls of `set_voters`, whose own invariants are checked too.
+///
+/// # Errors
+///
+/// The first state that breaks an invariant, a panic of the core included.
+pub fn explore_voters(
+    space: &VoterSpace,
+    states_max: u64,
+    choose: impl FnOnce(Config) -> Config,
+) -> Result<(Census, VoterCoverage), Box<Counterexample>> {
+    let setting = Setting::new(space.bounds, choose).with_voter_requests(space.requests);
+    let mut coverage = VoterCoverage::default();
+    let census = search(&setting, states_max, |before, after| {
+        coverage.outdated_requests += u64::from(matches!(after.response, Some(Err(ChangeRefusal::Outdated { .. }))));
+        for member in after.members() {
+            coverage.count(member, before.committed_through());
+        }
+    })?;
+    Ok((census, coverage))
+}
+
+/// The depth-first search. `observe` gets the states before and after every step.
+fn search(
+    setting: &Setting,
+    states_max: u64,
+    mut observe: impl FnMut(&World, &World),
+) -> Result<Census, Box<Counterexample>> {
+    let order = setting.bounds.order;
     let counterexample = |broken, path: &[Frame], last: Option<String>, states| {
         let steps = path.iter().skip(1).map(|frame| frame.by.clone()).chain(last).collect();
         Box::new(Counterexample { broken, steps, states })
     };
-    let born = World::born(&setting).map_err(|broken| counterexample(broken, &[], None, 0))?;
-    let mut seen: HashSet<u128> = HashSet::from([born.fingerprint(bounds.order)]);
+    let born = World::born(setting).map_err(|broken| counterexample(broken, &[], None, 0))?;
+    let mut seen: HashSet<u128> = HashSet::from([born.fingerprint(order)]);
     let mut census = Census { states: 1, closed: true, ..Census::default() };
-    let mut path = vec![Frame::of(born, String::new(), &setting)];
+    let mut path = vec![Frame::of(born, String::new(), setting)];
     while let Some(frame) = path.last_mut() {
         let Some(action) = frame.untried.pop() else {
             path.pop();
             continue;
         };
         census.steps += 1;
-        let stepped = catch_unwind(AssertUnwindSafe(|| frame.world.after(&action, &setting)));
+        let stepped = catch_unwind(AssertUnwindSafe(|| frame.world.after(&action, setting)));
         let next = match stepped.unwrap_or_else(|panic| Err(Broken::new("the core never panics", words(&*panic)))) {
             Ok(next) => next,
             Err(broken) => {
-                let last = frame.world.tell(&action);
+                let last = frame.world.tell(&action, setting);
                 return Err(counterexample(broken, &path, Some(last), census.states));
             }
         };
-        if !seen.insert(next.fingerprint(bounds.order)) {
+        observe(&frame.world, &next);
+        if !seen.insert(next.fingerprint(order)) {
             continue;
         }
         if census.states == states_max {
@@ -90,8 +126,8 @@ pub fn explore(
             return Ok(census);
         }
         census.states += 1;
-        let by = frame.world.tell(&action);
-        path.push(Frame::of(next, by, &setting));
+        let by = frame.world.tell(&action, setting);
+        path.push(Frame::of(next, by, setting));
         census.depth = census.depth.max(path.len() - 1);
     }
     Ok(census)

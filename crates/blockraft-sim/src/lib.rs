@@ -14,7 +14,7 @@
 //!   counts the bytes sent to it.
 //! - [`explore::explore`] visits every state that the core can reach within small limits, once.
 //!   [`Space::ALL`](explore::Space::ALL) lists limits that allow an exhaustive search; `cargo xtask sim --explore` runs
-//!   them.
+//!   them, and also those of [`explore::explore_voters`], which promotes and demotes members with `set_voters`.
 //!
 //! # Dependencies
 //!

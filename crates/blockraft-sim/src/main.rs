@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 use blockraft_sim::campaign::{Campaign, Failure, Sum, Times, shrink};
 use blockraft_sim::catch_up::{Backlog, CaughtUp, catch_up};
-use blockraft_sim::explore::{Census, STATES_MAX, Space, explore};
+use blockraft_sim::explore::{Census, STATES_MAX, Space, VoterSpace, explore, explore_voters};
 use blockraft_sim::fault::{Fault, Faults};
 #[cfg(seeded_bugs)]
 use blockraft_sim::known::{Judge, Known, known};
@@ -253,9 +253,15 @@ impl Cli {
         if !self.json {
             println!("{:>9} {:>9} {:>5} {:>6} {:>7}  space", "states", "steps", "depth", "closed", "seconds");
         }
-        for Space { name, bounds, .. } in Space::ALL {
-            let begun = Instant::now();
-            let Census { states, steps, depth, closed } = match explore(*bounds, STATES_MAX, |config| config) {
+        // The iterators are lazy, so each row is printed as soon as its space is explored.
+        let general = Space::ALL
+            .iter()
+            .map(|space| (space.name, Instant::now(), explore(space.bounds, STATES_MAX, |config| config)));
+        let voters = VoterSpace::ALL.iter().map(|space| {
+            (space.name, Instant::now(), explore_voters(space, STATES_MAX, |config| config).map(|(census, _)| census))
+        });
+        for (name, begun, result) in general.chain(voters) {
+            let Census { states, steps, depth, closed } = match result {
                 Ok(census) => census,
                 Err(example) => {
                     println!("{name}: a law is broken\n{example}");

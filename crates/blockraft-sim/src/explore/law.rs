@@ -32,6 +32,8 @@ pub(crate) struct History {
     votes: BTreeMap<(NodeId, Term), NodeId>,
     /// The newest committed configuration, except for the initial configuration.
     configuration: Option<(LogIndex, Membership)>,
+    /// The indexes of all committed configurations, except for the initial configuration.
+    configuration_indexes: Vec<LogIndex>,
 }
 
 impl Broken {
@@ -64,7 +66,13 @@ impl History {
     pub(crate) fn commit_configuration(&mut self, index: LogIndex, membership: &Membership) {
         if self.configuration.as_ref().is_none_or(|(newest, _)| *newest < index) {
             self.configuration = Some((index, membership.clone()));
+            self.configuration_indexes.push(index);
         }
+    }
+
+    /// The index of every configuration that a client may have seen committed, oldest first.
+    pub(crate) fn configuration_indexes(&self) -> impl Iterator<Item = LogIndex> {
+        core::iter::once(LogIndex::ZERO).chain(self.configuration_indexes.iter().copied())
     }
 
     /// Demands that the quorums of a leader's configuration meet all quorums that may have decided already.

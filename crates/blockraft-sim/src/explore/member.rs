@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use blockraft_core::ready::{CommittedRange, Outgoing};
-use blockraft_core::{AppendRange, Config, Input, LogPoint, Persist, Proof, Raft, Ready, Sealed};
+use blockraft_core::ready::{ChangeOutcome, CommittedRange, Outgoing};
+use blockraft_core::{AppendRange, ChangeTicket, Config, Input, LogPoint, Persist, Proof, Raft, Ready, Sealed};
 use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
-use blockraft_types::{GroupId, LogIndex, Membership, Message, NodeId, PersistNumber, PersistTicket, Role, Term};
+use blockraft_types::{
+    ChangeRefusal, GroupId, LogIndex, Membership, Message, NodeId, PersistNumber, PersistTicket, Role, Term,
+};
 
 use crate::explore::bounds::Disk;
 use crate::explore::configuration::is_quorum;
@@ -38,6 +40,9 @@ pub(crate) struct Envelope {
     pub(crate) to: NodeId,
     pub(crate) message: Message,
 }
+
+/// The response to a call of `set_voters`.
+pub(crate) type Response = Result<ChangeOutcome, ChangeRefusal>;
 
 /// The surroundings of a member while it acts and is judged.
 pub(crate) struct Surroundings<'a> {
@@ -92,6 +97,26 @@ impl Member {
     pub(crate) fn step(&mut self, input: Input, surroundings: &mut Surroundings<'_>) -> Result<(), Broken> {
         self.raft.step(input);
         self.settle(surroundings)
+    }
+
+    /// Calls `set_voters`, which is not an [`Input`].
+    pub(crate) fn set_voters(
+        &mut self,
+        voters: &BTreeSet<NodeId>,
+        based_on: LogIndex,
+        surroundings: &mut Surroundings<'_>,
+    ) -> Result<Response, Broken> {
+        self.raft.set_voters(ChangeTicket(0), voters, based_on);
+        let ready = self.raft.take_ready();
+        let response = ready.changes.first().map(|change| change.outcome);
+        self.perform(ready, surroundings)?;
+        self.settle(surroundings)?;
+        response.ok_or_else(|| Broken::new("every change gets a response", format!("{:?} gave none", self.id)))
+    }
+
+    /// The index of the newest configuration in the log; zero for the initial configuration.
+    pub(crate) fn membership_index(&self) -> LogIndex {
+        self.view.membership_at(self.view.last().position.index).map_or(LogIndex::ZERO, |(index, _)| index)
     }
 
     /// Makes the oldest write durable, and tells the member.

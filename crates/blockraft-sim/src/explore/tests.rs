@@ -37,6 +37,23 @@ fn mistakes_that_small_bounds_reveal_are_found() {
 }
 
 #[cfg(seeded_bugs)]
+#[test]
+fn mutations_of_set_voters_are_found() {
+    for (mutation, space, invariant) in [
+        ("VotersChangeAtOnce", VoterSpace::SWAP, "quorums meet"),
+        ("DemotedLeaderStays", VoterSpace::SWAP, "a demoted leader steps down"),
+        ("DemotionRemoves", VoterSpace::SWAP, "every member is a voter or a learner"),
+        ("RevertKeepsDemotion", VoterSpace::REVERTED, "every member is a voter or a learner"),
+        ("OutdatedVotersAccepted", VoterSpace::THERE_AND_BACK, "stale requests are refused"),
+    ] {
+        planted::choose(Some(mutation));
+        let found = explore_voters(&space, 20_000, |config| config).err();
+        planted::choose(None);
+        assert_eq!(found.map(|example| example.broken.law), Some(invariant), "{mutation}");
+    }
+}
+
+#[cfg(seeded_bugs)]
 const REVEALED: [&str; 8] = [
     "VoteBeforePersist",
     "VoteForgotten",

@@ -5,14 +5,18 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use blockraft_core::ready::ChangeOutcome;
 use blockraft_core::{BodyHead, ChangeTicket, Config, Input, LogPoint, Options, ProposalTicket, ReadTicket, Timeouts};
-use blockraft_types::{BodyDigest, ClusterId, GroupId, Incarnation, Membership, MembershipChange, NodeId, Role};
+use blockraft_types::{
+    BodyDigest, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, Role,
+};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::explore::bounds::{Begin, Bounds, Change, Order};
 use crate::explore::image::Image;
 use crate::explore::law::{Broken, History};
-use crate::explore::member::{Envelope, Member, Surroundings, logs_match};
+use crate::explore::member::{Envelope, Member, Response, Surroundings, logs_match};
+use crate::explore::voters::{check_accepted, check_roles};
 
 /// The constant part of an exploration.
 #[derive(Debug)]
@@ -21,6 +25,8 @@ pub(crate) struct Setting {
     pub(crate) config: Config,
     membership: Membership,
     genesis: LogPoint,
+    /// The arguments of `set_voters`. If there are any, they replace the change that the bounds name.
+    voter_requests: Vec<BTreeSet<NodeId>>,
 }
 
 /// A state. Parts unchanged by a step are shared with the previous state.
@@ -31,6 +37,8 @@ pub(crate) struct World {
     network: Vec<Marked<Envelope>>,
     history: Marked<History>,
     left: Left,
+    /// The response, if the last step called `set_voters`. It affects no later step, so it isn't in the fingerprint.
+    pub(crate) response: Option<Response>,
 }
 
 /// A value with its fingerprint, so that a step hashes only changed parts.
@@ -81,6 +89,8 @@ pub(crate) enum Action {
     Change(NodeId),
     /// A leader is asked to revert the change.
     Revert(NodeId),
+    /// A leader is asked for the voters at the given place in the setting, based on the configuration at the index.
+    SetVoters(NodeId, usize, LogIndex),
 }
 
 impl Setting {
@@ -100,7 +110,16 @@ impl Setting {
         let learners = u64::from(bounds.members) + 1..=u64::from(bounds.members) + u64::from(bounds.learners);
         membership.learners = learners.map(NodeId).map(named).collect();
         let genesis = LogPoint::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
-        Self { bounds, config: choose(config), membership, genesis }
+        Self { bounds, config: choose(config), membership, genesis, voter_requests: Vec::new() }
+    }
+
+    pub(crate) fn with_voter_requests(self, requests: &[&[u64]]) -> Self {
+        let voter_requests = requests.iter().map(|ids| ids.iter().copied().map(NodeId).collect()).collect();
+        Self { voter_requests, ..self }
+    }
+
+    const fn sets_voters(&self) -> bool {
+        !self.voter_requests.is_empty()
     }
 
     fn change(&self) -> MembershipChange {
@@ -126,6 +145,7 @@ impl World {
             network: Vec::new(),
             history: Marked::new(History::default()),
             left: Left::of(setting.bounds),
+            response: None,
         };
         match setting.bounds.begin {
             Begin::Newborn => Ok(newborn),
@@ -142,7 +162,9 @@ impl World {
         while let Some(action) = self.next_in_calm() {
             self = self.after(&action, setting)?;
         }
-        self = self.after(&Action::Change(first), setting)?;
+        let change =
+            if setting.sets_voters() { Action::SetVoters(first, 0, LogIndex::ZERO) } else { Action::Change(first) };
+        self = self.after(&change, setting)?;
         self.left = left;
         Ok(self)
     }
@@ -152,6 +174,14 @@ impl World {
         let writing = self.members.iter().find(|member| !member.value.writes.is_empty());
         let persist = writing.map(|member| Action::Persist(member.value.id));
         persist.or((!self.network.is_empty()).then_some(Action::Deliver(0)))
+    }
+
+    pub(crate) fn members(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().map(|member| &*member.value)
+    }
+
+    pub(crate) fn committed_through(&self) -> LogIndex {
+        self.history.value.committed_through()
     }
 
     /// The fingerprint of the state: states with equal fingerprints have the same future.
@@ -205,7 +235,8 @@ impl World {
                 actions.push(Action::Forget(id));
             }
             if leads {
-                self.lead_actions(id, &mut actions);
+                self.lead_actions(id, setting, &mut actions);
+                self.voter_actions(&member.value, setting, &mut actions);
             } else if 0 < self.left.timeouts {
                 actions.push(Action::Timeout(id));
             }
@@ -217,9 +248,9 @@ impl World {
         setting.bounds.begin == Begin::Newborn && self.left == Left::of(setting.bounds)
     }
 
-    fn lead_actions(&self, id: NodeId, actions: &mut Vec<Action>) {
+    fn lead_actions(&self, id: NodeId, setting: &Setting, actions: &mut Vec<Action>) {
         let Left { beats, proposals, reads, transfers, changes, reverts, .. } = self.left;
-        if 0 < changes {
+        if 0 < changes && !setting.sets_voters() {
             actions.push(Action::Change(id));
         }
         if 0 < reverts {
@@ -240,9 +271,18 @@ impl World {
         }
     }
 
+    /// A stale request must change nothing, so it needs no limit, and is tried in every state.
+    fn voter_actions(&self, leader: &Member, setting: &Setting, actions: &mut Vec<Action>) {
+        for request in 0..setting.voter_requests.len() {
+            let indexes = self.history.value.configuration_indexes();
+            let allowed = indexes.filter(|based_on| 0 < self.left.changes || *based_on != leader.membership_index());
+            actions.extend(allowed.map(|based_on| Action::SetVoters(leader.id, request, based_on)));
+        }
+    }
+
     /// The state after `action`.
     pub(crate) fn after(&self, action: &Action, setting: &Setting) -> Result<Self, Broken> {
-        let mut next = self.clone();
+        let mut next = Self { response: None, ..self.clone() };
         let Left { timeouts, beats, proposals, reads, crashes, forgets, losses, repeats, transfers, changes, reverts } =
             &mut next.left;
         match *action {
@@ -315,6 +355,9 @@ impl World {
                 *reverts -= 1;
                 next.change(id, setting, MembershipChange::Revert)?;
             }
+            Action::SetVoters(id, request, based_on) => {
+                next.set_voters(id, setting, &setting.voter_requests[request], based_on)?;
+            }
         }
         Ok(next)
     }
@@ -324,8 +367,30 @@ impl World {
         self.with(id, setting, |member, around| member.step(Input::ChangeMembership { ticket, change }, around))
     }
 
+    fn set_voters(
+        &mut self,
+        id: NodeId,
+        setting: &Setting,
+        voters: &BTreeSet<NodeId>,
+        based_on: LogIndex,
+    ) -> Result<(), Broken> {
+        let mut response = None;
+        self.with(id, setting, |member, around| {
+            let in_force = member.membership_index();
+            if response.insert(member.set_voters(voters, based_on, around)?).is_ok() {
+                check_accepted(member, voters, based_on, in_force)?;
+            }
+            Ok(())
+        })?;
+        if matches!(response, Some(Ok(ChangeOutcome::Begun { .. }))) {
+            self.left.changes -= 1;
+        }
+        self.response = response;
+        Ok(())
+    }
+
     /// A description of `action` for people.
-    pub(crate) fn tell(&self, action: &Action) -> String {
+    pub(crate) fn tell(&self, action: &Action, setting: &Setting) -> String {
         match *action {
             Action::Deliver(at) => format!("arrives: {}", self.letter(at)),
             Action::Repeat(at) => format!("arrives, and will again: {}", self.letter(at)),
@@ -340,6 +405,12 @@ impl World {
             Action::Change(id) => format!("{id:?} is asked to change the members"),
             Action::Revert(id) => format!("{id:?} is asked to give up the change of members"),
             Action::Transfer(id, to) => format!("{id:?} is asked to hand over to {to:?}"),
+            Action::SetVoters(id, request, based_on) => {
+                format!(
+                    "{id:?} is asked for the voters {:?}, based on entry {based_on}",
+                    setting.voter_requests[request]
+                )
+            }
         }
     }
 
@@ -369,6 +440,9 @@ impl World {
             others: &others,
         };
         act(&mut member, &mut around)?;
+        if setting.sets_voters() {
+            check_roles(&member, &setting.membership)?;
+        }
         for other in self.members.iter().filter(|other| other.value.id != id) {
             logs_match(&member.view, &other.value.view)?;
         }

@@ -1,6 +1,8 @@
 //! Explorations of small spaces.
 
-use blockraft_sim::explore::{Bounds, Census, Disk, STATES_MAX, Size, Space, explore};
+use blockraft_sim::explore::{
+    Bounds, Census, Disk, STATES_MAX, Size, Space, VoterCoverage, VoterSpace, explore, explore_voters,
+};
 use blockraft_test_inputs::sized;
 
 fn closes(bounds: Bounds) -> Census {
@@ -16,6 +18,26 @@ fn no_law_is_broken_in_any_state_of_the_small_spaces() {
         println!("{name}: {census:?}");
         assert!(500 < census.states, "that is too few to have gone through {name}");
     }
+}
+
+#[test]
+fn changes_of_voters_break_no_invariant_and_reach_every_kind_of_demotion() {
+    let mut coverages = Vec::new();
+    for space in VoterSpace::ALL.iter().filter(|space| space.size == Size::Small) {
+        let name = space.name;
+        let (census, coverage) =
+            explore_voters(space, STATES_MAX, |config| config).unwrap_or_else(|example| panic!("{name}: {example}"));
+        println!("{name}: {census:?}, {coverage:?}");
+        assert!(census.closed, "{name}: the limit of states came first");
+        assert!(0 < coverage.demoted_followers + coverage.demoted_leaders, "{name}: no demotion was committed");
+        assert!(0 < coverage.outdated_requests, "{name}: no stale request was refused");
+        coverages.push(coverage);
+    }
+    let reached = |count: fn(&VoterCoverage) -> u64| coverages.iter().any(|coverage| 0 < count(coverage));
+    assert!(reached(|coverage| coverage.demoted_followers));
+    assert!(reached(|coverage| coverage.demoted_leaders));
+    assert!(reached(|coverage| coverage.swaps));
+    assert!(reached(|coverage| coverage.inherited_demotions));
 }
 
 #[test]
