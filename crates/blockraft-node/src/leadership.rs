@@ -1,11 +1,10 @@
 //! Transfers leadership at an operator's request.
 
-use core::time::Duration;
-
 use blockraft_core::Unfit;
+use blockraft_peers::TransferPlan;
 use blockraft_types::{LogIndex, NodeId};
 use blockraft_wire::client::{LeaderTransfer, TransferRefusal};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::Instant;
 
 use crate::node::Node;
 
@@ -25,22 +24,8 @@ impl Node {
             return Ok(LeaderTransfer::AlreadySo(own));
         }
         // A fixed goal, because under load a follower is always a few entries behind.
-        let (goal, deadline) = (self.status().commit_index(), Instant::now() + time_max);
-        let to = loop {
-            match self.successor(to, goal) {
-                Err(TransferRefusal::Behind(_)) if Instant::now() < deadline => sleep(PAUSE).await,
-                successor => break successor?,
-            }
-        };
-        let mut roles = self.roles();
-        self.transfer_leadership(to);
-        let elected = roles.wait_for(|role| role.leader.is_some_and(|leader| leader != own));
-        let _elected_or_late = timeout(time_max, elected).await.is_ok();
-        if self.current_leader() == Some(to) {
-            Ok(LeaderTransfer::Changed(to))
-        } else {
-            Err(TransferRefusal::NotElected(to))
-        }
+        let plan = Transfer { node: self, wanted: to, goal: self.status().commit_index() };
+        self.shared.requests.transfer_leadership(&plan, Instant::now() + time_max).await.map(LeaderTransfer::Changed)
     }
 
     /// `wanted` if it can take over now, or the best voter that can. A successor holds the log up to `goal`.
@@ -77,5 +62,27 @@ impl Node {
     }
 }
 
-/// The pause between two checks of a voter that is catching up.
-const PAUSE: Duration = Duration::from_millis(20);
+/// A single attempt at the leader.
+struct Transfer<'a> {
+    node: &'a Node,
+    wanted: Option<NodeId>,
+    goal: LogIndex,
+}
+
+impl TransferPlan for Transfer<'_> {
+    type Error = TransferRefusal;
+
+    const REPEATS: bool = false;
+
+    fn target(&self) -> Result<NodeId, TransferRefusal> {
+        self.node.successor(self.wanted, self.goal)
+    }
+
+    fn is_temporary(refusal: &TransferRefusal) -> bool {
+        matches!(refusal, TransferRefusal::Behind(_))
+    }
+
+    fn not_elected(to: NodeId) -> TransferRefusal {
+        TransferRefusal::NotElected(to)
+    }
+}

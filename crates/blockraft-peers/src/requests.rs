@@ -31,6 +31,7 @@ use crate::desk::Desk;
 use crate::parts::PartKind;
 use crate::removal_fence::RemovalFence;
 use crate::rollback_guard::RollbackGuard;
+use crate::voter_changes::Response;
 
 /// Sends requests to the leader, and [answers](Self::take) those of other nodes.
 pub struct Requests<SM: StateMachine, G: AppendGate> {
@@ -48,9 +49,10 @@ pub(crate) struct Shared<SM: StateMachine, G: AppendGate> {
     pub(crate) forwards: Desk<(u64, NodeId), ForwardResult>,
     pub(crate) read_indexes: Desk<(u64, NodeId), ReadIndexResult>,
     pub(crate) changes: Desk<(u64, NodeId), ChangeMembersResult>,
+    pub(crate) voter_changes: Desk<(u64, NodeId), Response>,
     /// Limits the requests of peers being answered: forwards, read indexes and changes of members.
     pub(crate) serving: Arc<Semaphore>,
-    request_timeout: Duration,
+    pub(crate) request_timeout: Duration,
     asker_state_since: u16,
     counter: AtomicU64,
     answer_time: AnswerTime,
@@ -78,6 +80,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             forwards: Desk::default(),
             read_indexes: Desk::default(),
             changes: Desk::default(),
+            voter_changes: Desk::default(),
             serving: Arc::new(Semaphore::new(SERVING_MAX)),
             request_timeout,
             asker_state_since,
@@ -315,7 +318,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         send_frame(self.shared.transport.as_ref(), to, node::encode(message))
     }
 
-    fn ticket(&self) -> RemoteTicket {
+    pub(crate) fn ticket(&self) -> RemoteTicket {
         let Peer { incarnation, boot, .. } = self.shared.own;
         RemoteTicket { incarnation, boot, counter: self.shared.counter.fetch_add(1, Ordering::Relaxed) }
     }

@@ -3,15 +3,16 @@
 use core::fmt;
 use std::sync::Arc;
 
+use blockraft_peers::TransferPlan;
 use blockraft_types::{LogIndex, NodeId, Position, Term};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, unavailable};
 use crate::health::PeerHealth;
 use crate::message::Message;
 use crate::node::RaftNode;
-use crate::running::{RETRY_PAUSE, Running};
+use crate::running::Running;
 use crate::shared::Phase;
 
 impl<A: App> RaftNode<A> {
@@ -71,7 +72,9 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "transfer_leader", alias = "leadership_transfer", alias = "move_leader")]
     pub async fn transfer_leadership(&self, id: NodeId) -> Result<(), Error> {
         let deadline = Instant::now() + self.shared().request_timeout;
-        self.until_stopped(self.in_time(self.caught_up()).await?.transfer_leadership(id, deadline)).await
+        let running = self.in_time(self.caught_up()).await?;
+        let plan = Transfer { running: &running, to: id, goal: running.committed() };
+        self.until_stopped(running.requests.transfer_leadership(&plan, deadline)).await.map(drop)
     }
 
     pub(crate) fn if_running(&self) -> Option<Arc<Running<A>>> {
@@ -79,63 +82,64 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-impl<A: App> Running<A> {
-    /// Starts a transfer if this member leads in `term`, so that a late request doesn't depose a later leader.
-    pub(crate) fn hand_over(&self, term: Term, to: NodeId) {
-        if self.role().term == term {
-            let _stop_is_reported_elsewhere = self.driver.transfer_leadership(to);
-        }
-    }
+/// A transfer to a voter that must hold the log up to `goal`.
+struct Transfer<'a, A: App> {
+    running: &'a Running<A>,
+    to: NodeId,
+    goal: LogIndex,
+}
 
-    async fn transfer_leadership(&self, to: NodeId, deadline: Instant) -> Result<(), Error> {
-        let (goal, mut next_attempt) = (self.driver.applied_index(), Instant::now());
-        while self.role().leader != Some(to) {
-            if !self.membership().is_voter(to) {
-                let text = format!("member {to} isn't a voter: choose a voter, or call `add_member` first");
-                return Err(ErrorKind::Invalid.saying(text));
-            }
-            match self.ready_to_transfer(to, goal) {
-                ready if deadline <= Instant::now() => {
-                    let text =
-                        format!("member {to} didn't take over in time: check its connections, and repeat the call");
-                    return ready.and(Err(ErrorKind::Unavailable.saying(text)));
-                }
-                Ok((leader, term)) if next_attempt <= Instant::now() => {
-                    next_attempt = Instant::now() + self.request_timeout / ATTEMPTS_MAX;
-                    if leader == self.driver.node() {
-                        self.hand_over(term, to);
-                    } else {
-                        Message::HandOver { term, to }.send(leader, self.transport.as_ref());
-                    }
-                }
-                Ok(_) | Err(_) => {}
-            }
-            sleep(RETRY_PAUSE).await;
+impl<A: App> Transfer<'_, A> {
+    /// Only the leader knows the logs of the others. Any other member relies on what `peer` reports.
+    fn is_behind(&self, peer: &PeerHealth) -> bool {
+        if peer.match_index.is_none() {
+            return peer.last_applied.is_some_and(|applied| applied < self.goal);
         }
-        Ok(())
+        // `PeerHealth::connected` covers silence.
+        self.running.driver.status().core.check_successor(peer.id, self.goal, u32::MAX).is_err()
     }
+}
 
-    /// The leader and its term, unless an attempt would be in vain.
-    fn ready_to_transfer(&self, to: NodeId, goal: LogIndex) -> Result<(NodeId, Term), Error> {
-        let (role, peers) = (self.role(), self.peers());
-        let leader = role.leader.ok_or_else(unavailable)?;
+impl<A: App> TransferPlan for Transfer<'_, A> {
+    type Error = Error;
+
+    const REPEATS: bool = true;
+
+    fn target(&self) -> Result<NodeId, Error> {
+        let (to, leader, peers) = (self.to, self.running.role().leader, self.running.peers());
+        if leader == Some(to) {
+            return Ok(to);
+        }
+        if !self.running.membership().is_voter(to) {
+            let text = format!("member {to} isn't a voter: choose a voter, or call `add_member` first");
+            return Err(ErrorKind::Invalid.saying(text));
+        }
+        let leader = leader.ok_or_else(unavailable)?;
         let not_yet = |what: &str| {
             ErrorKind::Unavailable.saying(format_args!("member {to} {what}: wait, or choose another voter"))
         };
         match peers.iter().find(|peer| peer.id == to) {
             Some(peer) if !peer.connected => Err(not_yet(&peer.unreachable_phrase())),
-            Some(peer) if peer.match_index.or(peer.last_applied).is_some_and(|index| index < goal) => {
-                Err(not_yet("hasn't caught up"))
-            }
+            Some(peer) if self.is_behind(peer) => Err(not_yet("hasn't caught up")),
             _ if peers.iter().any(|peer| peer.id == leader && peer.connected && peer.app_version.is_none()) => {
                 Err(ErrorKind::Unsupported.saying(format_args!(
                     "the leader, member {leader}, runs a blockraft release without leadership transfer: upgrade it"
                 )))
             }
-            _ => Ok((leader, role.term)),
+            _ => Ok(to),
         }
     }
-}
 
-/// Each failed attempt holds up all commands for an election timeout.
-const ATTEMPTS_MAX: u32 = 4;
+    fn is_temporary(error: &Error) -> bool {
+        error.kind() != ErrorKind::Invalid
+    }
+
+    fn not_elected(to: NodeId) -> Error {
+        let text = format!("member {to} didn't take over in time: check its connections, and repeat the call");
+        ErrorKind::Unavailable.saying(text)
+    }
+
+    fn send(&self, leader: NodeId, term: Term, to: NodeId) {
+        Message::HandOver { term, to }.send(leader, self.running.transport.as_ref());
+    }
+}

@@ -72,7 +72,7 @@ impl<A: App> Inbox<A> {
             Message::Fetch(fetch) => self.export(from.node, fetch),
             _ if !self.running.is_member(from) => {}
             Message::Status(status) => self.running.take_status(from, status),
-            Message::HandOver { term, to } => self.running.hand_over(term, to),
+            Message::HandOver { term, to } => self.running.requests.hand_over(term, to),
             Message::Compare { token } => self.compare(from.node, token, Subject::Snapshot),
             Message::CompareFingerprints { token } => self.compare(from.node, token, Subject::Fingerprint),
             Message::Compared { token, progress } => {
@@ -92,7 +92,7 @@ impl<A: App> Inbox<A> {
                 }
             }
             Message::SetVotersResponse { token, refusal } => {
-                let _nobody_waits = self.running.voter_requests.responses.send((token, refusal));
+                self.running.requests.take_voters_response(from.node, token, refusal);
             }
             Message::Answer { .. } | Message::Chunk { .. } => {}
         }

@@ -110,7 +110,6 @@ mod timed_log;
 mod transfer;
 mod upgrade;
 mod versions;
-mod voter_requests;
 mod voters;
 mod writes;
 

@@ -42,7 +42,6 @@ use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
 use crate::transfer::gate::{Gate, Transfers};
 use crate::transfer::import::Import;
-use crate::voter_requests::VoterRequests;
 use crate::{bulk_lane, committed};
 
 pub(crate) struct Member<A: App> {
@@ -171,7 +170,6 @@ impl<A: App> Member<A> {
             transfers,
             read_indexes,
             newcomers: broadcast::Sender::new(NEWCOMERS_MAX),
-            voter_requests: VoterRequests::new(self.own.boot.0),
             request_timeout,
         });
         self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));

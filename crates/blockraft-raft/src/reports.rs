@@ -106,7 +106,7 @@ impl<A: App> Running<A> {
         }
     }
 
-    fn committed(&self) -> LogIndex {
+    pub(crate) fn committed(&self) -> LogIndex {
         self.driver.status().commit_index().max(self.driver.applied_index())
     }
 

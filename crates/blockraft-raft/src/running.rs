@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_driver::{DriverHandle, RoleStatus};
-use blockraft_peers::{MembersError, MembersObstacle, ReadIndexAsker, Requests};
+use blockraft_peers::{MembersError, MembersObstacle, ReadIndexAsker, Requests, VoterGoal};
 use blockraft_transport::{Peer, PeerAddress, Transport};
 use blockraft_types::{ChangeRefusal, Incarnation, Membership, MembershipChange, NodeId};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
@@ -19,7 +19,6 @@ use crate::message::Failure;
 use crate::outbox::SparingOutbox;
 use crate::state::State;
 use crate::transfer::gate::{Gate, Transfers};
-use crate::voter_requests::{Goal, VoterRequests};
 
 pub(crate) struct Running<A: App> {
     pub(crate) driver: DriverHandle<Machine<A>, Gate>,
@@ -32,7 +31,6 @@ pub(crate) struct Running<A: App> {
     pub(crate) read_indexes: mpsc::Sender<ReadIndexAsker>,
     /// The senders of inquiries, which have no group yet, with an application version that they have at least.
     pub(crate) newcomers: broadcast::Sender<(Peer, u32)>,
-    pub(crate) voter_requests: VoterRequests,
     pub(crate) machine: MachineHandle<A>,
     pub(crate) health: Health,
     pub(crate) request_timeout: Duration,
@@ -114,7 +112,7 @@ impl<A: App> Running<A> {
 
     async fn promote(&self, node: NodeId) -> Result<(), Error> {
         timeout(self.request_timeout, self.catch_up()).await.map_err(|_| unavailable())?;
-        match self.change_voters(&Goal::Promote(node)).await {
+        match self.change_voters(&VoterGoal::Promote(node)).await {
             Err(error) if error.kind() == ErrorKind::Unsupported => self.promote_at_earlier_release(node).await,
             promoted => promoted,
         }
@@ -209,7 +207,7 @@ needed()
     }
 }
 
-fn change_error(error: MembersError) -> Error {
+pub(crate) fn change_error(error: MembersError) -> Error {
     let kind = match error {
         MembersError::Refused(_) => ErrorKind::Invalid,
         MembersError::Stopping => ErrorKind::Stopped,

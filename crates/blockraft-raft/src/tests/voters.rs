@@ -202,7 +202,7 @@ fn each_mistake_that_undoes_a_concurrent_change_is_noticed() {
         ("ConflictIgnored", of_two_concurrent_sets_one_is_a_conflict_and_concurrent_demotions_add_up as fn()),
         ("OvertakenChangeRepeated", a_caller_that_missed_its_own_change_does_not_undo_the_next_one),
     ] {
-        crate::planted::choose(Some(mistake));
+        blockraft_peers::planted::choose(Some(mistake));
         assert!(std::panic::catch_unwind(test).is_err(), "{mistake}");
     }
 }

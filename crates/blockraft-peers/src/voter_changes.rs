@@ -1,0 +1,213 @@
+//! Promotes learners and demotes voters, at any member.
+//!
+//! These changes can undo each other, so they aren't simply repeated. A request names the configuration that it is based
+//! on, and the leader refuses it in any other. The caller learns the outcome from its own log.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_driver::change::ChangeError;
+use blockraft_driver::{AppendGate, InForce, Standing, StateMachine};
+use blockraft_types::{ChangeRefusal, LogIndex, Membership, NodeId};
+use thiserror::Error;
+use tokio::time::{Instant, timeout};
+
+use crate::member_changes::{MembersError, MembersObstacle};
+use crate::requests::Requests;
+
+/// The voters that a caller asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum VoterGoal {
+    /// Exactly these members vote, unless another call changes the voters first.
+    Exactly(BTreeSet<NodeId>),
+    /// This member votes, and the others stay as they are.
+    Promote(NodeId),
+    /// This member is a learner, and the others stay as they are.
+    Demote(NodeId),
+}
+
+impl VoterGoal {
+    /// The voters that shall follow `current`. They are members, which limits the size of a request.
+    fn voters(&self, current: &Membership) -> Result<BTreeSet<NodeId>, MembersError> {
+        let member = |node: NodeId| match current.incarnation(node) {
+            Some(_) => Ok(node),
+            None => Err(MembersError::Refused(ChangeRefusal::NotAMember { node })),
+        };
+        let voters = current.voters.keys().copied();
+        match self {
+            Self::Exactly(ids) => ids.iter().copied().map(member).collect(),
+            Self::Promote(id) => member(*id).map(|id| voters.chain([id]).collect()),
+            Self::Demote(id) => member(*id).map(|id| voters.filter(|voter| *voter != id).collect()),
+        }
+    }
+}
+
+/// Why a voter change isn't known to have succeeded.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum VotersError {
+    /// The request is wrong, or the change isn't finished.
+    #[error(transparent)]
+    Members(#[from] MembersError),
+    /// Another call changed the voters first.
+    #[error(
+        "another call changed the voters to {:?} meanwhile: repeat this call only if it shall override that one",
+        .voters.iter().map(|node| node.0).collect::<Vec<_>>()
+    )]
+    Conflict {
+        /// The present voters.
+        voters: BTreeSet<NodeId>,
+    },
+    /// The change may have begun, but the configuration that followed doesn't meet the goal.
+    #[error("the change was reverted, or overtaken by another one: check the members, and repeat the call")]
+    Overtaken,
+    /// The leader doesn't know the request.
+    #[error(
+        "the leader, member {leader}, runs a blockraft release that can't demote or set voters: upgrade it, or transfer \
+         leadership to an upgraded member"
+    )]
+    Unsupported {
+        /// The leader.
+        leader: NodeId,
+    },
+}
+
+/// Carries a voter change to the leader, in a message of the caller's own format.
+///
+/// The leader passes the request to [`Requests::serve_voters`], and the response returns through
+/// [`Requests::take_voters_response`].
+pub trait VoterLink {
+    /// The wire version since which a leader handles the request.
+    const SINCE: u16;
+
+    /// Whether `node` is up. A change waits for as long as a lagging learner is.
+    fn is_up(&self, node: NodeId) -> bool;
+
+    /// Sends the request, or drops it.
+    fn send(&self, leader: NodeId, token: u64, voters: BTreeSet<NodeId>, based_on: LogIndex);
+}
+
+impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+    /// Returns once a committed configuration meets `goal`. This member's commit index must have reached a fresh read
+    /// index.
+    ///
+    /// # Errors
+    /// See [`VotersError`].
+    pub async fn change_voters(&self, goal: &VoterGoal, link: &(impl VoterLink + Sync)) -> Result<(), VotersError> {
+        let (mut memberships, within) = (self.driver().memberships(), self.shared.request_timeout);
+        let first = memberships.borrow().membership.clone();
+        let first_voters = if first.is_joint() { first.outgoing } else { first.voters };
+        let mut deadline = Instant::now() + within;
+        // The configuration from which the leader may have begun the change.
+        let mut begun_from = None;
+        loop {
+            let InForce { membership, index, standing } = memberships.borrow_and_update().clone();
+            let mut reason = MembersObstacle::UnderWay;
+            if standing == Standing::Committed && !membership.is_joint() {
+                let voters = goal.voters(&membership)?;
+                if membership.voters.keys().eq(&voters) {
+                    return Ok(());
+                }
+                if matches!(goal, VoterGoal::Exactly(_)) && membership.voters != first_voters {
+                    return Err(VotersError::Conflict { voters: membership.voters.into_keys().collect() });
+                }
+                // Another request could undo a change that followed this one.
+                if begun_from.is_some_and(|from| from != index) {
+                    return Err(VotersError::Overtaken);
+                }
+                match self.ask_for_voters(voters, index, link).await? {
+                    Attempt::NoLeader => reason = MembersObstacle::NoLeader,
+                    Attempt::MaybeBegun => begun_from = Some(index),
+                    Attempt::Refused(refusal @ (ChangeRefusal::NoVoters | ChangeRefusal::NotAMember { .. })) => {
+                        return Err(MembersError::Refused(refusal).into());
+                    }
+                    Attempt::Refused(refusal) => {
+                        reason = MembersObstacle::Leader(refusal);
+                        if matches!(refusal, ChangeRefusal::NotCaughtUp { node, .. } if link.is_up(node)) {
+                            deadline = Instant::now() + within;
+                        }
+                    }
+                }
+            }
+            if deadline <= Instant::now() {
+                return Err(MembersError::NotYet { within, reason }.into());
+            }
+            let _changed_or_due = timeout(PAUSE, memberships.changed()).await;
+        }
+    }
+
+    /// The work of responding to a peer's request; `None` if too many requests are open.
+    ///
+    /// `respond` gets the reason why this member refused, if it did.
+    pub fn serve_voters<F: FnOnce(Option<ChangeRefusal>) + Send>(
+        &self,
+        voters: BTreeSet<NodeId>,
+        based_on: LogIndex,
+        respond: F,
+    ) -> Option<impl Future<Output = ()> + Send + use<SM, G, F>> {
+        let (requests, permit) = (self.clone(), Arc::clone(&self.shared.serving).try_acquire_owned().ok()?);
+        Some(async move {
+            if let Some(refusal) = requests.begin_voter_change(voters, based_on).await {
+                respond(refusal);
+            }
+            drop(permit);
+        })
+    }
+
+    /// Passes the response of `from` to the call that sent `token`, if it still waits.
+    pub fn take_voters_response(&self, from: NodeId, token: u64, refusal: Option<ChangeRefusal>) {
+        self.shared.voter_changes.settle(&(token, from), refusal);
+    }
+
+    async fn ask_for_voters<L: VoterLink + Sync>(
+        &self,
+        voters: BTreeSet<NodeId>,
+        based_on: LogIndex,
+        link: &L,
+    ) -> Result<Attempt, VotersError> {
+        let (shared, leader) = (&self.shared, self.driver().roles().borrow().leader);
+        let response = match leader {
+            Some(leader) if leader == shared.own.node => self.begin_voter_change(voters, based_on).await,
+            Some(leader)
+                if shared.transport.peers().iter().any(|peer| peer.node == leader && peer.connected.is_some()) =>
+            {
+                if shared.transport.wire_version(leader) < L::SINCE {
+                    return Err(VotersError::Unsupported { leader });
+                }
+                // The boot nonce is random, so a response to an earlier process matches no request.
+                let token = shared.own.boot.0.wrapping_add(self.ticket().counter);
+                let mut place = shared.voter_changes.wait((token, leader));
+                link.send(leader, token, voters, based_on);
+                self.response_within(leader, RESPONSE_TIMEOUT, place.answer()).await.flatten()
+            }
+            Some(_) | None => return Ok(Attempt::NoLeader),
+        };
+        Ok(response.flatten().map_or(Attempt::MaybeBegun, Attempt::Refused))
+    }
+
+    /// The response of this member's driver, unless it has stopped.
+    async fn begin_voter_change(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Option<Response> {
+        match self.driver().set_voters(voters, based_on).await {
+            Ok(_) => Some(None),
+            Err(ChangeError::Refused(refusal)) => Some(Some(refusal)),
+            Err(ChangeError::Stopped) => None,
+        }
+    }
+}
+
+/// Why the leader refused, if it did.
+pub(crate) type Response = Option<ChangeRefusal>;
+
+enum Attempt {
+    NoLeader,
+    MaybeBegun,
+    Refused(ChangeRefusal),
+}
+
+/// How long a leader may take to say whether it has begun a change.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The time before a request is repeated, unless the configuration changes.
+const PAUSE: Duration = Duration::from_millis(100);
