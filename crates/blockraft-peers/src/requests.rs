@@ -50,8 +50,10 @@ pub(crate) struct Shared<SM: StateMachine, G: AppendGate> {
     pub(crate) read_indexes: Desk<(u64, NodeId), ReadIndexResult>,
     pub(crate) changes: Desk<(u64, NodeId), ChangeMembersResult>,
     pub(crate) voter_changes: Desk<(u64, NodeId), Response>,
-    /// Limits the requests of peers being answered: forwards, read indexes and changes of members.
+    /// Limits the read indexes and membership changes being served for peers.
     pub(crate) serving: Arc<Semaphore>,
+    /// Limits the forwards being served. They wait for the state machine, and must not starve the other requests.
+    pub(crate) serving_forwards: Arc<Semaphore>,
     pub(crate) request_timeout: Duration,
     asker_state_since: u16,
     counter: AtomicU64,
@@ -82,6 +84,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             changes: Desk::default(),
             voter_changes: Desk::default(),
             serving: Arc::new(Semaphore::new(SERVING_MAX)),
+            serving_forwards: Arc::new(Semaphore::new(SERVING_MAX)),
             request_timeout,
             asker_state_since,
             counter: AtomicU64::new(1),
@@ -107,8 +110,11 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// Waits for the answers to accepted ones, for `patience` at most.
     pub async fn finish(&self, patience: Duration) {
         let all = u32::try_from(SERVING_MAX).unwrap_or(u32::MAX);
-        let _answered_or_late = timeout(patience, self.shared.serving.acquire_many(all)).await;
-        self.shared.serving.close();
+        let Shared { serving, serving_forwards, .. } = &*self.shared;
+        let answered = async { tokio::join!(serving.acquire_many(all), serving_forwards.acquire_many(all)) };
+        let _answered_or_late = timeout(patience, answered).await;
+        serving.close();
+        serving_forwards.close();
     }
 
     /// Whether this node drew the ticket since its last start.
@@ -405,5 +411,5 @@ pub(crate) const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a leader may take to say whether a change of members is begun, beside the time on the way.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Peers' questions answered at once; more are refused as overloaded.
+/// Peers' forwards that are served at once, and likewise their other requests; more are refused as overloaded.
 const SERVING_MAX: usize = 4_096;

@@ -12,7 +12,7 @@ use blockraft_frames::node::{
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{ChangeRefusal, GroupId, NodeId, Position, RemoteTicket, Term};
 use bytes::Bytes;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use crate::removal_fence::RemovalFence;
@@ -43,7 +43,7 @@ impl fmt::Debug for Work {
     }
 }
 
-/// A batch from another node, which counts against the limit of requests until it is answered or dropped.
+/// A batch from another node, which counts against the limit of forwards until it is answered or dropped.
 #[derive(Debug)]
 pub struct Forwarded {
     /// The only term in which the batch may be proposed.
@@ -77,7 +77,8 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             return None;
         }
         let result = ForwardResult::NotProposed { reason: NotProposed::Overloaded, leader: None };
-        let permit = self.admit(from, &NodeMessage::ForwardReply(ForwardReply { group, ticket, result }))?;
+        let refusal = NodeMessage::ForwardReply(ForwardReply { group, ticket, result });
+        let permit = self.admit(&self.shared.serving_forwards, from, &refusal)?;
         let transport = Arc::clone(&self.shared.transport);
         Some(Work::Forward(Forwarded { term, commands, from, group, ticket, transport, fence, _permit: permit }))
     }
@@ -90,7 +91,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     ) -> Option<Work> {
         let ReadIndex { group, ticket } = question;
         let reply = move |result| NodeMessage::ReadIndexReply(ReadIndexReply { group, ticket, result });
-        let permit = self.admit(from, &reply(ReadIndexResult::Overloaded))?;
+        let permit = self.admit(&self.shared.serving, from, &reply(ReadIndexResult::Overloaded))?;
         let following = state.map(|AskerState { term, applied }| Following { node: from, term, applied });
         let requests = self.clone();
         Some(Work::Serve(Box::pin(async move {
@@ -117,7 +118,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     pub(crate) fn serve_change(&self, from: NodeId, question: ChangeMembers) -> Option<Work> {
         let ChangeMembers { group, ticket, change } = question;
         let reply = move |result| NodeMessage::ChangeMembersReply(ChangeMembersReply { group, ticket, result });
-        let permit = self.admit(from, &reply(ChangeMembersResult::Unknown))?;
+        let permit = self.admit(&self.shared.serving, from, &reply(ChangeMembersResult::Unknown))?;
         let requests = self.clone();
         Some(Work::Serve(Box::pin(async move {
             let result = if requests.removal_fence().is_up() {
@@ -131,8 +132,8 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     }
 
     /// Takes a place for a request, or sends the `refusal`.
-    fn admit(&self, from: NodeId, refusal: &NodeMessage) -> Option<OwnedSemaphorePermit> {
-        let permit = Arc::clone(&self.shared.serving).try_acquire_owned().ok();
+    fn admit(&self, places: &Arc<Semaphore>, from: NodeId, refusal: &NodeMessage) -> Option<OwnedSemaphorePermit> {
+        let permit = Arc::clone(places).try_acquire_owned().ok();
         if permit.is_none() {
             self.send(from, refusal);
         }

@@ -59,7 +59,7 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "add_nonvoter", alias = "add_non_voting", alias = "observer")]
     pub async fn add_learner(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
         let address = address.to_string().trim().parse().map_err(|error| ErrorKind::Invalid.saying(error))?;
-        self.until_stopped(self.in_time(self.caught_up()).await?.add_learner(id, address)).await
+        self.until_stopped(self.with_fresh_membership().await?.add_learner(id, address)).await
     }
 
     /// Makes the voter `id` the leader, and returns once it leads. Works on every member.
@@ -72,9 +72,19 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "transfer_leader", alias = "leadership_transfer", alias = "move_leader")]
     pub async fn transfer_leadership(&self, id: NodeId) -> Result<(), Error> {
         let deadline = Instant::now() + self.shared().request_timeout;
-        let running = self.in_time(self.caught_up()).await?;
+        let running = self.with_fresh_membership().await?;
         let plan = Transfer { running: &running, to: id, goal: running.committed() };
         self.until_stopped(running.requests.transfer_leadership(&plan, deadline)).await.map(drop)
+    }
+
+    /// Waits for a fresh configuration, but not for the state machine, which must not block an operator's request.
+    pub(crate) async fn with_fresh_membership(&self) -> Result<Arc<Running<A>>, Error> {
+        self.in_time(async {
+            let running = self.shared().running().await?;
+            running.refresh_membership().await;
+            Ok(running)
+        })
+        .await
     }
 
     pub(crate) fn if_running(&self) -> Option<Arc<Running<A>>> {

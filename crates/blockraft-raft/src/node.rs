@@ -154,7 +154,7 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "add_voter")]
     pub async fn add_member(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
         let address = address.to_string().trim().parse().map_err(|error| ErrorKind::Invalid.saying(error))?;
-        self.until_stopped(self.in_time(self.caught_up()).await?.add_member(id, address)).await
+        self.until_stopped(self.with_fresh_membership().await?.add_member(id, address)).await
     }
 
     /// Removes a member for ever, also the leader or this member. The member stops with [`ErrorKind::Removed`].
@@ -174,7 +174,7 @@ impl<A: App> RaftNode<A> {
     /// # Errors
     /// As [`read`](Self::read).
     pub async fn members(&self) -> Result<Membership, Error> {
-        Ok(self.in_time(self.caught_up()).await?.membership())
+        Ok(self.with_fresh_membership().await?.membership())
     }
 
     /// The leader, as far as this member knows.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_driver::{DriverHandle, RoleStatus};
 use blockraft_peers::{MembersError, MembersObstacle, ReadIndexAsker, Requests, VoterGoal};
 use blockraft_transport::{Peer, PeerAddress, Transport};
-use blockraft_types::{ChangeRefusal, Incarnation, Membership, MembershipChange, NodeId};
+use blockraft_types::{ChangeRefusal, Incarnation, LogIndex, Membership, MembershipChange, NodeId};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
@@ -51,13 +51,30 @@ impl<A: App> Running<A> {
 
     /// Waits, without a limit, until this member has applied all entries that were committed before the call.
     pub(crate) async fn catch_up(&self) {
+        while self.driver.wait_applied(self.read_index().await).await.is_err() {
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Waits, without a limit, until this member knows all configurations that were committed before the call. Unlike
+    /// [`catch_up`](Self::catch_up), it doesn't depend on the state machine.
+    pub(crate) async fn refresh_membership(&self) {
+        let (index, mut status) = (self.read_index().await, self.driver.watch_status());
+        tokio::select! {
+            biased;
+            // Usually first, because the status is published only once per tick.
+            Ok(_) = self.driver.wait_applied(index) => {}
+            _ = status.wait_for(|status| index <= status.commit_index()) => {}
+        }
+    }
+
+    async fn read_index(&self) -> LogIndex {
         loop {
             let (asker, answer) = oneshot::channel();
             if self.read_indexes.send(asker).await.is_ok()
                 && let Ok(Ok(index)) = answer.await
-                && self.driver.wait_applied(index).await.is_ok()
             {
-                return;
+                return index;
             }
             sleep(RETRY_PAUSE).await;
         }
@@ -111,7 +128,7 @@ impl<A: App> Running<A> {
     }
 
     async fn promote(&self, node: NodeId) -> Result<(), Error> {
-        timeout(self.request_timeout, self.catch_up()).await.map_err(|_| unavailable())?;
+        timeout(self.request_timeout, self.refresh_membership()).await.map_err(|_| unavailable())?;
         match self.change_voters(&VoterGoal::Promote(node)).await {
             Err(error) if error.kind() == ErrorKind::Unsupported => self.promote_at_earlier_release(node).await,
             promoted => promoted,

@@ -2,6 +2,7 @@
 
 mod backups;
 mod batches;
+mod blocked;
 mod bootstraps;
 mod commands;
 mod comparisons;

@@ -25,7 +25,7 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "change_membership", alias = "joint_consensus")]
     pub async fn set_voters(&self, ids: impl IntoIterator<Item = NodeId>) -> Result<(), Error> {
         let ids: BTreeSet<NodeId> = ids.into_iter().collect();
-        let running = self.in_time(self.caught_up()).await?;
+        let running = self.with_fresh_membership().await?;
         let mut promoted = ids.clone();
         promoted.retain(|id| !running.membership().is_voter(*id));
         let earlier = running.transfer_failures_of(&promoted);
@@ -50,7 +50,7 @@ impl<A: App> RaftNode<A> {
     /// blockraft 0.4.0 or earlier. After [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
     #[doc(alias = "demote_voter", alias = "DemoteVoter")]
     pub async fn demote_member(&self, id: NodeId) -> Result<(), Error> {
-        self.until_stopped(self.in_time(self.caught_up()).await?.change_voters(&VoterGoal::Demote(id))).await
+        self.until_stopped(self.with_fresh_membership().await?.change_voters(&VoterGoal::Demote(id))).await
     }
 }
 
