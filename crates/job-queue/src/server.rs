@@ -15,7 +15,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 use tracing::info;
 
-use crate::admin;
+use crate::{admin, metrics};
 
 /// How long HTTP clients get to read their last responses.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -78,14 +78,14 @@ pub async fn start<A: App>(options: &Options, app: A) -> Result<RaftNode<A>> {
     Ok(builder.start().await?)
 }
 
-/// Serves `routes` and the admin routes until SIGINT or SIGTERM. Fails if the member stops for any other reason.
+/// Serves `routes`, the admin routes and metrics until SIGINT or SIGTERM. Fails if the member stops for another reason.
 pub async fn serve<A: App>(options: &Options, node: RaftNode<A>, routes: Router<RaftNode<A>>) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
 
     let backups = options.data.join("backups");
     fs::create_dir_all(&backups).context("creating the backup directory")?;
-    let router = routes.merge(admin::routes(backups)).with_state(node.clone());
+    let router = routes.merge(admin::routes(backups)).merge(metrics::routes(&node)?).with_state(node.clone());
 
     let listener = TcpListener::bind(options.http).await.context("listening on --http")?;
     let address = listener.local_addr()?;

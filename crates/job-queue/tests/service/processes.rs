@@ -44,6 +44,21 @@ fn a_rolling_upgrade_enables_the_new_command_only_after_the_last_member() {
     members[0].wait_for_three_equal_replicas();
 }
 
+#[test]
+fn metrics_count_a_submitted_job() {
+    let group = Group::new();
+    let one = group.start(CURRENT, 1, &[1], &["--bootstrap"]);
+    one.submit("first", "work");
+    let page = one.ok("GET /metrics", "");
+    for line in [
+        r#"blockraft_requests_total{kind="write",outcome="ok"} 1"#,
+        r#"blockraft_role{role="leader"} 1"#,
+        "# TYPE blockraft_apply_seconds histogram",
+    ] {
+        assert!(page.as_str().unwrap().lines().any(|found| found == line), "no {line} in {page}");
+    }
+}
+
 /// An application with a database writes snapshots only for backups and for other members.
 #[test]
 fn a_full_disk_during_a_snapshot_stops_no_member() {

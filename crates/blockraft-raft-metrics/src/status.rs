@@ -1,0 +1,113 @@
+//! Turns a member's status into gauges and counters.
+
+use std::collections::BTreeMap;
+
+use blockraft_raft::{MemberStatus, NodeId, Role, Term};
+use metrics::{Counter, Gauge};
+
+use crate::registry::Registry;
+
+pub(crate) struct Status {
+    registry: Registry,
+    info: Gauge,
+    roles: [(Role, Gauge); 5],
+    gauges: [(Figure, Gauge); 6],
+    /// Each with the value that was last added up to. A restarted member thus continues its predecessor's counters.
+    counters: [(Figure, Counter, u64); 2],
+    leader_changes: Counter,
+    /// The last term whose leader was counted.
+    counted: Option<Term>,
+    /// Everyone who has been a peer. The facade can't remove a series, so one that no longer applies is set to NaN.
+    peers: BTreeMap<NodeId, Peer>,
+}
+
+struct Peer {
+    connected: Gauge,
+    lag: Gauge,
+    is_member: bool,
+}
+
+type Figure = fn(&MemberStatus) -> u64;
+
+impl Status {
+    pub(crate) fn new(registry: Registry, node: NodeId) -> Self {
+        let help = "Always 1. The labels give the blockraft version and the node ID.";
+        let labels = [("release", env!("CARGO_PKG_VERSION")), ("node", &node.to_string())];
+        let info = registry.gauge("blockraft_info", help, &labels);
+        let help = "1 for the node's current Raft role, 0 for the others.";
+        let roles = ROLES.map(|role| (role, registry.gauge("blockraft_role", help, &[("role", &role.to_string())])));
+        let gauges = GAUGES.map(|(name, help, figure)| (figure, registry.gauge(name, help, &[])));
+        let counters = COUNTERS.map(|(name, help, figure)| (figure, registry.counter(name, help, &[]), 0));
+        let help = "Terms in which this node has seen a leader.";
+        let leader_changes = registry.counter("blockraft_leader_changes_total", help, &[]);
+        Self { registry, info, roles, gauges, counters, leader_changes, counted: None, peers: BTreeMap::new() }
+    }
+
+    pub(crate) fn record(&mut self, status: &MemberStatus) {
+        self.info.set(1);
+        for (role, gauge) in &self.roles {
+            gauge.set(u8::from(*role == status.stats.state && !status.has_stopped));
+        }
+        for (figure, gauge) in &self.gauges {
+            gauge.set(figure(status) as f64);
+        }
+        for (figure, counter, added) in &mut self.counters {
+            let total = figure(status).max(*added);
+            counter.increment(total - core::mem::replace(added, total));
+        }
+        if status.stats.leader.is_some() && self.counted < Some(status.stats.term) {
+            self.counted = Some(status.stats.term);
+            self.leader_changes.increment(1);
+        }
+        self.record_peers(status);
+    }
+
+    fn record_peers(&mut self, status: &MemberStatus) {
+        for health in &status.peers {
+            let peer = self.peers.entry(health.id).or_insert_with(|| Peer::new(&self.registry, health.id));
+            peer.is_member = true;
+            peer.connected.set(u8::from(health.connected));
+            let stored = health.match_index.filter(|_| status.stats.state == Role::Leader);
+            peer.lag.set(stored.map_or(f64::NAN, |stored| status.last_index.0.saturating_sub(stored.0) as f64));
+        }
+        for (id, peer) in &mut self.peers {
+            if peer.is_member && status.peers.iter().all(|health| health.id != *id) {
+                peer.is_member = false;
+                peer.connected.set(if status.has_stopped { 0.0 } else { f64::NAN });
+                peer.lag.set(f64::NAN);
+            }
+        }
+    }
+}
+
+impl Peer {
+    fn new(registry: &Registry, id: NodeId) -> Self {
+        let id = id.to_string();
+        let gauge = |name, help| registry.gauge(name, help, &[("member", &id)]);
+        let connected = gauge("blockraft_peer_connected", "1 if the node is connected to the member, otherwise 0.");
+        let lag = gauge("blockraft_member_lag_entries", "Replication lag of a member in log entries. Leader only.");
+        Self { connected, lag, is_member: true }
+    }
+}
+
+const ROLES: [Role; 5] = [Role::Learner, Role::Follower, Role::PreCandidate, Role::Candidate, Role::Leader];
+
+const GAUGES: [(&str, &str, Figure); 6] = [
+    ("blockraft_term", "The node's current Raft term.", |now| now.stats.term.0),
+    ("blockraft_leader_known", "1 if the node knows the current leader.", |now| now.stats.leader.is_some().into()),
+    ("blockraft_commit_index", "Index of the last log entry known to be committed.", |now| now.stats.commit_index.0),
+    ("blockraft_applied_index", "Index of the last applied log entry.", |now| now.stats.last_applied.0),
+    ("blockraft_log_entries", "Number of entries in the Raft log.", |now| now.stats.log_size),
+    ("blockraft_log_bytes", "Total size of the entries in the Raft log.", |now| now.log_bytes),
+];
+
+const COUNTERS: [(&str, &str, Figure); 2] = [
+    ("blockraft_log_write_stalls_total", "Raft log writes that took longer than an election timeout.", |now| {
+        now.log_write_stalls
+    }),
+    (
+        "blockraft_messages_dropped_total",
+        "Messages from other members dropped because the node could not keep up.",
+        |now| now.messages_dropped,
+    ),
+];
