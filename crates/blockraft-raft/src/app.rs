@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::repair::Repairer;
+use crate::schema::StoredType;
 use crate::snapshot::{Snapshot, SnapshotReader};
 
 /// A state that changes only by commands. Every member applies the same commands in the same order.
@@ -19,6 +20,12 @@ pub trait App: Send + Sync + 'static {
     ///
     /// The log stores commands in postcard's encoding, which has no names of fields or variants. Later versions of the
     /// program may only append variants, and should declare them in [`command_version`](Self::command_version).
+    ///
+    /// A member records the structure of this type, and [`start`](crate::Builder::start) refuses a program in which a
+    /// variant or field has moved, a field was added or removed, or a value has another encoding. Renaming is allowed.
+    /// Snapshot items and the replies of [`Deduplicated`](crate::Deduplicated) are checked in the same way. To find the
+    /// structure, the member runs the type's `Deserialize` implementation on sample input. See
+    /// [`accept_type_change`](crate::Builder::accept_type_change) for the override and the limits.
     type Command: Serialize + DeserializeOwned;
 
     /// The result of a command. The member that took the command computes the reply, so no reply crosses the network.
@@ -180,6 +187,12 @@ pub trait App: Send + Sync + 'static {
         Self: Sized,
     {
         0
+    }
+
+    /// The type of the replies that are part of the state.
+    #[doc(hidden)]
+    fn stored_reply(&self) -> Option<StoredType> {
+        None
     }
 }
 

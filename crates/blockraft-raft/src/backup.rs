@@ -1,12 +1,14 @@
 //! Backups, which are snapshot files outside the data directory, and the first state of a group that starts from one.
 //!
-//! At group version 0, a backup has the format of `snapshot`. Otherwise its format byte is 2, and the group version precedes the
-//! application's bytes. A restore keeps the index, the version and the body, replaces the other metadata, and takes effect when
+//! The body has the group version, the application's bytes, a [description](Description) of their types, and four bytes with
+//! the length of that description. Format 2 has no description, and format 1 no group version either.
+//!
+//! A restore keeps the index, the version and the body, replaces the other metadata, and takes effect when
 //! `identity` records the new group. Until then, a start deletes `restoring` and `group-version`.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -18,8 +20,10 @@ use crate::app::App;
 use crate::applied::Applied;
 use crate::error::{Error, ErrorKind, failed};
 use crate::node::RaftNode;
-use crate::snapshot::{Snapshot, SnapshotReader, write_item};
-use crate::storage::checked_file::{self, Append, FIRST_FORMAT, WRITE_BYTES};
+use crate::schema::items::{self, Items};
+use crate::schema::{Schema, Types};
+use crate::snapshot::{self, Snapshot, SnapshotReader, write_item};
+use crate::storage::checked_file::{self, Append, CHECKSUM_BYTES, FIRST_FORMAT, WRITE_BYTES};
 use crate::storage::directory::append_synced;
 use crate::storage::files::{Files, RECEIVED, RESTORING, temporary, with_files};
 use crate::versions;
@@ -49,46 +53,81 @@ impl<A: App> RaftNode<A> {
         let (boot, call) = (self.shared().writes.own.boot.0, CALLS.fetch_add(1, Ordering::Relaxed));
         let mut unfinished = path.clone().into_os_string();
         unfinished.push(temporary(format_args!(".{boot:x}-{call}")));
+        let types = self.shared().schema.types();
         let write = move |_: &dyn Files| {
             let (applied, snapshot) = running.state.freeze()?;
             // Read after the freeze, since the state may contain commands of a version that was just reached.
             let version = running.health.versions.heard();
-            let written = write(&path, unfinished.as_ref(), &applied, version, snapshot);
+            let written = write(&path, unfinished.as_ref(), &applied, version, snapshot, types);
             written.inspect_err(|_| drop(fs::remove_file(&unfinished))).map(|()| applied.position.index)
         };
         with_files(&flusher.files, write).await.map_err(failed(what))
     }
 }
 
-fn write(path: &Path, unfinished: &Path, applied: &Applied, version: u32, snapshot: Snapshot) -> io::Result<()> {
+fn write(
+    path: &Path,
+    unfinished: &Path,
+    applied: &Applied,
+    version: u32,
+    snapshot: Snapshot,
+    types: Types,
+) -> io::Result<()> {
     let file = File::create_new(unfinished)?;
     if let Ok(earlier) = fs::metadata(path) {
         file.set_permissions(earlier.permissions())?;
     }
-    encode(&|bytes| append_synced(&file, bytes), applied, version, snapshot)?;
+    encode(&|bytes| append_synced(&file, bytes), applied, version, snapshot, types)?;
     durable_file::rename(unfinished, path)
 }
 
-/// At group version 0, a backup has the first format, which every release reads.
-pub(crate) fn encode(append: Append<'_>, applied: &Applied, version: u32, snapshot: Snapshot) -> io::Result<()> {
-    if version == 0 {
-        return checked_file::encode(append, FIRST_FORMAT, applied, snapshot);
-    }
-    let body = Snapshot::of_bytes(move |out| write_item(out, &version).and_then(|()| snapshot.write_to(out)));
-    checked_file::encode(append, VERSIONED_FORMAT, applied, body)
+/// The types of the program that wrote a backup, and those of its items.
+type Description = (Types, Items);
+
+pub(crate) fn encode(
+    append: Append<'_>,
+    applied: &Applied,
+    version: u32,
+    snapshot: Snapshot,
+    types: Types,
+) -> io::Result<()> {
+    let (snapshot, items) = items::observe(snapshot);
+    let body = Snapshot::of_bytes(move |out| {
+        write_item(out, &version)?;
+        snapshot.write_to(out)?;
+        let description = snapshot::encode::<Description>(&(types, items()))?;
+        out.write_all(&description)?;
+        out.write_all(&u32::try_from(description.len()).map_err(io::Error::other)?.to_le_bytes())
+    });
+    checked_file::encode(append, DESCRIBED_FORMAT, applied, body)
 }
 
 /// Opens the backup in [`RECEIVED`]. Returns the restored group's first position, its version, and the snapshot.
 pub(crate) fn open(files: &dyn Files) -> io::Result<(Position, u32, impl BufRead)> {
-    let (format, applied, mut body) = checked_file::open_up_to::<Applied>(VERSIONED_FORMAT, files, RECEIVED)?;
-    let version = if format == VERSIONED_FORMAT { SnapshotReader::new(&mut body).item()? } else { 0 };
+    let (format, applied, mut body) = checked_file::open_up_to::<Applied>(DESCRIBED_FORMAT, files, RECEIVED)?;
+    let version = if format == FIRST_FORMAT { 0 } else { SnapshotReader::new(&mut body).own_item()? };
     let Position { term, index } = applied.position;
     let term = term.0.checked_add(RESTORE_TERMS_AHEAD).ok_or_else(|| io::Error::other("its term is too high"))?;
-    Ok((Position { term: Term(term), index }, version, body))
+    let rest = body.limit().saturating_sub(description(files)?.map_or(0, |(_, bytes)| bytes));
+    Ok((Position { term: Term(term), index }, version, body.take(rest)))
+}
+
+/// The description in the backup in [`RECEIVED`], and the bytes that it takes at the end of the body.
+fn description(files: &dyn Files) -> io::Result<Option<(Description, u64)>> {
+    if checked_file::open_up_to::<Applied>(DESCRIBED_FORMAT, files, RECEIVED)?.0 != DESCRIBED_FORMAT {
+        return Ok(None);
+    }
+    let (end, mut length) = (files.length(RECEIVED)?.saturating_sub(CHECKSUM_BYTES as u64 + 4), [0; 4]);
+    files.read_at(RECEIVED, end, &mut length)?;
+    let length = u32::from_le_bytes(length);
+    let start = end.checked_sub(length.into()).ok_or(io::ErrorKind::InvalidData)?;
+    let mut bytes = vec![0; length as usize];
+    files.read_at(RECEIVED, start, &mut bytes)?;
+    Ok(Some((snapshot::decode(&bytes)?, u64::from(length) + 4)))
 }
 
 /// Copies a backup to [`RECEIVED`] and verifies the copy, since a newer backup may replace the original at any time.
-pub(crate) fn import(path: &Path, files: &dyn Files, app_version: u32) -> Result<(), Error> {
+pub(crate) fn import(path: &Path, files: &dyn Files, app_version: u32, schema: &Schema) -> Result<(), Error> {
     let unusable = |error: io::Error| {
         let cause = if error.kind() == io::ErrorKind::InvalidData {
             "it is damaged, or `RaftNode::backup` didn't write it".to_owned()
@@ -106,7 +145,9 @@ pub(crate) fn import(path: &Path, files: &dyn Files, app_version: u32) -> Result
     }
     checked_file::verify(files, RECEIVED).map_err(unusable)?;
     let (_, version, _) = open(files).map_err(unusable)?;
-    versions::refuse_downgrade(app_version, version)
+    versions::refuse_downgrade(app_version, version)?;
+    let described = description(files).map_err(unusable)?;
+    described.map_or(Ok(()), |((types, _), _)| schema.check_reply(&types, &path.display().to_string()))
 }
 
 /// Rewrites an [imported](import) backup to [`RESTORING`], as a snapshot of the new group.
@@ -118,6 +159,9 @@ pub(crate) fn adopt(files: &Arc<dyn Files>, genesis: Membership) -> io::Result<(
     (header.position, header.is_installed) = (position, true);
     let body = Snapshot::of_bytes(move |out| io::copy(&mut open(source.as_ref())?.2, out).map(drop));
     checked_file::write(files.as_ref(), RESTORING, &header, body)?;
+    if let Some(((_, items), _)) = description(files.as_ref())? {
+        items::record(files.as_ref(), items.of_file(files.as_ref(), RESTORING)?)?;
+    }
     // After `RESTORING`, which tells a start without a group to remove the version too.
     if version != 0 {
         versions::store(files.as_ref(), version)?;
@@ -125,8 +169,8 @@ pub(crate) fn adopt(files: &Arc<dyn Files>, genesis: Membership) -> io::Result<(
     files.remove(RECEIVED)
 }
 
-/// The format whose body begins with the group version.
-const VERSIONED_FORMAT: u8 = 2;
+/// The format whose body ends with a [`Description`].
+const DESCRIBED_FORMAT: u8 = 3;
 
 /// Terms serve as fencing tokens, so a restored group must pass the old one, even after forced recoveries of that one.
 const RESTORE_TERMS_AHEAD: u64 = 1_000 * TERMS_AHEAD;

@@ -24,6 +24,7 @@ use crate::member_list;
 use crate::node::RaftNode;
 use crate::opened::{Opened, Origin};
 use crate::policy::{LatePolicy, Policy};
+use crate::schema::Schema;
 use crate::shared::{Shared, StopNotice};
 use crate::storage::directory::Directory;
 use crate::storage::identity::Identity;
@@ -38,6 +39,7 @@ pub struct Builder<A> {
     members: String,
     config: RaftConfig,
     origin: Origin,
+    accepted_changes: Vec<String>,
     storage: Option<Storage>,
     transport: Option<OpenTransport>,
 }
@@ -56,7 +58,7 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "new")]
     pub fn builder(id: NodeId, app: A) -> Builder<A> {
         let (members, config, origin) = Default::default();
-        Builder { id, app, members, config, origin, storage: None, transport: None }
+        Builder { id, app, members, config, origin, accepted_changes: Vec::new(), storage: None, transport: None }
     }
 }
 
@@ -119,6 +121,21 @@ impl<A: App> Builder<A> {
         self
     }
 
+    /// Starts although a stored type has changed incompatibly. `id` comes from the error that refused the change.
+    ///
+    /// **Existing data is not converted: it is decoded as the new type.** Use this option only if no log entry, snapshot
+    /// or stored reply of any member contains the edited part. An id accepts one edit of one type, so a later edit is
+    /// refused again. Call this method once for each id.
+    ///
+    /// The check can't see a change of meaning within the same structure: swapped tuple fields of the same type, a variant
+    /// that replaces another like a renaming, or the content of [`Snapshot::of_bytes`](crate::Snapshot::of_bytes). In a
+    /// tuple, it also skips the fields after one that rejects sample values. Data from blockraft 0.5.0 or earlier has no
+    /// record of its types until its first start, so don't edit them in the release that upgrades blockraft.
+    pub fn accept_type_change(mut self, id: impl Into<String>) -> Self {
+        self.accepted_changes.push(id.into());
+        self
+    }
+
     /// Keeps the member's data in a directory of its own, which is created if necessary.
     ///
     /// `open_log` opens or creates the log at the given path, as `RocksLog::opener()` of `blockraft-log-rocksdb` does.
@@ -156,7 +173,8 @@ impl<A: App> Builder<A> {
     ///
     /// # Errors
     /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`], [`ErrorKind::DataLost`] or [`ErrorKind::Removed`];
-    /// [`ErrorKind::Unsupported`] if the program is older than the [group version](RaftNode::group_version).
+    /// [`ErrorKind::Unsupported`] if the program is older than the [group version](RaftNode::group_version), or if
+    /// its command or reply [type has changed](Self::accept_type_change).
     ///
     /// # Panics
     /// Outside of a tokio runtime with time enabled.
@@ -167,7 +185,7 @@ impl<A: App> Builder<A> {
     /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.
     #[doc(hidden)]
     pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(Boxed<()>)) -> Result<RaftNode<A>, Error> {
-        let Self { id, app, members, config, mut origin, storage, transport } = self;
+        let Self { id, app, members, config, mut origin, accepted_changes, storage, transport } = self;
         let missing = |advice: &str| ErrorKind::Invalid.saying(advice);
         let storage = storage.ok_or_else(|| missing("choose a storage with `on_disk` or `in_memory`"))?;
         let open_transport = transport.ok_or_else(|| missing("choose a transport with `transport`"))?;
@@ -180,7 +198,8 @@ impl<A: App> Builder<A> {
         let (in_use, directory_is_free) = oneshot::channel();
         origin.lists_only_itself = listed.len() == 1;
         let has_backup = origin.backup.is_some();
-        let opened = storage.open(app, new, origin, in_use).await?;
+        let schema = Arc::new(Schema::new(&app, accepted_changes));
+        let opened = storage.open(app, new, origin, Arc::clone(&schema), in_use).await?;
         let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(chance.random()) };
         let known = Arc::new(KnownMembers::new(opened.membership.clone()));
         let policy = Arc::new(Policy::new(Arc::clone(&known)));
@@ -189,7 +208,7 @@ impl<A: App> Builder<A> {
         let transport = transport.map_err(failed("opening the transport"))?;
         let transport = Arc::new(Guarded::new(transport, Arc::<Policy>::clone(&policy), WIRE_VERSION));
 
-        let shared = Arc::new(Shared::new(own, request_timeout));
+        let shared = Arc::new(Shared::new(own, request_timeout, schema));
         let node = RaftNode::new(Arc::clone(&shared));
         let needs_no_peer =
             opened.identity.genesis.is_some() || has_backup || listed.len() == 1 && opened.files.blocks();
@@ -215,12 +234,13 @@ impl Storage {
         app: A,
         new: Identity,
         origin: Origin,
+        schema: Arc<Schema>,
         in_use: oneshot::Sender<()>,
     ) -> Result<Opened<A>, Error> {
         match self {
             Self::Memory(storage) => {
                 let (files, log) = storage.open();
-                Opened::new(app, files, Box::new(log), new, &origin)
+                Opened::new(app, files, Box::new(log), new, &origin, schema)
             }
             Self::Disk(path, open_log) => {
                 let open = move || {
@@ -228,7 +248,7 @@ impl Storage {
                     let directory = Directory::open(&path, in_use).map_err(failed(&what))?;
                     let log =
                         open_log(&directory.log_path()).map_err(|error| ErrorKind::Failed.because(what, &*error))?;
-                    Opened::new(app, Arc::new(directory), log, new, &origin)
+                    Opened::new(app, Arc::new(directory), log, new, &origin, schema)
                 };
                 spawn_blocking(open).await.map_err(failed("loading the state"))?
             }

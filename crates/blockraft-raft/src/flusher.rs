@@ -15,9 +15,9 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::observer::{Measurement, Observer};
+use crate::schema::items::write_snapshot;
 use crate::snapshot::Snapshot;
 use crate::state::{Replica, State};
-use crate::storage::checked_file;
 use crate::storage::files::{Files, SNAPSHOT};
 
 pub(crate) struct Flusher<A> {
@@ -110,7 +110,7 @@ impl<A: App> Flusher<A> {
         let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
         let Some((applied, snapshot)) = self.state.freeze_with(take)? else { return Ok(()) };
         let _timer = self.observer.time(Measurement::Snapshot);
-        checked_file::write(self.files.as_ref(), SNAPSHOT, &applied, snapshot)?;
+        write_snapshot(self.files.as_ref(), &applied, snapshot)?;
         *stored = Stored::new(applied.anchor(), applied_bytes, self.files.as_ref());
         Ok(())
     }

@@ -16,10 +16,12 @@ use tracing::{info, warn};
 
 use crate::error::{Error, ErrorKind};
 use crate::message::{Answer, Message};
+use crate::schema::Schema;
 
 pub(crate) struct Formation<'a> {
     pub(crate) own: Peer,
     pub(crate) app_version: u32,
+    pub(crate) schema: &'a Schema,
     pub(crate) listed: &'a BTreeMap<NodeId, PeerAddress>,
     pub(crate) transport: &'a dyn Transport,
 }
@@ -84,6 +86,7 @@ impl Formation<'_> {
                     let answer = Answer::Empty { listed: self.listed.keys().copied().collect() };
                     Message::Answer { round, answer }.send(from.node, self.transport);
                 }
+                Some(Message::Types(types)) => self.schema.check(&types, &format!("member {}", from.node))?,
                 Some(Message::Answer { answer: Answer::IdUsed { next }, .. }) => {
                     let advice = format!("ids only rise: start this member on an empty storage as {next} or higher");
                     return Err(ErrorKind::Invalid.saying(advice));

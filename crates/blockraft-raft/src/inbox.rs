@@ -16,6 +16,7 @@ use crate::message::{Fetch, Message};
 use crate::proposer::propose;
 use crate::repair::{Responder, Response};
 use crate::running::Running;
+use crate::schema::Schema;
 use crate::storage::files::Files;
 use crate::tasks::Tasks;
 use crate::transfer::export::Export;
@@ -24,6 +25,7 @@ pub(crate) struct Inbox<A: App> {
     pub(crate) running: Arc<Running<A>>,
     pub(crate) files: Arc<dyn Files>,
     pub(crate) genesis: Membership,
+    pub(crate) schema: Arc<Schema>,
     pub(crate) tasks: Tasks,
     /// At most one export for each member.
     pub(crate) exports: BTreeMap<NodeId, watch::Sender<Fetch>>,
@@ -70,6 +72,7 @@ impl<A: App> Inbox<A> {
             Message::Inquiry { round } => self.answer(from, round),
             Message::Waiting { app_version } => drop(self.running.newcomers.send((from, app_version))),
             Message::Fetch(fetch) => self.export(from.node, fetch),
+            Message::SnapshotTypes(types) => self.schema.receive(types),
             _ if !self.running.is_member(from) => {}
             Message::Status(status) => self.running.take_status(from, status),
             Message::HandOver { term, to } => self.running.requests.hand_over(term, to),
@@ -94,12 +97,13 @@ impl<A: App> Inbox<A> {
             Message::SetVotersResponse { token, refusal } => {
                 self.running.requests.take_voters_response(from.node, token, refusal);
             }
-            Message::Answer { .. } | Message::Chunk { .. } => {}
+            Message::Answer { .. } | Message::Chunk { .. } | Message::Types(_) => {}
         }
     }
 
     fn answer(&self, asker: Peer, round: u64) {
         let answer = answer_of_member(asker, &self.genesis, &self.running.driver.memberships().borrow());
+        Message::Types(self.schema.types()).send(asker.node, self.running.transport.as_ref());
         Message::Answer { round, answer }.send(asker.node, self.running.transport.as_ref());
         let _nobody_is_adding = self.running.newcomers.send((asker, 0));
     }

@@ -99,6 +99,7 @@ mod repair;
 mod reports;
 mod requests;
 mod running;
+mod schema;
 mod shared;
 mod snapshot;
 mod state;
@@ -131,6 +132,8 @@ pub use repair::Peers;
 pub use repair::Repairer;
 pub use requests::deduplicated::Deduplicated;
 pub use requests::request::{Request, RequestError};
+#[doc(hidden)]
+pub use schema::StoredType;
 pub use snapshot::{Snapshot, SnapshotReader};
 pub use storage::memory::MemoryStorage;
 #[doc(hidden)]

@@ -15,6 +15,8 @@ use crate::batch;
 use crate::digest::{Digests, Subject};
 use crate::flusher::Flusher;
 use crate::observer::{Measurement, Observer};
+use crate::schema::Schema;
+use crate::schema::items::write_snapshot;
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::{Replica, State};
 use crate::storage::checked_file;
@@ -25,6 +27,7 @@ pub(crate) struct Machine<A: App> {
     flusher: Arc<Flusher<A>>,
     writes: Arc<Writes<A::Reply>>,
     digests: Arc<Digests>,
+    schema: Arc<Schema>,
     /// Set before a shutdown, which needs no full snapshot.
     pub(crate) is_stopping: Arc<AtomicBool>,
 }
@@ -37,17 +40,17 @@ pub(crate) struct MachineHandle<A> {
 }
 
 /// Brings `app` to its stored state, if any, and finishes an installation that a crash cut short.
-pub(crate) fn load<A: App>(app: &mut A, files: &dyn Files) -> io::Result<Option<Applied>> {
+pub(crate) fn load<A: App>(app: &mut A, files: &dyn Files, schema: &Schema) -> io::Result<Option<Applied>> {
     if if_found(checked_file::verify(files, SNAPSHOT))?.is_some() {
-        return restore(app, files).map(Some);
+        return restore(app, files, schema).map(Some);
     }
     let Some(database) = app.database() else { return Ok(None) };
     database.position()?.map(|record| Applied::of_record(&record)).transpose()
 }
 
-fn restore<A: App>(app: &mut A, files: &dyn Files) -> io::Result<Applied> {
+fn restore<A: App>(app: &mut A, files: &dyn Files, schema: &Schema) -> io::Result<Applied> {
     let (applied, mut body) = checked_file::open::<Applied>(files, SNAPSHOT)?;
-    app.restore(SnapshotReader::new(&mut body))?;
+    schema.restoring(files, || app.restore(SnapshotReader::new(&mut body)))?;
     if !body.fill_buf()?.is_empty() {
         return Err(io::Error::other("`App::restore` must read all that `App::snapshot` wrote"));
     }
@@ -56,7 +59,7 @@ fn restore<A: App>(app: &mut A, files: &dyn Files) -> io::Result<Applied> {
         database.sync()?;
         files.remove(SNAPSHOT)?;
     } else if let Some(local) = app.local_snapshot()
-        && let Err(error) = checked_file::write(files, SNAPSHOT, &applied, local)
+        && let Err(error) = write_snapshot(files, &applied, local)
     {
         // The file may be a full snapshot, which only takes more space.
         warn!(storage = %files, %error, "snapshot_not_written");
@@ -71,11 +74,12 @@ impl<A: App> Machine<A> {
         writes: Arc<Writes<A::Reply>>,
         files: Arc<dyn Files>,
         observer: Arc<Observer>,
+        schema: Arc<Schema>,
     ) -> Self {
         let flusher = Arc::new(Flusher::new(&mut replica, state, files, observer));
         writes.skipped(replica.applied.executed(writes.own.node));
         flusher.state.set(Some(replica));
-        Self { flusher, writes, digests: Arc::default(), is_stopping: Arc::default() }
+        Self { flusher, writes, digests: Arc::default(), schema, is_stopping: Arc::default() }
     }
 
     pub(crate) fn handle(&self) -> MachineHandle<A> {
@@ -127,8 +131,9 @@ impl<A: App> Machine<A> {
     fn install_received(&self) -> io::Result<Anchor> {
         let Flusher { state, files, .. } = self.flusher.as_ref();
         state.change(|Replica { app, applied }| {
+            self.schema.record_received(files.as_ref())?;
             files.rename(RECEIVED, SNAPSHOT)?;
-            *applied = restore(app, files.as_ref())?;
+            *applied = restore(app, files.as_ref(), &self.schema)?;
             self.writes.skipped(applied.executed(self.writes.own.node));
             Ok(applied.anchor())
         })

@@ -101,8 +101,13 @@ impl<A: App> Member<A> {
     }
 
     async fn find_group(&self, app_version: u32) -> Result<Membership, Error> {
-        let formation =
-            Formation { own: self.own, listed: &self.listed, transport: self.transport.as_ref(), app_version };
+        let formation = Formation {
+            own: self.own,
+            listed: &self.listed,
+            transport: self.transport.as_ref(),
+            app_version,
+            schema: &self.shared.schema,
+        };
         // A lone member may have lost its directory after its group grew. Its former peers get the time to say so.
         let delay = if self.listed.len() == 1 && self.files.blocks() { REDIAL_TIME } else { Duration::ZERO };
         tokio::select! {
@@ -151,6 +156,7 @@ impl<A: App> Member<A> {
                 Arc::clone(&self.shared.writes),
                 Arc::clone(&self.files),
                 Arc::clone(&self.shared.observer),
+                Arc::clone(&self.shared.schema),
             ),
             gate: Gate(Arc::clone(&transfers)),
         };
@@ -245,6 +251,7 @@ impl<A: App> Member<A> {
             running: Arc::clone(running),
             files: files(),
             genesis,
+            schema: Arc::clone(&self.shared.schema),
             tasks: tasks.clone(),
             exports: BTreeMap::new(),
             responder: Responder::new(repairer, self.transport(), files()),

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use crate::digest::Progress;
+use crate::schema::Types;
+use crate::schema::items::SnapshotTypes;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
@@ -68,6 +70,10 @@ pub(crate) enum Message {
         token: u64,
         refusal: Option<ChangeRefusal>,
     },
+    /// Precedes a running member's response to an inquiry.
+    Types(Types),
+    /// Accompanies the first chunk of a snapshot.
+    SnapshotTypes(SnapshotTypes),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

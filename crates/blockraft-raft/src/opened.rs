@@ -17,6 +17,7 @@ use crate::applied::Applied;
 use crate::error::{Error, ErrorKind, failed, lost};
 use crate::machine::load;
 use crate::observer::Observer;
+use crate::schema::Schema;
 use crate::state::Replica;
 use crate::storage::checked_file::unreadable;
 use crate::storage::files::{FROM_BACKUP, Files, RESTORING, SNAPSHOT, WITNESS, if_found};
@@ -41,6 +42,7 @@ pub(crate) struct Opened<A> {
     applied: Option<Applied>,
     log: Box<dyn LogStore>,
     has_imported_backup: bool,
+    schema: Arc<Schema>,
     /// A committed configuration; empty without a group.
     pub(crate) membership: Membership,
     pub(crate) identity: Identity,
@@ -64,9 +66,11 @@ impl<A: App> Opened<A> {
         log: Box<dyn LogStore>,
         new: Identity,
         origin: &Origin,
+        schema: Arc<Schema>,
     ) -> Result<Self, Error> {
         let (identity, membership) = (Identity::open(files.as_ref(), log.as_ref(), new)?, Membership::default());
-        let mut opened = Self { app, applied: None, log, has_imported_backup: false, membership, identity, files };
+        let mut opened =
+            Self { app, applied: None, log, has_imported_backup: false, schema, membership, identity, files };
         opened.load()?;
         match opened.identity.genesis.clone() {
             Some(genesis) => opened.resume(genesis, origin)?,
@@ -81,12 +85,13 @@ impl<A: App> Opened<A> {
         if has_group {
             // An older program must not get to restore a snapshot. `Versions::open` reports an unreadable file.
             versions::refuse_downgrade(self.app.app_version(), versions::load(files).unwrap_or(0))?;
+            self.schema.check_stored(files)?;
         }
         if has_group && self.has(RESTORING)? {
             let named = files.replace(FROM_BACKUP, &[]).and_then(|()| files.rename(RESTORING, SNAPSHOT));
             named.map_err(self.unwritable())?;
         }
-        self.applied = load(&mut self.app, files).map_err(|error| unreadable(files, error))?;
+        self.applied = load(&mut self.app, files, &self.schema).map_err(|error| unreadable(files, error))?;
         let Some(applied) = &self.applied else { return Ok(()) };
         if !has_group {
             return Err(lost(files, "the storage is empty, but the application's database isn't"));
@@ -112,7 +117,7 @@ impl<A: App> Opened<A> {
                 return invalid("with `bootstrap_from`, list only this member, and add the others with `add_member`");
             }
             Origin { backup: Some(path), .. } => {
-                backup::import(path, files, self.app.app_version())?;
+                backup::import(path, files, self.app.app_version(), &self.schema)?;
                 self.has_imported_backup = true;
             }
             Origin { bootstraps: Some(false), lists_only_itself: true, .. } => {
@@ -150,6 +155,7 @@ impl<A: App> Opened<A> {
         if self.has_imported_backup {
             backup::adopt(&self.files, genesis.clone()).map_err(self.unwritable())?;
         }
+        self.schema.record(self.files.as_ref());
         if self.identity.genesis.is_none() {
             self.identity.join(genesis.clone(), self.files.as_ref(), self.log.as_mut()).map_err(self.unwritable())?;
         }

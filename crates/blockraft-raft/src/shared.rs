@@ -13,6 +13,7 @@ use crate::error::{Error, ErrorKind, superseded};
 use crate::leadership::Leadership;
 use crate::observer::{Observer, report_stop};
 use crate::running::Running;
+use crate::schema::Schema;
 use crate::writes::Writes;
 
 pub(crate) struct Shared<A: App> {
@@ -20,6 +21,7 @@ pub(crate) struct Shared<A: App> {
     pub(crate) writes: Arc<Writes<A::Reply>>,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) observer: Arc<Observer>,
+    pub(crate) schema: Arc<Schema>,
     pub(crate) shutdown: Notify,
     pub(crate) request_timeout: Duration,
 }
@@ -31,10 +33,18 @@ pub(crate) enum Phase<A: App> {
 }
 
 impl<A: App> Shared<A> {
-    pub(crate) fn new(own: Peer, request_timeout: Duration) -> Self {
+    pub(crate) fn new(own: Peer, request_timeout: Duration, schema: Arc<Schema>) -> Self {
         let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own)));
         let observer = Arc::default();
-        Self { phase, writes, leadership: watch::Sender::default(), observer, shutdown: Notify::new(), request_timeout }
+        Self {
+            phase,
+            writes,
+            leadership: watch::Sender::default(),
+            observer,
+            schema,
+            shutdown: Notify::new(),
+            request_timeout,
+        }
     }
 
     pub(crate) fn end_leadership(&self) {

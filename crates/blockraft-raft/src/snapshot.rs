@@ -6,6 +6,8 @@ use std::io::{self, BufRead, Read, Write};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::schema::items::{note, note_bytes};
+
 /// A frozen state, which is written while later commands are applied.
 pub struct Snapshot(Box<Writing>);
 
@@ -18,7 +20,7 @@ impl Snapshot {
     /// read. A small state can be a single item.
     #[must_use]
     pub fn of_items(items: impl IntoIterator<Item: Serialize + DeserializeOwned> + Send + 'static) -> Self {
-        Self::of_bytes(|out| items.into_iter().try_for_each(|item| write_item(out, &item)))
+        Self::of_bytes(|out| items.into_iter().try_for_each(|item| write_noted(out, &item)))
     }
 
     /// A snapshot in the application's own format. The stream is buffered.
@@ -50,6 +52,12 @@ impl<'a> SnapshotReader<'a> {
     /// # Errors
     /// The snapshot has ended, can't be read, or has an item of another type.
     pub fn item<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        note::<T>()?;
+        self.own_item()
+    }
+
+    /// As [`item`](Self::item), for this crate's own types, which have versioned formats.
+    pub(crate) fn own_item<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         let (mut length, mut bytes) = ([0; 4], Vec::new());
         self.read_exact(&mut length)?;
         self.take(u32::from_le_bytes(length).into()).read_to_end(&mut bytes)?;
@@ -86,10 +94,16 @@ impl fmt::Debug for SnapshotReader<'_> {
     }
 }
 
+fn write_noted<T: Serialize + DeserializeOwned>(out: &mut dyn Write, item: &T) -> io::Result<()> {
+    note::<T>()?;
+    write_item(out, item)
+}
+
 /// Writes four bytes of length, and the encoding of `item`.
 pub(crate) fn write_item(out: &mut dyn Write, item: &(impl Serialize + DeserializeOwned)) -> io::Result<()> {
     let bytes = encode_readable(item)?;
     let length = u32::try_from(bytes.len()).map_err(|_| io::Error::other("an item has 4 GiB or more: split it"))?;
+    note_bytes(size_of_val(&length) + bytes.len());
     out.write_all(&length.to_le_bytes())?;
     out.write_all(&bytes)
 }

@@ -26,5 +26,6 @@ mod services;
 mod slow_links;
 mod stalls;
 mod transfers;
+mod type_changes;
 mod upgrades;
 mod voters;

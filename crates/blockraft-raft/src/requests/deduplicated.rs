@@ -14,6 +14,8 @@ use crate::app::{App, Database, RequestTable, incomplete_batch};
 use crate::repair::Repairer;
 use crate::requests::history::{History, Record};
 use crate::requests::request::{Key, Request, RequestError};
+use crate::schema::StoredType;
+use crate::schema::items::note_bytes;
 use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, write_item};
 
 /// Wraps an [`App`], so that a [`Request`] that a client repeats takes effect once and gets the first reply.
@@ -90,6 +92,7 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
         let (first, records) = (self.history.first, self.history.records.clone());
         Snapshot::of_bytes(move |out| {
             out.write_all(MAGIC)?;
+            note_bytes(MAGIC.len());
             write_item(out, &(VERSION, first, records.len()))?;
             records.into_iter().try_for_each(|record| write_item(out, record.as_ref()))?;
             inner.write_to(out)
@@ -156,9 +159,9 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         self.history = History::default();
         if start == MAGIC {
             start.clear();
-            let (VERSION, first, count) = snapshot.item::<(u8, u64, usize)>()? else { return Err(newer()) };
+            let (VERSION, first, count) = snapshot.own_item::<(u8, u64, usize)>()? else { return Err(newer()) };
             self.history = History::starting_at(first);
-            (0..count).try_for_each(|_| snapshot.item().map(|record| self.history.push(record, drop)))?;
+            (0..count).try_for_each(|_| snapshot.own_item().map(|record| self.history.push(record, drop)))?;
         }
         let mut rest = BufReader::new(start.as_slice().chain(snapshot));
         self.app.restore(SnapshotReader::new(&mut rest))?;
@@ -182,6 +185,10 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
 
     fn command_version(request: &Self::Command) -> u32 {
         A::command_version(&request.command)
+    }
+
+    fn stored_reply(&self) -> Option<StoredType> {
+        Some(StoredType::of::<A::Reply>())
     }
 }
 

@@ -1,6 +1,6 @@
 //! The format of identities, snapshots and backups: [`MAGIC`], a format byte, a header item, a body, and a checksum.
 
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Take, Write};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,11 +17,22 @@ pub(crate) fn write(
     header: &(impl Serialize + DeserializeOwned),
     body: Snapshot,
 ) -> io::Result<u64> {
+    write_with(files, name, header, body, |_| Ok(()))
+}
+
+/// As [`write`](fn@write). `prepare` gets the temporary name of the complete file, before it replaces the old one.
+pub(crate) fn write_with(
+    files: &dyn Files,
+    name: &str,
+    header: &(impl Serialize + DeserializeOwned),
+    body: Snapshot,
+    prepare: impl FnOnce(&str) -> io::Result<()>,
+) -> io::Result<u64> {
     let unfinished = temporary(name);
     files.remove(&unfinished)?;
     let written = encode(&|bytes| files.append(&unfinished, bytes), FIRST_FORMAT, header, body);
     // The log needs the room if the disk is full.
-    written.inspect_err(|_| drop(files.remove(&unfinished)))?;
+    written.and_then(|()| prepare(&unfinished)).inspect_err(|_| drop(files.remove(&unfinished)))?;
     files.rename(&unfinished, name)?;
     files.length(name)
 }
@@ -59,19 +70,21 @@ pub(crate) fn open<'a, H: DeserializeOwned>(files: &'a dyn Files, name: &'a str)
     open_up_to(FIRST_FORMAT, files, name).map(|(_, header, body)| (header, body))
 }
 
-/// As [`open`], for a file of any format up to `newest`. Also returns the format.
+/// As [`open`], for a file of any format up to `newest`. Also returns the format. The limit of the body is its length.
 pub(crate) fn open_up_to<'a, H: DeserializeOwned>(
     newest: u8,
     files: &'a dyn Files,
     name: &'a str,
-) -> io::Result<(u8, H, impl BufRead)> {
-    let (mut source, mut start) = (Source::open(files, name)?, [0; MAGIC.len() + 1]);
+) -> io::Result<(u8, H, Take<impl BufRead>)> {
+    let source = Source::open(files, name)?;
+    let length = source.get_ref().end;
+    let (mut source, mut start) = (source.take(length), [0; MAGIC.len() + 1]);
     source.read_exact(&mut start)?;
     let [magic @ .., format] = start;
     if magic != MAGIC || !(FIRST_FORMAT..=newest).contains(&format) {
         return Err(io::Error::other(format!("the file `{name}` has a newer format: use the release that wrote it")));
     }
-    Ok((format, SnapshotReader::new(&mut source).item()?, source))
+    Ok((format, SnapshotReader::new(&mut source).own_item()?, source))
 }
 
 /// The error of a start that can't read the member's own files. No further start mends a damaged file.
@@ -131,6 +144,6 @@ impl Read for Source<'_> {
 const MAGIC: [u8; 7] = *b"blkraft";
 pub(crate) const FIRST_FORMAT: u8 = 1;
 
-const CHECKSUM_BYTES: usize = 16;
+pub(crate) const CHECKSUM_BYTES: usize = 16;
 pub(crate) const WRITE_BYTES: usize = 2 << 20;
 const READ_BYTES: u64 = 256 << 10;

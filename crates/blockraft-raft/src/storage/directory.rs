@@ -8,6 +8,8 @@ use std::path::{self, Path, PathBuf};
 use blockraft_peers::durable_file;
 use tokio::sync::oneshot;
 
+use crate::schema::TYPES;
+use crate::schema::items::SNAPSHOT_TYPES;
 use crate::storage::files::{FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, WITNESS};
 
 pub(crate) struct Directory {
@@ -77,8 +79,20 @@ impl Files for Directory {
     }
 }
 
-const OWN_NAMES: [&str; 10] =
-    ["committed", "group-version", "identity", "lock", "log", FROM_BACKUP, RESTORING, ROLLED_BACK, SNAPSHOT, WITNESS];
+const OWN_NAMES: [&str; 12] = [
+    "committed",
+    "group-version",
+    "identity",
+    "lock",
+    "log",
+    FROM_BACKUP,
+    RESTORING,
+    ROLLED_BACK,
+    SNAPSHOT,
+    SNAPSHOT_TYPES,
+    TYPES,
+    WITNESS,
+];
 
 /// A stop may interrupt a transfer, whose file can be as large as the state.
 impl Drop for Directory {

@@ -13,6 +13,7 @@ use crate::error::{Error, ErrorKind};
 use crate::node::RaftNode;
 use crate::requests::deduplicated::Deduplicated;
 use crate::requests::request::Request;
+use crate::schema::TYPES;
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::{assert_error, pass, soon};
 use crate::tests::journal::{Flaw, Journal, member, single};
@@ -66,7 +67,10 @@ async fn an_error_stops_the_member_and_the_next_start_applies_the_commands() {
 async fn the_error_names_the_entry_of_an_undecodable_or_panicking_command() {
     async fn check<A: App<Command: From<u8>>>(wrap: fn(Journal) -> A, other_version: impl App) {
         let (storage, indexes) = three_entries(wrap(Journal::new())).await;
+        // As in a directory of 0.5.0, no record of the types refuses the other program before it decodes anything.
+        storage.open().0.remove(TYPES).unwrap();
         let undecodable = failure(other_version, &storage).await;
+        storage.open().0.remove(TYPES).unwrap();
         assert_error(&undecodable, ErrorKind::Failed, "run a version of the program that knows this command");
         let panic = failure(wrap(Journal::with(Flaw::PanicsAt(indexes[1]))), &storage).await;
         assert_error(&panic, ErrorKind::Failed, "panicked: a bug");

@@ -13,6 +13,8 @@ use crate::error::ErrorKind;
 use crate::machine::load;
 use crate::message::{Answer, Failure, Fetch, Message, Status};
 use crate::node::RaftNode;
+use crate::schema::items::{SNAPSHOT_TYPES, observe, write_snapshot};
+use crate::schema::{Schema, TYPES};
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::checked_file;
 use crate::storage::files::RECEIVED;
@@ -32,7 +34,7 @@ fn all_formats_have_their_golden_bytes() {
     let mut applied = Applied::new(genesis.clone());
     assert!(applied.admit(BATCH));
     (applied.position.term.0, applied.position.index.0, applied.membership_index.0) = (4, 9, 6);
-    checked_file::write(files.as_ref(), "snapshot", &applied, Snapshot::of_items([1_u64, 300])).unwrap();
+    write_snapshot(files.as_ref(), &applied, Snapshot::of_items([1_u64, 300])).unwrap();
     let fetch = Fetch { transfer: 5, offset: 300 };
     let answer = |answer| Message::Answer { round: 9, answer }.encode();
     let failures = vec![Failure { receiver: node, number: 6, text: "full".to_owned() }];
@@ -41,11 +43,15 @@ fn all_formats_have_their_golden_bytes() {
     let (index, voters) = (LogIndex(300), [node, NodeId(4)].into());
     let voters_set = |refusal| Message::SetVotersResponse { token: 5, refusal }.encode();
     versions::store(files.as_ref(), 300).unwrap();
-    for (name, version) in [("backup-0", 0), ("backup", 300)] {
-        backup::encode(&|bytes| files.append(name, bytes), &applied, version, Snapshot::of_items([1_u64, 300]))
-            .unwrap();
-    }
-    assert_eq!(files.read("backup-0").unwrap(), files.read("snapshot").unwrap());
+    let (schema, items) = (Schema::new(&Older, Vec::new()), || Snapshot::of_items([1_u64, 300]));
+    schema.record(files.as_ref());
+    // Format 2, as 0.5.0 wrote it: the group version, and then the items.
+    checked_file::encode(&|bytes| files.append("backup", bytes), 2, &applied, Snapshot::of_items([300_u64, 1, 300]))
+        .unwrap();
+    backup::encode(&|bytes| files.append("backup-3", bytes), &applied, 300, items(), schema.types()).unwrap();
+    let (observed, described) = observe(items());
+    observed.write_to(&mut io::sink()).unwrap();
+    let described = described().of_file(files.as_ref(), "snapshot").unwrap();
     let mut text = String::new();
     for (name, bytes) in [
         ("identity", files.read("identity").unwrap().into()),
@@ -76,17 +82,29 @@ fn all_formats_have_their_golden_bytes() {
         ("set-voters", Message::SetVoters { token: 5, based_on: index, voters }.encode()),
         ("set-voters-begun", voters_set(None)),
         ("set-voters-outdated", voters_set(Some(ChangeRefusal::Outdated { index }))),
+        ("backup-3", files.read("backup-3").unwrap().into()),
+        ("types-file", files.read(TYPES).unwrap().into()),
+        ("snapshot-types-file", files.read(SNAPSHOT_TYPES).unwrap().into()),
+        ("types", Message::Types(schema.types()).encode()),
+        ("snapshot-types", Message::SnapshotTypes(described).encode()),
     ] {
         writeln!(text, "{name} {bytes:x}").unwrap();
     }
     assert!(text == include_str!("golden.txt"), "\n{text}");
 
     let (mut list, mut record) = (List::default(), applied.to_record().unwrap());
-    assert_eq!(load(&mut list, files.as_ref()).unwrap().unwrap().to_record().unwrap(), record);
+    assert_eq!(load(&mut list, files.as_ref(), &schema).unwrap().unwrap().to_record().unwrap(), record);
     assert_eq!(list.numbers, [1, 300]);
     assert_eq!(Applied::of_record(&record).unwrap().executed(node), BATCH.sequence);
     record[0] += 1;
     assert!(Applied::of_record(&record).is_err());
+
+    for (name, expected) in [("snapshot", 0), ("backup", 300), ("backup-3", 300)] {
+        files.replace(RECEIVED, &files.read(name).unwrap()).unwrap();
+        let (_, version, mut body) = backup::open(files.as_ref()).unwrap();
+        let items: io::Result<Vec<u64>> = SnapshotReader::new(&mut body).items().collect();
+        assert_eq!((version, items.unwrap()), (expected, vec![1, 300]));
+    }
 }
 
 #[test]
@@ -94,7 +112,8 @@ fn a_backup_whose_term_would_overflow_is_an_error() {
     for (term, expected) in [(4, Some(Term(1_000_000_000_004))), (u64::MAX - 1, None)] {
         let (files, mut applied) = (MemoryStorage::new().open().0, Applied::new(Membership::default()));
         applied.position.term = Term(term);
-        backup::encode(&|bytes| files.append(RECEIVED, bytes), &applied, 0, Snapshot::of_items([1])).unwrap();
+        let types = Schema::new(&Older, Vec::new()).types();
+        backup::encode(&|bytes| files.append(RECEIVED, bytes), &applied, 0, Snapshot::of_items([1]), types).unwrap();
         assert_eq!(backup::open(files.as_ref()).ok().map(|(position, ..)| position.term), expected);
     }
 }
@@ -139,11 +158,14 @@ async fn a_program_that_cannot_read_a_command_or_a_snapshot_stops_and_harms_noth
     for words in ["knows this command", "must read all"] {
         group.shut_down(1).await;
         let older = RaftNode::builder(NodeId(1), Older).members("1=a:7").in_memory(&group.storages[&1]);
+        // As in a directory of 0.5.0, no record of the types refuses the program before it decodes anything.
+        group.storages[&1].open().0.remove(TYPES).unwrap();
         let reason = match older.transport(group.network.clone()).start().await {
             Ok(node) => soon(node.stopped()).await,
             Err(reason) => reason,
         };
         assert_error(&reason, ErrorKind::Failed, words);
+        group.storages[&1].open().0.remove(TYPES).unwrap();
         group.start(1).await.unwrap();
         group.write(1, 20).await;
         pass(COMPACTION).await;

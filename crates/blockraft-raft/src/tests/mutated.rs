@@ -12,6 +12,7 @@ use crate::machine::load;
 use crate::message::Message;
 use crate::requests::deduplicated::Deduplicated;
 use crate::requests::request::Request;
+use crate::schema::Schema;
 use crate::snapshot::SnapshotReader;
 use crate::storage::checked_file;
 use crate::storage::files::{RECEIVED, SNAPSHOT};
@@ -62,6 +63,8 @@ fn mutated_messages_round_trip() {
         "compare-fingerprints",
         "set-voters",
         "set-voters-outdated",
+        "types",
+        "snapshot-types",
     ];
     let frames = names.map(golden);
     check_parser(&frames.each_ref().map(|frame| &frame[12..]), |header| {
@@ -84,10 +87,10 @@ fn mutated_positions_in_a_database_round_trip() {
 #[test]
 fn mutated_backups_start_in_a_later_term() {
     let (files, _) = MemoryStorage::new().open();
-    check_parser(&["snapshot", "backup"].map(golden), |file| {
+    check_parser(&["snapshot", "backup", "backup-3"].map(golden), |file| {
         files.replace(RECEIVED, file).unwrap();
         let Ok((position, ..)) = backup::open(files.as_ref()) else { return false };
-        let (_, stored, _) = checked_file::open_up_to::<Applied>(2, files.as_ref(), RECEIVED).unwrap();
+        let (_, stored, _) = checked_file::open_up_to::<Applied>(3, files.as_ref(), RECEIVED).unwrap();
         assert!(stored.position.term < position.term && stored.position.index == position.index);
         true
     });
@@ -96,12 +99,13 @@ fn mutated_backups_start_in_a_later_term() {
 #[test]
 fn mutated_snapshot_and_identity_files_load_no_more_than_they_hold() {
     let (files, _) = MemoryStorage::new().open();
+    let schema = Schema::new(&List::default(), Vec::new());
     let samples = ["snapshot", "identity"].map(golden);
     check_parser(&samples.each_ref().map(|file| &file[..file.len() - 16]), |covered| {
         files.replace(SNAPSHOT, &[covered, &xxh3_128(covered).to_le_bytes()].concat()).unwrap();
         checked_file::verify(files.as_ref(), SNAPSHOT).unwrap();
         let mut list = List::default();
-        let is_snapshot = load(&mut list, files.as_ref()).is_ok();
+        let is_snapshot = load(&mut list, files.as_ref(), &schema).is_ok();
         assert!(5 * list.numbers.len() <= covered.len(), "an item has a length of four bytes, and a value");
         is_snapshot || checked_file::open::<Identity>(files.as_ref(), SNAPSHOT).is_ok()
     });

@@ -58,7 +58,7 @@ async fn an_existing_group_adopts_ids_through_a_backup_and_backups_keep_them() {
         Ok(node) => soon(node.stopped()).await,
         Err(error) => error,
     };
-    assert_error(&error, ErrorKind::Failed, "Request<usize>");
+    assert_error(&error, ErrorKind::Unsupported, "Request<usize>");
 
     for number in 0..2 {
         let app = Deduplicated::new(Counter::on(&Disk::default()));

@@ -14,6 +14,7 @@ use tracing::{info, warn};
 use crate::app::App;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
+use crate::schema::items::{SnapshotTypes, observe};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, temporary, with_files};
@@ -45,7 +46,7 @@ impl<A: App> Export<A> {
             self.send(first, 0, Vec::new()).await;
             return Ok(());
         }
-        let Some((index, total)) = self.write(first).await? else { return Ok(()) };
+        let Some((index, total, types)) = self.write(first).await? else { return Ok(()) };
         self.running.health.transfer_succeeded(self.peer);
         info!(peer = self.peer.0, index = index.0, bytes = total, "sending_snapshot");
         let (mut matched, mut goal, mut heard) = (index.previous(), None, Instant::now());
@@ -55,6 +56,9 @@ impl<A: App> Export<A> {
                 let fetch = *self.requests.borrow_and_update();
                 if asked.is_err() || fetch.transfer != first.transfer {
                     break;
+                }
+                if fetch.offset == 0 {
+                    Message::SnapshotTypes(types.clone()).send(self.peer, self.running.transport.as_ref());
                 }
                 if fetch.offset < total {
                     let chunk = self.read(fetch.offset, total).await?;
@@ -74,15 +78,20 @@ impl<A: App> Export<A> {
         Ok(())
     }
 
-    /// Writes the present state to a file. Returns its last entry and its length, unless the peer gives up meanwhile.
-    async fn write(&mut self, first: Fetch) -> io::Result<Option<(LogIndex, u64)>> {
+    /// Writes the present state to a file. Returns its last entry, length and types, unless the peer gives up meanwhile.
+    async fn write(&mut self, first: Fetch) -> io::Result<Option<(LogIndex, u64, SnapshotTypes)>> {
         self.running.transfers.holds.lock().insert(self.peer, self.running.driver.applied_index());
         let (state, name, (cancelled, wanted)) = (Arc::clone(&self.running.state), self.name(), oneshot::channel());
         let write = move |files: &dyn Files| {
             let (mut header, snapshot) = state.freeze()?;
             header.is_installed = true;
+            let (snapshot, items) = observe(snapshot);
             let body = Snapshot::of_bytes(move |out| snapshot.write_to(&mut Cancellable { out, cancelled }));
-            Ok((header.position.index, checked_file::write(files, &name, &header, body)?))
+            Ok((
+                header.position.index,
+                checked_file::write(files, &name, &header, body)?,
+                items().of_file(files, &name)?,
+            ))
         };
         let files = Arc::clone(&self.files);
         let mut written = pin!(with_files(&files, write));

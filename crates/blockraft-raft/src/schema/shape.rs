@@ -1,0 +1,201 @@
+//! What postcard's encoding of a type looks like, and which edits keep the meaning of encoded values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// A type, a field or a variant. Types with the same encoding, such as a newtype and its content, have the same shape.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "Vec<Node>", try_from = "Vec<Node>")]
+pub(super) struct Shape {
+    pub(super) kind: Kind,
+    /// The name and the aliases of a field or variant.
+    pub(super) names: Vec<String>,
+    /// Whether this is a variant that only an earlier program had. The log may still contain it.
+    pub(super) is_retired: bool,
+    pub(super) parts: Vec<Self>,
+}
+
+/// Part of a stored format: only append variants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Kind {
+    /// Couldn't be traced, and matches everything.
+    #[default]
+    Unknown,
+    Bool,
+    U8,
+    I8,
+    /// All wider integers share an encoding, and a value that is too large fails to decode.
+    Unsigned,
+    Signed,
+    F32,
+    F64,
+    /// A length and that many elements: a sequence, a map, a string or bytes.
+    List,
+    /// A struct, a tuple, an array or a unit.
+    Fields,
+    /// An enum or an `Option`.
+    Enum,
+}
+
+impl Shape {
+    /// Checks that this shape reads values of the shape `old` with their meaning, and keeps what only `old` knows.
+    ///
+    /// The error describes the first change. `path` names the place of this shape in its type.
+    pub(super) fn succeed(&mut self, old: &Self, path: &str) -> Result<(), String> {
+        match (old.kind, self.kind) {
+            (Kind::Unknown, _) => Ok(()),
+            (_, Kind::Unknown) => {
+                (self.kind, self.parts) = (old.kind, old.parts.clone());
+                Ok(())
+            }
+            (Kind::Enum, Kind::Enum) => self.succeed_enum(old, path),
+            (Kind::Fields, Kind::Fields) if old.parts.len() == self.parts.len() => {
+                refuse_moves("field", &old.positions(), &self.positions(), path)?;
+                self.succeed_parts(old, path)
+            }
+            (Kind::Fields, _) | (_, Kind::Fields) => self.succeed_regrouped(old, path),
+            (before, now) if before == now => self.succeed_parts(old, path),
+            (before, now) => Err(format!("{} has become {}{}", before.phrase(), now.phrase(), at(path))),
+        }
+    }
+
+    fn succeed_parts(&mut self, old: &Self, path: &str) -> Result<(), String> {
+        let is_list = self.kind == Kind::List;
+        self.parts.iter_mut().zip(&old.parts).enumerate().try_for_each(|(position, (new, old))| {
+            let path = if is_list { format!("{path}[]") } else { new.path(path, position) };
+            new.succeed(old, &path)
+        })
+    }
+
+    /// Variants may be missing at the end, as after a rollback: decoding one of them fails.
+    fn succeed_enum(&mut self, old: &Self, path: &str) -> Result<(), String> {
+        refuse_moves("variant", &old.positions(), &self.positions(), path)?;
+        let is_reused =
+            |(new, old): &(&Self, &Self)| old.is_retired && !new.names.iter().any(|n| old.names.contains(n));
+        if let Some((new, old)) = self.parts.iter().zip(&old.parts).find(is_reused) {
+            let (new, old) = (new.names.join("/"), old.names.join("/"));
+            return Err(format!("the variant `{new}` has the position of the removed variant `{old}`{}", at(path)));
+        }
+        self.succeed_parts(old, path)?;
+        let missing = old.parts.iter().skip(self.parts.len());
+        self.parts.extend(missing.map(|variant| Self { is_retired: true, ..variant.clone() }));
+        Ok(())
+    }
+
+    /// The encoding doesn't show how fields are nested, so this compares the innermost fields.
+    fn succeed_regrouped(&mut self, old: &Self, path: &str) -> Result<(), String> {
+        let (mut old, mut before, mut now) = (old.clone(), Flat::default(), Flat::default());
+        before.add(&mut old, path.to_owned());
+        now.add(self, path.to_owned());
+        let (had, has) = (before.values.len(), now.values.len());
+        if had != has {
+            let only_in = |one: &Flat<'_>, other: &Flat<'_>, verb| {
+                let name = one.positions.keys().find(|name| !other.positions.contains_key(*name))?;
+                Some(format!("the field `{name}` was {verb}{}", at(path)))
+            };
+            let named = if had < has { only_in(&now, &before, "added") } else { only_in(&before, &now, "removed") };
+            return Err(named.unwrap_or_else(|| format!("the number of fields went from {had} to {has}{}", at(path))));
+        }
+        refuse_moves("field", &before.positions, &now.positions, path)?;
+        now.values.into_iter().zip(before.values).try_for_each(|((path, new), (_, old))| new.succeed(old, &path))
+    }
+
+    fn positions(&self) -> Positions {
+        let mut positions = Positions::new();
+        self.parts.iter().enumerate().for_each(|(position, part)| part.enter(&mut positions, position));
+        positions
+    }
+
+    fn enter(&self, positions: &mut Positions, position: usize) {
+        for name in &self.names {
+            positions.entry(name.clone()).or_default().insert(position);
+        }
+    }
+
+    fn path(&self, parent: &str, position: usize) -> String {
+        self.names.first().map_or_else(|| format!("{parent}.{position}"), |name| format!("{parent}.{name}"))
+    }
+}
+
+/// Where each name occurs.
+type Positions = BTreeMap<String, BTreeSet<usize>>;
+
+fn refuse_moves(noun: &str, old: &Positions, new: &Positions, path: &str) -> Result<(), String> {
+    let moved = old.iter().find_map(|(name, before)| {
+        let now = new.get(name)?;
+        Some((before.difference(now).next()?, now.difference(before).next()?, name))
+    });
+    moved.map_or(Ok(()), |(from, to, name)| {
+        Err(format!("the {noun} `{name}` has moved from position {from} to {to}{}", at(path)))
+    })
+}
+
+fn at(path: &str) -> String {
+    if path.is_empty() { String::new() } else { format!(" in `{}`", path.trim_start_matches('.')) }
+}
+
+/// The innermost fields of a shape, with their paths.
+#[derive(Default)]
+struct Flat<'a> {
+    values: Vec<(String, &'a mut Shape)>,
+    positions: Positions,
+}
+
+impl<'a> Flat<'a> {
+    fn add(&mut self, shape: &'a mut Shape, path: String) {
+        if shape.kind != Kind::Fields {
+            return self.values.push((path, shape));
+        }
+        for (position, part) in shape.parts.iter_mut().enumerate() {
+            part.enter(&mut self.positions, self.values.len());
+            let path = part.path(&path, position);
+            self.add(part, path);
+        }
+    }
+}
+
+impl Kind {
+    const fn phrase(self) -> &'static str {
+        match self {
+            Self::Unknown => "an unknown type",
+            Self::Bool => "a `bool`",
+            Self::U8 => "a `u8`",
+            Self::I8 => "an `i8`",
+            Self::Unsigned => "an unsigned integer of 16 or more bits",
+            Self::Signed => "a signed integer of 16 or more bits",
+            Self::F32 => "an `f32`",
+            Self::F64 => "an `f64`",
+            Self::List => "a string or collection",
+            Self::Fields => "a struct or tuple",
+            Self::Enum => "an enum or `Option`",
+        }
+    }
+}
+
+/// A shape with the number of its parts, which follow it. A flat list lets the decoder limit the nesting.
+type Node = (Kind, Vec<String>, bool, usize);
+
+impl From<Shape> for Vec<Node> {
+    fn from(shape: Shape) -> Self {
+        let (mut nodes, mut stack) = (Self::new(), vec![shape]);
+        while let Some(Shape { kind, names, is_retired, parts }) = stack.pop() {
+            nodes.push((kind, names, is_retired, parts.len()));
+            stack.extend(parts.into_iter().rev());
+        }
+        nodes
+    }
+}
+
+impl TryFrom<Vec<Node>> for Shape {
+    type Error = &'static str;
+
+    fn try_from(nodes: Vec<Node>) -> Result<Self, Self::Error> {
+        fn take(nodes: &mut impl Iterator<Item = Node>, depth_left: u8) -> Option<Shape> {
+            let ((kind, names, is_retired, count), depth_left) = (nodes.next()?, depth_left.checked_sub(1)?);
+            let parts = (0..count).map(|_| take(nodes, depth_left)).collect::<Option<_>>()?;
+            Some(Shape { kind, names, is_retired, parts })
+        }
+        take(&mut nodes.into_iter(), 128).ok_or("the description of a type is incomplete or too deep")
+    }
+}

@@ -1,0 +1,373 @@
+//! Finds the shape of a type by running its `Deserialize` implementation, once for each part.
+//!
+//! Each run follows a path to one part, notes what the type asks for there, and fails. So a type that validates its content
+//! never sees a value, unless it precedes the part in a tuple. It then gets a sample, and if it rejects all samples, the rest
+//! of that tuple is unknown. `serde-reflection` would need a call for each nested enum and each validating type.
+
+use core::any::type_name;
+use core::cell::Cell;
+use core::hash::{Hash, Hasher};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use serde::de::value::{BorrowedStrDeserializer, Error, U32Deserializer};
+use serde::de::{
+    DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, Error as _, MapAccess, SeqAccess, VariantAccess,
+    Visitor,
+};
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::schema::shape::{Kind, Shape};
+
+pub(super) fn shape_of<T: DeserializeOwned>() -> Shape {
+    let deserialize = |probe: Probe<'_>| drop(T::deserialize(probe));
+    Tracer { deserialize, path: Vec::new(), ancestors: Vec::new(), parts_left: PARTS_MAX }.shape()
+}
+
+struct Tracer {
+    deserialize: fn(Probe<'_>),
+    path: Vec<Step>,
+    /// The visitors along the path. One that repeats belongs to a recursive type, which is described once.
+    ancestors: Vec<&'static str>,
+    parts_left: usize,
+}
+
+#[derive(Clone, Copy)]
+enum Step {
+    Position(usize),
+    /// A field by its name, which needs no samples for the fields before it.
+    Field(&'static str),
+    /// Asks which field or variant has this name.
+    Identify(&'static str),
+}
+
+#[derive(Clone, Copy)]
+enum Found {
+    Leaf(Kind),
+    Bytes,
+    Unnamed(Kind, &'static str, usize),
+    Named(Kind, &'static str, &'static [&'static str]),
+    Identity(u64),
+}
+
+impl Tracer {
+    fn run(&self) -> Option<Found> {
+        SAMPLES.iter().find_map(|sample| {
+            let found = Cell::new(None);
+            let probe = Probe { path: Some(&self.path), found: &found, sample, depth: 0 };
+            let _unknown_after_a_panic = catch_unwind(AssertUnwindSafe(|| (self.deserialize)(probe)));
+            found.get()
+        })
+    }
+
+    fn below<T>(&mut self, step: Step, work: impl FnOnce(&mut Self) -> T) -> T {
+        self.path.push(step);
+        let result = work(self);
+        self.path.pop();
+        result
+    }
+
+    fn shape(&mut self) -> Shape {
+        let of = |kind, parts| Shape { kind, parts, ..Shape::default() };
+        let (kind, visitor, names) = match self.run() {
+            Some(Found::Leaf(kind)) => return of(kind, Vec::new()),
+            Some(Found::Bytes) => return of(Kind::List, vec![of(Kind::U8, Vec::new())]),
+            Some(Found::Unnamed(kind, visitor, count)) if count <= self.parts_left => {
+                (kind, visitor, vec![Vec::new(); count])
+            }
+            Some(Found::Named(kind, visitor, names)) => (kind, visitor, self.by_position(names)),
+            _ => return Shape::default(),
+        };
+        if self.ancestors.contains(&visitor) || self.parts_left == 0 {
+            return Shape::default();
+        }
+        self.parts_left = self.parts_left.saturating_sub(names.len());
+        self.ancestors.push(visitor);
+        let parts = names.iter().enumerate().map(|(position, names)| self.part(kind, position, names)).collect();
+        self.ancestors.pop();
+        of(kind, parts)
+    }
+
+    fn part(&mut self, parent: Kind, position: usize, names: &[&'static str]) -> Shape {
+        let by_name = names.first().filter(|_| parent == Kind::Fields).map(|name| Step::Field(name));
+        let step = by_name.filter(|step| self.below(*step, |tracer| tracer.run()).is_some());
+        let shape = self.below(step.unwrap_or(Step::Position(position)), Self::shape);
+        Shape { names: names.iter().map(|name| (*name).to_owned()).collect(), ..shape }
+    }
+
+    /// Serde lists aliases next to their names, as if they had positions of their own.
+    fn by_position(&mut self, names: &[&'static str]) -> Vec<Vec<&'static str>> {
+        let identify = |name: &&'static str| match self.below(Step::Identify(name), |tracer| tracer.run()) {
+            Some(Found::Identity(identity)) => (*name, Some(identity)),
+            _ => (*name, None),
+        };
+        let identified: Vec<_> = names.iter().map(identify).collect();
+        let groups = identified.chunk_by(|(_, one), (_, next)| one.is_some() && one == next);
+        groups.map(|group| group.iter().map(|(name, _)| *name).collect()).collect()
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Probe<'a> {
+    /// The remaining steps; `None` if this part should yield a sample.
+    path: Option<&'a [Step]>,
+    found: &'a Cell<Option<Found>>,
+    sample: &'static Sample,
+    depth: u8,
+}
+
+/// A variant, a text and bytes.
+struct Sample(u32, &'static str, &'static [u8]);
+
+impl<'a> Probe<'a> {
+    fn report<T>(self, found: Found) -> Result<T, Error> {
+        self.found.set(Some(found));
+        Err(stop())
+    }
+
+    fn leaf<T>(self, found: Found, sample: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+        match self.path {
+            None => sample(),
+            Some([]) => self.report(found),
+            Some(_) => Err(stop()),
+        }
+    }
+
+    /// Reports `found` at the end of the path. Otherwise returns the next step, if any, and the probe for that part.
+    fn enter(self, found: Found) -> Result<(Option<Step>, Self), Error> {
+        match self.path {
+            None => Ok((None, self.deeper(None)?)),
+            Some([]) => self.report(found),
+            Some([step, rest @ ..]) => Ok((Some(*step), self.deeper(Some(rest))?)),
+        }
+    }
+
+    fn deeper(self, path: Option<&'a [Step]>) -> Result<Self, Error> {
+        if self.depth < DEPTH_MAX { Ok(Self { path, depth: self.depth + 1, ..self }) } else { Err(stop()) }
+    }
+
+    /// Derived code turns a name into a small enum, whose discriminant is the same for all aliases.
+    fn identify<'de, S: DeserializeSeed<'de>, T>(self, seed: S, name: &'static str) -> Result<T, Error> {
+        let (identifier, mut hasher) = (seed.deserialize(BorrowedStrDeserializer::<Error>::new(name))?, Xxh3::new());
+        core::mem::discriminant(&identifier).hash(&mut hasher);
+        if size_of::<S::Value>() <= 2 { self.report(Found::Identity(hasher.finish())) } else { Err(stop()) }
+    }
+}
+
+macro_rules! leaves {
+    ($($method:ident: $found:expr => $visit:ident($($sample:expr)?);)*) => {$(
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+            self.leaf($found, || visitor.$visit($($sample)?))
+        }
+    )*};
+}
+
+impl<'de> Deserializer<'de> for Probe<'_> {
+    type Error = Error;
+
+    leaves! {
+        deserialize_bool: Found::Leaf(Kind::Bool) => visit_bool(false);
+        deserialize_u8: Found::Leaf(Kind::U8) => visit_u8(1);
+        deserialize_u16: Found::Leaf(Kind::Unsigned) => visit_u16(1);
+        deserialize_u32: Found::Leaf(Kind::Unsigned) => visit_u32(1);
+        deserialize_u64: Found::Leaf(Kind::Unsigned) => visit_u64(1);
+        deserialize_u128: Found::Leaf(Kind::Unsigned) => visit_u128(1);
+        deserialize_i8: Found::Leaf(Kind::I8) => visit_i8(1);
+        deserialize_i16: Found::Leaf(Kind::Signed) => visit_i16(1);
+        deserialize_i32: Found::Leaf(Kind::Signed) => visit_i32(1);
+        deserialize_i64: Found::Leaf(Kind::Signed) => visit_i64(1);
+        deserialize_i128: Found::Leaf(Kind::Signed) => visit_i128(1);
+        deserialize_f32: Found::Leaf(Kind::F32) => visit_f32(1.0);
+        deserialize_f64: Found::Leaf(Kind::F64) => visit_f64(1.0);
+        deserialize_char: Found::Bytes => visit_char('1');
+        deserialize_unit: Found::Leaf(Kind::Fields) => visit_unit();
+    }
+
+    fn is_human_readable(&self) -> bool {
+        false
+    }
+
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Error> {
+        Err(stop())
+    }
+
+    serde::forward_to_deserialize_any!(identifier ignored_any);
+
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.leaf(Found::Bytes, || visitor.visit_borrowed_str(self.sample.1))
+    }
+
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_str(visitor)
+    }
+
+    fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.leaf(Found::Bytes, || visitor.visit_borrowed_bytes(self.sample.2))
+    }
+
+    fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_bytes(visitor)
+    }
+
+    fn deserialize_unit_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_unit(visitor)
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_newtype_struct(self.deeper(self.path)?)
+    }
+
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.enter(Found::Named(Kind::Enum, type_name::<V>(), &["None", "Some"]))? {
+            (None, _) => visitor.visit_none(),
+            (Some(Step::Position(0)), _) => self.report(Found::Leaf(Kind::Fields)),
+            (Some(Step::Position(_)), probe) => visitor.visit_some(probe),
+            _ => Err(stop()),
+        }
+    }
+
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let (step, probe) = self.enter(Found::Unnamed(Kind::List, type_name::<V>(), 1))?;
+        visitor.visit_seq(Parts { step, probe, count: step.map_or(0, |_| 1), taken: 0 })
+    }
+
+    /// A map is a list of pairs.
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let (_, pair) = self.enter(Found::Unnamed(Kind::List, type_name::<V>(), 1))?;
+        let (step, probe) = pair.enter(Found::Unnamed(Kind::Fields, type_name::<(V,)>(), 2))?;
+        visitor.visit_map(Parts { step, probe, count: step.map_or(0, |_| 2), taken: 0 })
+    }
+
+    fn deserialize_tuple<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Error> {
+        let (step, probe) = self.enter(Found::Unnamed(Kind::Fields, type_name::<V>(), count))?;
+        visitor.visit_seq(Parts { step, probe, count, taken: 0 })
+    }
+
+    fn deserialize_tuple_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        count: usize,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        self.deserialize_tuple(count, visitor)
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        names: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let (step, probe) = self.enter(Found::Named(Kind::Fields, type_name::<V>(), names))?;
+        let parts = Parts { step, probe, count: names.len(), taken: 0 };
+        if matches!(step, None | Some(Step::Position(_))) { visitor.visit_seq(parts) } else { visitor.visit_map(parts) }
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        names: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let (step, probe) = self.enter(Found::Named(Kind::Enum, type_name::<V>(), names))?;
+        visitor.visit_enum(Parts { step, probe, count: names.len(), taken: 0 })
+    }
+}
+
+/// Gives `probe` to the part that `step` names, and samples to the parts before it.
+struct Parts<'a> {
+    step: Option<Step>,
+    probe: Probe<'a>,
+    count: usize,
+    taken: usize,
+}
+
+impl<'de> SeqAccess<'de> for Parts<'_> {
+    type Error = Error;
+
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+        if self.count <= self.taken {
+            return Ok(None);
+        }
+        let is_wanted = matches!(self.step, Some(Step::Position(position)) if position == self.taken);
+        self.taken += 1;
+        seed.deserialize(Probe { path: self.probe.path.filter(|_| is_wanted), ..self.probe }).map(Some)
+    }
+}
+
+impl<'de> MapAccess<'de> for Parts<'_> {
+    type Error = Error;
+
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+        match self.step {
+            Some(Step::Identify(name)) => self.probe.identify(seed, name),
+            Some(Step::Field(name)) if self.taken == 0 => {
+                self.taken = self.count;
+                seed.deserialize(BorrowedStrDeserializer::new(name)).map(Some)
+            }
+            _ => self.next_element_seed(seed),
+        }
+    }
+
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
+        self.taken = self.count;
+        seed.deserialize(self.probe)
+    }
+
+    /// Reaches the value of a map without a sample of its key.
+    fn next_entry_seed<K: DeserializeSeed<'de>, S: DeserializeSeed<'de>>(
+        &mut self,
+        key: K,
+        value: S,
+    ) -> Result<Option<(K::Value, S::Value)>, Error> {
+        if matches!(self.step, Some(Step::Position(1))) {
+            return self.next_value_seed(value).and_then(|_| Err(stop()));
+        }
+        self.next_key_seed(key)?.map(|key| Ok((key, self.next_value_seed(value)?))).transpose()
+    }
+}
+
+impl<'de, 'a> EnumAccess<'de> for Parts<'a> {
+    type Error = Error;
+    type Variant = Probe<'a>;
+
+    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Probe<'a>), Error> {
+        let position = match self.step {
+            None => self.probe.sample.0.min(u32::try_from(self.count.saturating_sub(1)).map_err(|_| stop())?),
+            Some(Step::Position(position)) => u32::try_from(position).map_err(|_| stop())?,
+            Some(Step::Identify(name) | Step::Field(name)) => return self.probe.identify(seed, name),
+        };
+        Ok((seed.deserialize(U32Deserializer::<Error>::new(position))?, self.probe))
+    }
+}
+
+impl<'de> VariantAccess<'de> for Probe<'_> {
+    type Error = Error;
+
+    fn unit_variant(self) -> Result<(), Error> {
+        self.leaf(Found::Leaf(Kind::Fields), || Ok(()))
+    }
+
+    fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, Error> {
+        seed.deserialize(self)
+    }
+
+    fn tuple_variant<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_tuple(count, visitor)
+    }
+
+    fn struct_variant<V: Visitor<'de>>(self, names: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_struct("", names, visitor)
+    }
+}
+
+fn stop() -> Error {
+    Error::custom("")
+}
+
+/// Enough for most numbers, UUIDs, hashes, URLs and timestamps.
+const SAMPLES: &[Sample; 3] =
+    &[Sample(0, "1", &[1; 16]), Sample(1, "a://a", &[1; 32]), Sample(u32::MAX, "2000-01-01T00:00:00Z", &[])];
+
+/// Parts beyond these limits are unknown.
+const PARTS_MAX: usize = 8_192;
+const DEPTH_MAX: u8 = 32;
