@@ -8,6 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{Builder, JoinHandle};
+use std::time::Instant;
 
 use blockraft_log::{Anchor, LogReader};
 use blockraft_types::{Entry, Position};
@@ -55,14 +56,14 @@ impl ApplyQueue {
     }
 
     /// Awaits `ready` before each job, and ends with the state machine.
-    pub(crate) async fn run<R: Future>(self: Arc<Self>, mut ready: impl FnMut() -> R) {
+    pub(crate) async fn run<R: Future>(self: Arc<Self>, mut ready: impl FnMut(ApplyJob<'_>) -> R) {
         while self.applier.lock().is_some() {
-            if self.jobs.lock().is_empty() {
+            let Some(ready) = self.jobs.lock().front().map(|job| ready(job.kind())) else {
                 self.changed.notified().await;
-            } else {
-                ready().await;
-                self.carry_out_next();
-            }
+                continue;
+            };
+            ready.await;
+            self.carry_out_next();
         }
     }
 
@@ -114,6 +115,28 @@ pub(crate) enum Job {
     Install(Anchor),
     Flush,
     End(Ending),
+}
+
+/// The next job of a simulated state machine.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum ApplyJob<'a> {
+    /// Applying these entries.
+    Apply(&'a ApplyRange),
+    /// Installing a snapshot.
+    Install,
+    /// Flushing.
+    Flush,
+}
+
+impl Job {
+    const fn kind(&self) -> ApplyJob<'_> {
+        match self {
+            Self::Apply(range) => ApplyJob::Apply(range),
+            Self::Install(_) => ApplyJob::Install,
+            Self::Flush | Self::End(_) => ApplyJob::Flush,
+        }
+    }
 }
 
 impl ApplyThread {
@@ -257,7 +280,7 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
             return self.apply_entries(&entries);
         }
         let mut next = range.first;
-        while next <= range.last.index {
+        while next <= range.last.index && !self.is_late() {
             let read = self.reader.entries(self.shared.group, next, range.last.index, READ_BYTES);
             let entries = read.map_err(|source| StopReason::ReadFailed { source: Arc::new(source) })?;
             let last = entries.last().expect("a log holds what is committed and not compacted").head.position.index;
@@ -320,6 +343,11 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         if self.flushing.is_some() { Ok(()) } else { self.flush() }
     }
 
+    /// Whether a shutdown has waited long enough for queued jobs. Once true, it stays so, so no job follows a skipped one.
+    fn is_late(&self) -> bool {
+        self.shared.apply_deadline.get().is_some_and(|deadline| *deadline <= Instant::now())
+    }
+
     /// Waits for a flush in the background. Returns whether the state machine goes on.
     fn join_flush(&mut self) -> bool {
         self.flushing.take().is_none_or(|thread| thread.join().unwrap_or(false))
@@ -337,6 +365,7 @@ impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
             return ControlFlow::Break(());
         }
         let done = match job {
+            Job::Apply(_) | Job::Install(_) | Job::Flush if self.is_late() => Ok(()),
             Job::Apply(range) => self.apply(range),
             Job::Install(anchor) => self.install(anchor),
             Job::Flush => self.begin_flush(),
@@ -350,6 +379,10 @@ impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
         };
         match done {
             Ok(()) => ControlFlow::Continue(()),
+            // A state machine may cancel an installation at a shutdown. The next start finds either state.
+            Err(StopReason::InstallFailed { .. }) if self.shared.apply_deadline.get().is_some() => {
+                ControlFlow::Break(())
+            }
             Err(reason) => {
                 fail(&self.shared, &reason);
                 ControlFlow::Break(())

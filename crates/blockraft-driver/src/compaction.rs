@@ -1,7 +1,7 @@
 //! Decides when the log is compacted, and how far.
 //!
 //! The state machine is flushed first. Then the log drops entries that every member holds, and the oldest of the
-//! others.
+//! others. It does so in small steps, because appends wait while a log store deletes entries.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,11 @@ use crate::config::CompactionPolicy;
 /// Watches the size of the log and keeps the steps of a compaction in order.
 #[derive(Debug)]
 pub(crate) struct Compaction {
+    configured: CompactionPolicy,
+    /// The configured policy, lowered to fit `limit`.
     policy: CompactionPolicy,
+    /// The gate's limit for the whole log.
+    limit: Option<u64>,
     anchor: LogIndex,
     last: LogIndex,
     bytes: u64,
@@ -41,13 +45,18 @@ enum Step {
     Flushing {
         wanted: Option<LogIndex>,
     },
-    Compacting,
+    /// The log is dropping entries, step by step.
+    Compacting {
+        through: LogIndex,
+    },
 }
 
 impl Compaction {
     pub(crate) const fn new(policy: CompactionPolicy, anchor: LogIndex) -> Self {
         Self {
+            configured: policy,
             policy,
+            limit: None,
             anchor,
             last: anchor,
             bytes: 0,
@@ -58,17 +67,64 @@ impl Compaction {
         }
     }
 
+    /// Compacts from half of `limit` on, and keeps at most a quarter for lagging members.
+    pub(crate) fn set_limit(&mut self, limit: Option<u64>) {
+        let (configured, bytes) = (self.configured, limit.unwrap_or(u64::MAX));
+        self.limit = limit;
+        self.policy = CompactionPolicy {
+            entries_max: configured.entries_max.min(bytes / 2 / ENTRY_BYTES_MIN),
+            bytes_max: configured.bytes_max.min(bytes / 2),
+            entries_kept: configured.entries_kept.min(bytes / 4 / ENTRY_BYTES_MIN),
+            bytes_kept: configured.bytes_kept.min(bytes / 4),
+            ticks_max: configured.ticks_max,
+        };
+    }
+
+    /// Whether a leader must refuse proposals. The rest of the limit is for the entries that are on their way.
+    pub(crate) fn is_nearly_full(&self, applied: LogIndex) -> bool {
+        self.reaches(self.limit() - self.limit() / 8, applied, self.last)
+    }
+
+    /// Whether a follower must hold back appends. Uncommitted entries don't count, since their commit may need further
+    /// entries, and no compaction could make space for those.
+    pub(crate) fn is_full(&self, applied: LogIndex, committed: LogIndex) -> bool {
+        self.reaches(self.limit(), applied, committed)
+    }
+
+    fn limit(&self) -> u64 {
+        self.limit.unwrap_or_else(|| self.policy.bytes_max.saturating_mul(2).max(UNAPPLIED_BYTES_MIN))
+    }
+
+    /// Whether the entries up to `through` that count against the limit take `bytes` or more.
+    fn reaches(&self, bytes: u64, applied: LogIndex, through: LogIndex) -> bool {
+        let after = if self.limit.is_some() { self.anchor } else { applied };
+        bytes / ENTRY_BYTES_MIN <= through.since(after)
+            || bytes <= self.bytes && bytes <= self.bytes_through(through).saturating_sub(self.bytes_through(after))
+    }
+
     /// The log ends at `last` now, and `bytes` of bodies came with the newest entries.
     pub(crate) fn appended(&mut self, last: LogIndex, bytes: u64) {
         self.last = last;
         self.bytes = self.bytes.saturating_add(bytes);
-        let mark_bytes = self.policy.bytes_max / MARKS;
+        let mark_bytes = (self.policy.bytes_max / MARKS).min(STEP_BYTES);
         match self.marks.back_mut() {
-            Some((index, marked)) if *marked <= mark_bytes => {
+            Some((index, marked)) if marked.saturating_add(bytes) <= mark_bytes => {
                 *index = last;
                 *marked = marked.saturating_add(bytes);
             }
             _ => self.marks.push_back((last, bytes)),
+        }
+    }
+
+    /// The entries from `from` on have left the log. A mark that is cut keeps its bytes, which aren't known by entry.
+    pub(crate) fn truncated(&mut self, from: LogIndex) {
+        self.last = self.last.min(from.previous());
+        let mut cut = 0;
+        while let Some((_, bytes)) = self.marks.pop_back_if(|(index, _)| from <= *index) {
+            (self.bytes, cut) = (self.bytes.saturating_sub(bytes), bytes);
+        }
+        if self.marks.back().map_or(self.anchor, |(index, _)| *index) < self.last {
+            self.appended(self.last, cut);
         }
     }
 
@@ -136,8 +192,26 @@ impl Compaction {
     pub(crate) fn flushed(&mut self, reach: Reach) -> Option<LogIndex> {
         let Step::Flushing { wanted } = self.step else { return None };
         let through = self.through(reach, wanted);
-        self.step = if self.anchor < through { Step::Compacting } else { Step::Idle };
-        (self.step == Step::Compacting).then_some(through)
+        self.step = if self.anchor < through { Step::Compacting { through } } else { Step::Idle };
+        (self.anchor < through).then_some(through)
+    }
+
+    /// The last entry to drop in the next step of a compaction, at most `limit`; `None` once it is finished.
+    pub(crate) fn next_step(&mut self, limit: LogIndex) -> Option<LogIndex> {
+        let Step::Compacting { through } = self.step else { return None };
+        let (mut end, mut bytes) = (self.anchor, 0);
+        for (index, marked) in &self.marks {
+            bytes += marked;
+            if STEP_BYTES < bytes && self.anchor < end {
+                break;
+            }
+            end = *index;
+        }
+        let end = end.min(self.anchor.plus(STEP_ENTRIES)).min(through).min(limit);
+        if end <= self.anchor {
+            self.step = Step::Idle;
+        }
+        (self.anchor < end).then_some(end)
     }
 
     /// The last entry to drop. The log can do without entries held by every member, entries older than the window, and
@@ -151,19 +225,24 @@ impl Compaction {
     fn before_window(&self) -> LogIndex {
         let by_entries = LogIndex(self.last.0.saturating_sub(self.policy.entries_kept));
         let mut bytes = self.marks.back().map_or(0, |(_, marked)| *marked);
+        if self.limit.is_some_and(|limit| limit / 2 < bytes) {
+            return self.last;
+        }
         let too_old = |(_, marked): &&(LogIndex, u64)| {
             bytes = bytes.saturating_add(*marked);
             self.policy.bytes_kept < bytes
         };
-        // The newest mark stays, whatever the size.
+        // The newest mark stays, unless it would keep the log full.
         let by_bytes = self.marks.iter().rev().skip(1).find(too_old).map_or(LogIndex::ZERO, |(index, _)| *index);
         by_entries.max(by_bytes)
     }
 
     /// The log begins after `anchor` now.
     pub(crate) fn compacted(&mut self, anchor: LogIndex) {
-        self.step = Step::Idle;
         self.anchor = self.anchor.max(anchor);
+        if !matches!(self.step, Step::Compacting { through } if self.anchor < through) {
+            self.step = Step::Idle;
+        }
         while let Some((_, bytes)) = self.marks.pop_front_if(|(index, _)| *index <= anchor) {
             self.bytes = self.bytes.saturating_sub(bytes);
         }
@@ -171,7 +250,8 @@ impl Compaction {
 
     /// The log begins anew after `anchor`. A compaction under way is forgotten.
     pub(crate) fn reset(&mut self, anchor: LogIndex) {
-        *self = Self { compacted_at: self.compacted_at, ..Self::new(self.policy, anchor) };
+        let Self { policy, limit, compacted_at, .. } = *self;
+        *self = Self { policy, limit, compacted_at, ..Self::new(self.configured, anchor) };
     }
 
     pub(crate) const fn entries(&self) -> u64 {
@@ -187,7 +267,17 @@ impl Compaction {
     }
 }
 
-/// The number of marks up to `bytes_max`.
+/// One step of a compaction drops at most so much, or a single larger entry.
+pub(crate) const STEP_BYTES: u64 = 4 << 20;
+const STEP_ENTRIES: u64 = 8_192;
+
+/// What an entry takes in a log store beside its body, roughly. It limits the number of small entries.
+const ENTRY_BYTES_MIN: u64 = 128;
+
+/// The limit of unapplied entries under a gate that sets none, unless the policy allows a longer log.
+const UNAPPLIED_BYTES_MIN: u64 = 512 << 20;
+
+/// The least number of marks up to `bytes_max`.
 const MARKS: u64 = 64;
 
 /// A compaction must drop at least this fraction (one eighth) of the policy's bounds.

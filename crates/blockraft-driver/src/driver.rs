@@ -4,13 +4,15 @@
 //! runtime are busy hashing or waiting for a disk. The loop never waits for a future: every call returns at once or
 //! hands the work to another thread.
 
+mod alarms;
 mod future;
 
 use core::ops::ControlFlow;
+use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread::Builder;
 use std::time::Instant;
 
@@ -22,18 +24,20 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::{Semaphore, oneshot, watch};
-use tracing::{Span, debug, error, info, info_span, trace, warn};
+use tracing::{Span, debug, error, info, info_span, trace};
 
 use crate::apply_thread::{ApplyThread, Ending};
 use crate::ascending::Ascending;
 use crate::change::{ChangeError, ChangePromise};
 use crate::clock::Clock;
 use crate::config::DriverConfig;
-use crate::effect::{Alarm, Effect};
+use crate::driver::alarms::trace_alarm;
+use crate::effect::Effect;
 use crate::event::Event;
 use crate::gate::AppendGate;
 use crate::handle::{Applying, DriverHandle, Room, Shared};
 use crate::inbox::{Inbox, Item, LogClient};
+use crate::log_sizes::measure;
 use crate::log_thread::{LogThread, ReadJob};
 use crate::outbox::{Dispatch, Outbox};
 use crate::proposal::{NotProposed, ProposeError, Unknown};
@@ -61,8 +65,8 @@ pub struct DriverParts<SM: StateMachine, G: AppendGate> {
     pub membership: Membership,
     /// The index of the entry with `membership`; zero for the initial configuration.
     pub membership_index: LogIndex,
-    /// Bytes of bodies in the log, by the last entry of each section, in order; empty if not measured. Without sizes, a
-    /// log found at a restart counts as smaller than it is, and is compacted late.
+    /// Bytes of bodies in the log, by the last entry of each section, in order. If this is empty, the driver reads the
+    /// log to measure it.
     pub log_sizes: Vec<(LogIndex, u64)>,
     /// 8 random bytes of the operating system, fresh at every start, to keep the election timeouts of members apart.
     pub seed: u64,
@@ -105,7 +109,7 @@ pub enum StartError {
 impl Driver {
     /// Restores the member and starts its threads.
     ///
-    /// Blocks while reading the end of the log.
+    /// Blocks while reading the log.
     ///
     /// # Errors
     ///
@@ -169,11 +173,14 @@ impl Driver {
         let (membership_index, membership) = stored.unwrap_or((membership_index, membership));
         let first_change = state.memberships.first().map(|(at, _)| at.index);
         let reader = log.reader();
+        let (anchor, last) = (state.anchor.position.index, state.last.position.index);
+        let log_sizes = if log_sizes.is_empty() { measure(&*reader, group, anchor, last) } else { log_sizes };
         let remains = Remains { node, group, log: state, applied, membership, membership_index, reader: &*reader };
         let restored = restore(remains)?;
         let inconsistent = |source| RestoreFailure::Inconsistent { group, source };
         let mut replica = Replica::new(config.replica, seed, restored, gate).map_err(inconsistent)?;
         replica.found(&log_sizes);
+        replica.set_tolerance(TOLERANCE.as_nanos().div_ceil(config.tick.as_nanos().max(1)) as u64);
         if !stores_membership {
             replica.watch_memberships(first_change);
         }
@@ -192,7 +199,9 @@ impl Driver {
             status: watch::Sender::new(replica.status()),
             role: watch::Sender::new(replica.role()),
             membership: watch::Sender::new(replica.status().core.in_force()),
+            condition: watch::Sender::new(replica.condition()),
             applied: watch::Sender::new(Applying::Running(applied.position.index)),
+            apply_deadline: OnceLock::new(),
             stop: watch::Sender::new(None),
         });
         let apply = start_apply(state_machine, reader, Arc::clone(&shared))?;
@@ -303,6 +312,9 @@ fn end<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread, reason:
     }
     shared.room.proposals.close();
     shared.room.bytes.close();
+    if matches!(apply, ApplyThread::Own { .. }) {
+        shared.apply_deadline.get_or_init(|| Instant::now() + APPLY_TIME_AT_SHUTDOWN);
+    }
     apply.end(if matches!(reason, StopReason::Shutdown) { Ending::Graceful } else { Ending::Abrupt });
     let stopped = shared.proposals.lock().stop();
     for (promise, error) in stopped {
@@ -365,6 +377,11 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         for (promise, error) in expired {
             promise.keep(Err(error));
         }
+        let condition = self.replica.condition();
+        self.shared.condition.send_if_modified(|shown| {
+            shown.applied = condition.applied;
+            core::mem::replace(shown, condition) != condition
+        });
         let mut status = self.replica.status();
         status.messages_dropped = self.shared.inbox.messages_dropped();
         self.shared.status.send_if_modified(|shown| {
@@ -397,6 +414,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
                 return self.replica.set_voters(ticket, &voters, based_on);
             }
             Item::InTransit { peer, term, transit } => return self.replica.in_transit(peer, term, transit),
+            Item::Condition { from, condition } => return self.replica.take_report(from, condition),
             Item::Gate(event) => Event::Gate(event),
             Item::Transfer { to } => Event::TransferLeadership { to },
             Item::PeerConnected(peer) => Event::PeerConnected(peer),
@@ -525,8 +543,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         if self.leaving.is_some() {
             return;
         }
-        let silence_max = self.config.replica.core.options().election_ticks_max;
-        let successor = self.replica.status().core.successors(silence_max).first().copied();
+        let successor = self.replica.successor();
         self.leaving = Some(self.tick + successor.map_or(0, |_| u64::from(self.config.handover_ticks_max)));
         if let Some(to) = successor {
             info!(to = to.0, "handing_over");
@@ -545,27 +562,9 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
     }
 }
 
-fn trace_alarm(alarm: &Alarm) {
-    match alarm {
-        Alarm::PersistStalled => warn!("stalled_persist"),
-        Alarm::ObstructedLeader { to } => warn!(to = to.0, "obstructed_leader_hands_over"),
-        Alarm::UnreadableRange { to, first, what } => warn!(peer = to.0, first = first.0, what, "unreadable_range"),
-        Alarm::ForeignBody { from, position } => error!(peer = from.0, %position, "foreign_body"),
-        Alarm::UnstoredMembership { index } => {
-            let remedy =
-                "implement `StateMachine::stored_membership`, or the log can't be compacted safely from here on";
-            warn!(index = index.0, remedy, "unstored_membership");
-        }
-        Alarm::LogKeptForMember { index } => {
-            let remedy = "without snapshots the log grows until the lagging member returns or is removed";
-            warn!(index = index.0, remedy, "kept_log_for_member");
-        }
-        Alarm::NoSnapshot => {
-            let remedy = "this member can't catch up: remove it, or use a gate with snapshots";
-            error!(remedy, "lacked_snapshot");
-        }
-        Alarm::Core(alarm) => warn!(?alarm, "alarmed"),
-    }
-}
+/// How long a leader may be behind another voter, or have a full log, before it hands over.
+const TOLERANCE: Duration = Duration::from_secs(3);
+
+const APPLY_TIME_AT_SHUTDOWN: Duration = Duration::from_secs(2);
 
 const PANICKED: StopReason = StopReason::Panicked { thread: "raft" };

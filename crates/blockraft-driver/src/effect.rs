@@ -147,7 +147,8 @@ pub enum Alarm {
     },
     /// The oldest persist batch has been under way for at least the longest election timeout.
     PersistStalled,
-    /// The leader's gate can't store payloads of new entries, so the leader asks another voter to lead.
+    /// The leader asks another voter to lead, because its gate is obstructed, its log stays full, or its state machine
+    /// is far behind that voter's.
     ObstructedLeader {
         /// The voter that is asked.
         to: NodeId,
@@ -165,4 +166,12 @@ pub enum Alarm {
     },
     /// This member needs a snapshot to catch up, and the gate has none.
     NoSnapshot,
+    /// The log has stayed at its [limit](crate::AppendGate::log_bytes_max), because the state machine doesn't apply
+    /// or flush fast enough.
+    LogFull {
+        /// Bytes of bodies in the log.
+        bytes: u64,
+        /// The last applied entry.
+        applied: LogIndex,
+    },
 }

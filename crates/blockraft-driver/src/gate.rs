@@ -71,6 +71,18 @@ pub trait AppendGate: Send + 'static {
         false
     }
 
+    /// The most bytes of bodies in the log, asked at every tick. An entry counts as at least 128 bytes on average.
+    ///
+    /// Compaction begins at half of the limit at the latest. From seven eighths on, a leader refuses proposals with
+    /// [`Full`](crate::NotProposed::Full). A follower holds back appends once its committed entries reach the limit.
+    /// So with a limit, neither the [floor](Self::compaction_floor) nor the state machine may keep entries for ever.
+    ///
+    /// By default these rules limit only the unapplied entries: to twice the policy's
+    /// [`bytes_max`](crate::CompactionPolicy::bytes_max), or to 512 MiB if that is more.
+    fn log_bytes_max(&self) -> Option<u64> {
+        None
+    }
+
     /// The ticks that a follower's gate may hold a committed entry; without a limit by default.
     ///
     /// After this time a leader compacts its log through the entry, so that the follower is offered a snapshot.
@@ -86,7 +98,8 @@ pub trait AppendGate: Send + 'static {
     /// Whether payloads can't be stored here for the time being, although other members may be able to store them.
     ///
     /// An obstructed leader hands over, since no entry enters without the leader's copy: at once, and not again for 30
-    /// seconds (of 10 ms a tick) if the same member becomes leader again.
+    /// seconds (of 10 ms a tick) if the same member becomes leader again. A member that
+    /// [reports](crate::DriverHandle::take_condition) an obstruction isn't asked to take over.
     fn is_obstructed(&self) -> bool;
 
     /// Whether the gate answers [`LogEvent::SnapshotWanted`]. Read once, at the start.

@@ -5,7 +5,8 @@ use core::future::Future;
 use core::panic::RefUnwindSafe;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Instant;
 
 use blockraft_core::Transit;
 use blockraft_core::ready::{ChangeOutcome, InForce};
@@ -18,6 +19,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot, wat
 use tracing::{debug, warn};
 
 use crate::change::ChangeError;
+use crate::condition::Condition;
 use crate::gate::AppendGate;
 use crate::inbox::{Inbox, Item};
 use crate::outbox::{Dispatch, Outbox};
@@ -315,6 +317,24 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         }
     }
 
+    /// This member's condition, to be watched. The value is at most a tick old, but only its flags wake a receiver.
+    ///
+    /// Send it to the leader twice a second and after each change, for [`take_condition`](Self::take_condition).
+    #[must_use]
+    pub fn condition(&self) -> watch::Receiver<Condition> {
+        self.shared.condition.subscribe()
+    }
+
+    /// Takes the [condition](Self::condition) of `peer`, which counts for three seconds. Never waits.
+    ///
+    /// A leader whose state machine stays three seconds behind a voter's hands over to that voter. It avoids successors
+    /// that lag or are obstructed, and refuses proposals while its quorum depends on a full log.
+    pub fn take_condition(&self, peer: Peer, condition: Condition) {
+        if self.shared.admits(peer) {
+            self.shared.inbox.push_from_peer(Item::Condition { from: peer.node, condition }, 0);
+        }
+    }
+
     /// Reports that the transport has a connection to `peer`.
     ///
     /// # Errors
@@ -367,6 +387,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// Stops the driver, and resolves when the driver's threads have ended.
     ///
     /// A leader hands over first, for a bounded time, and takes no proposals meanwhile; the state machine is flushed.
+    /// Committed entries that it hasn't begun to apply after two seconds are left to the next start.
     /// Dropping the future doesn't cancel the shutdown.
     pub fn shutdown(&self) -> impl Future<Output = StopReason> + Send + use<SM, G> {
         // The driver may have ended already.
@@ -427,7 +448,10 @@ pub(crate) struct Shared<O, E> {
     pub(crate) status: watch::Sender<DriverStatus>,
     pub(crate) role: watch::Sender<RoleStatus>,
     pub(crate) membership: watch::Sender<InForce>,
+    pub(crate) condition: watch::Sender<Condition>,
     pub(crate) applied: watch::Sender<Applying>,
+    /// Set at the end of the loop: the time from which queued entries are left to the next start.
+    pub(crate) apply_deadline: OnceLock<Instant>,
     pub(crate) stop: watch::Sender<Option<StopReason>>,
 }
 

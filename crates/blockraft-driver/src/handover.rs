@@ -30,6 +30,11 @@ impl Handover {
         })
     }
 
+    /// Whether an attempt is due for a leader that knows of a better one.
+    pub(crate) fn is_retry_due(&self, tick: u64) -> bool {
+        self.last.is_none_or(|last| last.tick.saturating_add(RETRY_TICKS) <= tick)
+    }
+
     /// The voter that is to take over from the leader with this `status`; `None` if no other voter is reachable and up
     /// to date.
     pub(crate) fn begin(&mut self, tick: u64, status: &Status, silence_max: u32) -> Option<NodeId> {

@@ -13,6 +13,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
 use crate::change::ChangePromise;
+use crate::condition::Condition;
 use crate::effect::{RangeRead, RangeResult};
 use crate::proposals::Promise;
 use crate::read::{Following, ReadError};
@@ -60,6 +61,7 @@ struct Load {
 pub(crate) enum Item<O, E> {
     Message { from: NodeId, message: Message, bodies: Vec<Bytes> },
     InTransit { peer: NodeId, term: Term, transit: Transit },
+    Condition { from: NodeId, condition: Condition },
     Propose { term: Option<Term>, body: Bytes, promise: Promise<O> },
     Read(Option<Following>, oneshot::Sender<Result<LogIndex, ReadError>>),
     Change { change: MembershipChange, promise: ChangePromise },

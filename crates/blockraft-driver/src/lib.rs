@@ -150,6 +150,7 @@
 //! | appends held back by the gate | 16 MiB | dropped, sent again by the leader |
 //! | bodies of durable entries in memory | 16 MiB and 16,384 | read from the log |
 //! | bodies given to the state machine and not applied | 32 MiB | read from the log when due |
+//! | unapplied entries in the log, or [the whole log](AppendGate::log_bytes_max) | 512 MiB | [`NotProposed::Full`]; a follower holds back appends |
 //!
 //! The gate transfers snapshots: the driver hands the leader's offer to the gate, and installs the snapshot that the
 //! gate returns.
@@ -184,10 +185,12 @@ mod backlog;
 mod body_cache;
 mod clock;
 mod compaction;
+mod condition;
 mod handover;
 mod held;
 mod inbox;
 mod inquiry;
+mod log_sizes;
 mod persists;
 mod raft_config;
 mod raft_stats;
@@ -199,7 +202,10 @@ mod writes;
 pub use blockraft_core::ready::{ChangeAnswer, ChangeOutcome, InForce, Standing};
 pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer, Transit};
 
+#[doc(hidden)]
+pub use apply_thread::ApplyJob;
 pub use change::ChangeError;
+pub use condition::Condition;
 pub use config::{CompactionPolicy, DriverConfig, ReplicaOptions};
 pub use contradiction::{Contradiction, Finding};
 pub use driver::{Driver, DriverParts, StartError};

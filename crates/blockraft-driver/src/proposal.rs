@@ -56,7 +56,7 @@ pub enum NotProposed {
         /// The next leader.
         to: NodeId,
     },
-    /// Too many proposals wait or are uncommitted. Repeat later.
+    /// Too many proposals wait or are uncommitted, or the log is at its limit. Repeat later.
     #[error("too many proposals are waiting to be committed")]
     Full,
     /// The body is larger than the driver ever accepts.

@@ -38,6 +38,11 @@ pub struct RaftConfig {
     /// Up to half as many are kept for lagging members. Size and age start a
     /// [compaction](crate::CompactionPolicy) too.
     pub max_log_entries: u64,
+    /// The most bytes of commands in the log, at least 64 KiB. Default 512 MiB.
+    ///
+    /// Compaction begins at half as many, and a quarter is kept for lagging members. Writes wait near the limit. A
+    /// `RaftNode` lowers the limit on a small volume, and raises it by twice the size of its snapshot.
+    pub max_log_bytes: u64,
     /// How long a node retries a request before it fails. Default 10 s.
     pub request_timeout: Duration,
 }
@@ -59,6 +64,8 @@ enum Problem {
     AppendEntries(u64),
     #[error("max_log_entries must be at least 1")]
     NoLogEntries,
+    #[error("max_log_bytes must be at least {LOG_BYTES_MIN}, not {0}")]
+    LogBytes(u64),
     #[error(transparent)]
     Core(ConfigError),
 }
@@ -73,6 +80,7 @@ impl Default for RaftConfig {
             election_timeout_max: tick * core.election_ticks_max,
             max_entries_per_append: core.append_entries_max,
             max_log_entries: replica.compaction.entries_max,
+            max_log_bytes: 2 * replica.compaction.bytes_max,
             request_timeout: Duration::from_secs(10),
         }
     }
@@ -114,6 +122,13 @@ impl RaftConfig {
         self
     }
 
+    /// Sets [`max_log_bytes`](Self::max_log_bytes).
+    #[must_use]
+    pub const fn with_max_log_bytes(mut self, bytes: u64) -> Self {
+        self.max_log_bytes = bytes;
+        self
+    }
+
     /// Sets [`request_timeout`](Self::request_timeout).
     #[must_use]
     pub const fn with_request_timeout(mut self, timeout: Duration) -> Self {
@@ -121,7 +136,8 @@ impl RaftConfig {
         self
     }
 
-    /// The settings of a driver. A driver retries nothing, so `request_timeout` is left to the caller.
+    /// The settings of a driver. A driver retries nothing, so `request_timeout` is left to the caller. It compacts
+    /// by `max_log_bytes`, but enforces that limit only if its [gate](crate::AppendGate::log_bytes_max) returns it.
     ///
     /// The tick is the longest of 10, 5, 2 and 1 ms that divides the heartbeat interval and the election timeouts. The
     /// waits for a commit, a handover and an undecided proposal grow with `election_timeout_max`. They never fall below
@@ -152,6 +168,8 @@ impl RaftConfig {
         let compaction = &mut config.replica.compaction;
         compaction.entries_max = self.max_log_entries;
         compaction.entries_kept = self.max_log_entries / 2;
+        compaction.bytes_max = self.max_log_bytes / 2;
+        compaction.bytes_kept = self.max_log_bytes / 4;
         compaction.ticks_max *= u64::from(finer);
         Ok(config)
     }
@@ -199,6 +217,9 @@ impl RaftConfig {
         if self.max_log_entries == 0 {
             return Err(Problem::NoLogEntries);
         }
+        if self.max_log_bytes < LOG_BYTES_MIN {
+            return Err(Problem::LogBytes(self.max_log_bytes));
+        }
         Ok(())
     }
 }
@@ -206,6 +227,9 @@ impl RaftConfig {
 fn ticks(time: Duration, tick: Duration) -> u32 {
     u32::try_from(time.as_nanos().div_ceil(tick.as_nanos().max(1))).unwrap_or(u32::MAX)
 }
+
+/// A smaller limit was probably meant in another unit.
+const LOG_BYTES_MIN: u64 = 64 << 10;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
 

@@ -7,15 +7,15 @@ mod beginning;
 mod ending;
 mod entries;
 mod inquiry;
+mod limit;
+mod proposing;
 mod sending;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::vec::Drain;
 
 use blockraft_core::ready::Outgoing;
-use blockraft_core::{
-    BodyHead, ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed, Transit,
-};
+use blockraft_core::{ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed, Transit};
 use blockraft_log::Anchor;
 use blockraft_types::message::AppendEntries;
 use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
@@ -25,10 +25,11 @@ use crate::ascending::Ascending;
 use crate::backlog::Backlog;
 use crate::body_cache::BodyCache;
 use crate::compaction::Compaction;
+use crate::condition::Reports;
 use crate::config::ReplicaOptions;
 use crate::effect::{Alarm, Effect};
 use crate::event::Event;
-use crate::gate::{Admission, AppendGate, GateChanges, HeldChange, LogEvent};
+use crate::gate::{AppendGate, GateChanges, HeldChange, LogEvent};
 use crate::handover::Handover;
 use crate::held::{Arrival, HeldAppend, HeldAppends};
 use crate::inquiry::Inquiry;
@@ -36,6 +37,8 @@ use crate::persists::Persists;
 use crate::proposal::NotProposed;
 use crate::ranges::Ranges;
 use crate::read::Following;
+use crate::replica::limit::Backpressure;
+use crate::replica::proposing::Proposal;
 use crate::retention::Retention;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stuck::StuckFollowers;
@@ -62,6 +65,8 @@ pub struct Replica<G: AppendGate> {
     stuck: StuckFollowers,
     inquiry: Inquiry,
     handover: Handover,
+    reports: Reports,
+    backpressure: Backpressure,
     /// Proposals that wait for the gate.
     waiting: BTreeMap<ProposalTicket, Proposal>,
     /// Proposals that the core has not answered yet.
@@ -85,15 +90,6 @@ pub struct Replica<G: AppendGate> {
     ready: Option<Box<Ready>>,
 }
 
-/// A proposal on its way to the core.
-#[derive(Debug)]
-struct Proposal {
-    /// The only term in which the proposal may enter the log.
-    term: Option<Term>,
-    head: BodyHead,
-    body: Bytes,
-}
-
 #[derive(Debug)]
 struct Body {
     ticket: ProposalTicket,
@@ -115,6 +111,7 @@ impl<G: AppendGate> Replica<G> {
         let role = RoleStatus { role: Role::Follower, term: restored.hard_state.term, leader: None };
         let tail_bytes = restored.tail.iter().map(|head| u64::from(head.body_bytes)).sum();
         let mut compaction = Compaction::new(options.compaction, anchor.position.index);
+        compaction.set_limit(gate.log_bytes_max());
         compaction.appended(last, tail_bytes);
         let applied = restored.applied;
         Ok(Self {
@@ -130,6 +127,8 @@ impl<G: AppendGate> Replica<G> {
             stuck: StuckFollowers::default(),
             inquiry: Inquiry::default(),
             handover: Handover::default(),
+            reports: Reports::new(TOLERANCE_TICKS),
+            backpressure: Backpressure::default(),
             waiting: BTreeMap::new(),
             entering: Ascending::new(),
             accepted: Ascending::new(),
@@ -269,6 +268,7 @@ impl<G: AppendGate> Replica<G> {
         self.raft.step(Input::Tick);
         let changes = self.gate.tick();
         self.take_changes(changes);
+        self.tick_limit();
         self.hand_over_if_obstructed();
         if self.tick.is_multiple_of(COMPACTION_TICKS) {
             let wanted = if self.tick.is_multiple_of(WANTED_TICKS) { self.compaction_wanted() } else { None };
@@ -303,7 +303,7 @@ impl<G: AppendGate> Replica<G> {
         if append.entries.is_empty() {
             return self.enter(from, append.start, append.entries);
         }
-        let admitted = self.gate.admit(&append.entries).min(append.entries.len());
+        let admitted = self.admit_arrived(&append.entries);
         if admitted == append.entries.len() {
             return self.enter(from, append.start, append.entries);
         }
@@ -321,9 +321,7 @@ impl<G: AppendGate> Replica<G> {
     }
 
     fn recheck_held(&mut self) {
-        while let Some(first) = self.held.front() {
-            let wanted = first.entries.len();
-            let admitted = self.gate.admit(&first.entries).min(wanted);
+        while let Some((admitted, wanted)) = self.admit_held() {
             if 0 < admitted {
                 self.enter_held(admitted);
             }
@@ -387,40 +385,6 @@ impl<G: AppendGate> Replica<G> {
             }
         }
         self.handed = self.handed.min(first.previous());
-    }
-
-    fn propose(&mut self, ticket: ProposalTicket, term: Option<Term>, body: Bytes) {
-        if self.role.role != Role::Leader {
-            return self.refuse(ticket, NotProposed::NotLeader);
-        }
-        // The digest comes before the gate's check: a follower that finds the same digest has the checked bytes.
-        let Some(head) = BodyHead::of(&body) else {
-            let (bytes, bytes_max) = (body.len() as u64, u64::from(u32::MAX));
-            return self.refuse(ticket, NotProposed::TooLarge { bytes, bytes_max });
-        };
-        let proposal = Proposal { term, head, body };
-        match self.gate.admit_proposal(ticket, &proposal.body) {
-            Admission::Enter => self.enter_proposal(ticket, proposal),
-            Admission::Wait => {
-                self.waiting.insert(ticket, proposal);
-            }
-            Admission::Refuse(refusal) => self.refuse(ticket, NotProposed::Gate(refusal)),
-        }
-    }
-
-    fn enter_proposal(&mut self, ticket: ProposalTicket, Proposal { term, head, body }: Proposal) {
-        // The core's own term: the last reported role may be behind by a batch.
-        let present = self.raft.term();
-        if term.is_some_and(|term| term != present) {
-            self.gate.observe(LogEvent::ProposalRefused { ticket });
-            return self.refuse(ticket, NotProposed::OtherTerm { term: present });
-        }
-        self.entering.insert(ticket, Body { ticket, digest: head.digest, bytes: body });
-        self.raft.propose(ticket, &[head]);
-    }
-
-    fn refuse(&mut self, ticket: ProposalTicket, reason: NotProposed) {
-        self.effects.push(Effect::Refused { ticket, reason, leader: self.role.leader });
     }
 
     fn take_changes(&mut self, changes: GateChanges) {
@@ -585,6 +549,9 @@ impl<G: AppendGate> Replica<G> {
 
 /// Replies that may wait for the disk. A follower owes a few for each sync.
 const SEALED_MAX: usize = 4_096;
+
+/// Three seconds, at 10 ms a tick.
+const TOLERANCE_TICKS: u64 = 300;
 
 /// How often the size of the log is looked at.
 const COMPACTION_TICKS: u64 = 10;

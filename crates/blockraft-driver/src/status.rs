@@ -12,8 +12,7 @@ pub struct DriverStatus {
     pub core: Status,
     /// Entries in the log, after the compacted end.
     pub log_entries: u64,
-    /// Bytes of bodies in the log; for entries written before the start only an estimate, unless their sizes were
-    /// given.
+    /// Bytes of bodies in the log, perhaps with a few that a compaction or truncation has dropped.
     pub log_bytes: u64,
     /// Appends held back by the gate.
     pub held_appends: usize,

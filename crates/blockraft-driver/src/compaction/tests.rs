@@ -114,3 +114,36 @@ fn a_suggested_compaction_waits_for_a_lagging_member_but_not_for_ever() {
     assert_eq!(log.suggested(overdue + 999, reach(100, 80), Some(LogIndex(70))), None, "too soon for another flush");
     assert_eq!(log.suggested(overdue + 1_000, reach(100, 80), Some(LogIndex(90))), Some(LogIndex(80)));
 }
+
+#[test]
+fn without_a_limit_only_unapplied_entries_fill_the_log() {
+    let log = default_log(600, 1 << 20);
+    assert!(log.is_nearly_full(LogIndex(100)) && !log.is_nearly_full(LogIndex(200)));
+    assert!(log.is_full(LogIndex(80), LogIndex(600)) && !log.is_full(LogIndex(100), LogIndex(600)));
+}
+
+#[test]
+fn uncommitted_entries_never_make_a_follower_hold_back_appends() {
+    let mut log = log(60, 200);
+    log.set_limit(Some(10_000));
+    assert!(log.is_full(LogIndex(50), LogIndex(50)) && !log.is_full(LogIndex(49), LogIndex(49)));
+}
+
+#[test]
+fn a_full_log_can_always_be_compacted_below_its_limit() {
+    let truncated = |mut log: Compaction| {
+        log.truncated(LogIndex(2));
+        log
+    };
+    let mut one_mark = log(0, 0);
+    one_mark.appended(LogIndex(3), 50_000);
+    for mut log in [log(1, 50_000), log(90, 0), log(60, 200), truncated(one_mark)] {
+        log.set_limit(Some(10_000));
+        let all = reach(log.entries(), 0);
+        assert!(log.is_nearly_full(all.limit) && log.wants_flush(1, all, None) && log.flushed(all).is_some());
+        while let Some(through) = log.next_step(all.limit) {
+            log.compacted(through);
+        }
+        assert!(!log.is_nearly_full(all.limit));
+    }
+}

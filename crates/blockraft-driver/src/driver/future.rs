@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, SendError};
 use std::thread::Builder;
 use std::time::Instant;
 
-use crate::apply_thread::{ApplyQueue, ApplyThread};
+use crate::apply_thread::{ApplyJob, ApplyQueue, ApplyThread};
 use crate::config::DriverConfig;
 use crate::driver::{Driver, DriverParts, Loop, PANICKED, StartApply, StartError, apply_in_loop, end};
 use crate::gate::AppendGate;
@@ -84,7 +84,24 @@ impl Driver {
         parts: DriverParts<SM, G>,
         now: fn() -> Instant,
         sleep_until: impl FnMut(Instant) -> S + Send,
-        ready: impl FnMut() -> R + Send,
+        mut ready: impl FnMut() -> R + Send,
+    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send, impl Future<Output = ()> + Send), StartError>
+    {
+        Self::start_as_futures_by_job(config, parts, now, sleep_until, move |_| ready())
+    }
+
+    /// As [`start_as_futures`](Self::start_as_futures), but `ready` sees each job.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartError`].
+    #[doc(hidden)]
+    pub fn start_as_futures_by_job<SM: StateMachine, G: AppendGate, S: Future + Send, R: Future + Send>(
+        config: DriverConfig,
+        parts: DriverParts<SM, G>,
+        now: fn() -> Instant,
+        sleep_until: impl FnMut(Instant) -> S + Send,
+        ready: impl FnMut(ApplyJob<'_>) -> R + Send,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send, impl Future<Output = ()> + Send), StartError>
     {
         let (raft, apply) = Self::assemble(config, parts, now, apply_in_loop)?;

@@ -77,8 +77,8 @@ impl<G: AppendGate> Replica<G> {
     pub(super) fn flushed(&mut self, index: LogIndex) {
         let reach = self.reach();
         let reach = Reach { limit: reach.limit.min(index), ..reach };
-        if let Some(through) = self.compaction.flushed(reach) {
-            self.effects.push(Effect::Compact { through });
+        if self.compaction.flushed(reach).is_some() {
+            self.compact_further();
         }
     }
 
@@ -91,6 +91,15 @@ impl<G: AppendGate> Replica<G> {
         self.compaction.compacted(anchor.position.index);
         self.raft.step(Input::Compacted(LogPoint { position: anchor.position, chain: anchor.chain }));
         self.gate.observe(LogEvent::Compacted { through: anchor.position.index });
+        self.compact_further();
+        self.release_if_there_is_space();
+    }
+
+    /// Drops the next few entries. The log writes the waiting batches between two steps.
+    fn compact_further(&mut self) {
+        if let Some(through) = self.compaction.next_step(self.reach().limit) {
+            self.effects.push(Effect::Compact { through });
+        }
     }
 
     /// How far the log may be compacted: through entries that are applied and that the gate doesn't need any more.

@@ -1,7 +1,7 @@
-//! Hands leadership over when the leader's gate is obstructed.
+//! Hands leadership over when the leader can't do one of its duties, and another voter can.
 
-use blockraft_core::Input;
-use blockraft_types::Role;
+use blockraft_core::{Input, Status};
+use blockraft_types::{NodeId, Role};
 
 use crate::effect::{Alarm, Effect};
 use crate::gate::AppendGate;
@@ -9,14 +9,33 @@ use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
     pub(super) fn hand_over_if_obstructed(&mut self) {
-        let leads = self.role.role == Role::Leader;
-        if !leads || !self.gate.is_obstructed() || !self.handover.is_due(self.tick, self.role.term) {
+        if self.role.role != Role::Leader || !self.handover.is_retry_due(self.tick) {
             return;
         }
+        let faster: Vec<NodeId> = self.reports.far_ahead(self.backlog.applied()).collect();
+        let is_blocked = self.gate.is_obstructed() || self.ticks_past_tolerance().is_some();
+        let takes_any = is_blocked && self.handover.is_due(self.tick, self.role.term);
+        if !takes_any && faster.is_empty() {
+            return;
+        }
+        let status = self.status_among(|node| self.reports.is_fit(node) && (takes_any || faster.contains(&node)));
         let silence_max = self.options.core.options().election_ticks_min;
-        if let Some(to) = self.handover.begin(self.tick, &self.raft.status(), silence_max) {
+        if let Some(to) = self.handover.begin(self.tick, &status, silence_max) {
             self.raft.step(Input::TransferLeadership { to });
             self.effects.push(Effect::Alarm(Alarm::ObstructedLeader { to }));
         }
+    }
+
+    /// The voter that takes over from a leader that stops: a fit one if possible, and else any that is up.
+    pub(crate) fn successor(&self) -> Option<NodeId> {
+        let live = self.raft.status().successors(self.options.core.options().election_ticks_max);
+        live.iter().find(|node| self.reports.is_fit(**node)).or_else(|| live.first()).copied()
+    }
+
+    /// The core's status, with the progress of only those members that `is_candidate` picks.
+    fn status_among(&self, is_candidate: impl Fn(NodeId) -> bool) -> Status {
+        let mut status = self.raft.status();
+        status.progress.retain(|node, _| is_candidate(*node));
+        status
     }
 }

@@ -8,7 +8,6 @@ use bytes::Bytes;
 
 use crate::effect::{ApplyRange, Effect};
 use crate::gate::{AppendGate, LogEvent};
-use crate::held::body_bytes;
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
@@ -19,6 +18,7 @@ impl<G: AppendGate> Replica<G> {
             self.inquiry.give_up();
         }
         if let Some(from) = truncate_from {
+            self.compaction.truncated(from);
             self.gate.observe(LogEvent::Truncated { from });
         }
         let mut proposed = Vec::with_capacity(self.accepted.len().min(heads.len()));
@@ -27,7 +27,9 @@ impl<G: AppendGate> Replica<G> {
         self.effects.extend(self.retention.appended(truncate_from, &entries).map(Effect::Alarm));
         if let Some(last) = entries.last() {
             self.handed = last.head.position.index;
-            self.compaction.appended(self.handed, body_bytes(&entries));
+            for Entry { head, body } in &entries {
+                self.compaction.appended(head.position.index, body.len() as u64);
+            }
             self.gate.observe(LogEvent::Appended { entries: &entries });
         }
         for (ticket, position) in proposed {

@@ -15,7 +15,7 @@ use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Entry, EntryKind, Incarnation, LogIndex, Membership, MembershipChange, NodeId, Role};
 use parking_lot::Mutex;
 
-use crate::config::DriverConfig;
+use crate::config::{CompactionPolicy, DriverConfig};
 use crate::driver::{Driver, DriverParts};
 use crate::gate::OpenGate;
 use crate::handle::DriverHandle;
@@ -94,6 +94,32 @@ fn a_state_machine_that_confirms_nothing_is_rebuilt_from_the_log() {
     group.boot(1, 1);
     group.run(100);
     assert!(LogIndex(20) < group.status(1).applied_index);
+}
+
+/// An append waits for one step of a compaction at most, since the log writes all waiting batches before the next.
+#[test]
+pub(super) fn a_compaction_drops_a_few_megabytes_at_a_time() {
+    let mut group = Group::of(1, Stores::State);
+    group.config.replica.compaction = CompactionPolicy { bytes_max: 24 << 20, ..CompactionPolicy::default() };
+    group.boot(1, 1);
+    group.run(100);
+    (0..24).for_each(|_| group.write(1 << 20));
+    let (_answer, mut log_bytes) = (group.leader().unwrap().try_propose(vec![0; 1].into()).unwrap(), vec![24 << 20]);
+    for _ in 0..30 {
+        group.run(1);
+        log_bytes.push(group.leader().unwrap().status().log_bytes);
+    }
+    // The loop takes two turns for each tick here.
+    assert!(log_bytes.windows(2).all(|pair| pair[0].saturating_sub(pair[1]) <= 2 * (4 << 20)), "{log_bytes:?}");
+    assert_eq!(log_bytes.last(), Some(&0));
+}
+
+#[test]
+fn a_restart_measures_the_log() {
+    let mut group = Group::of(1, Stores::State);
+    (0..3).for_each(|_| group.write(1_000));
+    group.boot(1, 1);
+    assert_eq!(group.members[&1].handle.status().log_bytes, 3_000);
 }
 
 struct Group {

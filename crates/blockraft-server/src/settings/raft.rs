@@ -17,6 +17,7 @@ pub(super) fn fill(keys: &mut Keys, raft: &RaftConfig) {
     keys.election_max_ms.get_or_insert(raft.election_timeout_max.as_millis() as u64);
     // TOML holds no greater number, and no log grows as long.
     keys.log_entries_max.get_or_insert(raft.max_log_entries.min(i64::MAX.unsigned_abs()));
+    keys.log_bytes_max.get_or_insert(raft.max_log_bytes / 2);
 }
 
 impl Settings {

@@ -1,0 +1,103 @@
+//! Whether a member keeps up with its duties, and what a leader concludes from the reports of the others.
+//!
+//! Consensus messages say only how much of the log a member has stored. A member can store every entry and still be
+//! unfit to lead, or about to run out of log space.
+
+use std::collections::BTreeMap;
+
+use blockraft_core::Status;
+use blockraft_types::{Incarnation, LogIndex, NodeId};
+
+/// What a member reports to its leader. See [`DriverHandle::condition`](crate::DriverHandle::condition).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Condition {
+    /// The last entry that the state machine has applied.
+    pub applied: LogIndex,
+    /// Whether the log has reached seven eighths of its [limit](crate::AppendGate::log_bytes_max).
+    pub is_log_full: bool,
+    /// Whether the [gate is obstructed](crate::AppendGate::is_obstructed).
+    pub is_obstructed: bool,
+}
+
+/// The recent reports of the other members.
+#[derive(Debug)]
+pub(crate) struct Reports {
+    /// The ticks for which a report counts, and for which a member may be behind another one.
+    pub(crate) tolerance: u64,
+    members: BTreeMap<NodeId, Report>,
+}
+
+#[derive(Debug, Default)]
+struct Report {
+    tick: u64,
+    condition: Condition,
+    /// An entry that the member has applied and this one hasn't.
+    lead: Gap,
+    /// An entry that this member has applied and the other hasn't.
+    lag: Gap,
+}
+
+/// The oldest known entry that one member has applied and another hasn't, with the tick since which that is known.
+#[derive(Debug, Default)]
+struct Gap(Option<(LogIndex, u64)>);
+
+impl Gap {
+    fn update(&mut self, now: u64, faster: LogIndex, slower: LogIndex) {
+        self.0 = self.0.filter(|(index, _)| slower < *index).or_else(|| (slower < faster).then_some((faster, now)));
+    }
+
+    fn age(&self, now: u64) -> u64 {
+        self.0.map_or(0, |(_, since)| now.saturating_sub(since))
+    }
+}
+
+impl Reports {
+    pub(crate) const fn new(tolerance: u64) -> Self {
+        Self { tolerance, members: BTreeMap::new() }
+    }
+
+    /// Takes a report that arrives when this member has applied `applied`.
+    pub(crate) fn take(&mut self, now: u64, from: NodeId, condition: Condition, applied: LogIndex) {
+        let report = self.members.entry(from).or_default();
+        (report.tick, report.condition) = (now, condition);
+        report.lead.update(now, condition.applied, applied);
+        report.lag.update(now, applied, condition.applied);
+    }
+
+    pub(crate) fn expire(&mut self, now: u64) {
+        self.members.retain(|_, report| now < report.tick + self.tolerance);
+    }
+
+    /// Whether nothing is known that would keep `node` from leading. Earlier releases send no reports.
+    pub(crate) fn is_fit(&self, node: NodeId) -> bool {
+        self.members.get(&node).is_none_or(|Report { tick, condition, lag, .. }| {
+            !condition.is_log_full && !condition.is_obstructed && lag.age(*tick) < self.tolerance
+        })
+    }
+
+    /// The members whose state machines have long been ahead of this member's, which has applied `applied`.
+    pub(crate) fn far_ahead(&self, applied: LogIndex) -> impl Iterator<Item = NodeId> {
+        let is_ahead = move |Report { tick, lead, .. }: &Report| {
+            self.tolerance <= lead.age(*tick) && lead.0.is_some_and(|(index, _)| applied < index)
+        };
+        self.members.iter().filter(move |(_, report)| is_ahead(report)).map(|(node, _)| *node)
+    }
+
+    pub(crate) fn has_full_log(&self) -> bool {
+        self.members.values().any(|report| report.condition.is_log_full)
+    }
+
+    /// Whether the leader with this `status` needs a member with a full log for its quorum.
+    ///
+    /// Further commands would then be stuck in the log, and every membership change behind them.
+    pub(crate) fn quorum_needs_full_log(&self, status: &Status, silence_max: u32) -> bool {
+        let is_full = |node: &NodeId| self.members.get(node).is_some_and(|report| report.condition.is_log_full);
+        let is_up = |node: &NodeId| status.progress.get(node).is_none_or(|peer| peer.silent_ticks < silence_max);
+        let needs = |voters: &BTreeMap<NodeId, Incarnation>| {
+            let with_space = voters.keys().filter(|node| is_up(node) && !is_full(node)).count();
+            voters.keys().any(is_full) && 2 * with_space <= voters.len()
+        };
+        needs(&status.membership.voters) || needs(&status.membership.outgoing)
+    }
+}

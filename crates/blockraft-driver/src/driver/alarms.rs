@@ -1,0 +1,37 @@
+//! The log events for a replica's alarms.
+
+use tracing::{error, warn};
+
+use crate::effect::Alarm;
+
+pub(super) fn trace_alarm(alarm: &Alarm) {
+    match alarm {
+        Alarm::PersistStalled => warn!(target: TARGET, "stalled_persist"),
+        Alarm::ObstructedLeader { to } => warn!(target: TARGET, to = to.0, "obstructed_leader_hands_over"),
+        Alarm::UnreadableRange { to, first, what } => {
+            warn!(target: TARGET, peer = to.0, first = first.0, what, "unreadable_range")
+        }
+        Alarm::ForeignBody { from, position } => error!(target: TARGET, peer = from.0, %position, "foreign_body"),
+        Alarm::UnstoredMembership { index } => {
+            let remedy =
+                "implement `StateMachine::stored_membership`, or the log can't be compacted safely from here on";
+            warn!(target: TARGET, index = index.0, remedy, "unstored_membership");
+        }
+        Alarm::LogKeptForMember { index } => {
+            let remedy = "without snapshots the log grows until the lagging member returns or is removed";
+            warn!(target: TARGET, index = index.0, remedy, "kept_log_for_member");
+        }
+        Alarm::NoSnapshot => {
+            let remedy = "this member can't catch up: remove it, or use a gate with snapshots";
+            error!(target: TARGET, remedy, "lacked_snapshot");
+        }
+        Alarm::LogFull { bytes, applied } => {
+            let remedy = "speed up the state machine, fix its snapshots, free disk space, or raise the log's limit";
+            warn!(target: TARGET, bytes, applied = applied.0, remedy, "log_full");
+        }
+        Alarm::Core(alarm) => warn!(target: TARGET, ?alarm, "alarmed"),
+    }
+}
+
+/// The target of the loop's other events, which users' filters name.
+const TARGET: &str = "blockraft_driver::driver";

@@ -1,0 +1,22 @@
+//! Measures a log that a restart has found.
+
+use blockraft_log::LogReader;
+use blockraft_types::{GroupId, LogIndex};
+
+use crate::compaction::STEP_BYTES;
+use crate::held::body_bytes;
+
+/// The bytes of bodies after `anchor` and through `last`, by the last entry of each section.
+///
+/// The list ends early at an unreadable entry, which whoever needs that entry will report.
+pub(crate) fn measure(log: &dyn LogReader, group: GroupId, anchor: LogIndex, last: LogIndex) -> Vec<(LogIndex, u64)> {
+    let (mut sizes, mut end) = (Vec::new(), anchor);
+    while end < last
+        && let Ok(entries) = log.entries(group, end.next(), last, STEP_BYTES / 2)
+        && let Some(entry) = entries.last()
+    {
+        end = entry.head.position.index;
+        sizes.push((end, body_bytes(&entries)));
+    }
+    sizes
+}

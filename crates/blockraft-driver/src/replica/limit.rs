@@ -1,0 +1,118 @@
+//! Keeps the log within its limit: a leader refuses proposals first, and then a follower holds back appends.
+
+use blockraft_types::{Entry, NodeId, Role};
+
+use crate::condition::Condition;
+use crate::effect::{Alarm, Effect};
+use crate::gate::{AppendGate, LogEvent};
+use crate::replica::Replica;
+
+/// The state of a log at or near its limit.
+#[derive(Debug, Default)]
+pub(super) struct Backpressure {
+    /// The tick since which the log has been nearly full.
+    full_since: Option<u64>,
+    /// Whether the first held append waits for log space, instead of for the gate.
+    holds_appends: bool,
+    quorum_is_full: bool,
+}
+
+impl<G: AppendGate> Replica<G> {
+    /// What this member reports to its leader.
+    pub(crate) fn condition(&self) -> Condition {
+        Condition {
+            applied: self.backlog.applied(),
+            is_log_full: self.is_log_nearly_full(),
+            is_obstructed: self.gate.is_obstructed(),
+        }
+    }
+
+    pub(crate) fn take_report(&mut self, from: NodeId, condition: Condition) {
+        if self.raft.membership().incarnation(from).is_some() {
+            self.reports.take(self.tick, from, condition, self.backlog.applied());
+        }
+    }
+
+    /// Sets the ticks for which a leader may be behind another voter, or have a full log, before it hands over.
+    pub(crate) const fn set_tolerance(&mut self, ticks: u64) {
+        self.reports.tolerance = ticks;
+    }
+
+    pub(super) fn tick_limit(&mut self) {
+        self.compaction.set_limit(self.gate.log_bytes_max());
+        self.reports.expire(self.tick);
+        let silence_max = self.raft.election_ticks_max();
+        self.backpressure.quorum_is_full = self.role.role == Role::Leader
+            && self.reports.has_full_log()
+            && self.reports.quorum_needs_full_log(&self.raft.status(), silence_max);
+        let since = self.backpressure.full_since.unwrap_or(self.tick);
+        self.backpressure.full_since = self.is_log_nearly_full().then_some(since);
+        let overdue = self.ticks_past_tolerance();
+        if overdue.is_some_and(|ticks| ticks.is_multiple_of(REMINDER_TOLERANCES * self.reports.tolerance)) {
+            let (bytes, applied) = (self.compaction.bytes(), self.backlog.applied());
+            self.effects.push(Effect::Alarm(Alarm::LogFull { bytes, applied }));
+        }
+        self.release_if_there_is_space();
+    }
+
+    /// For how many ticks the log has been nearly full, beyond the time that a compaction may take.
+    pub(super) fn ticks_past_tolerance(&self) -> Option<u64> {
+        self.tick.checked_sub(self.backpressure.full_since? + self.reports.tolerance)
+    }
+
+    pub(super) fn has_space_for_proposals(&self) -> bool {
+        !self.backpressure.quorum_is_full && !self.is_log_nearly_full()
+    }
+
+    /// How many of `entries` may enter the log now; `None` if the gate decides.
+    ///
+    /// A full log takes entries without bodies, so that elections and membership changes continue.
+    pub(super) fn admitted_by_limit(&self, entries: &[Entry]) -> Option<usize> {
+        let needs_no_space = |entry: &&Entry| entry.body.is_empty() || self.in_log(entry);
+        self.is_log_full().then(|| entries.iter().take_while(needs_no_space).count()).filter(|n| *n < entries.len())
+    }
+
+    /// Asks the limit and then the gate how many of `entries`, which have just arrived, may enter the log.
+    pub(super) fn admit_arrived(&mut self, entries: &[Entry]) -> usize {
+        let allowed = self.admitted_by_limit(entries);
+        let (admitted, holds_appends) = admit(&mut self.gate, entries, allowed);
+        if let Some(unseen) = allowed.and_then(|allowed| entries.get(allowed..)) {
+            self.gate.observe(LogEvent::Held { entries: unseen });
+        }
+        self.backpressure.holds_appends = holds_appends;
+        admitted
+    }
+
+    /// As [`admit_arrived`](Self::admit_arrived), for the first held append. Also returns its number of entries.
+    pub(super) fn admit_held(&mut self) -> Option<(usize, usize)> {
+        let entries = &self.held.front()?.entries;
+        let allowed = self.admitted_by_limit(entries);
+        let (admitted, holds_appends) = admit(&mut self.gate, entries, allowed);
+        self.backpressure.holds_appends = holds_appends;
+        Some((admitted, entries.len()))
+    }
+
+    pub(super) fn release_if_there_is_space(&mut self) {
+        if self.backpressure.holds_appends && !self.is_log_full() {
+            self.backpressure.holds_appends = false;
+            self.recheck_held();
+        }
+    }
+
+    fn is_log_nearly_full(&self) -> bool {
+        self.compaction.is_nearly_full(self.backlog.applied())
+    }
+
+    fn is_log_full(&self) -> bool {
+        self.compaction.is_full(self.backlog.applied(), self.raft.commit_index())
+    }
+}
+
+/// Asks the gate about the entries that the limit allows. Also returns whether the limit holds back any.
+fn admit(gate: &mut impl AppendGate, entries: &[Entry], allowed: Option<usize>) -> (usize, bool) {
+    let asked = allowed.and_then(|allowed| entries.get(..allowed)).unwrap_or(entries);
+    (if asked.is_empty() { 0 } else { gate.admit(asked).min(asked.len()) }, allowed.is_some())
+}
+
+/// The alarm about a full log is repeated after so many tolerances: a minute.
+const REMINDER_TOLERANCES: u64 = 20;

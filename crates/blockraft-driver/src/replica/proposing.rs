@@ -1,0 +1,58 @@
+//! Brings proposals past the log's limit and the gate to the core.
+
+use blockraft_core::{BodyHead, ProposalTicket};
+use blockraft_types::{Role, Term};
+use bytes::Bytes;
+
+use crate::effect::Effect;
+use crate::gate::{Admission, AppendGate, LogEvent};
+use crate::proposal::NotProposed;
+use crate::replica::{Body, Replica};
+
+/// A proposal on its way to the core.
+#[derive(Debug)]
+pub(super) struct Proposal {
+    /// The only term in which the proposal may enter the log.
+    term: Option<Term>,
+    head: BodyHead,
+    body: Bytes,
+}
+
+impl<G: AppendGate> Replica<G> {
+    pub(super) fn propose(&mut self, ticket: ProposalTicket, term: Option<Term>, body: Bytes) {
+        if self.role.role != Role::Leader {
+            return self.refuse(ticket, NotProposed::NotLeader);
+        }
+        if !self.has_space_for_proposals() {
+            return self.refuse(ticket, NotProposed::Full);
+        }
+        // The digest comes before the gate's check: a follower that finds the same digest has the checked bytes.
+        let Some(head) = BodyHead::of(&body) else {
+            let (bytes, bytes_max) = (body.len() as u64, u64::from(u32::MAX));
+            return self.refuse(ticket, NotProposed::TooLarge { bytes, bytes_max });
+        };
+        let proposal = Proposal { term, head, body };
+        match self.gate.admit_proposal(ticket, &proposal.body) {
+            Admission::Enter => self.enter_proposal(ticket, proposal),
+            Admission::Wait => {
+                self.waiting.insert(ticket, proposal);
+            }
+            Admission::Refuse(refusal) => self.refuse(ticket, NotProposed::Gate(refusal)),
+        }
+    }
+
+    pub(super) fn enter_proposal(&mut self, ticket: ProposalTicket, Proposal { term, head, body }: Proposal) {
+        // The core's own term: the last reported role may be behind by a batch.
+        let present = self.raft.term();
+        if term.is_some_and(|term| term != present) {
+            self.gate.observe(LogEvent::ProposalRefused { ticket });
+            return self.refuse(ticket, NotProposed::OtherTerm { term: present });
+        }
+        self.entering.insert(ticket, Body { ticket, digest: head.digest, bytes: body });
+        self.raft.propose(ticket, &[head]);
+    }
+
+    pub(super) fn refuse(&mut self, ticket: ProposalTicket, reason: NotProposed) {
+        self.effects.push(Effect::Refused { ticket, reason, leader: self.role.leader });
+    }
+}
