@@ -22,7 +22,8 @@ use blockraft_member::start_error::StartError;
 use blockraft_member::write_batch;
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::{
-    GuardedOutbox, ReadIndexAsker, Requests, RollbackGuard, confirm_rounds, keep_addresses, log_outages, set_addresses,
+    GuardedOutbox, ReadIndexAsker, Requests, RollbackGuard, confirm_rounds, keep_addresses, log_outages,
+    report_condition, set_addresses,
 };
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, Membership};
@@ -362,6 +363,7 @@ impl Wiring {
         let upgrade = finish_upgrade(Arc::clone(&releases), writer.clone());
         tasks.spawn_finite("upgrade", upgrade);
         tasks.spawn("read index", confirm_rounds(askers, proposer.requests.clone()));
+        tasks.spawn("condition", report_condition(proposer.requests.clone()));
         tasks.spawn("replication lag", lag);
         tasks.spawn("disk stall", reader.disk_stall.clone().watch(exchange.clone()));
         tasks.spawn("import expiry", abandoned);

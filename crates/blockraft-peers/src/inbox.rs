@@ -10,6 +10,7 @@ use blockraft_types::{Message, NodeId};
 use bytes::Bytes;
 use tracing::{debug, info, warn};
 
+use crate::conditions;
 use crate::parts::{self, Arrival};
 use crate::requests::Requests;
 use crate::serving::Work;
@@ -54,9 +55,13 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         self.shared.changes.settle_where(|(_, asked)| *asked == peer, &ChangeMembersResult::Unknown);
     }
 
-    /// Returns a whole frame unchanged, and a frame in parts once its last part has arrived.
+    /// Returns a whole frame unchanged, and a frame in parts once its last part has arrived. Takes reports itself.
     fn reassemble(&self, from: Peer, bytes: Bytes) -> Option<Bytes> {
         let Some(part) = bytes.strip_prefix(parts::MAGIC) else { return Some(bytes) };
+        if let Some(condition) = conditions::decode(self.shared.group, &bytes) {
+            self.shared.driver.take_condition(from, condition);
+            return None;
+        }
         let guard = &self.shared.rollback_guard;
         let Some(Arrival { progress, frame }) = guard.parts.receive(from.node, part) else {
             debug!(peer = from.node.0, "ignored_part");

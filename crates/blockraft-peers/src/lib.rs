@@ -7,8 +7,8 @@
 //! 1. Call [`set_addresses`] and [`RollbackGuard::ask_all`] before the driver starts, and give the driver a
 //!    [`GuardedOutbox`].
 //! 2. Pass everything from the transport's control lane to [`Requests::take`], and perform the returned [`Work`].
-//! 3. Run [`keep_addresses`] and [`RemovalFence::maintain`] alongside the driver, and [`log_outages`] or your own loop
-//!    around [`Outages`].
+//! 3. Run [`keep_addresses`], [`report_condition`] and [`RemovalFence::maintain`] alongside the driver, and
+//!    [`log_outages`] or your own loop around [`Outages`].
 //! 4. Store the [marks](RollbackGuard::marks) when they change, and pass them to the next start.
 //!
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
@@ -22,6 +22,7 @@ pub mod witness_file;
 
 mod addresses;
 mod answer_time;
+mod conditions;
 mod desk;
 mod inbox;
 mod index_rounds;
@@ -36,6 +37,7 @@ mod serving;
 mod voter_changes;
 
 pub use addresses::{keep_addresses, set_addresses};
+pub use conditions::report_condition;
 pub use desk::{Desk, Place};
 pub use heard_starts::HeardStarts;
 pub use index_rounds::{ReadIndexAsker, confirm_rounds};

@@ -8,7 +8,8 @@
 //! "bP" | kind: u8 | group: u32 | term: u64 | frame number: u32 | offset: u32 | frame length: u32 | bytes
 //! ```
 //!
-//! Numbers are little-endian. A receipt repeats the header of a part with its own kind, and has no bytes.
+//! Numbers are little-endian. A receipt repeats the header of a part with its own kind, and has no bytes. Kind 4 is a
+//! [report](crate::conditions).
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -1,0 +1,80 @@
+//! Tells the leader whether this member keeps up, so that an unfit leader hands over to a fit voter.
+//!
+//! ```text
+//! "bP" | 4 | group: u32 | applied: u64 | flags: u8 | room for later fields
+//! ```
+//!
+//! Numbers are little-endian. A report begins like a [part](crate::parts), because releases that read parts ignore an
+//! unknown kind of part without a warning.
+
+use core::time::Duration;
+
+use blockraft_driver::{AppendGate, Condition, StateMachine};
+use blockraft_types::{GroupId, LogIndex};
+use bytes::{Buf, BufMut, Bytes};
+use tokio::time::sleep;
+
+use crate::requests::Requests;
+
+/// Sends this member's [`Condition`] to the leader, twice a second and after each change. Never returns.
+pub async fn report_condition<SM: StateMachine, G: AppendGate>(requests: Requests<SM, G>) {
+    let shared = &requests.shared;
+    let (mut conditions, mut roles) = (shared.driver.condition(), shared.driver.roles());
+    loop {
+        let (condition, leader) = (*conditions.borrow_and_update(), roles.borrow_and_update().leader);
+        let reads_parts = |leader: &_| {
+            shared.rollback_guard.parts.since.is_some_and(|since| since <= shared.transport.wire_version(*leader))
+        };
+        if let Some(leader) = leader.filter(|leader| *leader != shared.own.node).filter(reads_parts) {
+            let _repeated_if_lost = shared.transport.send(leader, encode(shared.group, condition));
+        }
+        tokio::select! {
+            biased;
+            _ = conditions.changed() => {}
+            _ = roles.changed() => {}
+            () = sleep(INTERVAL) => {}
+        }
+    }
+}
+
+fn encode(group: GroupId, condition: Condition) -> Bytes {
+    let mut frame = PREFIX.to_vec();
+    frame.put_u32_le(group.0);
+    frame.put_u64_le(condition.applied.0);
+    frame.put_u8(u8::from(condition.is_log_full) * LOG_FULL | u8::from(condition.is_obstructed) * OBSTRUCTED);
+    frame.into()
+}
+
+/// `None` unless `frame` is a report about `group`.
+pub(crate) fn decode(group: GroupId, frame: &[u8]) -> Option<Condition> {
+    let mut frame = frame.strip_prefix(PREFIX)?;
+    frame.try_get_u32_le().ok().filter(|found| *found == group.0)?;
+    let (mut condition, applied, flags) =
+        (Condition::default(), frame.try_get_u64_le().ok()?, frame.try_get_u8().ok()?);
+    condition.applied = LogIndex(applied);
+    condition.is_log_full = flags & LOG_FULL != 0;
+    condition.is_obstructed = flags & OBSTRUCTED != 0;
+    Some(condition)
+}
+
+const PREFIX: &[u8] = b"bP\x04";
+const LOG_FULL: u8 = 1;
+const OBSTRUCTED: u8 = 2;
+
+const INTERVAL: Duration = Duration::from_millis(500);
+
+#[cfg(test)]
+mod tests {
+    use super::{Condition, GroupId, LogIndex, decode, encode};
+
+    #[test]
+    fn a_report_has_a_fixed_format_that_later_releases_can_extend() {
+        let mut condition = Condition::default();
+        (condition.applied, condition.is_obstructed) = (LogIndex(258), true);
+        let frame = encode(GroupId(7), condition);
+        assert_eq!(&frame[..], b"bP\x04\x07\0\0\0\x02\x01\0\0\0\0\0\0\x02");
+        assert_eq!(decode(GroupId(7), &[&frame[..], b"later"].concat()), Some(condition));
+        assert_eq!(decode(GroupId(8), &frame), None);
+        assert!((0..frame.len()).all(|end| decode(GroupId(7), &frame[..end]).is_none()));
+    }
+}
