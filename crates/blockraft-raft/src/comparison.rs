@@ -119,10 +119,10 @@ impl<'a, A: App> Poll<'a, A> {
         self.repeat_while(Option::is_none).await;
         let (running, marker) = (self.running, batch::marker(self.running.driver.node(), self.token));
         let propose = async {
-            loop {
-                send_until_refused(running, &marker).await;
+            while send_until_refused(running, &marker, Duration::ZERO, || true).await.is_some() {
                 sleep(RETRY_PAUSE).await;
             }
+            pending().await
         };
         tokio::select! {
             biased;

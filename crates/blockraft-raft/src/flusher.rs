@@ -14,6 +14,8 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::app::App;
+use crate::cancellable::cancellable;
+use crate::log_limit::LogLimit;
 use crate::observer::{Measurement, Observer};
 use crate::schema::items::write_snapshot;
 use crate::snapshot::Snapshot;
@@ -25,6 +27,7 @@ pub(crate) struct Flusher<A> {
     pub(crate) files: Arc<dyn Files>,
     pub(crate) observer: Arc<Observer>,
     pub(crate) has_database: bool,
+    log_limit: Arc<LogLimit>,
     /// About the bytes of all entries applied since the start.
     pub(crate) applied_bytes: AtomicU64,
     /// Locked before the state, and for as long as the snapshot file is being replaced.
@@ -34,8 +37,10 @@ pub(crate) struct Flusher<A> {
 /// The state from which the next start begins.
 struct Stored {
     anchor: Anchor,
-    /// The value of `applied_bytes` from which another snapshot is worth its cost.
-    next_at: u64,
+    /// The value of `applied_bytes` at this state.
+    applied_bytes: u64,
+    /// The further bytes from which another snapshot is worth its cost.
+    interval: u64,
     /// Whether a caller asked for this snapshot, and the driver doesn't know of it yet.
     is_unreported: bool,
     /// The time of the last failure, and the pause that follows it.
@@ -48,10 +53,11 @@ impl<A: App> Flusher<A> {
         state: Arc<State<A>>,
         files: Arc<dyn Files>,
         observer: Arc<Observer>,
+        log_limit: Arc<LogLimit>,
     ) -> Self {
         let stored = Mutex::new(Stored::new(replica.applied.anchor(), 0, files.as_ref()));
         let has_database = replica.app.database().is_some();
-        Self { state, files, observer, has_database, applied_bytes: AtomicU64::new(0), stored }
+        Self { state, files, observer, has_database, log_limit, applied_bytes: AtomicU64::new(0), stored }
     }
 
     pub(crate) fn anchor(&self) -> Anchor {
@@ -70,10 +76,14 @@ impl<A: App> Flusher<A> {
     /// A failure harms nothing, because the log keeps all entries after the old snapshot.
     pub(crate) fn snapshot_if_due(&self) -> Anchor {
         let mut stored = self.stored.lock();
+        let interval = stored.interval.min(self.log_limit.bytes() / 4);
         let is_due = !core::mem::take(&mut stored.is_unreported)
-            && stored.next_at <= self.applied_bytes.load(Ordering::Relaxed)
+            && stored.applied_bytes + interval <= self.applied_bytes.load(Ordering::Relaxed)
             && stored.failure.is_none_or(|(at, pause)| pause <= at.elapsed());
-        if is_due && let Err(error) = self.write(&mut stored, smallest_snapshot) {
+        if is_due
+            && let Err(error) = self.write_unless_stopping(&mut stored)
+            && !self.state.is_stopping()
+        {
             let retry_in = stored.failure.map_or(PAUSE_MIN, |(_, pause)| PAUSE_MAX.min(2 * pause));
             stored.failure = Some((Instant::now(), retry_in));
             warn!(storage = %self.files, %error, ?retry_in, "snapshot_not_written");
@@ -83,7 +93,7 @@ impl<A: App> Flusher<A> {
 
     pub(crate) fn snapshot_now(&self) -> io::Result<Anchor> {
         let mut stored = self.stored.lock();
-        self.write(&mut stored, smallest_snapshot)?;
+        self.write_unless_stopping(&mut stored)?;
         stored.is_unreported = true;
         Ok(stored.anchor)
     }
@@ -106,7 +116,12 @@ impl<A: App> Flusher<A> {
         stored.anchor
     }
 
-    fn write(&self, stored: &mut Stored, take: fn(&A) -> Option<Snapshot>) -> io::Result<()> {
+    fn write_unless_stopping(&self, stored: &mut Stored) -> io::Result<()> {
+        let state = Arc::clone(&self.state);
+        self.write(stored, |app| Some(cancellable(smallest_snapshot(app)?, move |_| !state.is_stopping())))
+    }
+
+    fn write(&self, stored: &mut Stored, take: impl FnOnce(&A) -> Option<Snapshot>) -> io::Result<()> {
         let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
         let Some((applied, snapshot)) = self.state.freeze_with(take)? else { return Ok(()) };
         let _timer = self.observer.time(Measurement::Snapshot);
@@ -122,12 +137,13 @@ fn smallest_snapshot<A: App>(app: &A) -> Option<Snapshot> {
 
 impl Stored {
     /// A large snapshot is replaced only after entries of a quarter of its size, so that the cost of snapshots grows no
-    /// faster than the log.
+    /// faster than the log. Only a small volume makes it due earlier.
     fn new(anchor: Anchor, applied_bytes: u64, files: &dyn Files) -> Self {
         let large = files.length(SNAPSHOT).ok().filter(|bytes| LARGE_BYTES_MIN <= *bytes);
         Self {
             anchor,
-            next_at: applied_bytes + large.map_or(1, |bytes| bytes / 4),
+            applied_bytes,
+            interval: large.map_or(1, |bytes| bytes / 4),
             is_unreported: false,
             failure: None,
         }

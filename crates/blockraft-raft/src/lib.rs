@@ -8,8 +8,9 @@
 //! # Guides
 //!
 //! Start with [Replicate your own state machine](manual::state_machine), which builds a durable program. Then read how
-//! to [operate a group](manual::raft_groups). There are further details on [recovery](manual::raft_recovery) and on
-//! [request ids](manual::request_ids). To replicate a block store, use `blockraft-raft-blocks`.
+//! to [operate a group](manual::raft_groups). There are further details on [overload and disk space](manual::overload),
+//! [recovery](manual::raft_recovery) and [request ids](manual::request_ids). To replicate a block store, use
+//! `blockraft-raft-blocks`.
 //!
 //! # Dependencies
 //!
@@ -72,6 +73,7 @@ mod backup;
 mod batch;
 mod builder;
 mod bulk_lane;
+mod cancellable;
 mod committed;
 mod comparison;
 mod digest;
@@ -81,6 +83,7 @@ mod formation;
 mod health;
 mod inbox;
 mod leadership;
+mod log_limit;
 mod machine;
 #[cfg(any(doc, doctest))]
 pub mod manual;
@@ -92,6 +95,7 @@ mod node;
 mod observer;
 mod opened;
 mod outbox;
+mod pacing;
 mod policy;
 mod proposer;
 mod recovery;
@@ -135,6 +139,8 @@ pub use requests::request::{Request, RequestError};
 #[doc(hidden)]
 pub use schema::StoredType;
 pub use snapshot::{Snapshot, SnapshotReader};
+#[doc(hidden)]
+pub use storage::delays::Work;
 pub use storage::memory::MemoryStorage;
 #[doc(hidden)]
 pub use tasks::Tasks;

@@ -1,20 +1,24 @@
 //! An application as the driver's state machine.
 
-use core::sync::atomic::{AtomicBool, Ordering};
+use core::sync::atomic::Ordering;
 use std::io::{self, BufRead};
 use std::sync::{Arc, Weak};
 
 use blockraft_driver::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 use blockraft_log::Anchor;
 use blockraft_types::{Entry, EntryKind, LogIndex};
+use tokio::time::Instant;
 use tracing::warn;
 
 use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
 use crate::batch;
+use crate::cancellable::Cancellable;
 use crate::digest::{Digests, Subject};
 use crate::flusher::Flusher;
+use crate::log_limit::LogLimit;
 use crate::observer::{Measurement, Observer};
+use crate::pacing::ApplyCost;
 use crate::schema::Schema;
 use crate::schema::items::write_snapshot;
 use crate::snapshot::{SnapshotReader, decode};
@@ -28,8 +32,6 @@ pub(crate) struct Machine<A: App> {
     writes: Arc<Writes<A::Reply>>,
     digests: Arc<Digests>,
     schema: Arc<Schema>,
-    /// Set before a shutdown, which needs no full snapshot.
-    pub(crate) is_stopping: Arc<AtomicBool>,
 }
 
 /// The parts of a state machine that requests use beside the driver.
@@ -42,14 +44,20 @@ pub(crate) struct MachineHandle<A> {
 /// Brings `app` to its stored state, if any, and finishes an installation that a crash cut short.
 pub(crate) fn load<A: App>(app: &mut A, files: &dyn Files, schema: &Schema) -> io::Result<Option<Applied>> {
     if if_found(checked_file::verify(files, SNAPSHOT))?.is_some() {
-        return restore(app, files, schema).map(Some);
+        return restore(app, files, schema, || true).map(Some);
     }
     let Some(database) = app.database() else { return Ok(None) };
     database.position()?.map(|record| Applied::of_record(&record)).transpose()
 }
 
-fn restore<A: App>(app: &mut A, files: &dyn Files, schema: &Schema) -> io::Result<Applied> {
-    let (applied, mut body) = checked_file::open::<Applied>(files, SNAPSHOT)?;
+fn restore<A: App>(
+    app: &mut A,
+    files: &dyn Files,
+    schema: &Schema,
+    is_wanted: impl Fn() -> bool,
+) -> io::Result<Applied> {
+    let (applied, stream) = checked_file::open::<Applied>(files, SNAPSHOT)?;
+    let mut body = Cancellable { stream, is_wanted: |_| is_wanted() };
     schema.restoring(files, || app.restore(SnapshotReader::new(&mut body)))?;
     if !body.fill_buf()?.is_empty() {
         return Err(io::Error::other("`App::restore` must read all that `App::snapshot` wrote"));
@@ -75,11 +83,12 @@ impl<A: App> Machine<A> {
         files: Arc<dyn Files>,
         observer: Arc<Observer>,
         schema: Arc<Schema>,
+        log_limit: Arc<LogLimit>,
     ) -> Self {
-        let flusher = Arc::new(Flusher::new(&mut replica, state, files, observer));
+        let flusher = Arc::new(Flusher::new(&mut replica, state, files, observer, log_limit));
         writes.skipped(replica.applied.executed(writes.own.node));
         flusher.state.set(Some(replica));
-        Self { flusher, writes, digests: Arc::default(), schema, is_stopping: Arc::default() }
+        Self { flusher, writes, digests: Arc::default(), schema }
     }
 
     pub(crate) fn handle(&self) -> MachineHandle<A> {
@@ -89,6 +98,7 @@ impl<A: App> Machine<A> {
     /// Applies `entries` in one transaction, and then replies to this member's callers.
     fn execute(&self, entries: &[Entry]) -> Result<(), ApplyError> {
         let (mut index, mut own, mut replies, mut is_removed_now) = (LogIndex::ZERO, Vec::new(), Vec::new(), false);
+        let began = self.flusher.state.mark_busy();
         let changed = self.flusher.state.change(|Replica { app, applied }| {
             // A removal within a snapshot doesn't tell which batches came before it.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
@@ -116,11 +126,16 @@ impl<A: App> Machine<A> {
             }
             index = applied.position.index;
             is_removed_now = !was_removed && applied.membership.is_removed(self.writes.own.node);
-            app.database().map_or(Ok(()), |database| database.commit(&applied.to_record()?))
+            app.database().map_or(Ok(()), |database| database.commit(&applied.to_record()?))?;
+            Ok::<_, io::Error>((commands.len(), applied.membership.voters.len() + applied.membership.learners.len()))
         });
-        changed.map_err(|error| ApplyError { index, source: error.into() })?;
-        let mut replies = replies.into_iter();
-        own.into_iter().for_each(|(batch, count)| self.writes.executed(batch, replies.by_ref().take(count).collect()));
+        let (commands, members) = changed.map_err(|error| ApplyError { index, source: error.into() })?;
+        let (mut replies, mut now) = (replies.into_iter(), None);
+        for (batch, count) in own {
+            let now = *now.get_or_insert_with(Instant::now);
+            let cost = ApplyCost { time: now.saturating_duration_since(began), commands, members };
+            self.writes.executed(batch, replies.by_ref().take(count).collect(), cost, now);
+        }
         if is_removed_now {
             self.writes.removed();
         }
@@ -133,7 +148,7 @@ impl<A: App> Machine<A> {
         state.change(|Replica { app, applied }| {
             self.schema.record_received(files.as_ref())?;
             files.rename(RECEIVED, SNAPSHOT)?;
-            *applied = restore(app, files.as_ref(), &self.schema)?;
+            *applied = restore(app, files.as_ref(), &self.schema, || !state.is_stopping())?;
             self.writes.skipped(applied.executed(self.writes.own.node));
             Ok(applied.anchor())
         })
@@ -183,7 +198,7 @@ impl<A: App> StateMachine for Machine<A> {
     }
 
     fn background_flush(&self) -> Option<BackgroundFlush> {
-        if self.flusher.has_database || self.is_stopping.load(Ordering::Relaxed) {
+        if self.flusher.has_database || self.flusher.state.is_stopping() {
             return None;
         }
         let flusher = Arc::clone(&self.flusher);

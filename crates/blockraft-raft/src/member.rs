@@ -13,7 +13,9 @@ use blockraft_driver::{Driver, DriverConfig, DriverHandle, DriverParts, LogThrea
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
-use blockraft_peers::{GuardedOutbox, Requests, RollbackGuard, confirm_rounds, keep_addresses, set_addresses};
+use blockraft_peers::{
+    GuardedOutbox, Requests, RollbackGuard, confirm_rounds, keep_addresses, report_condition, set_addresses,
+};
 use blockraft_transport::{IdentityRefusal, Peer, PeerAddress, Transport};
 use blockraft_types::{Membership, NodeId};
 use parking_lot::Mutex;
@@ -26,17 +28,20 @@ use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
 use crate::formation::{Formation, closed};
 use crate::health::Health;
 use crate::inbox::Inbox;
+use crate::log_limit::LogLimit;
 use crate::machine::Machine;
 use crate::monitor::monitor;
 use crate::observer::report_statuses;
 use crate::opened::{Joined, Opened};
 use crate::outbox::SparingOutbox;
+use crate::pacing::BATCHES_MAX;
 use crate::policy::{Policy, REDIAL_TIME};
-use crate::proposer::{BATCHES_MAX, propose_batches};
+use crate::proposer::propose_batches;
 use crate::repair::{Peers, Repairer, Responder};
 use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
 use crate::state::{Replica, State};
+use crate::storage::delays::{Work, WorkCounter};
 use crate::storage::files::{Files, ROLLED_BACK, WITNESS, with_files};
 use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
@@ -139,7 +144,8 @@ impl<A: App> Member<A> {
         if let Err(found) = asked {
             return Err(self.rolled_back(&found).await);
         }
-        let (transfers, repairer) = (Arc::<Transfers>::default(), replica.app.repairer());
+        let log_limit = Arc::new(LogLimit::new(self.config.replica.compaction.bytes_max.saturating_mul(2)));
+        let (transfers, repairer) = (Arc::new(Transfers::new(Arc::clone(&log_limit))), replica.app.repairer());
         let outbox = Arc::new(SparingOutbox::new(GuardedOutbox::new(Arc::clone(&guard))));
         let parts = DriverParts {
             node: self.own.node,
@@ -157,12 +163,12 @@ impl<A: App> Member<A> {
                 Arc::clone(&self.files),
                 Arc::clone(&self.shared.observer),
                 Arc::clone(&self.shared.schema),
+                log_limit,
             ),
-            gate: Gate(Arc::clone(&transfers)),
+            gate: Gate(Arc::clone(&transfers), self.own.node),
         };
-        let is_stopping = Arc::clone(&parts.state_machine.is_stopping);
         let machine = parts.state_machine.handle();
-        let driver = self.start_driver(parts).await?;
+        let driver = self.start_driver(parts, Arc::clone(state)).await?;
         let (request_timeout, (read_indexes, askers)) = (self.shared.request_timeout, mpsc::channel(READ_ASKERS_MAX));
         let running = Arc::new(Running {
             roles: driver.roles(),
@@ -198,7 +204,7 @@ impl<A: App> Member<A> {
             outdated = running.monitor() => outdated,
             error = repair => failed("repairing the block store")(error),
         };
-        is_stopping.store(true, Ordering::Relaxed);
+        state.is_stopping.store(true, Ordering::Relaxed);
         running.driver.shutdown().await;
         if let Err(error) = with_files(&self.files, write_witness).await {
             warn!(%error, "witness_not_kept");
@@ -213,11 +219,15 @@ impl<A: App> Member<A> {
     async fn start_driver(
         &self,
         mut parts: DriverParts<Machine<A>, Gate>,
+        state: Arc<State<A>>,
     ) -> Result<DriverHandle<Machine<A>, Gate>, Error> {
         let files = Arc::clone(&self.files);
-        let replay = move || committed::replay(&mut parts.state_machine, &*parts.log.reader(), &*files).map(|()| parts);
+        let replay = move || {
+            parts.gate.0.log_limit.measure(&*files, 0);
+            committed::replay(&mut parts.state_machine, &*parts.log.reader(), &*files).map(|()| parts)
+        };
         let parts = self.blocking(replay).await??;
-        let (mut config, blocks) = (self.config, self.files.blocks());
+        let (mut config, blocks, delays) = (self.config, self.files.blocks(), self.files.delays());
         (config.replica.recent_bytes_max, config.replica.apply_bytes_max) = (RECENT_BYTES_MAX, APPLY_BYTES_MAX);
         let start = move || -> Result<Started<A>, StartError> {
             if blocks {
@@ -226,8 +236,20 @@ impl<A: App> Member<A> {
                 return Ok((driver, Box::pin(turns)));
             }
             let now = || Instant::now().into_std();
-            let (driver, turns) = Driver::start_as_future_with_clock(config, parts, now, |at| sleep_until(at.into()))?;
-            Ok((driver, Box::pin(turns)))
+            let timer = |at: std::time::Instant| sleep_until(at.into());
+            let Some(delays) = delays else {
+                let (driver, turns) = Driver::start_as_future_with_clock(config, parts, now, timer)?;
+                return Ok((driver, Box::pin(turns)));
+            };
+            let mut counter = WorkCounter::default();
+            let (driver, turns, applies) = Driver::start_as_futures_by_job(config, parts, now, timer, move |job| {
+                let work = counter.work_of(job);
+                if work != Work::Flush {
+                    state.mark_busy();
+                }
+                delays.wait(work)
+            })?;
+            Ok((driver, Box::pin(async { ((), ()) = tokio::join!(biased; turns, applies) })))
         };
         let (driver, turns) = self.blocking(start).await?.map_err(|error| match &error {
             StartError::Restore { source } => unrestorable(&self.files, source),
@@ -268,6 +290,8 @@ impl<A: App> Member<A> {
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
         let (fence, memberships) = (Arc::clone(running.requests.removal_fence()), running.driver.memberships());
         tasks.spawn(async move { fence.maintain(memberships).await });
+        tasks.spawn(report_condition(running.requests.clone()));
+        tasks.spawn(Arc::clone(&running.transfers.log_limit).maintain(files(), running.driver.watch_status()));
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(report_statuses(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, repairs));
@@ -303,7 +327,7 @@ impl<A: App> Member<A> {
     async fn drain(&self, patience: Duration) {
         self.shared.writes.refuse(&shut_down());
         let deadline = Instant::now() + patience;
-        while self.shared.writes.has_open_batch() && Instant::now() < deadline {
+        while self.shared.writes.has_awaited_batch() && Instant::now() < deadline {
             sleep(RETRY_PAUSE).await;
         }
     }

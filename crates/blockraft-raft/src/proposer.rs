@@ -4,11 +4,11 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::forwarding::{Route, answer_of};
-use blockraft_frames::node::ForwardResult;
+use blockraft_frames::node::{ForwardResult, NotProposed};
 use blockraft_peers::Repeat;
 use blockraft_types::Term;
 use bytes::Bytes;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::app::App;
 use crate::running::{RETRY_PAUSE, Running};
@@ -28,13 +28,18 @@ pub(crate) async fn propose_batches<A: App>(running: Arc<Running<A>>, writes: Ar
         if roles.borrow_and_update().has_changed() || running.transfers.offer.borrow().is_some() {
             running.catch_up().await;
         }
-        let Some(Outgoing { sequence, body, commands, settled }) = writes.begin() else { continue };
+        let Some(Outgoing { sequence, body, commands, time_needed, settled }) = writes.begin(Instant::now()) else {
+            continue;
+        };
         has_many_callers = 1 < commands;
         tokio::select! {
             biased;
             _ = settled => {}
-            () = send_until_refused(&running, &body) => {
-                writes.withdraw(sequence);
+            refusal = send_until_refused(&running, &body, time_needed, || writes.is_awaited(sequence)) => {
+                match refusal {
+                    Some(reason) => writes.refused(sequence, reason == NotProposed::Overloaded),
+                    None => writes.forget(sequence),
+                }
                 roles.mark_changed();
                 sleep(RETRY_PAUSE).await;
             }
@@ -42,29 +47,44 @@ pub(crate) async fn propose_batches<A: App>(running: Arc<Running<A>>, writes: Ar
     }
 }
 
-/// Returns only if no log will ever execute the batch.
-pub(crate) async fn send_until_refused<A: App>(running: &Running<A>, body: &Bytes) {
-    let (mut is_in_doubt, mut patience) = (false, FIRST_PATIENCE);
+/// Returns the reason if no log will ever execute the batch, which isn't repeated within `time_needed`.
+///
+/// Returns `None` once the batch causes no further work here: it is applied, or it is in doubt and no longer
+/// `is_awaited`, and this member has caught up.
+pub(crate) async fn send_until_refused<A: App>(
+    running: &Running<A>,
+    body: &Bytes,
+    time_needed: Duration,
+    is_awaited: impl Fn() -> bool,
+) -> Option<NotProposed> {
+    let (mut is_in_doubt, mut patience) = (false, FIRST_PATIENCE.max(time_needed));
     loop {
         let result = match Route::of(running.driver.node(), running.role()) {
-            Route::Here { term } => Some(propose(running, term, body.clone()).await),
+            Route::Here { term } => propose(running, term, body.clone()).await,
             Route::To { leader, term } => {
                 let forward = running.requests.forward(leader, term, body.clone(), Repeat::Safe, ());
                 let answer = running.requests.response_within(leader, patience, forward).await;
                 if answer.is_none() {
-                    patience *= 2;
+                    patience = patience.saturating_mul(2);
                 }
-                Some(answer.and_then(Result::ok).unwrap_or(ForwardResult::Unknown))
+                answer.and_then(Result::ok).unwrap_or(ForwardResult::Unknown)
             }
-            Route::Nowhere => None,
+            Route::Nowhere => ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None },
         };
         match result {
-            Some(ForwardResult::Committed { .. }) => return core::future::pending().await,
-            Some(ForwardResult::Unknown) => is_in_doubt = true,
-            Some(ForwardResult::NotProposed { .. }) | None if !is_in_doubt => return,
-            Some(ForwardResult::NotProposed { .. }) | None => {}
+            ForwardResult::Committed { position, .. } => {
+                let _stop_is_reported_elsewhere = running.driver.wait_applied(position.index).await;
+                return None;
+            }
+            ForwardResult::Unknown => is_in_doubt = true,
+            ForwardResult::NotProposed { reason, .. } if !is_in_doubt => return Some(reason),
+            ForwardResult::NotProposed { .. } => {}
         }
         sleep(RETRY_PAUSE).await;
+        if !is_awaited() {
+            running.catch_up().await;
+            return None;
+        }
     }
 }
 
@@ -75,9 +95,6 @@ pub(crate) async fn propose<A: App>(running: &Running<A>, term: Term, body: Byte
         Err(error) => answer_of(error),
     }
 }
-
-/// Batches of one member that are under way at the same time.
-pub(crate) const BATCHES_MAX: usize = 2;
 
 /// The time after which a forward counts as lost. It doubles with each loss, so that repetitions don't fill a slow link.
 const FIRST_PATIENCE: Duration = Duration::from_secs(1);

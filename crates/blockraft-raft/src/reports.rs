@@ -91,7 +91,10 @@ impl<A: App> Running<A> {
                 found.extend(report.status.failures.iter().map(|failure| (*id, failure)));
             }
         }
-        found.retain(|(_, failure)| failure.receiver == receiver);
+        // A former leader's failure says nothing about its successor's transfer.
+        found.retain(|(at, failure)| {
+            failure.receiver == receiver && (*at == receiver || Some(*at) == self.role().leader)
+        });
         found.into_iter().map(|(at, failure)| (at, failure.clone())).collect()
     }
 

@@ -34,7 +34,7 @@ pub(crate) enum Phase<A: App> {
 
 impl<A: App> Shared<A> {
     pub(crate) fn new(own: Peer, request_timeout: Duration, schema: Arc<Schema>) -> Self {
-        let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own)));
+        let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own, request_timeout)));
         let observer = Arc::default();
         Self {
             phase,

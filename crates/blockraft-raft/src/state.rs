@@ -1,5 +1,6 @@
 //! The replicated state, shared by the state machine and its readers.
 
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -24,6 +25,8 @@ pub(crate) struct State<A> {
     /// Each reader that a change has held up keeps a sender until it has read.
     held_up: Mutex<Option<(mpsc::Sender<()>, mpsc::Receiver<()>)>>,
     busy_since: Mutex<Option<Instant>>,
+    /// Set before a shutdown, which waits for no full snapshot and no restore.
+    pub(crate) is_stopping: AtomicBool,
 }
 
 pub(crate) struct Replica<A> {
@@ -33,8 +36,8 @@ pub(crate) struct Replica<A> {
 
 impl<A: App> State<A> {
     pub(crate) fn new(has_apply_thread: bool) -> Self {
-        let (replica, changed, held_up, busy_since) = Default::default();
-        Self { replica, has_apply_thread, changed, held_up, busy_since }
+        let (replica, changed, held_up, busy_since, is_stopping) = Default::default();
+        Self { replica, has_apply_thread, changed, held_up, busy_since, is_stopping }
     }
 
     pub(crate) fn set(&self, replica: Option<Replica<A>>) {
@@ -83,7 +86,7 @@ impl<A: App> State<A> {
     /// Changes the state. After an error or a panic, nobody sees the state again.
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Replica<A>) -> io::Result<T>) -> io::Result<T> {
         if self.has_apply_thread {
-            self.busy_since.lock().get_or_insert_with(Instant::now);
+            self.mark_busy();
         }
         let readers = self.held_up.lock().take().map(|(_, readers)| readers);
         let _done_or_late = readers.map(|readers| readers.recv_timeout(TURN_TIME_MAX));
@@ -100,6 +103,15 @@ impl<A: App> State<A> {
     /// The last applied entry. Blocks during a change.
     pub(crate) fn anchor(&self) -> Option<Anchor> {
         self.replica.read().as_ref().map(|replica| replica.applied.anchor())
+    }
+
+    /// Notes that a change is due, and returns since when it has been.
+    pub(crate) fn mark_busy(&self) -> Instant {
+        *self.busy_since.lock().get_or_insert_with(Instant::now)
+    }
+
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
     }
 
     /// How long the present change has been running, or waiting for a reader.

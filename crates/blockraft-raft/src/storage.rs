@@ -5,10 +5,14 @@
 //! and the executed sequence numbers. A `Database` stores it as its position.
 //!
 //! `identity` and `snapshot` end with an XXH3-128 checksum, and are replaced by atomic rename. They have a version byte, as do
-//! batches and a database's position. The empty file `lock` locks out a second process.
+//! batches and a database's position. The empty file `lock` locks out a second process, and `reserve` sets space aside
+//! for a start on a full volume.
 
 pub(crate) mod checked_file;
+pub(crate) mod delays;
 pub(crate) mod directory;
 pub(crate) mod files;
 pub(crate) mod identity;
 pub(crate) mod memory;
+#[cfg(unix)]
+mod volume;

@@ -18,6 +18,7 @@ mod losses;
 mod members;
 mod mutated;
 mod options;
+mod overload;
 mod peers;
 mod power_cuts;
 mod recovery;
@@ -25,6 +26,9 @@ mod requests;
 mod services;
 mod slow_links;
 mod stalls;
+mod strain;
+#[cfg(seeded_bugs)]
+mod strain_mutations;
 mod transfers;
 mod type_changes;
 mod upgrades;

@@ -11,6 +11,8 @@ use tokio::sync::oneshot;
 use crate::schema::TYPES;
 use crate::schema::items::SNAPSHOT_TYPES;
 use crate::storage::files::{FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, WITNESS};
+#[cfg(unix)]
+use crate::storage::volume;
 
 pub(crate) struct Directory {
     path: PathBuf,
@@ -32,6 +34,8 @@ impl Directory {
             TryLockError::Error(error) => error,
         })?;
         remove_temporary_files(&path)?;
+        #[cfg(unix)]
+        volume::release_reserve_if_full(&path.join(RESERVE));
         // A killed process may have left a rename or a removal that a power cut would still undo.
         File::open(&path)?.sync_all()?;
         Ok(Self { path, _lock: lock, _in_use: in_use })
@@ -69,13 +73,20 @@ impl Files for Directory {
         durable_file::remove(&self.path.join(name))
     }
 
+    #[cfg(unix)]
+    fn log_space(&self) -> Option<u64> {
+        volume::keep_reserve(&self.path.join(RESERVE));
+        volume::log_space(&self.log_path())
+    }
+
     fn owns(&self, path: &Path) -> bool {
         let first_name = || {
             let path = path::absolute(path).ok()?;
             let path = path.parent()?.canonicalize().ok()?.join(path.file_name()?);
             Some(path.strip_prefix(self.path.canonicalize().ok()?).ok()?.iter().next()?.to_str()?.to_owned())
         };
-        first_name().is_some_and(|name| name.ends_with(TEMPORARY) || OWN_NAMES.contains(&name.as_str()))
+        first_name()
+            .is_some_and(|name| name.ends_with(TEMPORARY) || name == RESERVE || OWN_NAMES.contains(&name.as_str()))
     }
 }
 
@@ -93,6 +104,9 @@ const OWN_NAMES: [&str; 12] = [
     TYPES,
     WITNESS,
 ];
+
+/// Space that a start on a full volume frees.
+const RESERVE: &str = "reserve";
 
 /// A stop may interrupt a transfer, whose file can be as large as the state.
 impl Drop for Directory {

@@ -5,6 +5,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::storage::delays::Delays;
+
 /// Named files. Every change is durable on return. A missing file is [`io::ErrorKind::NotFound`].
 pub(crate) trait Files: Display + Send + Sync {
     /// Whether calls wait for a disk.
@@ -26,6 +28,16 @@ pub(crate) trait Files: Display + Send + Sync {
     /// Whether writing to `path` would replace one of the member's files, or a part of its log.
     fn owns(&self, _path: &Path) -> bool {
         false
+    }
+
+    /// The bytes that the log could take on its volume, if that is known.
+    fn log_space(&self) -> Option<u64> {
+        None
+    }
+
+    /// The delays that a simulation has set.
+    fn delays(&self) -> Option<Delays> {
+        None
     }
 
     /// Reads a small file.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use blockraft_log::{MemoryDisk, MemoryLog};
 use parking_lot::Mutex;
 
+use crate::storage::delays::{Delays, Work};
 use crate::storage::files::Files;
 
 /// The storage of one member in memory, for tests. Keep the value to start the member again.
@@ -25,6 +26,7 @@ struct Content {
     /// Counts starts and power cuts.
     opening: u64,
     changes_until_power_cut: Option<u32>,
+    delays: Option<Delays>,
 }
 
 type Named = BTreeMap<String, Vec<u8>>;
@@ -55,6 +57,15 @@ impl MemoryStorage {
     #[must_use]
     pub fn awaits_power_cut(&self) -> bool {
         self.content.lock().changes_until_power_cut.is_some()
+    }
+
+    /// From the next start on, the member awaits `delay` before each piece of work, as if a thread did it.
+    #[doc(hidden)]
+    pub fn delay_work<F>(&self, delay: impl Fn(Work) -> F + Send + Sync + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.content.lock().delays = Some(Delays(Arc::new(move |work| Box::pin(delay(work)))));
     }
 
     pub(crate) fn open(&self) -> (Arc<dyn Files>, MemoryLog) {
@@ -94,6 +105,10 @@ impl Opened {
 impl Files for Opened {
     fn blocks(&self) -> bool {
         false
+    }
+
+    fn delays(&self) -> Option<Delays> {
+        self.storage.content.lock().delays.clone()
     }
 
     fn length(&self, name: &str) -> io::Result<u64> {

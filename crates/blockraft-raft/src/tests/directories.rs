@@ -161,3 +161,21 @@ fn a_read_that_nobody_polls_does_not_stop_the_apply_thread() {
     });
     assert_eq!(ended.recv_timeout(Duration::from_secs(20)), Ok((false, true)));
 }
+
+#[tokio::test]
+async fn a_shutdown_cancels_an_automatic_snapshot() {
+    let (mut group, disks) = (Group::planned(2), [(1, Disk::new()), (2, Disk::new())]);
+    group.host(1).lock().endless_snapshots = Some(0);
+    for (id, disk) in &disks {
+        disk.start(&mut group, *id).await.unwrap();
+    }
+    while group.host(1).lock().endless_snapshots == Some(0) {
+        group.write(1, 1).await;
+    }
+    group.shut_down(1).await;
+    group.host(1).lock().endless_snapshots = None;
+    disks[0].1.start(&mut group, 1).await.unwrap();
+    group.check().await;
+    group.shut_down(1).await;
+    group.shut_down(2).await;
+}

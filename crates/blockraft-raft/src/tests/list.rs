@@ -25,6 +25,9 @@ pub(super) struct Host {
     pub(super) restores: u32,
     /// If set, a snapshot is written until its output fails. Counts those that have begun.
     pub(super) endless_snapshots: Option<u32>,
+    pub(super) has_broken_snapshots: bool,
+    /// A snapshot ends with so many bytes that say nothing.
+    pub(super) snapshot_padding: usize,
     /// The method whose next call fails.
     pub(super) failing: Option<&'static str>,
 }
@@ -76,8 +79,11 @@ impl App for List {
                 }
             });
         }
-        match self.host.lock().call("snapshot") {
-            Ok(()) => Snapshot::of_items(self.numbers.clone()),
+        let mut host = self.host.lock();
+        let padding = core::iter::repeat_n(PADDING, host.snapshot_padding / 14);
+        match host.call("snapshot") {
+            Ok(()) if host.has_broken_snapshots => Snapshot::of_bytes(|_| Err(io::Error::other("broken"))),
+            Ok(()) => Snapshot::of_items(self.numbers.clone().into_iter().chain(padding)),
             Err(error) => Snapshot::of_bytes(|_| Err(error)),
         }
     }
@@ -89,6 +95,7 @@ impl App for List {
         host.synced.0.clear();
         host.call("restore")?;
         self.numbers = snapshot.items().collect::<io::Result<_>>()?;
+        self.numbers.retain(|number| *number != PADDING);
         Ok(())
     }
 
@@ -120,3 +127,6 @@ impl Database for List {
         host.call("sync").map(|()| host.synced = host.committed.clone())
     }
 }
+
+/// Takes 14 bytes as an item.
+const PADDING: u64 = u64::MAX - 1;

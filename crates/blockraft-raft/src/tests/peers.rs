@@ -140,6 +140,8 @@ async fn add_member_reports_a_failed_snapshot_transfer_and_the_retries_slow_down
     let [leader, follower, _] = group.roles();
     group.write(leader, MANY).await;
     pass(COMPACTION).await;
+    // Otherwise the leader would hand over to a voter that can write the snapshot.
+    group[leader].set_voters([NodeId(leader)]).await.unwrap();
     group.host(leader).lock().failing = Some("snapshot");
     group.traffic.lock().damages_all_chunks = true;
     group.start(4).await.unwrap();

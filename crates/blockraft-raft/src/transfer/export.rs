@@ -1,8 +1,10 @@
 //! Sends snapshots to one member.
 
+use core::convert::Infallible;
 use core::pin::pin;
+use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
-use std::io::{self, Write};
+use std::io;
 use std::sync::Arc;
 
 use blockraft_transport::Bulk;
@@ -12,11 +14,12 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::app::App;
+use crate::cancellable::cancellable;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
 use crate::schema::items::{SnapshotTypes, observe};
-use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
+use crate::storage::delays::Work;
 use crate::storage::files::{Files, temporary, with_files};
 
 pub(crate) struct Export<A: App> {
@@ -30,28 +33,40 @@ pub(crate) struct Export<A: App> {
 impl<A: App> Export<A> {
     /// Serves one transfer, until the peer has caught up, begins another transfer or falls silent.
     pub(crate) async fn run(mut self) {
-        let served = self.serve().await;
-        self.running.transfers.holds.lock().remove(&self.peer);
+        let (running, peer, progress) = (Arc::clone(&self.running), self.peer, Arc::<Progress>::default());
+        let served = tokio::select! {
+            biased;
+            served = self.serve(&progress) => served,
+            never = supervise(&running, peer, &progress) => match never {},
+        };
+        running.transfers.holds.lock().remove(&peer);
+        running.transfers.log_limit.set_exported(peer, None, running.driver.status().log_bytes);
         let name = self.name();
-        if let Err(error) = served.and(with_files(&self.files, move |files| files.remove(&name)).await) {
-            warn!(peer = self.peer.0, %error, "snapshot_transfer_failed");
-            self.running.health.transfer_failed(self.peer, &error);
+        let served = served.and(with_files(&self.files, move |files| files.remove(&name)).await);
+        if served.is_err() {
+            *running.transfers.export_trouble.lock() = Some(Instant::now());
+        }
+        let is_outrun = progress.is_outrun.load(Ordering::Relaxed);
+        if let Some(error) = served.err().or_else(|| is_outrun.then(|| io::Error::other(OUTRUN))) {
+            warn!(peer = peer.0, %error, "snapshot_transfer_failed");
+            running.health.transfer_failed(peer, &error);
             sleep(FAILURE_PAUSE).await;
         }
     }
 
-    async fn serve(&mut self) -> io::Result<()> {
+    async fn serve(&mut self, progress: &Arc<Progress>) -> io::Result<()> {
         let first = *self.requests.borrow();
         if first.offset != 0 {
             self.send(first, 0, Vec::new()).await;
             return Ok(());
         }
-        let Some((index, total, types)) = self.write(first).await? else { return Ok(()) };
+        let Some((index, total, types)) = self.write(first, progress).await? else { return Ok(()) };
+        *self.running.transfers.export_trouble.lock() = None;
         self.running.health.transfer_succeeded(self.peer);
         info!(peer = self.peer.0, index = index.0, bytes = total, "sending_snapshot");
         let (mut matched, mut goal, mut heard) = (index.previous(), None, Instant::now());
         self.requests.mark_changed();
-        while heard.elapsed() < SILENCE_MAX {
+        while heard.elapsed() < SILENCE_MAX && !progress.is_outrun.load(Ordering::Relaxed) {
             if let Ok(asked) = timeout(LOOK_INTERVAL, self.requests.changed()).await {
                 let fetch = *self.requests.borrow_and_update();
                 if asked.is_err() || fetch.transfer != first.transfer {
@@ -67,8 +82,8 @@ impl<A: App> Export<A> {
                 heard = Instant::now();
             }
             let status = self.running.driver.status().core;
-            if let Some(progress) = status.progress.get(&self.peer).filter(|progress| matched < progress.match_index) {
-                (matched, heard) = (progress.match_index, Instant::now());
+            if let Some(peer) = status.progress.get(&self.peer).filter(|peer| matched < peer.match_index) {
+                (matched, heard) = (peer.match_index, Instant::now());
                 // The goal is fixed, so that a member that is slower than the writes doesn't hold the log for ever.
                 if *goal.get_or_insert(status.last.index) <= matched {
                     break;
@@ -79,25 +94,37 @@ impl<A: App> Export<A> {
     }
 
     /// Writes the present state to a file. Returns its last entry, length and types, unless the peer gives up meanwhile.
-    async fn write(&mut self, first: Fetch) -> io::Result<Option<(LogIndex, u64, SnapshotTypes)>> {
+    async fn write(
+        &mut self,
+        first: Fetch,
+        progress: &Arc<Progress>,
+    ) -> io::Result<Option<(LogIndex, u64, SnapshotTypes)>> {
         self.running.transfers.holds.lock().insert(self.peer, self.running.driver.applied_index());
-        let (state, name, (cancelled, wanted)) = (Arc::clone(&self.running.state), self.name(), oneshot::channel());
+        let (state, name) = (Arc::clone(&self.running.state), self.name());
+        let ((cancelled, wanted), counted) = (oneshot::channel::<()>(), Arc::clone(progress));
+        let is_wanted = move |bytes| {
+            counted.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+            !cancelled.is_closed() && !counted.is_outrun.load(Ordering::Relaxed)
+        };
         let write = move |files: &dyn Files| {
             let (mut header, snapshot) = state.freeze()?;
             header.is_installed = true;
             let (snapshot, items) = observe(snapshot);
-            let body = Snapshot::of_bytes(move |out| snapshot.write_to(&mut Cancellable { out, cancelled }));
-            Ok((
-                header.position.index,
-                checked_file::write(files, &name, &header, body)?,
-                items().of_file(files, &name)?,
-            ))
+            let length = checked_file::write(files, &name, &header, cancellable(snapshot, is_wanted))?;
+            Ok((header.position.index, length, items().of_file(files, &name)?))
         };
         let files = Arc::clone(&self.files);
-        let mut written = pin!(with_files(&files, write));
+        let mut written = pin!(async {
+            if let Some(delays) = files.delays() {
+                delays.wait(Work::Export).await;
+            }
+            let written = with_files(&files, write).await;
+            progress.is_written.store(true, Ordering::Relaxed);
+            if progress.is_outrun.load(Ordering::Relaxed) { Ok(None) } else { written.map(Some) }
+        });
         tokio::select! {
             biased;
-            written = &mut written => return written.map(Some),
+            written = &mut written => return written,
             () = until_unwanted(&mut self.requests, first) => drop(wanted),
         }
         // The next export must not find this one still writing the file.
@@ -136,25 +163,39 @@ async fn until_unwanted(requests: &mut watch::Receiver<Fetch>, fetch: Fetch) {
     }
 }
 
-/// Fails once the receiver of `cancelled` is dropped, so that a large snapshot isn't finished in vain.
-struct Cancellable<'a> {
-    out: &'a mut dyn Write,
-    cancelled: oneshot::Sender<()>,
+/// What the writer of a snapshot shares with [`supervise`].
+#[derive(Default)]
+struct Progress {
+    bytes: AtomicU64,
+    is_written: AtomicBool,
+    /// Whether the log has had to drop entries that follow the snapshot.
+    is_outrun: AtomicBool,
 }
 
-impl Write for Cancellable<'_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.cancelled.is_closed() {
-            Err(io::Error::other("the transfer was cancelled"))
-        } else {
-            self.out.write(bytes)
+/// Lets the log grow with the snapshot, and gives the transfer up before the log that it holds makes writes wait.
+/// Also reports a snapshot that has stopped growing, so that another member takes over.
+async fn supervise<A: App>(running: &Running<A>, peer: NodeId, progress: &Progress) -> Infallible {
+    let applied_bytes = || running.machine.flusher.upgrade().map_or(0, |it| it.applied_bytes.load(Ordering::Relaxed));
+    let (transfers, first, mut grown) = (&running.transfers, applied_bytes(), (0, Instant::now()));
+    loop {
+        sleep(LOOK_INTERVAL).await;
+        let (bytes, log_bytes) = (progress.bytes.load(Ordering::Relaxed), running.driver.status().log_bytes);
+        transfers.log_limit.set_exported(peer, Some(bytes), log_bytes);
+        let limit = transfers.log_limit.bytes();
+        let is_long = limit / 4 * 3 <= log_bytes || running.driver.condition().borrow().is_log_full;
+        if is_long && first + limit / 2 <= applied_bytes() {
+            progress.is_outrun.store(true, Ordering::Relaxed);
+            transfers.holds.lock().remove(&peer);
+        }
+        if grown.0 < bytes {
+            grown = (bytes, Instant::now());
+        } else if !progress.is_written.load(Ordering::Relaxed) && SILENCE_MAX <= grown.1.elapsed() {
+            *transfers.export_trouble.lock() = Some(Instant::now());
         }
     }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.out.flush()
-    }
 }
+
+const OUTRUN: &str = "the log reached its limit during the transfer: write more slowly, or raise `max_log_bytes`";
 
 const CHUNK_BYTES_MAX: u64 = 2 << 20;
 

@@ -1,5 +1,6 @@
 //! The driver's gate, which admits all entries and connects the transfers to the log.
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -10,8 +11,11 @@ use blockraft_types::{Entry, LogIndex, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 
-#[derive(Debug, Default)]
+use crate::log_limit::LogLimit;
+
+#[derive(Debug)]
 pub(crate) struct Transfers {
     /// The leader's offer, until the end of the import.
     pub(crate) offer: watch::Sender<Option<SnapshotOffer>>,
@@ -21,10 +25,20 @@ pub(crate) struct Transfers {
     pub(crate) holds: Mutex<BTreeMap<NodeId, LogIndex>>,
     /// The last entry of the newest snapshot that a caller asked for.
     pub(crate) compaction_wanted: Mutex<Option<LogIndex>>,
+    pub(crate) log_limit: Arc<LogLimit>,
+    /// When a snapshot for another member last failed or stalled here, unless one has succeeded since.
+    pub(crate) export_trouble: Mutex<Option<Instant>>,
+}
+
+impl Transfers {
+    pub(crate) fn new(log_limit: Arc<LogLimit>) -> Self {
+        let (offer, judged, holds, compaction_wanted, export_trouble) = Default::default();
+        Self { offer, judged, holds, compaction_wanted, log_limit, export_trouble }
+    }
 }
 
 #[derive(Debug)]
-pub(crate) struct Gate(pub(crate) Arc<Transfers>);
+pub(crate) struct Gate(pub(crate) Arc<Transfers>, pub(crate) NodeId);
 
 impl AppendGate for Gate {
     type Event = Box<Snapshot>;
@@ -54,6 +68,8 @@ impl AppendGate for Gate {
                 self.0.judged.notify_one();
             }
             LogEvent::SnapshotUnneeded(_) => self.0.judged.notify_one(),
+            // A new leader tries for itself.
+            LogEvent::Leader { leader, .. } if leader == Some(self.1) => *self.0.export_trouble.lock() = None,
             _ => {}
         }
     }
@@ -70,7 +86,14 @@ impl AppendGate for Gate {
         SnapshotSupport::Provided
     }
 
+    fn log_bytes_max(&self) -> Option<u64> {
+        Some(self.0.log_limit.bytes())
+    }
+
     fn is_obstructed(&self) -> bool {
-        false
+        self.0.export_trouble.lock().is_some_and(|at| at.elapsed() < TROUBLE_AGE_MAX)
     }
 }
+
+/// A member that couldn't write a snapshot isn't asked to lead for so long. So if none can, leadership soon stays.
+const TROUBLE_AGE_MAX: Duration = Duration::from_secs(300);

@@ -1,0 +1,94 @@
+//! The byte limit of a member's log, which the driver enforces.
+//!
+//! A large state needs a longer log than `max_log_bytes`, since the log must keep all that is written while a snapshot
+//! is stored or sent. So the limit rises by twice the size of the snapshot. A small volume lowers it.
+
+use core::sync::atomic::{AtomicU64, Ordering};
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_driver::DriverStatus;
+use blockraft_types::NodeId;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use crate::storage::files::{Files, SNAPSHOT, with_files};
+
+#[derive(Debug)]
+pub(crate) struct LogLimit {
+    configured: u64,
+    inputs: Mutex<Inputs>,
+    bytes: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+struct Inputs {
+    /// The size of the stored snapshot.
+    stored: u64,
+    /// The sizes of the snapshots for other members, as far as they are written.
+    exported: BTreeMap<NodeId, u64>,
+    /// The free space of the volume together with the space of the log, if that is known.
+    space: Option<u64>,
+    log_bytes: u64,
+}
+
+impl LogLimit {
+    pub(crate) fn new(configured: u64) -> Self {
+        Self { configured, inputs: Mutex::default(), bytes: AtomicU64::new(configured) }
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Records the size of the snapshot for `peer`; `None` at the end of the transfer.
+    pub(crate) fn set_exported(&self, peer: NodeId, bytes: Option<u64>, log_bytes: u64) {
+        self.change(|inputs| {
+            inputs.log_bytes = log_bytes;
+            inputs.exported.remove(&peer);
+            inputs.exported.extend(bytes.map(|bytes| (peer, bytes)));
+        });
+    }
+
+    /// Measures the snapshot and the volume. Blocks.
+    pub(crate) fn measure(&self, files: &dyn Files, log_bytes: u64) {
+        let (stored, space) = (files.length(SNAPSHOT).unwrap_or(0), files.log_space());
+        self.change(|inputs| (inputs.stored, inputs.space, inputs.log_bytes) = (stored, space, log_bytes));
+    }
+
+    /// Measures once a second while the log changes or is long, or the volume lowers the limit.
+    pub(crate) async fn maintain(self: Arc<Self>, files: Arc<dyn Files>, status: watch::Receiver<DriverStatus>) {
+        loop {
+            sleep(INTERVAL).await;
+            let (limit, log_bytes) = (Arc::clone(&self), status.borrow().log_bytes);
+            if log_bytes != self.inputs.lock().log_bytes || self.bytes() < self.configured.max(log_bytes * 2) {
+                let measure = move |files: &dyn Files| {
+                    limit.measure(files, log_bytes);
+                    Ok(())
+                };
+                let _repeated_soon = with_files(&files, measure).await;
+            }
+        }
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Inputs)) {
+        let mut inputs = self.inputs.lock();
+        change(&mut inputs);
+        let snapshot = inputs.exported.values().copied().fold(inputs.stored, u64::max);
+        // After a transfer the limit falls together with the log, so that no write waits for that compaction.
+        let remaining = self.bytes().min(inputs.log_bytes.saturating_mul(2));
+        let wanted = self.configured.saturating_add(snapshot.saturating_mul(2)).max(remaining);
+        let fitting = inputs.space.map_or(u64::MAX, |space| (space / SPACE_SHARE).max(FITTING_BYTES_MIN));
+        self.bytes.store(wanted.min(fitting), Ordering::Relaxed);
+    }
+}
+
+/// A log store takes up to twice the bytes of its entries, and the next snapshot needs space too.
+const SPACE_SHARE: u64 = 4;
+
+/// A shorter log would be compacted after every large command.
+const FITTING_BYTES_MIN: u64 = 8 << 20;
+
+const INTERVAL: Duration = Duration::from_secs(1);

@@ -1,0 +1,70 @@
+//! Makes the application of a member in memory take time, for simulations.
+
+use core::fmt;
+use core::pin::Pin;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_driver::{ApplyJob, ApplyRange};
+use blockraft_types::{Entry, NodeId, Sequence};
+
+use crate::batch;
+
+/// A piece of work that a member on disk does on a thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Work {
+    /// Applying entries with so many commands, perhaps behind a long read.
+    Apply(usize),
+    /// Freezing the state or syncing the database, before a compaction.
+    Flush,
+    /// Writing a snapshot for another member.
+    Export,
+    /// Restoring the snapshot of another member.
+    Restore,
+}
+
+/// Returns a future that is awaited before each piece of work.
+#[derive(Clone)]
+pub(crate) struct Delays(pub(crate) Arc<dyn Fn(Work) -> Delay + Send + Sync>);
+
+pub(crate) type Delay = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+impl Delays {
+    pub(crate) fn wait(&self, work: Work) -> Delay {
+        (self.0)(work)
+    }
+}
+
+/// Tells what each job of the state machine has to do.
+#[derive(Default)]
+pub(crate) struct WorkCounter {
+    /// The newest batch of each member. A repeated batch isn't executed, and takes no time.
+    newest: BTreeMap<NodeId, Sequence>,
+}
+
+impl WorkCounter {
+    /// An entry that isn't in memory counts as one command.
+    pub(crate) fn work_of(&mut self, job: ApplyJob<'_>) -> Work {
+        match job {
+            ApplyJob::Apply(ApplyRange { entries: Some(entries), .. }) => {
+                Work::Apply(entries.iter().map(|entry| self.new_commands(entry)).sum())
+            }
+            ApplyJob::Apply(ApplyRange { first, last, .. }) => Work::Apply(last.index.next().since(*first) as usize),
+            ApplyJob::Install => Work::Restore,
+            _ => Work::Flush,
+        }
+    }
+
+    fn new_commands(&mut self, entry: &Entry) -> usize {
+        let Ok((id, commands)) = batch::decode(&entry.body) else { return 0 };
+        let newest = self.newest.entry(id.node).or_default();
+        if core::mem::replace(newest, id.sequence.max(*newest)) < id.sequence { commands.count() } else { 0 }
+    }
+}
+
+impl fmt::Debug for Delays {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Delays").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,33 @@
+//! Each mutation of the rules for overload and slow members must make a test fail.
+
+use std::panic::catch_unwind;
+
+use crate::tests::{overload, strain};
+
+const CAUGHT_BY: [(&str, fn()); 16] = [
+    ("SlowLeaderStays", strain::a_leader_that_applies_nothing_hands_over_to_a_voter_that_does),
+    ("FullLeaderStays", strain::a_leader_whose_snapshots_fail_hands_over_when_its_log_is_full),
+    ("FullVoterTakesOver", strain::when_all_logs_are_full_writes_are_refused_and_leadership_stays),
+    ("StuckVoterTakesOver", strain::a_stopping_leader_avoids_a_voter_that_applies_nothing),
+    ("LeaderWithoutSnapshotsStays", strain::a_leader_that_writes_no_snapshot_for_a_new_member_hands_over),
+    ("LeaderLogUnlimited", strain::the_log_of_a_stuck_member_keeps_its_limit_while_the_others_serve),
+    ("FollowerLogUnlimited", strain::the_log_of_a_stuck_member_keeps_its_limit_while_the_others_serve),
+    ("QuorumLogFilled", strain::a_stuck_voter_of_two_stops_the_writes_but_not_its_removal),
+    ("LogSizeForgotten", strain::a_restart_remembers_the_size_of_the_log),
+    ("NoLogSpaceForTransfer", strain::a_large_state_catches_up_although_more_than_the_limit_is_written_meanwhile),
+    ("TransferHoldsFullLog", strain::a_transfer_that_never_ends_is_given_up_before_writes_wait),
+    ("OverloadRefusedLate", overload::the_excess_is_refused_early_and_the_rest_succeeds),
+    ("LateCommandSent", overload::a_burst_is_applied_in_batches_that_meet_the_deadline),
+    ("BatchIgnoresApplyTime", overload::a_burst_is_applied_in_batches_that_meet_the_deadline),
+    ("BatchesShrinkToOneCommand", overload::a_high_cost_per_batch_refuses_nothing),
+    ("AbandonedBatchFreesItsPlace", overload::the_work_of_callers_that_gave_up_keeps_its_place),
+];
+
+#[test]
+fn each_mutation_of_a_rule_under_strain_is_caught() {
+    for (mutation, test) in CAUGHT_BY {
+        crate::planted::choose(Some(mutation));
+        blockraft_driver::planted::choose(Some(mutation));
+        assert!(catch_unwind(test).is_err(), "nothing catches {mutation}");
+    }
+}
