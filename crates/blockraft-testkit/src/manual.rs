@@ -43,7 +43,8 @@ include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 /// Each seed generates a group of one to five members, with clients.
 ///
 /// - **Faults.** Members crash, pause, and lose power, even during a snapshot. Snapshots fail as on a full disk. The network is
-///   partitioned, and messages are dropped, duplicated or delayed.
+///   partitioned, and messages are dropped, duplicated or delayed. One member's `apply`, reads, snapshots or restores are slow or
+///   hang, in virtual time, or return an error.
 /// - **Operations.** Voters and learners are added, promoted, demoted, removed, wiped and replaced. `transfer_leadership`, `snapshot`
 ///   and `compare_replicas` are called at random members.
 /// - **Clients.** They call `read`, `append_entry` and `append_entries`. After an unknown outcome, some repeat the command at another
@@ -70,7 +71,7 @@ include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 /// | a restore can be repeated, and survives a restart (`with_database`) | `restore` updates only a cache |
 /// | commands can be decoded, and the application doesn't panic | your types, or an unchecked command |
 /// | no `command_version` exceeds `app_version` | a new command without a new version |
-/// | commands take effect at most once and in one order, `append_entries` is atomic, reads are linearizable, and all members serve after the faults | a bug in blockraft: report it with the failure message |
+/// | commands take effect at most once and in one order, `append_entries` is atomic, reads are linearizable, all members serve after the faults, one member's application doesn't stop the others, and logs keep their limit | a bug in blockraft: report it with the failure message |
 ///
 /// # What it misses
 ///

@@ -12,6 +12,7 @@ mod operator;
 mod process;
 pub(crate) mod report;
 mod run;
+mod strain;
 mod watcher;
 mod world;
 
@@ -28,7 +29,8 @@ use crate::simulation::report::Report;
 /// A test of an [`App`] on real `RaftNode`s, in virtual time.
 ///
 /// Each seed gives a group of one to five members, clients, and some seconds of faults: crashes, power cuts within
-/// snapshots, restarts, pauses, cut links, and lost, repeated or late messages. Snapshots fail as on a full disk.
+/// snapshots, restarts, pauses, cut links, and lost, repeated or late messages. Snapshots fail as on a full disk, and
+/// one member's application is slow, hangs or fails.
 /// Meanwhile voters and learners are added, removed, wiped and replaced, and leadership is transferred.
 ///
 /// # Laws
@@ -43,6 +45,7 @@ use crate::simulation::report::Report;
 /// - A snapshot that is written after further commands contains none of them.
 /// - A [`Database`](blockraft_raft::Database) stores each position, syncs, and reaches the same state however many
 ///   commands share a commit.
+/// - While one member's application is slow or hangs, the others serve, and every log keeps its limit.
 /// - Nothing panics, no member stops without a cause, and every member serves after the faults.
 ///
 /// # Limits

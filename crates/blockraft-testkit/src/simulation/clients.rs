@@ -35,16 +35,20 @@ pub(crate) async fn make_requests(world: Arc<World>, open: mpsc::Sender<()>) {
 }
 
 pub(crate) async fn write(world: &World, node: &Node) -> Result<(), Error> {
-    let Some(command) = generate(world) else { return Ok(()) };
-    record(world, command.0, node.append_entry(command.into()).await)
+    write_padded(world, node, 0).await
+}
+
+pub(crate) async fn write_padded(world: &World, node: &Node, bytes: usize) -> Result<(), Error> {
+    let Some((ticket, version, _)) = generate(world) else { return Ok(()) };
+    record(world, ticket, node.append_entry((ticket, version, "x".repeat(bytes)).into()).await)
 }
 
 async fn write_many(world: &World, node: &Node) -> Result<(), Error> {
     let commands = Vec::from_iter((0..world.draw(2..5)).filter_map(|_| generate(world)));
-    world.judge.ledger.lock().join(commands.iter().map(|(ticket, _)| *ticket));
-    let replies = node.append_entries(commands.iter().copied().map(Request::from)).await;
+    world.judge.ledger.lock().join(commands.iter().map(|(ticket, ..)| *ticket));
+    let replies = node.append_entries(commands.iter().cloned().map(Request::from)).await;
     world.report().multi_command_calls += u64::from(replies.is_ok());
-    for (index, (ticket, _)) in commands.iter().enumerate() {
+    for (index, (ticket, ..)) in commands.iter().enumerate() {
         let _same_for_all = record(world, *ticket, replies.clone().map(|replies| replies[index]));
     }
     replies.map(drop)
@@ -52,7 +56,7 @@ async fn write_many(world: &World, node: &Node) -> Result<(), Error> {
 
 /// Repeats a command at other members while its outcome is unknown.
 async fn write_with_id(world: &World, mut id: NodeId, mut node: Node) -> Result<(), Error> {
-    let Some(command @ (ticket, _)) = generate(world) else { return Ok(()) };
+    let Some(command @ (ticket, ..)) = generate(world) else { return Ok(()) };
     let request =
         if world.judge.model.omits_request_ids { command.into() } else { Request::new(ticket.to_le_bytes(), command) };
     let mut outcome = node.append_entry(request.clone()).await;
@@ -69,8 +73,11 @@ async fn write_with_id(world: &World, mut id: NodeId, mut node: Node) -> Result<
     record(world, ticket, outcome)
 }
 
-fn generate(world: &World) -> Option<(usize, u32)> {
-    world.judge.check(|| world.judge.generate(&mut world.fork()))
+fn generate(world: &World) -> Option<(usize, u32, String)> {
+    world
+        .judge
+        .check(|| world.judge.generate(&mut world.fork()))
+        .map(|(ticket, version)| (ticket, version, String::new()))
 }
 
 fn record(world: &World, ticket: usize, outcome: Result<Result<usize, RequestError>, Error>) -> Result<(), Error> {

@@ -61,6 +61,7 @@ pub(crate) enum Law {
     Linearizable,
     Runs,
     Recovers,
+    Isolates,
 }
 
 impl Law {
@@ -126,7 +127,7 @@ impl Law {
             Self::NeverPanics => {
                 "a mistake in the application or its test. `apply` must refuse a wrong command with a reply"
             }
-            Self::SameOrder | Self::Once | Self::Linearizable | Self::Runs | Self::Recovers => {
+            Self::SameOrder | Self::Once | Self::Linearizable | Self::Runs | Self::Recovers | Self::Isolates => {
                 "a mistake in blockraft. Please report it with this text"
             }
         }

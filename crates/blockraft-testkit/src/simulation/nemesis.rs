@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use blockraft_raft::{Network, NodeId};
 
+use crate::simulation::strain::strain_briefly;
 use crate::simulation::world::{Fault, World};
 
 pub(crate) async fn make_faults(world: Arc<World>) {
@@ -11,13 +12,15 @@ pub(crate) async fn make_faults(world: Arc<World>) {
     world.wait(gap.clone()).await;
     while world.has_faults() {
         let victim = world.victim();
-        match world.draw(0..17) {
+        match world.draw(0..20) {
             0 => world.members.lock().iter().for_each(|id| world.strike(*id, Fault::Crash)),
             1..4 => world.strike(victim, Fault::Crash),
             4..6 => world.strike(victim, Fault::PowerCut { after_changes: world.draw(0..8) as u32 }),
             6..8 => world.strike(victim, Fault::Shutdown),
             8..10 => world.strike(victim, Fault::Pause),
             10 => world.tasks.spawn(fill_disks(Arc::clone(&world))),
+            11 => world.strike(victim, Fault::ApplicationFailure),
+            12..14 => world.tasks.spawn(strain_briefly(Arc::clone(&world), victim)),
             _ => world.tasks.spawn(cut(Arc::clone(&world), victim)),
         }
         world.wait(gap.clone()).await;

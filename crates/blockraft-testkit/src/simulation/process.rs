@@ -15,8 +15,9 @@ use tokio::time::Instant;
 use crate::addresses::member_list;
 use crate::simulation::failure::Law;
 use crate::simulation::link::Link;
-use crate::simulation::watcher::{Remains, Watcher};
-use crate::simulation::world::{Fault, World};
+use crate::simulation::strain::delay;
+use crate::simulation::watcher::{INJECTED_FAILURE, Remains, Watcher};
+use crate::simulation::world::{FAULT_TIME, Fault, World};
 
 pub(crate) struct Process {
     world: Arc<World>,
@@ -34,6 +35,10 @@ impl Process {
         let process =
             Self { world: Arc::clone(world), id, storage: MemoryStorage::new(), remains: Arc::default(), was_wiped };
         process.remains.lock().is_database = world.one_in(4);
+        if world.has_delays {
+            let world = Arc::downgrade(world);
+            process.storage.delay_work(move |work| delay(Weak::clone(&world), id, work));
+        }
         world.tasks.spawn(async move {
             process.world.wait(1..100).await;
             while !faults.is_closed() && process.live(&mut faults).await.is_some() {
@@ -90,6 +95,7 @@ impl Process {
                     match stop {
                         None => world.report().power_cuts += 1,
                         Some(reason) if is_stopping && reason.kind() == ErrorKind::Stopped => world.report().shutdowns += 1,
+                        Some(reason) if reason.to_string().contains(INJECTED_FAILURE) => world.report().failed_applications += 1,
                         Some(reason) => {
                             self.judge_stop(&reason);
                             return None;
@@ -113,6 +119,7 @@ impl Process {
                     is_stopping = true;
                     world.tasks.spawn(async move { node.shutdown().await });
                 }
+                Fault::ApplicationFailure => self.remains.lock().fails_before = Some(world.began + FAULT_TIME),
                 Fault::Pause => {
                     world.report().pauses += 1;
                     let mut pause = pin!(world.outage());

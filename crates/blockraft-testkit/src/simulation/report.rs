@@ -74,6 +74,12 @@ pub struct Report {
     pub reopened_databases: u64,
     /// Reopened databases that had uncommitted commands.
     pub interrupted_transactions: u64,
+    /// Times that one member's application was made slow, or hang, or fail its snapshots.
+    pub strained_members: u64,
+    /// Leaders whose application stayed so while the log was filled several times.
+    pub strained_leaders: u64,
+    /// Members that stopped because the simulation made `apply_batch` or `restore` fail.
+    pub failed_applications: u64,
     /// A hash of the time, the ends and the length of every frame, which the same seeds repeat.
     pub(crate) trace: u64,
 }

@@ -1,4 +1,4 @@
-//! The run of one seed: faults, a rest, and a last request at every member.
+//! The run of one seed: faults, a rest, a request at every member, and perhaps a long strain on one.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -16,19 +16,21 @@ use crate::simulation::model::Model;
 use crate::simulation::nemesis::make_faults;
 use crate::simulation::operator::Operator;
 use crate::simulation::report::Report;
+use crate::simulation::strain::strain_one_member;
 use crate::simulation::watcher::Judge;
 use crate::simulation::world::{FAULT_TIME, World};
 
 /// Adds the run to `report`.
 pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Breach> {
     report.seeds += 1;
-    let ((breaches, mut found), (ledger, replies, latest, snapshots)) = (mpsc::channel(1), Default::default());
+    let ((breaches, mut found), (ledger, replies, latest, snapshots, strains)) = (mpsc::channel(1), Default::default());
     let judge = Arc::new(Judge {
         model: Arc::clone(model),
         ledger,
         replies,
         latest,
         snapshots,
+        strains,
         report: Mutex::new(report),
         breaches,
     });
@@ -82,7 +84,7 @@ async fn play(world: &Arc<World>) -> Result<(), Breach> {
             }
         }
     }
-    Ok(())
+    if world.has_delays && 3 <= members.len() { strain_one_member(world).await } else { Ok(()) }
 }
 
 /// The time from the end of the faults until no request may fail.
@@ -91,4 +93,4 @@ const REST: Duration = Duration::from_secs(2);
 /// How long a leader waits after it failed to write a snapshot for a peer.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(5);
 
-const RUN_TIME_MAX: Duration = Duration::from_secs(60);
+const RUN_TIME_MAX: Duration = Duration::from_secs(120);

@@ -15,6 +15,7 @@ use crate::simulation::failure::{Breach, Law};
 use crate::simulation::ledger::Ledger;
 use crate::simulation::model::{Instance, Model, Reply, write_snapshot};
 use crate::simulation::report::Report;
+use crate::simulation::strain::Strain;
 
 pub(crate) type Node = RaftNode<Deduplicated<Watcher>>;
 
@@ -27,6 +28,7 @@ pub(crate) struct Judge {
     /// The state that the command generator sees.
     pub(crate) latest: Mutex<Option<Instance>>,
     pub(crate) snapshots: Mutex<Snapshots>,
+    pub(crate) strains: Mutex<BTreeMap<NodeId, Strain>>,
     pub(crate) report: Mutex<Report>,
     pub(crate) breaches: mpsc::Sender<Breach>,
 }
@@ -109,6 +111,8 @@ pub(crate) struct Remains {
     pub(crate) synced: Stored,
     /// Whether the process has loaded its stored state.
     pub(crate) is_loaded: bool,
+    /// The next call of `apply_batch` or `restore` fails, if it comes before this time.
+    pub(crate) fails_before: Option<Instant>,
     highest_count: usize,
 }
 
@@ -204,6 +208,11 @@ impl Watcher {
         )))
     }
 
+    fn fail_if_due(&self) -> io::Result<()> {
+        let is_due = self.remains.lock().fails_before.take().is_some_and(|end| Instant::now() < end);
+        if is_due { Err(io::Error::other(INJECTED_FAILURE)) } else { Ok(()) }
+    }
+
     fn count_restore(&self) {
         let (mut report, remains) = (self.judge.report.lock(), self.remains.lock());
         if remains.is_loaded {
@@ -216,17 +225,18 @@ impl Watcher {
 }
 
 impl App for Watcher {
-    /// A ticket of the ledger, and the version of its command.
-    type Command = (usize, u32);
+    /// A ticket of the ledger, the version of its command, and padding that fills the log.
+    type Command = (usize, u32, String);
     /// The count after the command.
     type Reply = usize;
 
-    fn apply(&mut self, _: (usize, u32)) -> usize {
+    fn apply(&mut self, _: Self::Command) -> usize {
         self.judge.fail(Law::Runs.broken("a member called `apply` instead of `apply_batch`"));
         self.count
     }
 
-    fn apply_batch(&mut self, commands: &mut dyn Iterator<Item = (LogIndex, (usize, u32))>) -> io::Result<Vec<usize>> {
+    fn apply_batch(&mut self, commands: &mut dyn Iterator<Item = (LogIndex, Self::Command)>) -> io::Result<Vec<usize>> {
+        self.fail_if_due()?;
         let commands = Vec::from_iter(commands);
         let batch = self.count + 1..=self.count + commands.len();
         self.judge.report.lock().multi_command_batches += u64::from(commands.len() > 1);
@@ -235,7 +245,7 @@ impl App for Watcher {
         self.change(
             "command",
             |Self { judge, twin, .. }| {
-                batch.clone().zip(commands).try_for_each(|(count, (index, (ticket, _)))| {
+                batch.clone().zip(commands).try_for_each(|(count, (index, (ticket, ..)))| {
                     judge.ledger.lock().applied(ticket, count)?;
                     judge.ledger.lock().indexed(count, index)?;
                     judge.step(twin, count, Law::Deterministic)
@@ -247,12 +257,12 @@ impl App for Watcher {
     }
 
     fn snapshot(&self) -> Snapshot {
-        let (judge, count) = (Arc::clone(&self.judge), self.count);
+        let (judge, node, count) = (Arc::clone(&self.judge), self.node, self.count);
         let bytes = judge.check(|| write_snapshot(self.replica.app.freeze())).unwrap_or_default();
         judge.snapshots.lock().bytes.insert(count, bytes);
         Snapshot::of_bytes(move |out| {
             let mut snapshots = judge.snapshots.lock();
-            if !snapshots.are_failing {
+            if !snapshots.are_failing && judge.strains.lock().get(&node) != Some(&Strain::FailingSnapshot) {
                 return out.write_all(&count.to_le_bytes());
             }
             snapshots.last_failure = Some(Instant::now());
@@ -262,6 +272,7 @@ impl App for Watcher {
     }
 
     fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        self.fail_if_due()?;
         let mut count = [0; size_of::<usize>()];
         snapshot.read_exact(&mut count)?;
         (self.count, self.suspect) = (usize::from_le_bytes(count), Law::Restores);
@@ -284,7 +295,7 @@ impl App for Watcher {
         self.replica.app.version()
     }
 
-    fn command_version((_, version): &(usize, u32)) -> u32 {
+    fn command_version((_, version, _): &Self::Command) -> u32 {
         *version
     }
 }
@@ -327,3 +338,5 @@ impl RequestTable for Watcher {
 }
 
 const REPLAYS: usize = 32;
+
+pub(crate) const INJECTED_FAILURE: &str = "the simulation made the application fail";

@@ -25,6 +25,8 @@ pub(crate) struct World {
     /// The delay of a frame, in milliseconds.
     pub(crate) delay: Range<u64>,
     pub(crate) began: Instant,
+    /// Whether applications take time, as on threads of their own. Otherwise the members' loops run them.
+    pub(crate) has_delays: bool,
     /// The members that the operator wants. Only others may stop by themselves.
     pub(crate) members: Mutex<BTreeSet<NodeId>>,
     /// Such a learner may never have heard of its admission, and then finds its id used up.
@@ -39,9 +41,13 @@ pub(crate) struct World {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Fault {
     Crash,
-    PowerCut { after_changes: u32 },
+    PowerCut {
+        after_changes: u32,
+    },
     Shutdown,
     Pause,
+    /// The next call of `apply_batch` or `restore` fails.
+    ApplicationFailure,
 }
 
 impl World {
@@ -49,6 +55,7 @@ impl World {
         let mut chance = StdRng::seed_from_u64(seed);
         let config = RaftConfig::default()
             .with_max_log_entries(chance.random_range(2..40))
+            .with_max_log_bytes(64 << 10)
             .with_max_entries_per_append(chance.random_range(2..20))
             .with_request_timeout(Duration::from_millis(chance.random_range(1_200..3_000)));
         let mut rate = |limit| if chance.random() { chance.random_range(0..limit) } else { 0 };
@@ -69,6 +76,7 @@ impl World {
             faults,
             delay,
             began,
+            has_delays: chance.random(),
             members,
             removed_learners,
             running,
