@@ -27,6 +27,10 @@ pub(crate) struct Compaction {
     /// The gate's oldest suggestion that is still in the log, and its tick.
     suggestion: Option<(LogIndex, u64)>,
     step: Step,
+    /// The bytes of all appends so far.
+    appended_bytes: u64,
+    /// The values of `last` and `appended_bytes` at the last step of a compaction.
+    at_last_step: (LogIndex, u64),
 }
 
 /// How far the log may be compacted, and how far without harm to any member.
@@ -64,6 +68,8 @@ impl Compaction {
             compacted_at: 0,
             suggestion: None,
             step: Step::Idle,
+            appended_bytes: 0,
+            at_last_step: (anchor, 0),
         }
     }
 
@@ -106,6 +112,7 @@ impl Compaction {
     pub(crate) fn appended(&mut self, last: LogIndex, bytes: u64) {
         self.last = last;
         self.bytes = self.bytes.saturating_add(bytes);
+        self.appended_bytes = self.appended_bytes.saturating_add(bytes);
         let mark_bytes = (self.policy.bytes_max / MARKS).min(STEP_BYTES);
         match self.marks.back_mut() {
             Some((index, marked)) if marked.saturating_add(bytes) <= mark_bytes => {
@@ -192,22 +199,28 @@ impl Compaction {
     pub(crate) fn flushed(&mut self, reach: Reach) -> Option<LogIndex> {
         let Step::Flushing { wanted } = self.step else { return None };
         let through = self.through(reach, wanted);
+        self.at_last_step = (self.last, self.appended_bytes);
         self.step = if self.anchor < through { Step::Compacting { through } } else { Step::Idle };
         (self.anchor < through).then_some(through)
     }
 
     /// The last entry to drop in the next step of a compaction, at most `limit`; `None` once it is finished.
+    ///
+    /// A step also drops twice as much as was appended during the previous one, so that no load outruns the compaction.
     pub(crate) fn next_step(&mut self, limit: LogIndex) -> Option<LogIndex> {
         let Step::Compacting { through } = self.step else { return None };
+        let (last, appended_bytes) = core::mem::replace(&mut self.at_last_step, (self.last, self.appended_bytes));
+        let bytes_max = STEP_BYTES + 2 * (self.appended_bytes - appended_bytes);
+        let entries_max = STEP_ENTRIES + 2 * self.last.since(last);
         let (mut end, mut bytes) = (self.anchor, 0);
         for (index, marked) in &self.marks {
             bytes += marked;
-            if STEP_BYTES < bytes && self.anchor < end {
+            if bytes_max < bytes && self.anchor < end {
                 break;
             }
             end = *index;
         }
-        let end = end.min(self.anchor.plus(STEP_ENTRIES)).min(through).min(limit);
+        let end = end.min(self.anchor.plus(entries_max)).min(through).min(limit);
         if end <= self.anchor {
             self.step = Step::Idle;
         }
@@ -267,7 +280,7 @@ impl Compaction {
     }
 }
 
-/// One step of a compaction drops at most so much, or a single larger entry.
+/// One step of a compaction on an idle log drops at most so much, or a single larger entry.
 pub(crate) const STEP_BYTES: u64 = 4 << 20;
 const STEP_ENTRIES: u64 = 8_192;
 

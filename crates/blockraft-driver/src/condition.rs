@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_core::Status;
-use blockraft_types::{Incarnation, LogIndex, NodeId};
+use blockraft_types::{Incarnation, LogIndex, NodeId, Term};
 
 /// What a member reports to its leader. See [`DriverHandle::condition`](crate::DriverHandle::condition).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,6 +26,16 @@ pub(crate) struct Reports {
     /// The ticks for which a report counts, and for which a member may be behind another one.
     pub(crate) tolerance: u64,
     members: BTreeMap<NodeId, Report>,
+    overtaken: Option<Overtaken>,
+}
+
+/// The last attempt of this member to hand over to a faster one.
+#[derive(Clone, Copy, Debug)]
+struct Overtaken {
+    tick: u64,
+    term: Term,
+    /// The ticks for which it had been behind.
+    waited: u64,
 }
 
 #[derive(Debug, Default)]
@@ -54,7 +64,7 @@ impl Gap {
 
 impl Reports {
     pub(crate) const fn new(tolerance: u64) -> Self {
-        Self { tolerance, members: BTreeMap::new() }
+        Self { tolerance, members: BTreeMap::new(), overtaken: None }
     }
 
     /// Takes a report that arrives when this member has applied `applied`.
@@ -67,19 +77,37 @@ impl Reports {
 
     pub(crate) fn expire(&mut self, now: u64) {
         self.members.retain(|_, report| now < report.tick + self.tolerance);
+        self.overtaken.take_if(|last| last.tick + MEMORY_WAITS * last.waited <= now);
+    }
+
+    /// Records a handover to a faster member. If this member leads again soon, it waits four times as long.
+    ///
+    /// The cause may be work that every leader does, such as freezing a large state for a new member. It would
+    /// otherwise be begun again at each leader, and never finish.
+    pub(crate) fn note_overtaken(&mut self, now: u64, term: Term) {
+        self.overtaken = Some(Overtaken { tick: now, term, waited: self.wait_in(term) });
+    }
+
+    fn wait_in(&self, term: Term) -> u64 {
+        self.overtaken.map_or(self.tolerance, |last| if last.term == term { last.waited } else { 4 * last.waited })
+    }
+
+    /// Whether `node` is known to keep up with the log, although its gate may be obstructed.
+    pub(crate) fn keeps_up(&self, node: NodeId) -> bool {
+        let keeps_up =
+            |Report { tick, condition, lag, .. }: &Report| !condition.is_log_full && lag.age(*tick) < self.tolerance;
+        self.members.get(&node).is_some_and(keeps_up)
     }
 
     /// Whether nothing is known that would keep `node` from leading. Earlier releases send no reports.
     pub(crate) fn is_fit(&self, node: NodeId) -> bool {
-        self.members.get(&node).is_none_or(|Report { tick, condition, lag, .. }| {
-            !condition.is_log_full && !condition.is_obstructed && lag.age(*tick) < self.tolerance
-        })
+        self.members.get(&node).is_none_or(|report| !report.condition.is_obstructed && self.keeps_up(node))
     }
 
-    /// The members whose state machines have long been ahead of this member's, which has applied `applied`.
-    pub(crate) fn far_ahead(&self, applied: LogIndex) -> impl Iterator<Item = NodeId> {
+    /// The members whose state machines have long been ahead of this member's, which leads in `term`.
+    pub(crate) fn far_ahead(&self, term: Term, applied: LogIndex) -> impl Iterator<Item = NodeId> {
         let is_ahead = move |Report { tick, lead, .. }: &Report| {
-            self.tolerance <= lead.age(*tick) && lead.0.is_some_and(|(index, _)| applied < index)
+            self.wait_in(term) <= lead.age(*tick) && lead.0.is_some_and(|(index, _)| applied < index)
         };
         self.members.iter().filter(move |(_, report)| is_ahead(report)).map(|(node, _)| *node)
     }
@@ -101,3 +129,6 @@ impl Reports {
         needs(&status.membership.voters) || needs(&status.membership.outgoing)
     }
 }
+
+/// A handover to a faster member is forgotten after so many times its wait: two minutes for the first.
+const MEMORY_WAITS: u64 = 40;

@@ -147,3 +147,18 @@ fn a_full_log_can_always_be_compacted_below_its_limit() {
         assert!(!log.is_nearly_full(all.limit));
     }
 }
+
+#[test]
+fn a_step_is_as_small_as_the_load_allows() {
+    for appended in [0, 1, 16] {
+        let (mut log, mut last, mut anchor) = (default_log(300, 1 << 20), 300, 0);
+        assert!(log.wants_flush(1, reach(300, 300), None) && log.flushed(reach(300, 300)).is_some());
+        while let Some(through) = log.next_step(LogIndex(300)) {
+            assert!(through.0 - anchor <= 4 + 2 * appended);
+            log.compacted(through);
+            (1..=appended).for_each(|count| log.appended(LogIndex(last + count), 1 << 20));
+            (last, anchor) = (last + appended, through.0);
+        }
+        assert!(anchor == 300 && log.bytes() < 180 << 20, "{} bytes are left", log.bytes());
+    }
+}

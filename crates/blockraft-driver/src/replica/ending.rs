@@ -12,18 +12,23 @@ impl<G: AppendGate> Replica<G> {
         if self.role.role != Role::Leader || !self.handover.is_retry_due(self.tick) {
             return;
         }
-        let faster: Vec<NodeId> = self.reports.far_ahead(self.backlog.applied()).collect();
-        let is_blocked = self.gate.is_obstructed() || self.ticks_past_tolerance().is_some();
-        let takes_any = is_blocked && self.handover.is_due(self.tick, self.role.term);
-        if !takes_any && faster.is_empty() {
+        let faster: Vec<NodeId> = self.reports.far_ahead(self.role.term, self.backlog.applied()).collect();
+        let is_obstructed = self.gate.is_obstructed() && self.handover.is_due(self.tick, self.role.term);
+        let is_full = self.ticks_past_tolerance().is_some();
+        if !is_obstructed && !is_full && faster.is_empty() {
             return;
         }
-        let status = self.status_among(|node| self.reports.is_fit(node) && (takes_any || faster.contains(&node)));
+        let status = self.status_among(|node| {
+            is_obstructed && self.reports.is_fit(node)
+                || (is_full || faster.contains(&node)) && self.reports.keeps_up(node)
+        });
         let silence_max = self.options.core.options().election_ticks_min;
-        if let Some(to) = self.handover.begin(self.tick, &status, silence_max) {
-            self.raft.step(Input::TransferLeadership { to });
-            self.effects.push(Effect::Alarm(Alarm::ObstructedLeader { to }));
+        let Some(to) = self.handover.begin(self.tick, &status, silence_max) else { return };
+        if faster.contains(&to) {
+            self.reports.note_overtaken(self.tick, self.role.term);
         }
+        self.raft.step(Input::TransferLeadership { to });
+        self.effects.push(Effect::Alarm(Alarm::ObstructedLeader { to }));
     }
 
     /// The voter that takes over from a leader that stops: a fit one if possible, and else any that is up.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use blockraft_driver::RaftConfig;
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::error::{Error, ErrorKind};
@@ -78,6 +79,36 @@ pub(super) async fn a_leader_that_applies_nothing_hands_over_to_a_voter_that_doe
     assert_eq!(group[healthy].current_term(), term.next());
     hangs.end();
     group.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn work_that_blocks_every_leader_is_finished_in_the_end() {
+    let (group, hangs) = group(3).await;
+    let (finished, term) = (Arc::new(Notify::new()), group[1].current_term());
+    for (id, node) in group.nodes.clone() {
+        let (hangs, finished) = (hangs.clone(), Arc::clone(&finished));
+        // Like a long read, the block outlasts a task that is dropped.
+        let scan = move |_| {
+            let (hangs, finished) = (hangs.clone(), Arc::clone(&finished));
+            hangs.begin(id, APPLY);
+            let read = tokio::spawn(async move {
+                pass(6_000).await;
+                hangs.0.lock().remove(&Hangs::key(id, APPLY));
+            });
+            async move { read.await.map(|()| finished.notify_one()).unwrap() }
+        };
+        tokio::spawn(async move { node.while_leader(scan).await });
+    }
+    for node in group.nodes.values().cloned() {
+        tokio::spawn(async move {
+            loop {
+                let _maybe_blocked = node.append_entry(Command::Ignore(String::new())).await;
+                pass(500).await;
+            }
+        });
+    }
+    soon(finished.notified()).await;
+    assert!(group[1].current_term().0 <= term.0 + 3);
 }
 
 #[tokio::test(start_paused = true)]
