@@ -129,7 +129,8 @@ impl<A: App> Builder<A> {
     ///
     /// The check can't see a change of meaning within the same structure: swapped tuple fields of the same type, a variant
     /// that replaces another like a renaming, or the content of [`Snapshot::of_bytes`](crate::Snapshot::of_bytes). In a
-    /// tuple, it also skips the fields after one that rejects sample values. Data from blockraft 0.5.0 or earlier has no
+    /// tuple, it also skips the fields after one that rejects sample values; with `panic = "abort"`, those after any
+    /// but a number, a string or bytes. Data from blockraft 0.5.0 or earlier has no
     /// record of its types until its first start, so don't edit them in the release that upgrades blockraft.
     pub fn accept_type_change(mut self, id: impl Into<String>) -> Self {
         self.accepted_changes.push(id.into());

@@ -9,7 +9,7 @@ use core::time::Duration;
 pub(crate) struct Pacing {
     request_timeout: Duration,
     commands_max: usize,
-    /// How long the last apply of a single command took. It includes the cost that a batch has whatever its size.
+    /// How long the last apply of a single call took. It includes the cost that a batch has whatever its size.
     single: Duration,
     /// The newest batches. Predictions use the fastest, so that one pause or election refuses nothing.
     trips: [Trip; 3],
@@ -48,14 +48,18 @@ impl Pacing {
 
     /// Sizes batches so that all members' batches together take a quarter of the request timeout to apply.
     ///
-    /// A batch may take longer if a single command does, since smaller batches would only repeat a fixed cost.
-    pub(crate) fn applied(&mut self, ApplyCost { time, commands, members }: ApplyCost) {
-        if commands == 1 {
+    /// A batch may take longer if one with a single call does, since smaller batches would only repeat a fixed cost.
+    /// `single_call` has the number of commands, if this member's batch had only one call.
+    pub(crate) fn applied(&mut self, ApplyCost { time, commands, members }: ApplyCost, single_call: Option<usize>) {
+        let batches = BATCHES_MAX * members.max(1);
+        if single_call.is_some_and(|own| commands <= own * batches) {
             self.single = time;
         }
         let quarter = self.request_timeout / 4;
-        let budget = (quarter / (BATCHES_MAX * members.max(1)) as u32).max(4 * self.single).min(quarter);
-        let affordable = (budget.as_nanos() * commands as u128).div_ceil(time.as_nanos().max(1));
+        let budget = (quarter / batches as u32).max(quarter.min(4 * self.single)).max(self.single * 3 / 2);
+        let (work, time) = (budget.as_nanos() * commands as u128, time.as_nanos().max(1));
+        // Rounded away from the present size, which a fixed cost would otherwise never leave.
+        let affordable = if time < budget.as_nanos() { work.div_ceil(time) } else { work / time };
         let tried = self.commands_max.max(commands.saturating_mul(GROWTH_MAX));
         self.commands_max = usize::try_from(affordable).unwrap_or(usize::MAX).clamp(1, tried);
     }
@@ -96,3 +100,20 @@ const FIRST_COMMANDS_MAX: usize = 32;
 
 /// The limit grows only to this multiple of a measured batch.
 const GROWTH_MAX: usize = 16;
+
+#[cfg(test)]
+mod tests {
+    use super::{ApplyCost, Duration, Pacing};
+
+    #[test]
+    fn batches_grow_whatever_the_fixed_cost_of_an_apply() {
+        for milliseconds in [1, 30, 45, 60, 80, 200, 400] {
+            let (mut pacing, time) = (Pacing::new(Duration::from_secs(1)), Duration::from_millis(milliseconds));
+            for _ in 0..100 {
+                let commands = pacing.commands_max.min(5_000);
+                pacing.applied(ApplyCost { time, commands, members: 3 }, (commands == 1).then_some(1));
+            }
+            assert!(pacing.fits(5_000, 0), "{milliseconds} ms: {pacing:?}");
+        }
+    }
+}

@@ -52,7 +52,10 @@ impl<'a> SnapshotReader<'a> {
     /// # Errors
     /// The snapshot has ended, can't be read, or has an item of another type.
     pub fn item<T: DeserializeOwned>(&mut self) -> io::Result<T> {
-        note::<T>()?;
+        // A program may try an item that older snapshots don't have.
+        if !self.0.fill_buf()?.is_empty() {
+            note::<T>()?;
+        }
         self.own_item()
     }
 

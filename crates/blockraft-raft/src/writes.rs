@@ -190,7 +190,7 @@ impl<R> Writes<R> {
         let open = if batch.boot == self.own.boot { commands.open.remove(&batch.sequence) } else { None };
         if let Some(open) = &open {
             commands.is_leader_full = false;
-            commands.pacing.applied(cost);
+            commands.pacing.applied(cost, (open.commands.len() == 1).then_some(replies.len()));
             let size = open.commands.iter().map(Command::size).sum();
             commands.pacing.answered(now.saturating_duration_since(open.began), replies.len(), size);
         }

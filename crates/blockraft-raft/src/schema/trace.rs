@@ -281,6 +281,11 @@ struct Parts<'a> {
     taken: usize,
 }
 
+/// Whether `T` is a type of the standard library that can't panic at a sample.
+fn takes_any_sample<T>() -> bool {
+    !type_name::<T>().contains("::") || [type_name::<String>(), type_name::<Vec<u8>>()].contains(&type_name::<T>())
+}
+
 impl<'de> SeqAccess<'de> for Parts<'_> {
     type Error = Error;
 
@@ -289,6 +294,9 @@ impl<'de> SeqAccess<'de> for Parts<'_> {
             return Ok(None);
         }
         let is_wanted = matches!(self.step, Some(Step::Position(position)) if position == self.taken);
+        if !is_wanted && cfg!(panic = "abort") && !takes_any_sample::<S::Value>() {
+            return Err(stop());
+        }
         self.taken += 1;
         seed.deserialize(Probe { path: self.probe.path.filter(|_| is_wanted), ..self.probe }).map(Some)
     }

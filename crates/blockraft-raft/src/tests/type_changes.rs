@@ -233,3 +233,30 @@ async fn a_new_member_refuses_other_commands_and_other_items() {
     let _added_or_not = first.add_learner(NodeId(3), "c:1").await;
     assert_error(&soon(third.stopped()).await, ErrorKind::Failed, MOVED);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_program_may_try_an_item_that_an_older_snapshot_lacks() {
+    struct Extended(Program<()>);
+
+    impl App for Extended {
+        type Command = ();
+        type Reply = ();
+
+        fn apply(&mut self, (): ()) {}
+
+        fn snapshot(&self) -> Snapshot {
+            self.0.snapshot()
+        }
+
+        fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
+            (self.0.0, ()) = (snapshot.item()?, snapshot.item()?);
+            assert_eq!(snapshot.item::<String>().unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+            Ok(())
+        }
+    }
+
+    let storage = MemoryStorage::new();
+    write_snapshot(with_item::<()>(&storage)).await;
+    let node = single(Extended(Program::default()), &storage).start().await.unwrap();
+    assert_eq!(node.read(|app| app.0.0).await.unwrap(), 1);
+}
