@@ -92,3 +92,28 @@ const SPACE_SHARE: u64 = 4;
 const FITTING_BYTES_MIN: u64 = 8 << 20;
 
 const INTERVAL: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::{LogLimit, NodeId};
+
+    #[test]
+    pub(crate) fn a_small_volume_lowers_the_limit_whatever_the_snapshots_need() {
+        let limit = LogLimit::new(512 << 20);
+        limit.set_exported(NodeId(2), Some(100 << 20), 0);
+        for (space, expected) in [(None, 712), (Some(10_000), 712), (Some(200), 50), (Some(0), 8)] {
+            limit.change(|inputs| inputs.space = space.map(|space: u64| space << 20));
+            assert_eq!(limit.bytes() >> 20, expected);
+        }
+    }
+
+    #[test]
+    fn after_a_transfer_the_limit_falls_together_with_the_log() {
+        let limit = LogLimit::new(512 << 20);
+        limit.set_exported(NodeId(2), Some(1_000 << 20), 0);
+        for (log, expected) in [(1_800, 2_512), (900, 1_800), (1_000, 1_800), (200, 512)] {
+            limit.set_exported(NodeId(2), None, log << 20);
+            assert_eq!(limit.bytes() >> 20, expected);
+        }
+    }
+}

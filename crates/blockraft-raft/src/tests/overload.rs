@@ -58,7 +58,7 @@ pub(super) async fn the_excess_is_refused_early_and_the_rest_succeeds() {
 pub(super) async fn the_work_of_callers_that_gave_up_keeps_its_place() {
     for role in [0, 1] {
         let group = group(Duration::ZERO, COST).await;
-        offer(&group, &[group.roles()[role]], 20 * COST).await;
+        offer(&group, &[group.roles()[role]], 10 * COST).await;
         let began = Instant::now();
         group[1].append_entry(Command::Push(0)).await.unwrap();
         assert!(began.elapsed() < Duration::from_secs(2), "a backlog of {:?} was left", began.elapsed());
@@ -72,7 +72,7 @@ pub(super) async fn a_burst_is_applied_in_batches_that_meet_the_deadline() {
         (0..5_000).map(|_| group[1].clone()).map(|node| async move { node.append_entry(Command::Push(0)).await }),
     );
     let refusals = Vec::from_iter(calls.join_all().await.into_iter().filter_map(Result::err));
-    assert!((4_000..4_200).contains(&refusals.len()), "{} refusals", refusals.len());
+    assert!((4_500..4_650).contains(&refusals.len()), "{} refusals", refusals.len());
     refusals.iter().for_each(|error| assert_error(error, ErrorKind::Unavailable, "overloaded"));
 }
 
@@ -83,7 +83,7 @@ pub(super) async fn a_high_cost_per_batch_refuses_nothing() {
     assert!(calls.iter().all(|(outcome, _)| *outcome == Some(Ok(()))));
 }
 
-const COST: Duration = Duration::from_millis(10);
+const COST: Duration = Duration::from_millis(20);
 
 /// Commands in a minute.
-const CAPACITY: u32 = 6_000;
+const CAPACITY: u32 = 3_000;

@@ -1,5 +1,6 @@
 //! Members whose applications hang or fail, and the limit of the log.
 
+use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -239,6 +240,18 @@ pub(super) async fn a_restart_remembers_the_size_of_the_log() {
         group.shut_down(1).await;
         group.start(1).await.unwrap();
     }
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_snapshot_that_a_shutdown_cancels_leaves_the_stored_one() {
+    let (mut group, _) = group(1).await;
+    group[1].snapshot().await.unwrap();
+    group.write(1, 3).await;
+    group[1].if_running().unwrap().state.is_stopping.store(true, Ordering::Relaxed);
+    assert_error(&group[1].snapshot().await.unwrap_err(), ErrorKind::Failed, "cancelled");
+    group.crash(1).await;
+    group.start(1).await.unwrap();
+    group.check().await;
 }
 
 const APPLY: Work = Work::Apply(1);

@@ -2,11 +2,14 @@
 
 use std::panic::catch_unwind;
 
+use crate::log_limit;
 use crate::tests::{overload, strain};
 
-const CAUGHT_BY: [(&str, fn()); 17] = [
+const CAUGHT_BY: [(&str, fn()); 19] = [
     ("SlowLeaderStays", strain::a_leader_that_applies_nothing_hands_over_to_a_voter_that_does),
     ("LeadershipCircles", strain::work_that_blocks_every_leader_is_finished_in_the_end),
+    ("LogIgnoresVolume", log_limit::tests::a_small_volume_lowers_the_limit_whatever_the_snapshots_need),
+    ("SnapshotOutlastsShutdown", strain::a_snapshot_that_a_shutdown_cancels_leaves_the_stored_one),
     ("FullLeaderStays", strain::a_leader_whose_snapshots_fail_hands_over_when_its_log_is_full),
     ("FullVoterTakesOver", strain::when_all_logs_are_full_writes_are_refused_and_leadership_stays),
     ("StuckVoterTakesOver", strain::a_stopping_leader_avoids_a_voter_that_applies_nothing),

@@ -288,8 +288,11 @@ fn the_simulation_notices_each_mistake_of_a_raft_node() {
         ("StartWithFirstMembers", &[Law::Runs, Law::Recovers, Law::SameOrder, Law::Linearizable]),
         ("ReadWithoutCatchUp", &[Law::Linearizable]),
         ("SnapshotOfferIgnored", &[Law::Recovers]),
+        ("FollowerLogUnlimited", &[Law::Isolates]),
+        ("FullLeaderStays", &[Law::Isolates]),
     ] {
         blockraft_raft::planted::choose(Some(mistake));
+        blockraft_driver::planted::choose(Some(mistake));
         let failure = simulation(None).seeds(0..300).check().expect_err(mistake);
         println!("{mistake}: {failure}");
         assert!(laws.contains(&failure.breach.law));
