@@ -501,7 +501,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
             Effect::Contradicted(source) => {
                 self.contradicted.get_or_insert(StopReason::LogContradicted { source });
             }
-            Effect::Alarm(alarm) => trace_alarm(&alarm),
+            Effect::Alarm(alarm) => trace_alarm(&alarm, self.replica.condition()),
         }
     }
 

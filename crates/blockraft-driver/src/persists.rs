@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use blockraft_types::PersistNumber;
+use blockraft_types::{LogIndex, PersistNumber};
 
 #[derive(Debug, Default)]
 pub(crate) struct Persists {
@@ -10,6 +10,10 @@ pub(crate) struct Persists {
     /// The tick since which the disk has worked on the oldest batch.
     oldest_since: u64,
     stall: Stall,
+    /// The most that another voter had stored when the oldest batch became late.
+    others_had: Option<LogIndex>,
+    /// The tick at which another voter had stored more than that.
+    overtaken_at: Option<u64>,
     stalls: u64,
 }
 
@@ -18,6 +22,8 @@ enum Stall {
     #[default]
     Untold,
     Told,
+    /// The core knows too.
+    GivenUp,
 }
 
 impl Persists {
@@ -46,6 +52,31 @@ impl Persists {
         news
     }
 
+    /// Whether to give up a leadership or a campaign. True at most once for each stall.
+    ///
+    /// `stored_by_voters` returns the most that another voter has stored, if this member leads any.
+    pub(crate) fn gives_up_now(
+        &mut self,
+        tick: u64,
+        timeout: u64,
+        stored_by_voters: impl FnOnce() -> Option<LogIndex>,
+    ) -> bool {
+        if self.under_way.is_empty() || tick < self.oldest_since + timeout / 2 || self.stall == Stall::GivenUp {
+            return false;
+        }
+        let is_due = stored_by_voters().is_none_or(|stored| {
+            if *self.others_had.get_or_insert(stored) < stored {
+                self.overtaken_at.get_or_insert(tick);
+            }
+            self.overtaken_at.is_some_and(|at| at + timeout <= tick)
+                || self.oldest_since + COMMON_STALL * timeout <= tick
+        });
+        if is_due && self.stall == Stall::Told {
+            self.stall = Stall::GivenUp;
+        }
+        self.stall == Stall::GivenUp
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.under_way.len()
     }
@@ -58,5 +89,9 @@ impl Persists {
     const fn rewind(&mut self, tick: u64) {
         self.oldest_since = tick;
         self.stall = Stall::Untold;
+        (self.others_had, self.overtaken_at) = (None, None);
     }
 }
+
+/// A leader endures a stall of so many timeouts, unless another voter's disk is seen to work.
+const COMMON_STALL: u64 = 5;

@@ -260,11 +260,7 @@ impl<G: AppendGate> Replica<G> {
 
     fn tick(&mut self) {
         self.tick += 1;
-        let patience = u64::from(self.raft.storage_ticks_max());
-        if self.persists.stalls_now(self.tick, patience) {
-            self.raft.step(Input::StorageStalled);
-            self.effects.push(Effect::Alarm(Alarm::PersistStalled));
-        }
+        self.watch_disk();
         self.raft.step(Input::Tick);
         let changes = self.gate.tick();
         self.take_changes(changes);

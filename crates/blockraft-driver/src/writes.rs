@@ -41,6 +41,10 @@ impl Writes {
         }
     }
 
+    pub(crate) fn awaits_installation(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
     fn pump(&mut self, effects: &mut Vec<Effect>) {
         while let Some(write) = self.waiting.pop_front() {
             match write {

@@ -2,12 +2,20 @@
 
 use tracing::{error, warn};
 
+use crate::condition::Condition;
 use crate::effect::Alarm;
 
-pub(super) fn trace_alarm(alarm: &Alarm) {
+pub(super) fn trace_alarm(alarm: &Alarm, own: Condition) {
     match alarm {
         Alarm::PersistStalled => warn!(target: TARGET, "stalled_persist"),
-        Alarm::ObstructedLeader { to } => warn!(target: TARGET, to = to.0, "obstructed_leader_hands_over"),
+        Alarm::ObstructedLeader { to } => {
+            let reason = match own {
+                Condition { is_log_full: true, .. } => "the log is full",
+                Condition { is_obstructed: true, .. } => "payloads or snapshots can't be stored",
+                Condition { .. } => "the state machine is behind",
+            };
+            warn!(target: TARGET, to = to.0, reason, "obstructed_leader_hands_over");
+        }
         Alarm::UnreadableRange { to, first, what } => {
             warn!(target: TARGET, peer = to.0, first = first.0, what, "unreadable_range")
         }

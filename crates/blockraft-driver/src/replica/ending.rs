@@ -31,6 +31,25 @@ impl<G: AppendGate> Replica<G> {
         self.effects.push(Effect::Alarm(Alarm::ObstructedLeader { to }));
     }
 
+    /// Tells the core of a stalled disk, which ends a leadership.
+    ///
+    /// Members often share a disk or a storage service, and an election would only lengthen a common stall. So a leader
+    /// gives up early only if another voter keeps storing entries.
+    pub(super) fn watch_disk(&mut self) {
+        let timeout = u64::from(self.raft.storage_ticks_max());
+        // Batches that wait for an installation say nothing about the disk.
+        if self.persists.stalls_now(self.tick, timeout) && !self.writes.awaits_installation() {
+            self.effects.push(Effect::Alarm(Alarm::PersistStalled));
+        }
+        let stored_by_voters = || {
+            let Status { progress, membership, .. } = self.raft.status();
+            progress.iter().filter(|(node, _)| membership.is_voter(**node)).map(|(_, peer)| peer.match_index).max()
+        };
+        if self.persists.gives_up_now(self.tick, timeout, stored_by_voters) {
+            self.raft.step(Input::StorageStalled);
+        }
+    }
+
     /// The voter that takes over from a leader that stops: a fit one if possible, and else any that is up.
     pub(crate) fn successor(&self) -> Option<NodeId> {
         let live = self.raft.status().successors(self.options.core.options().election_ticks_max);

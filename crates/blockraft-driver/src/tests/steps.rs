@@ -192,23 +192,42 @@ pub(super) fn another_entry_below_an_unchanged_last_position_is_taken_or_refused
 }
 
 #[test]
-fn a_leader_whose_disk_stands_still_for_an_election_timeout_steps_down() {
+fn a_leader_whose_disk_alone_stands_still_steps_down() {
     let mut cluster = Cluster::new(3, tight());
     let leader = cluster.elect();
-    let body = Bytes::from_static(b"stuck");
-    cluster.announce(&body);
-    cluster.node(leader).step(Event::Propose { ticket: ProposalTicket(1), term: None, body });
-    for _ in 0..40 {
-        cluster.nodes.values_mut().for_each(|node| node.tick(1));
-        cluster.nodes.iter_mut().filter(|(id, _)| id.0 != leader).for_each(|(_, node)| node.settle());
-        cluster.gather();
-        core::mem::take(&mut cluster.packets).into_iter().for_each(|packet| cluster.deliver(packet));
-    }
+    let ticks = ticks_until_deposed(&mut cluster, leader, true);
+    assert!((30..50).contains(&ticks), "{ticks} ticks");
     let node = cluster.node(leader);
-    assert!(!node.leads());
     assert_eq!(node.replica.status().persist_stalls, 1);
     assert!(node.alarms.iter().any(|alarm| alarm == "PersistStalled"));
     assert_ne!(cluster.elect(), leader, "another one takes over");
+}
+
+#[test]
+pub(super) fn a_leader_outlasts_a_short_stall_of_all_disks() {
+    let mut cluster = Cluster::new(3, tight());
+    let leader = cluster.elect();
+    let ticks = ticks_until_deposed(&mut cluster, leader, false);
+    assert!((145..160).contains(&ticks), "{ticks} ticks");
+}
+
+/// Proposes now and then, while the leader's disk writes nothing.
+fn ticks_until_deposed(cluster: &mut Cluster, leader: u64, others_write: bool) -> u64 {
+    let body = Bytes::from_static(b"stuck");
+    cluster.announce(&body);
+    for tick in 0..1_000 {
+        if tick % 16 == 0 {
+            cluster.node(leader).step(Event::Propose { ticket: ProposalTicket(tick), term: None, body: body.clone() });
+        }
+        cluster.nodes.values_mut().for_each(|node| node.tick(1));
+        cluster.nodes.iter_mut().filter(|(id, _)| others_write && id.0 != leader).for_each(|(_, node)| node.settle());
+        cluster.gather();
+        core::mem::take(&mut cluster.packets).into_iter().for_each(|packet| cluster.deliver(packet));
+        if !cluster.node(leader).leads() {
+            return tick;
+        }
+    }
+    panic!("the leader stays")
 }
 
 /// The log was compacted up to the snapshot's position while the snapshot was on its way.

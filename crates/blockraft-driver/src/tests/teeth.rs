@@ -5,7 +5,7 @@ use std::panic::catch_unwind;
 use super::{defaults, steps};
 use crate::planted;
 
-const NOTICED: [(&str, fn()); 9] = [
+const NOTICED: [(&str, fn()); 10] = [
     ("ReplacedProposalsHoldBlocks", steps::a_proposal_that_is_replaced_within_one_turn_ends_its_lease),
     (
         "KnownByLastEntry",
@@ -18,6 +18,7 @@ const NOTICED: [(&str, fn()); 9] = [
     ("OtherIncarnationHeard", defaults::a_wiped_member_makes_no_quorum),
     ("LaggardLeftWithoutSnapshot", defaults::the_log_is_kept_until_an_absent_member_has_caught_up),
     ("CompactedAtOnce", defaults::a_compaction_drops_a_few_megabytes_at_a_time),
+    ("CommonStallDeposes", steps::a_leader_outlasts_a_short_stall_of_all_disks),
 ];
 
 #[test]
