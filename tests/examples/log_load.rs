@@ -49,6 +49,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let total = node.read(|total| total.0).await?;
         assert_eq!(total, u64::from(each) * u64::from(callers) * u64::from(COMMAND_BYTES));
     }
+    for node in &nodes {
+        node.shutdown().await;
+    }
     println!("{time:.0?}, {elections} elections, slowest write {slowest:.0?}, largest directory {} MiB", largest >> 20);
     if elections == 0 { Ok(()) } else { Err("the writes caused an election".into()) }
 }

@@ -56,24 +56,30 @@ impl<A: App> Shared<A> {
         running.requests.removal_fence().superseded_by()
     }
 
-    /// Names the fence or a stuck state machine, instead of the majority, as the cause of a timeout.
+    /// Names the fence, a stuck state machine or a full log, instead of the majority, as the cause of a timeout.
     pub(crate) fn explain(&self, error: Error) -> Error {
         if let (Some(by), ErrorKind::Unavailable | ErrorKind::Unknown) = (self.superseded_by(), error.kind()) {
             return superseded(error.kind(), by);
         }
         let Phase::Running(running) = &*self.phase.borrow() else { return error };
-        let Some(busy) = running.state.busy_for().filter(|busy| self.request_timeout / 2 <= *busy) else {
-            return error;
-        };
         let outcome = match error.kind() {
             ErrorKind::Unavailable => "try another member",
             ErrorKind::Unknown => "the command may have taken effect or may still do so",
             _ => return error,
         };
+        if let Some(busy) = running.state.busy_for().filter(|busy| self.request_timeout / 2 <= *busy) {
+            return error.kind().saying(format_args!(
+                "this member's state machine has been busy for {busy:.1?} after entry {}, in `apply`, `restore`, the \
+                 database or a read: {outcome}",
+                running.driver.applied_index()
+            ));
+        }
+        if !running.driver.condition().borrow().is_log_full {
+            return error;
+        }
         error.kind().saying(format_args!(
-            "this member's state machine has been busy for {busy:.1?} after entry {}, in `apply`, `restore`, the database \
-             or a read: {outcome}",
-            running.driver.applied_index()
+            "this member's log is full (fix a slow `apply` or failing snapshots, free disk space, or raise \
+             `max_log_bytes`): {outcome}"
         ))
     }
 

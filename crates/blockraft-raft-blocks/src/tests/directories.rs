@@ -19,10 +19,12 @@ fn on_disk(size: u64) -> (Group, PathBuf) {
     (group, backup)
 }
 
-/// Whether the member's files beside the log have at most 200 bytes per block.
+/// Whether the member's files beside the log and the reserve have at most 200 bytes per block.
 fn is_small(group: &Group, id: u64) -> bool {
     let files = fs::read_dir(group.directory.as_ref().unwrap().path().join(id.to_string())).unwrap().flatten();
-    let sizes = files.filter(|file| file.file_name() != "log").filter_map(|file| Some(file.metadata().ok()?.len()));
+    let sizes = files
+        .filter(|file| !["log", "reserve"].iter().any(|name| file.file_name() == *name))
+        .filter_map(|file| Some(file.metadata().ok()?.len()));
     sizes.sum::<u64>() <= 200 * u64::from(BLOCKS)
 }
 

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use tracing::warn;
+
 /// The free space of the volume, together with the space that the log in the directory `log` takes.
 pub(crate) fn log_space(log: &Path) -> Option<u64> {
     let sizes = fs::read_dir(log).into_iter().flatten().filter_map(|entry| entry.ok()?.metadata().ok());
@@ -22,8 +24,10 @@ pub(crate) fn keep_reserve(reserve: &Path) {
 
 /// Deletes the file `reserve` if the volume is nearly full.
 pub(crate) fn release_reserve_if_full(reserve: &Path) {
-    if free_bytes(reserve).is_some_and(|free| free < RESERVE_BYTES) {
-        let _a_later_write_reports_it = fs::remove_file(reserve);
+    if let Some(free) = free_bytes(reserve).filter(|free| *free < RESERVE_BYTES)
+        && fs::remove_file(reserve).is_ok()
+    {
+        warn!(file = %reserve.display(), free, "disk_reserve_used");
     }
 }
 

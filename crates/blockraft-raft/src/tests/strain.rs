@@ -162,6 +162,9 @@ pub(super) async fn a_leader_whose_snapshots_fail_hands_over_when_its_log_is_ful
     group.host(leader).lock().has_broken_snapshots = true;
     fill(&group, leader, 60).await.unwrap();
     assert!(!group[leader].is_leader());
+    group.traffic.lock().damages_all_chunks = true;
+    fill(&group, group.roles()[0], 20).await.unwrap();
+    assert_error(&group[leader].read(|_| ()).await.unwrap_err(), ErrorKind::Unavailable, "this member's log is full");
 }
 
 #[tokio::test(start_paused = true)]

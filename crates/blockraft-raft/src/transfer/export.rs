@@ -195,7 +195,8 @@ async fn supervise<A: App>(running: &Running<A>, peer: NodeId, progress: &Progre
     }
 }
 
-const OUTRUN: &str = "the log reached its limit during the transfer: write more slowly, or raise `max_log_bytes`";
+const OUTRUN: &str =
+    "the log reached its limit before the receiver had caught up: check the receiver, or raise `max_log_bytes`";
 
 const CHUNK_BYTES_MAX: u64 = 2 << 20;
 
