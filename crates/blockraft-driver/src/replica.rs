@@ -15,7 +15,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::vec::Drain;
 
 use blockraft_core::ready::Outgoing;
-use blockraft_core::{ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed, Transit};
+use blockraft_core::{
+    BodyHead, ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed, Transit,
+};
 use blockraft_log::Anchor;
 use blockraft_types::message::AppendEntries;
 use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
@@ -37,8 +39,6 @@ use crate::persists::Persists;
 use crate::proposal::NotProposed;
 use crate::ranges::Ranges;
 use crate::read::Following;
-use crate::replica::limit::Backpressure;
-use crate::replica::proposing::Proposal;
 use crate::retention::Retention;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stuck::StuckFollowers;
@@ -88,6 +88,25 @@ pub struct Replica<G: AppendGate> {
     effects: Vec<Effect>,
     /// The buffers to exchange with the core; `None` while in use.
     ready: Option<Box<Ready>>,
+}
+
+/// A proposal on its way to the core.
+#[derive(Debug)]
+struct Proposal {
+    /// The only term in which the proposal may enter the log.
+    term: Option<Term>,
+    head: BodyHead,
+    body: Bytes,
+}
+
+/// The state of a log at or near its limit.
+#[derive(Debug, Default)]
+struct Backpressure {
+    /// The tick since which the log has been nearly full.
+    full_since: Option<u64>,
+    /// Whether the first held append waits for log space, instead of for the gate.
+    holds_appends: bool,
+    quorum_is_full: bool,
 }
 
 #[derive(Debug)]

@@ -41,7 +41,7 @@ fn encode(group: GroupId, condition: Condition) -> Bytes {
     let mut frame = PREFIX.to_vec();
     frame.put_u32_le(group.0);
     frame.put_u64_le(condition.applied.0);
-    frame.put_u8(u8::from(condition.is_log_full) * LOG_FULL | u8::from(condition.is_obstructed) * OBSTRUCTED);
+    frame.put_u8(u8::from(condition.is_log_full) * LOG_FULL + u8::from(condition.is_obstructed) * OBSTRUCTED);
     frame.into()
 }
 

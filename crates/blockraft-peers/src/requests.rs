@@ -20,7 +20,7 @@ use blockraft_frames::node::{
     ReadIndexResult,
 };
 use blockraft_transport::{Peer, Transport};
-use blockraft_types::{GroupId, LogIndex, MembershipChange, NodeId, RemoteTicket, Role, Term};
+use blockraft_types::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, RemoteTicket, Role, Term};
 use bytes::Bytes;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -31,7 +31,6 @@ use crate::desk::Desk;
 use crate::parts::PartKind;
 use crate::removal_fence::RemovalFence;
 use crate::rollback_guard::RollbackGuard;
-use crate::voter_changes::Response;
 
 /// Sends requests to the leader, and [answers](Self::take) those of other nodes.
 pub struct Requests<SM: StateMachine, G: AppendGate> {
@@ -49,7 +48,7 @@ pub(crate) struct Shared<SM: StateMachine, G: AppendGate> {
     pub(crate) forwards: Desk<(u64, NodeId), ForwardResult>,
     pub(crate) read_indexes: Desk<(u64, NodeId), ReadIndexResult>,
     pub(crate) changes: Desk<(u64, NodeId), ChangeMembersResult>,
-    pub(crate) voter_changes: Desk<(u64, NodeId), Response>,
+    pub(crate) voter_changes: Desk<(u64, NodeId), Option<ChangeRefusal>>,
     /// Limits the read indexes and membership changes being served for peers.
     pub(crate) serving: Arc<Semaphore>,
     /// Limits the forwards being served. They wait for the state machine, and must not starve the other requests.

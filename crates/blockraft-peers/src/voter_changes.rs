@@ -198,7 +198,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
 }
 
 /// Why the leader refused, if it did.
-pub(crate) type Response = Option<ChangeRefusal>;
+type Response = Option<ChangeRefusal>;
 
 enum Attempt {
     NoLeader,

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::repair::Repairer;
-use crate::schema::StoredType;
+use crate::schema::types::StoredType;
 use crate::snapshot::{Snapshot, SnapshotReader};
 
 /// A state that changes only by commands. Every member applies the same commands in the same order.

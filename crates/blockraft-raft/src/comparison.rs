@@ -122,7 +122,7 @@ impl<'a, A: App> Poll<'a, A> {
             while send_until_refused(running, &marker, Duration::ZERO, || true).await.is_some() {
                 sleep(RETRY_PAUSE).await;
             }
-            pending().await
+            pending::<()>().await;
         };
         tokio::select! {
             biased;

@@ -93,6 +93,7 @@ mod message;
 mod monitor;
 mod node;
 mod observer;
+mod observing;
 mod opened;
 mod outbox;
 mod pacing;
@@ -137,7 +138,7 @@ pub use repair::Repairer;
 pub use requests::deduplicated::Deduplicated;
 pub use requests::request::{Request, RequestError};
 #[doc(hidden)]
-pub use schema::StoredType;
+pub use schema::types::StoredType;
 pub use snapshot::{Snapshot, SnapshotReader};
 #[doc(hidden)]
 pub use storage::delays::Work;

@@ -31,7 +31,7 @@ use crate::inbox::Inbox;
 use crate::log_limit::LogLimit;
 use crate::machine::Machine;
 use crate::monitor::monitor;
-use crate::observer::report_statuses;
+use crate::observing::report_statuses;
 use crate::opened::{Joined, Opened};
 use crate::outbox::SparingOutbox;
 use crate::pacing::BATCHES_MAX;

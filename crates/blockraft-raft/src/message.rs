@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use crate::digest::Progress;
-use crate::schema::Types;
-use crate::schema::items::SnapshotTypes;
+use crate::schema::notes::SnapshotTypes;
+use crate::schema::types::Types;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Message {

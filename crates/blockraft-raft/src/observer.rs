@@ -6,22 +6,18 @@ use core::fmt;
 use core::panic::AssertUnwindSafe;
 use core::time::Duration;
 use std::panic::catch_unwind;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 use blockraft_driver::RaftStats;
 use blockraft_types::{LogIndex, Role};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::health::PeerHealth;
-use crate::node::RaftNode;
-use crate::running::Running;
-use crate::shared::{Phase, Shared};
 
-/// What a member reports to the function that you pass to [`RaftNode::observe`].
+/// What a member reports to the function that you pass to [`RaftNode::observe`](crate::RaftNode::observe).
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Measurement<'a> {
@@ -50,9 +46,9 @@ pub enum Measurement<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum RequestKind {
-    /// [`append_entry`](RaftNode::append_entry), or [`append_entries`](RaftNode::append_entries) with any commands.
+    /// [`append_entry`](crate::RaftNode::append_entry), or [`append_entries`](crate::RaftNode::append_entries) with any commands.
     Write,
-    /// [`read`](RaftNode::read) or [`read_blocking`](RaftNode::read_blocking).
+    /// [`read`](crate::RaftNode::read) or [`read_blocking`](crate::RaftNode::read_blocking).
     Read,
 }
 
@@ -72,9 +68,9 @@ pub enum RequestOutcome {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct MemberStatus {
-    /// As [`RaftNode::stats`].
+    /// As [`RaftNode::stats`](crate::RaftNode::stats).
     pub stats: RaftStats,
-    /// As [`RaftNode::peers`].
+    /// As [`RaftNode::peers`](crate::RaftNode::peers).
     pub peers: Vec<PeerHealth>,
     /// The last entry of the log.
     pub last_index: LogIndex,
@@ -88,33 +84,11 @@ pub struct MemberStatus {
     pub has_stopped: bool,
 }
 
-impl<A: App> RaftNode<A> {
-    /// Calls `observer` with each of this member's measurements from now on. `blockraft-raft-metrics` uses this to feed
-    /// the `metrics` crate; call it yourself for another metrics system.
-    ///
-    /// `observer` runs on the member's own task and threads, and on those of callers, so it must be quick and must not
-    /// block. Its panics are ignored. It must not own a handle of this member, or dropping the other handles won't stop
-    /// the member.
-    ///
-    /// # Errors
-    /// [`ErrorKind::Invalid`] if the member already has an observer.
-    #[doc(alias = "metrics")]
-    pub fn observe(&self, observer: impl Fn(Measurement<'_>) + Send + Sync + 'static) -> Result<(), Error> {
-        let shared = self.shared();
-        if shared.observer.function.set(Box::new(observer)).is_err() {
-            return Err(ErrorKind::Invalid.saying("this member already has an observer"));
-        }
-        report_status(shared);
-        shared.observer.attached.notify_one();
-        Ok(())
-    }
-}
-
 /// The place for a member's observer.
 #[derive(Default)]
 pub(crate) struct Observer {
     function: OnceLock<Function>,
-    attached: Notify,
+    pub(crate) attached: Notify,
     /// Locked while a status is taken and reported, so that an older status never follows a newer one.
     stop: Mutex<Stop>,
 }
@@ -130,6 +104,32 @@ enum Stop {
 }
 
 impl Observer {
+    /// Returns false if there is an observer already.
+    pub(crate) fn attach(&self, function: Function) -> bool {
+        self.function.set(function).is_ok()
+    }
+
+    /// Makes the next status the last one.
+    pub(crate) fn note_stop(&self) {
+        let mut stop = self.stop.lock();
+        if *stop == Stop::NotYet {
+            *stop = Stop::Unreported;
+        }
+    }
+
+    pub(crate) fn report_status(&self, current: impl FnOnce() -> MemberStatus) {
+        let mut stop = self.stop.lock();
+        if self.function.get().is_none() || *stop == Stop::Reported {
+            return;
+        }
+        let mut status = current();
+        if *stop == Stop::Unreported {
+            (*stop, status.has_stopped) = (Stop::Reported, true);
+            (status.stats.state, status.stats.leader, status.peers) = (Role::Learner, None, Vec::new());
+        }
+        self.report(Measurement::Status(&status));
+    }
+
     /// Reports the time until the result is dropped.
     pub(crate) fn time(&self, measurement: fn(Duration) -> Measurement<'static>) -> Timer<'_> {
         Timer { observer: self, start: self.now(), measurement }
@@ -194,63 +194,3 @@ impl Drop for RequestTimer<'_> {
         }
     }
 }
-
-/// Runs in the driver's task, so it sees each role that the driver has when it yields.
-pub(crate) async fn report_statuses<A: App>(running: Arc<Running<A>>, shared: Arc<Shared<A>>) {
-    shared.observer.attached.notified().await;
-    let mut roles = running.roles.clone();
-    loop {
-        roles.mark_unchanged();
-        report_status(&shared);
-        tokio::select! {
-            biased;
-            _ = running.driver.stopped() => return report_stop(&shared),
-            Ok(()) = roles.changed() => {}
-            () = sleep(STATUS_INTERVAL) => {}
-        }
-    }
-}
-
-/// Reports the last status, now or when an observer is attached.
-pub(crate) fn report_stop<A: App>(shared: &Shared<A>) {
-    let mut stop = shared.observer.stop.lock();
-    if *stop == Stop::NotYet {
-        *stop = Stop::Unreported;
-    }
-    drop(stop);
-    report_status(shared);
-}
-
-fn report_status<A: App>(shared: &Shared<A>) {
-    let mut stop = shared.observer.stop.lock();
-    if shared.observer.function.get().is_none() || *stop == Stop::Reported {
-        return;
-    }
-    let mut status = current_status(shared);
-    if *stop == Stop::Unreported {
-        (*stop, status.has_stopped) = (Stop::Reported, true);
-        (status.stats.state, status.stats.leader, status.peers) = (Role::Learner, None, Vec::new());
-    }
-    shared.observer.report(Measurement::Status(&status));
-}
-
-fn current_status<A: App>(shared: &Shared<A>) -> MemberStatus {
-    let mut status = MemberStatus {
-        stats: shared.stats(),
-        peers: Vec::new(),
-        last_index: LogIndex::ZERO,
-        log_bytes: 0,
-        log_write_stalls: 0,
-        messages_dropped: 0,
-        has_stopped: false,
-    };
-    let running = if let Phase::Running(running) = &*shared.phase.borrow() { Some(Arc::clone(running)) } else { None };
-    if let Some(running) = running {
-        let driver = running.driver.status();
-        (status.peers, status.last_index, status.log_bytes) = (running.peers(), driver.last().index, driver.log_bytes);
-        (status.log_write_stalls, status.messages_dropped) = (driver.persist_stalls, driver.messages_dropped);
-    }
-    status
-}
-
-const STATUS_INTERVAL: Duration = Duration::from_secs(1);

@@ -5,75 +5,27 @@
 //! compares them with those of its group. [`items`] does the same for snapshots. Data without a record isn't checked.
 
 pub(crate) mod items;
+pub(crate) mod notes;
 mod shape;
 #[cfg(test)]
 mod tests;
 mod trace;
+pub(crate) mod types;
 
-use core::any::type_name;
 use std::io;
 
 use parking_lot::Mutex;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use tracing::warn;
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::schema::items::SnapshotTypes;
-use crate::schema::shape::Shape;
-use crate::snapshot::{Snapshot, encode};
+use crate::schema::notes::SnapshotTypes;
+use crate::schema::types::{Change, StoredType, Types, judge};
+use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, if_found};
-
-/// The description of a type whose values are stored.
-#[doc(hidden)]
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct StoredType {
-    name: String,
-    shape: Shape,
-}
-
-impl StoredType {
-    pub(crate) fn of<T: DeserializeOwned>() -> Self {
-        Self { name: type_name::<T>().to_owned(), shape: trace::shape_of::<T>() }
-    }
-
-    /// Checks that this type reads values of the type `old`, and keeps what only `old` knows.
-    pub(crate) fn succeed(&mut self, old: &Self, role: &str) -> Result<(), Change> {
-        let mut shape = self.shape.clone();
-        shape.succeed(&old.shape, "").map_err(|change| {
-            let digest = xxh3_64(&encode(&(role.to_owned(), &old.shape, &self.shape)).unwrap_or_default());
-            Change {
-                text: format!("the {role} type `{}` has changed: {change}", self.name),
-                id: format!("{digest:016x}"),
-            }
-        })?;
-        self.shape = shape;
-        Ok(())
-    }
-}
-
-/// An edit that changes the meaning of encoded values.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error(
-    "{text}. Existing data would be misread: undo the edit, and add new variants only at the end. If no existing data is \
-     affected, start with `Builder::accept_type_change(\"{id}\")`"
-)]
-pub(crate) struct Change {
-    text: String,
-    /// Depends on the whole type before and after the edit, so it accepts no other edit.
-    id: String,
-}
-
-/// The types of a program that are known at its start.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Types {
-    command: StoredType,
-    reply: Option<StoredType>,
-}
 
 /// The types of one member.
 pub(crate) struct Schema {
@@ -124,16 +76,6 @@ impl Schema {
         if load(files, TYPES).as_ref() != Some(&types) {
             store(files, TYPES, &types).unwrap_or_else(|error| not_kept(&error));
         }
-    }
-}
-
-fn judge(accepted: &[String], outcome: Result<(), Change>) -> Result<(), Change> {
-    match outcome {
-        Err(Change { text, id }) if accepted.contains(&id) => {
-            warn!(change = text, id, "type_change_accepted");
-            Ok(())
-        }
-        outcome => outcome,
     }
 }
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use blockraft_driver::RaftStats;
 use blockraft_transport::Peer;
-use blockraft_types::{NodeId, Role};
+use blockraft_types::{LogIndex, NodeId, Role};
 use tokio::sync::{Notify, watch};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, superseded};
 use crate::leadership::Leadership;
-use crate::observer::{Observer, report_stop};
+use crate::observer::{MemberStatus, Observer};
 use crate::running::Running;
 use crate::schema::Schema;
 use crate::writes::Writes;
@@ -91,6 +91,37 @@ impl<A: App> Shared<A> {
         }
     }
 
+    pub(crate) fn report_status(&self) {
+        self.observer.report_status(|| self.status());
+    }
+
+    /// Reports the last status, now or when an observer is attached.
+    pub(crate) fn report_stop(&self) {
+        self.observer.note_stop();
+        self.report_status();
+    }
+
+    fn status(&self) -> MemberStatus {
+        let mut status = MemberStatus {
+            stats: self.stats(),
+            peers: Vec::new(),
+            last_index: LogIndex::ZERO,
+            log_bytes: 0,
+            log_write_stalls: 0,
+            messages_dropped: 0,
+            has_stopped: false,
+        };
+        let running =
+            if let Phase::Running(running) = &*self.phase.borrow() { Some(Arc::clone(running)) } else { None };
+        if let Some(running) = running {
+            let driver = running.driver.status();
+            (status.peers, status.last_index, status.log_bytes) =
+                (running.peers(), driver.last().index, driver.log_bytes);
+            (status.log_write_stalls, status.messages_dropped) = (driver.persist_stalls, driver.messages_dropped);
+        }
+        status
+    }
+
     /// Waits for the end of the start.
     pub(crate) async fn running(&self) -> Result<Arc<Running<A>>, Error> {
         self.wait_for(|phase| match phase {
@@ -127,7 +158,7 @@ impl<A: App> Drop for StopNotice<A> {
         let mut stats = self.shared.stats();
         (stats.state, stats.leader) = (Role::Learner, None);
         self.shared.end_leadership();
-        report_stop(&self.shared);
+        self.shared.report_stop();
         self.shared.writes.close(&self.reason);
         self.shared.phase.send_replace(Phase::Stopped(self.reason.clone(), stats));
     }

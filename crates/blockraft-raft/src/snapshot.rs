@@ -6,7 +6,7 @@ use std::io::{self, BufRead, Read, Write};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::schema::items::{note, note_bytes};
+use crate::schema::notes::{note, note_bytes};
 
 /// A frozen state, which is written while later commands are applied.
 pub struct Snapshot(Box<Writing>);

@@ -17,7 +17,7 @@ pub(super) fn trace_alarm(alarm: &Alarm, own: Condition) {
             warn!(target: TARGET, to = to.0, reason, "obstructed_leader_hands_over");
         }
         Alarm::UnreadableRange { to, first, what } => {
-            warn!(target: TARGET, peer = to.0, first = first.0, what, "unreadable_range")
+            warn!(target: TARGET, peer = to.0, first = first.0, what, "unreadable_range");
         }
         Alarm::ForeignBody { from, position } => error!(target: TARGET, peer = from.0, %position, "foreign_body"),
         Alarm::UnstoredMembership { index } => {

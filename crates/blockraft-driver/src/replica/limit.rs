@@ -7,16 +7,6 @@ use crate::effect::{Alarm, Effect};
 use crate::gate::{AppendGate, LogEvent};
 use crate::replica::Replica;
 
-/// The state of a log at or near its limit.
-#[derive(Debug, Default)]
-pub(super) struct Backpressure {
-    /// The tick since which the log has been nearly full.
-    full_since: Option<u64>,
-    /// Whether the first held append waits for log space, instead of for the gate.
-    holds_appends: bool,
-    quorum_is_full: bool,
-}
-
 impl<G: AppendGate> Replica<G> {
     /// What this member reports to its leader.
     pub(crate) fn condition(&self) -> Condition {

@@ -7,16 +7,7 @@ use bytes::Bytes;
 use crate::effect::Effect;
 use crate::gate::{Admission, AppendGate, LogEvent};
 use crate::proposal::NotProposed;
-use crate::replica::{Body, Replica};
-
-/// A proposal on its way to the core.
-#[derive(Debug)]
-pub(super) struct Proposal {
-    /// The only term in which the proposal may enter the log.
-    term: Option<Term>,
-    head: BodyHead,
-    body: Bytes,
-}
+use crate::replica::{Body, Proposal, Replica};
 
 impl<G: AppendGate> Replica<G> {
     pub(super) fn propose(&mut self, ticket: ProposalTicket, term: Option<Term>, body: Bytes) {

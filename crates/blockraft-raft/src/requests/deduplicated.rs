@@ -14,8 +14,8 @@ use crate::app::{App, Database, RequestTable, incomplete_batch};
 use crate::repair::Repairer;
 use crate::requests::history::{History, Record};
 use crate::requests::request::{Key, Request, RequestError};
-use crate::schema::StoredType;
-use crate::schema::items::note_bytes;
+use crate::schema::notes::note_bytes;
+use crate::schema::types::StoredType;
 use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, write_item};
 
 /// Wraps an [`App`], so that a [`Request`] that a client repeats takes effect once and gets the first reply.

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 
-use crate::schema::StoredType;
+use crate::schema::types::StoredType;
 use crate::snapshot::{decode, encode};
 
 fn change<Old: DeserializeOwned, New: DeserializeOwned>() -> Option<String> {

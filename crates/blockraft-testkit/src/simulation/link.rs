@@ -60,12 +60,14 @@ impl Hooks for Link {
         Ok(())
     }
 
-    /// A small snapshot has three chunks. The receiver stores the last, and its next change begins the installation.
+    /// A small snapshot has three chunks. The receiver stores the last, records the types in three changes, and then
+    /// begins the installation.
     async fn passes_bulk(&self, to: NodeId, _transfer: &mut Bulk) -> bool {
         let Some(world) = self.life.upgrade().as_deref().cloned() else { return false };
         let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;
         if world.one_in(if is_last { 2 } else { 16 }) {
-            world.strike(to, Fault::PowerCut { after_changes: 1 + u32::from(world.one_in(4)) });
+            let after_changes = if world.one_in(3) { world.draw(1..6) as u32 } else { 4 };
+            world.strike(to, Fault::PowerCut { after_changes });
         }
         world.wait(1..40).await;
         true

@@ -10,19 +10,8 @@ use crate::addresses::placeholder;
 use crate::simulation::clients::{read, write, write_padded};
 use crate::simulation::failure::{Breach, Law};
 use crate::simulation::maintenance::transfer;
-use crate::simulation::watcher::Node;
+use crate::simulation::watcher::{Node, Strain};
 use crate::simulation::world::World;
-
-/// What is wrong with a member's application.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Strain {
-    SlowApply,
-    /// In `apply`, or in a read that keeps `apply` waiting.
-    HangingApply,
-    HangingSnapshot,
-    HangingRestore,
-    FailingSnapshot,
-}
 
 impl Strain {
     fn draw(world: &World) -> Self {

@@ -15,7 +15,6 @@ use crate::simulation::failure::{Breach, Law};
 use crate::simulation::ledger::Ledger;
 use crate::simulation::model::{Instance, Model, Reply, write_snapshot};
 use crate::simulation::report::Report;
-use crate::simulation::strain::Strain;
 
 pub(crate) type Node = RaftNode<Deduplicated<Watcher>>;
 
@@ -81,6 +80,17 @@ impl Judge {
         (1..=count).try_for_each(|count| self.step(&mut replica, count, Law::Deterministic))?;
         Ok(replica)
     }
+}
+
+/// What is wrong with a member's application.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Strain {
+    SlowApply,
+    /// In `apply`, or in a read that keeps `apply` waiting.
+    HangingApply,
+    HangingSnapshot,
+    HangingRestore,
+    FailingSnapshot,
 }
 
 #[derive(Default)]

@@ -1,0 +1,70 @@
+//! The description of a stored type, and the changes that it refuses.
+
+use core::any::type_name;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tracing::warn;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::schema::shape::Shape;
+use crate::schema::trace::shape_of;
+
+/// The description of a type whose values are stored.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredType {
+    pub(super) name: String,
+    shape: Shape,
+}
+
+impl StoredType {
+    pub(crate) fn of<T: DeserializeOwned>() -> Self {
+        Self { name: type_name::<T>().to_owned(), shape: shape_of::<T>() }
+    }
+
+    /// Checks that this type reads values of the type `old`, and keeps what only `old` knows.
+    pub(crate) fn succeed(&mut self, old: &Self, role: &str) -> Result<(), Change> {
+        let mut shape = self.shape.clone();
+        shape.succeed(&old.shape, "").map_err(|change| {
+            let digest =
+                xxh3_64(&postcard::to_extend(&(role, &old.shape, &self.shape), Vec::new()).unwrap_or_default());
+            Change {
+                text: format!("the {role} type `{}` has changed: {change}", self.name),
+                id: format!("{digest:016x}"),
+            }
+        })?;
+        self.shape = shape;
+        Ok(())
+    }
+}
+
+/// An edit that changes the meaning of encoded values.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error(
+    "{text}. Existing data would be misread: undo the edit, and add new variants only at the end. If no existing data is \
+     affected, start with `Builder::accept_type_change(\"{id}\")`"
+)]
+pub(crate) struct Change {
+    text: String,
+    /// Depends on the whole type before and after the edit, so it accepts no other edit.
+    id: String,
+}
+
+/// The types of a program that are known at its start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Types {
+    pub(super) command: StoredType,
+    pub(super) reply: Option<StoredType>,
+}
+
+pub(super) fn judge(accepted: &[String], outcome: Result<(), Change>) -> Result<(), Change> {
+    match outcome {
+        Err(Change { text, id }) if accepted.contains(&id) => {
+            warn!(change = text, id, "type_change_accepted");
+            Ok(())
+        }
+        outcome => outcome,
+    }
+}
