@@ -47,7 +47,7 @@ impl StoredType {
      affected, start with `Builder::accept_type_change(\"{id}\")`"
 )]
 pub(crate) struct Change {
-    text: String,
+    pub(super) text: String,
     /// Depends on the whole type before and after the edit, so it accepts no other edit.
     id: String,
 }

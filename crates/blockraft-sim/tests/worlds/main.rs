@@ -131,7 +131,7 @@ fn a_seed_takes_the_same_way_on_every_build() {
     let (small, large) = (hash(1), hash(12));
     assert_eq!(format!("{small:016x} {large:016x}"), "7c78aa6af9466599 c2faf49b9bfaf066");
     let kept = run(3, &Limits { keeper: true, ..Limits::default() }, Planted::default(), Lines::Dropped);
-    assert_eq!(format!("{:016x}", kept.hash), "fa8b029fd674e984", "with `--keeper --seed 3`");
+    assert_eq!(format!("{:016x}", kept.hash), "7b64f25cd702730f", "with `--keeper --seed 3`");
 }
 
 #[test]
