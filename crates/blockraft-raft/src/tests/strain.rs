@@ -100,7 +100,7 @@ pub(super) async fn work_that_blocks_every_leader_is_finished_in_the_end() {
         };
         tokio::spawn(async move { node.while_leader(scan).await });
     }
-    for node in group.nodes.values().cloned() {
+    for node in group.nodes.clone().into_values() {
         tokio::spawn(async move {
             loop {
                 let _maybe_blocked = node.append_entry(Command::Ignore(String::new())).await;
