@@ -60,13 +60,13 @@ impl Hooks for Link {
         Ok(())
     }
 
-    /// A small snapshot has three chunks. The receiver stores the last, records the types in three changes, and then
+    /// A small snapshot has three chunks. The receiver stores the last, records the types in four changes, and then
     /// begins the installation.
     async fn passes_bulk(&self, to: NodeId, _transfer: &mut Bulk) -> bool {
         let Some(world) = self.life.upgrade().as_deref().cloned() else { return false };
         let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;
         if world.one_in(if is_last { 2 } else { 16 }) {
-            let after_changes = if world.one_in(3) { world.draw(1..6) as u32 } else { 4 };
+            let after_changes = if world.one_in(3) { world.draw(1..7) as u32 } else { 5 };
             world.strike(to, Fault::PowerCut { after_changes });
         }
         world.wait(1..40).await;
