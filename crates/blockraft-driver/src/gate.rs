@@ -75,7 +75,7 @@ pub trait AppendGate: Send + 'static {
     ///
     /// Compaction begins at half of the limit at the latest. From seven eighths on, a leader refuses proposals with
     /// [`Full`](crate::NotProposed::Full). A follower holds back appends once its committed entries reach the limit.
-    /// So with a limit, neither the [floor](Self::compaction_floor) nor the state machine may keep entries for ever.
+    /// So with a limit, neither [`compaction_floor`](Self::compaction_floor) nor the state machine may keep entries for ever.
     ///
     /// By default these rules limit only the unapplied entries: to twice the policy's
     /// [`bytes_max`](crate::CompactionPolicy::bytes_max), or to 512 MiB if that is more.

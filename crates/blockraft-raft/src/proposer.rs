@@ -57,15 +57,15 @@ pub(crate) async fn send_until_refused<A: App>(
     time_needed: Duration,
     is_awaited: impl Fn() -> bool,
 ) -> Option<NotProposed> {
-    let (mut is_in_doubt, mut patience) = (false, FIRST_PATIENCE.max(time_needed));
+    let (mut is_in_doubt, mut resend_after) = (false, FIRST_RESEND_AFTER.max(time_needed));
     loop {
         let result = match Route::of(running.driver.node(), running.role()) {
             Route::Here { term } => propose(running, term, body.clone()).await,
             Route::To { leader, term } => {
                 let forward = running.requests.forward(leader, term, body.clone(), Repeat::Safe, ());
-                let answer = running.requests.response_within(leader, patience, forward).await;
+                let answer = running.requests.response_within(leader, resend_after, forward).await;
                 if answer.is_none() {
-                    patience = patience.saturating_mul(2);
+                    resend_after = resend_after.saturating_mul(2);
                 }
                 answer.and_then(Result::ok).unwrap_or(ForwardResult::Unknown)
             }
@@ -97,4 +97,4 @@ pub(crate) async fn propose<A: App>(running: &Running<A>, term: Term, body: Byte
 }
 
 /// The time after which a forward counts as lost. It doubles with each loss, so that repetitions don't fill a slow link.
-const FIRST_PATIENCE: Duration = Duration::from_secs(1);
+const FIRST_RESEND_AFTER: Duration = Duration::from_secs(1);

@@ -22,7 +22,7 @@ use tracing::warn;
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::schema::notes::SnapshotTypes;
-use crate::schema::types::{Change, StoredType, Types, judge};
+use crate::schema::types::{Change, StoredType, Types, unless_accepted};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, if_found};
@@ -54,7 +54,7 @@ impl Schema {
 
     /// Compares the program with the one that wrote the data in `source`.
     pub(crate) fn check(&self, old: &Types, source: &str) -> Result<(), Error> {
-        let checked = self.judge(self.types.lock().command.succeed(&old.command, "command"));
+        let checked = self.unless_accepted(self.types.lock().command.succeed(&old.command, "command"));
         checked.map_err(|change| refused(source, &change))?;
         self.check_reply(old, source)
     }
@@ -63,11 +63,11 @@ impl Schema {
     pub(crate) fn check_reply(&self, old: &Types, source: &str) -> Result<(), Error> {
         let mut types = self.types.lock();
         let Some((new, old)) = types.reply.as_mut().zip(old.reply.as_ref()) else { return Ok(()) };
-        self.judge(new.succeed(old, "reply")).map_err(|change| refused(source, &change))
+        self.unless_accepted(new.succeed(old, "reply")).map_err(|change| refused(source, &change))
     }
 
-    fn judge(&self, outcome: Result<(), Change>) -> Result<(), Change> {
-        judge(&self.accepted, outcome)
+    fn unless_accepted(&self, outcome: Result<(), Change>) -> Result<(), Change> {
+        unless_accepted(&self.accepted, outcome)
     }
 
     /// Records the types, once all checks have passed. A full disk must not prevent the start.

@@ -9,7 +9,7 @@ use std::io;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::schema::types::{Change, StoredType, judge};
+use crate::schema::types::{Change, StoredType, unless_accepted};
 
 /// The types of the items in one snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ pub(crate) fn note<T: DeserializeOwned>() -> io::Result<()> {
     NOTES.with_borrow_mut(|notes| {
         let Some(notes) = notes else { return Ok(()) };
         if let (Some(new), Some((items, accepted)), None) = (&new, &notes.expected, &notes.refusal) {
-            notes.refusal = judge(accepted, items.admit(new)).err();
+            notes.refusal = unless_accepted(accepted, items.admit(new)).err();
         }
         notes.types.extend(new);
         notes.refusal.clone().map_or(Ok(()), |change| Err(io::Error::other(change)))

@@ -59,7 +59,7 @@ pub(crate) struct Types {
     pub(super) reply: Option<StoredType>,
 }
 
-pub(super) fn judge(accepted: &[String], outcome: Result<(), Change>) -> Result<(), Change> {
+pub(super) fn unless_accepted(accepted: &[String], outcome: Result<(), Change>) -> Result<(), Change> {
     match outcome {
         Err(Change { text, id }) if accepted.contains(&id) => {
             warn!(change = text, id, "type_change_accepted");

@@ -24,13 +24,13 @@ async fn group(fixed: Duration, each: Duration) -> Group {
 }
 
 /// Offers twice the group's capacity for a minute. Returns each call's outcome and duration.
-async fn offer(group: &Group, at: &[u64], patience: Duration) -> Vec<(Option<Result<(), ErrorKind>>, Duration)> {
+async fn offer(group: &Group, at: &[u64], caller_timeout: Duration) -> Vec<(Option<Result<(), ErrorKind>>, Duration)> {
     let (began, mut calls) = (Instant::now(), JoinSet::new());
     for (call, id) in (0..2 * CAPACITY).zip(at.iter().cycle()) {
         sleep_until(began + COST * call / 2).await;
         let node = group[*id].clone();
         calls.spawn(async move {
-            let (began, outcome) = (Instant::now(), timeout(patience, node.append_entry(Command::Push(0))).await);
+            let (began, outcome) = (Instant::now(), timeout(caller_timeout, node.append_entry(Command::Push(0))).await);
             (outcome.ok().map(|result| result.map(drop).map_err(|error| error.kind())), began.elapsed())
         });
     }
