@@ -548,6 +548,7 @@ impl Node {
         self.shared.writer.close();
         self.shared.requests.finish(patience).await;
         if let Some(&to) = self.shared.driver.status().core.successors(self.shared.election_ticks_min).first() {
+            tracing::info!(to = to.0, "handing_over");
             self.transfer_leadership(to);
         }
     }
