@@ -1,0 +1,72 @@
+//! Creates and locks the table's file.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{self, Path};
+
+/// An open file that nobody else can lock.
+#[derive(Debug)]
+pub(crate) struct Locked(File);
+
+impl Locked {
+    /// Opens the file. If it doesn't exist, `create` fills and syncs it under another name, so that an incomplete file at
+    /// `path` is always damage.
+    pub(crate) fn open(path: &Path, create: impl FnOnce(File) -> io::Result<()>) -> io::Result<Self> {
+        let path = path::absolute(path)?;
+        let directory = path.parent().ok_or(io::ErrorKind::IsADirectory)?;
+        if !path.try_exists()? {
+            fs::create_dir_all(directory)?;
+            let unfinished = path.with_added_extension("new");
+            let file =
+                Self::lock(File::options().read(true).write(true).create(true).truncate(false).open(&unfinished)?)?;
+            // Another process may have finished the file since the first check.
+            if !path.try_exists()? {
+                file.0.set_len(0)?;
+                create(file.handle()?)?;
+                fs::rename(&unfinished, &path)?;
+            }
+        }
+        let file = Self::lock(File::options().read(true).write(true).open(&path)?)?;
+        // At every start, since the process that created the file may have been killed before these syncs.
+        sync_with_ancestors(directory)?;
+        Ok(file)
+    }
+
+    pub(crate) fn handle(&self) -> io::Result<File> {
+        self.0.try_clone()
+    }
+
+    fn lock(file: File) -> io::Result<Self> {
+        match file.try_lock() {
+            Ok(()) => Ok(Self(file)),
+            Err(TryLockError::WouldBlock) => Err(io::Error::new(
+                io::ErrorKind::ResourceBusy,
+                "the table is already open, in this or another process",
+            )),
+            Err(TryLockError::Error(error)) => Err(error),
+        }
+    }
+}
+
+impl Drop for Locked {
+    fn drop(&mut self) {
+        // A child process that is just starting holds a copy of the file, and would keep the lock.
+        let _ = self.0.unlock();
+    }
+}
+
+/// Syncs every directory that an opener may have created or changed: those that it can read, on the same volume.
+fn sync_with_ancestors(directory: &Path) -> io::Result<()> {
+    let file = File::open(directory)?;
+    file.sync_all()?;
+    let volume = file.metadata()?.dev();
+    for ancestor in directory.canonicalize()?.ancestors().skip(1) {
+        match File::open(ancestor) {
+            Ok(file) if file.metadata()?.dev() == volume => file.sync_all()?,
+            Err(error) if error.kind() != io::ErrorKind::PermissionDenied => return Err(error),
+            _ => break,
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,5 @@
+//! Tests on a simulated disk and on real files.
+
+mod crashes;
+mod disk;
+mod files;
