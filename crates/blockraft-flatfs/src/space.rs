@@ -1,0 +1,63 @@
+//! Keeps a reserve of free space and inodes on the volume.
+
+use std::fs::File;
+use std::io::{self, ErrorKind};
+
+/// What a batch of puts may still use, from one measurement of the volume.
+#[derive(Debug)]
+pub(crate) struct Space {
+    reserve: u64,
+    bytes: u64,
+    inodes: u64,
+    unit: u64,
+}
+
+/// A volume's size. A file system without a limit reports a total of 0.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Volume {
+    pub(crate) bytes: u64,
+    pub(crate) free_bytes: u64,
+    pub(crate) inodes: u64,
+    pub(crate) free_inodes: u64,
+    /// The unit of allocation, in bytes.
+    pub(crate) unit: u64,
+}
+
+impl Volume {
+    pub(crate) fn of(file: &File) -> io::Result<Self> {
+        let volume = rustix::fs::fstatvfs(file)?;
+        Ok(Self {
+            bytes: volume.f_blocks.saturating_mul(volume.f_frsize),
+            free_bytes: volume.f_bavail.saturating_mul(volume.f_frsize),
+            inodes: volume.f_files,
+            free_inodes: volume.f_favail,
+            unit: volume.f_frsize,
+        })
+    }
+}
+
+impl Space {
+    pub(crate) fn new(volume: Volume, reserve: Option<u64>) -> Self {
+        let reserve = reserve.unwrap_or(RESERVE_BYTES.min(volume.bytes / 4));
+        let inode_reserve = if reserve == 0 { 0 } else { RESERVE_INODES.min(volume.inodes / 4) };
+        Self {
+            reserve,
+            bytes: if volume.bytes == 0 { u64::MAX } else { volume.free_bytes.saturating_sub(reserve) },
+            inodes: if volume.inodes == 0 { u64::MAX } else { volume.free_inodes.saturating_sub(inode_reserve) },
+            unit: volume.unit.max(1),
+        }
+    }
+
+    /// Accounts for a new file.
+    pub(crate) fn take(&mut self, length: u64) -> io::Result<()> {
+        let full = |text: String| io::Error::new(ErrorKind::StorageFull, text);
+        self.bytes = self.bytes.checked_sub(length.max(1).next_multiple_of(self.unit)).ok_or_else(|| {
+            full(format!("the volume's free space would fall below the reserve of {} bytes", self.reserve))
+        })?;
+        self.inodes = self.inodes.checked_sub(1).ok_or_else(|| full("the volume has too few free inodes".into()))?;
+        Ok(())
+    }
+}
+
+const RESERVE_BYTES: u64 = 2 << 30;
+const RESERVE_INODES: u64 = 1024;

@@ -1,0 +1,146 @@
+//! The store.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+
+use blockraft_raft_blocks::{CidStore, StoreResult};
+use bytes::Bytes;
+use cid::Cid;
+use tokio::runtime::Handle;
+
+use crate::directory::{BLOCK_BYTES_MAX, Directory, at};
+use crate::flusher::Flusher;
+use crate::listing::Listing;
+use crate::sharding::{Place, RAW};
+use crate::space::{Space, Volume};
+
+/// A block store in the layout of Kubo's `blocks` directory. Clones share the directory and its lock.
+///
+/// `get` reads on tokio's blocking pool if it is called within a runtime. All other calls wait for the disk on the
+/// calling thread, and need no runtime. Every error is an [`io::Error`]. A block has at most 64 MiB, and a larger file
+/// is an error.
+///
+/// A put doesn't rewrite a file that already has the block's bytes. It fails with [`ErrorKind::StorageFull`] if the
+/// volume or a quota is full, or if it would use the [reserve](Self::with_reserve). Earlier blocks of that batch stay,
+/// and no partial file does.
+#[derive(Clone, Debug)]
+pub struct Flatfs {
+    shared: Arc<Shared>,
+    reserve: Option<u64>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    directory: Directory,
+    flusher: Flusher,
+}
+
+impl Flatfs {
+    /// Opens a store, or creates one if the directory is empty or doesn't exist. No block file is read or changed.
+    ///
+    /// The directory stays locked until the last clone is dropped. Kubo doesn't check that lock: don't start it
+    /// meanwhile.
+    ///
+    /// # Errors
+    /// `ResourceBusy` if the directory is already open, or if Kubo is running in its parent directory. `InvalidData` if
+    /// the directory has files but no `SHARDING`, or an unknown shard function. Otherwise the error of the file system.
+    pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
+        let directory = Directory::open(path.as_ref()).map_err(|error| at(path.as_ref(), &error))?;
+        Ok(Self { shared: Arc::new(Shared { directory, flusher: Flusher::default() }), reserve: None })
+    }
+
+    /// Sets the free space that puts through this handle and its later clones must leave on the volume.
+    ///
+    /// A member needs space for its Raft log and block list even to delete blocks, and they are often on the same
+    /// volume. The default is 2 GiB, or a quarter of the volume if that is less, so that a small volume can still hold
+    /// blocks. Unless `bytes` is 0, puts also leave 1,024 inodes, or a quarter of all if that is less.
+    ///
+    /// Free space is measured once per batch, so concurrent batches and new shard directories can use a little of the
+    /// reserve. Replacing a damaged file may use it too.
+    #[must_use]
+    pub const fn with_reserve(mut self, bytes: u64) -> Self {
+        self.reserve = Some(bytes);
+        self
+    }
+
+    /// Lists all blocks as raw version 1 CIDs, as `ipfs refs local` does, in no particular order and in constant memory.
+    ///
+    /// The iterator waits for the disk. Blocks that are put or deleted meanwhile may or may not be listed.
+    ///
+    /// # Errors
+    /// An item is an error if a directory can't be read, or if a `.data` file isn't named after a multihash or is in
+    /// the wrong directory. The message says what to do, and the iterator continues with the other files.
+    pub fn cids(&self) -> impl Iterator<Item = io::Result<Cid>> + Send + use<> {
+        Listing::new(self.shared.directory.path.clone(), self.shared.directory.sharding)
+    }
+
+    /// The CID under which [`cids`](Self::cids) lists a block: version 1, the raw codec and the same multihash.
+    #[must_use]
+    pub fn key(cid: &Cid) -> Cid {
+        Cid::new_v1(RAW, *cid.hash())
+    }
+
+    /// Runs a call on a block's file, and names the file in its error.
+    fn on_file<T>(&self, cid: &Cid, call: impl FnOnce(&Directory, &Place) -> io::Result<T>) -> StoreResult<T> {
+        let directory = &self.shared.directory;
+        let place = directory.sharding.place(cid);
+        call(directory, &place).map_err(|error| at(&directory.path.join(&place.file), &error).into())
+    }
+
+    fn read(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
+        Ok(self.on_file(cid, Directory::read)?.map(Bytes::from))
+    }
+
+    fn put(&self, place: &Place, bytes: &[u8], space: &mut Space) -> io::Result<()> {
+        let (directory, length) = (&self.shared.directory, bytes.len() as u64);
+        if BLOCK_BYTES_MAX < length {
+            return Err(io::Error::new(ErrorKind::InvalidInput, format!("{length} bytes are too many for a block")));
+        }
+        if directory.length(place)? != Some(length) {
+            space.take(length)?;
+        } else if directory.read(place).is_ok_and(|stored| stored.as_deref() == Some(bytes)) {
+            // The length alone isn't enough: a put is also how a damaged block is repaired.
+            return Ok(());
+        }
+        directory.write(place, bytes).map_err(|error| match error.kind() {
+            ErrorKind::QuotaExceeded => io::Error::new(ErrorKind::StorageFull, error),
+            _ => error,
+        })?;
+        self.shared.flusher.note(place);
+        Ok(())
+    }
+}
+
+impl CidStore for Flatfs {
+    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
+        let mut space = Space::new(Volume::of(&self.shared.directory.handle)?, self.reserve);
+        blocks.iter().try_for_each(|(cid, bytes)| self.on_file(cid, |_, place| self.put(place, bytes, &mut space)))
+    }
+
+    async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
+        if let Ok(runtime) = Handle::try_current() {
+            let (store, cid) = (self.clone(), *cid);
+            // A runtime that is shutting down cancels the task, which says nothing about the block.
+            if let Ok(result) = runtime.spawn_blocking(move || store.read(&cid)).await {
+                return result;
+            }
+        }
+        self.read(cid)
+    }
+
+    async fn has(&self, cid: &Cid) -> StoreResult<bool> {
+        Ok(self.on_file(cid, Directory::length)?.is_some())
+    }
+
+    async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
+        let delete =
+            |directory: &Directory, place: &Place| directory.delete(place).map(|()| self.shared.flusher.note(place));
+        cids.iter().try_for_each(|cid| self.on_file(cid, delete))
+    }
+
+    async fn flush(&self) -> StoreResult<()> {
+        let Shared { directory, flusher } = &*self.shared;
+        flusher.flush(directory).map_err(|error| at(&directory.path, &error).into())
+    }
+}

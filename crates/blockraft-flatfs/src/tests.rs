@@ -1,0 +1,6 @@
+//! Tests on real directories.
+
+mod blocks;
+mod layout;
+mod opening;
+mod sample;
