@@ -6,6 +6,7 @@ use blockraft_types::LogIndex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::block_hooks::{BlockAddition, BlockSnapshot};
 use crate::repair::Repairer;
 use crate::schema::types::StoredType;
 use crate::snapshot::{Snapshot, SnapshotReader};
@@ -194,6 +195,28 @@ pub trait App: Send + Sync + 'static {
     fn stored_reply(&self) -> Option<StoredType> {
         None
     }
+
+    /// A snapshot that omits blocks. An application that has one also implements [`salvage`](Self::salvage).
+    #[doc(hidden)]
+    fn block_snapshot(&self, _kind: BlockSnapshot) -> Option<Snapshot> {
+        None
+    }
+
+    /// Follows the `restore` of a snapshot from elsewhere, with the commands of the log that is then discarded. They may be
+    /// uncommitted.
+    #[doc(hidden)]
+    fn salvage(&mut self, _commands: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// How `command` adds a block, if it does.
+    #[doc(hidden)]
+    fn block_addition(_command: &Self::Command) -> Option<BlockAddition>
+    where
+        Self: Sized,
+    {
+        None
+    }
 }
 
 pub(crate) fn incomplete_batch() -> io::Error {
@@ -225,11 +248,21 @@ pub trait Database {
     /// The sync failed.
     fn sync(&mut self) -> io::Result<()>;
 
+    /// A [`sync`](Self::sync) of the commits so far, which runs beside later commands and reads.
+    #[doc(hidden)]
+    fn background_sync(&mut self) -> Option<BackgroundSync> {
+        None
+    }
+
     /// The table in which [`Deduplicated`](crate::Deduplicated) stores request ids. Nothing else needs it.
     fn request_table(&mut self) -> Option<&mut dyn RequestTable> {
         None
     }
 }
+
+/// Returns false if the log must keep its entries for now.
+#[doc(hidden)]
+pub type BackgroundSync = Box<dyn FnOnce() -> io::Result<bool> + Send>;
 
 /// A table of opaque records in a [`Database`]. The application's `snapshot` and `restore` can ignore it.
 pub trait RequestTable {

@@ -15,9 +15,11 @@ use std::sync::Arc;
 use blockraft_driver::forced_recovery::TERMS_AHEAD;
 use blockraft_peers::durable_file;
 use blockraft_types::{LogIndex, Membership, Position, Term};
+use tracing::warn;
 
 use crate::app::App;
 use crate::applied::Applied;
+use crate::block_hooks::BlockSnapshot;
 use crate::error::{Error, ErrorKind, failed};
 use crate::node::RaftNode;
 use crate::schema::notes::Items;
@@ -35,6 +37,9 @@ impl<A: App> RaftNode<A> {
     ///
     /// The backup contains every command that any member acknowledged before this call. Commands continue while it is
     /// written. An existing file is replaced only by a complete and synced backup. The directory must exist.
+    ///
+    /// A backup of a block store only names the blocks that [no member has](crate::BlockHealth::lost). It then logs a warning,
+    /// and refuses to replace an existing file.
     ///
     /// # Errors
     /// As [`read`](Self::read), [`ErrorKind::Invalid`] if `path` names one of the member's own files, or
@@ -56,7 +61,11 @@ impl<A: App> RaftNode<A> {
         unfinished.push(temporary(format_args!(".{boot:x}-{call}")));
         let types = self.shared().schema.types();
         let write = move |_: &dyn Files| {
-            let (applied, snapshot) = running.state.freeze()?;
+            let lost = Arc::<AtomicU64>::default();
+            let lenient =
+                running.state.freeze_with(|app| app.block_snapshot(BlockSnapshot::Backup(Arc::clone(&lost))))?;
+            let (applied, snapshot) = lenient.map_or_else(|| running.state.freeze(), Ok)?;
+            let snapshot = reporting_losses(snapshot, lost, path.clone());
             // Read after the freeze, since the state may contain commands of a version that was just reached.
             let version = running.health.versions.heard();
             let written = write(&path, unfinished.as_ref(), &applied, version, snapshot, types);
@@ -64,6 +73,20 @@ impl<A: App> RaftNode<A> {
         };
         with_files(&flusher.files, write).await.map_err(failed(what))
     }
+}
+
+/// An earlier backup may have the only copy of a lost block, so a backup without that block replaces no file.
+fn reporting_losses(snapshot: Snapshot, lost: Arc<AtomicU64>, path: PathBuf) -> Snapshot {
+    Snapshot::of_bytes(move |out| {
+        snapshot.write_to(out)?;
+        let blocks @ 1.. = lost.load(Ordering::Relaxed) else { return Ok(()) };
+        if path.try_exists()? {
+            let text = format!("no member has {blocks} of the blocks, but the existing file may: choose a new path");
+            return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
+        }
+        warn!(path = %path.display(), blocks, "backup_lacks_lost_blocks");
+        Ok(())
+    })
 }
 
 fn write(

@@ -6,20 +6,16 @@ use blockraft_transport::{Bulk, Transport};
 use tokio::sync::mpsc;
 
 use crate::message::Message;
-use crate::repair::Response;
+use crate::repair::Responses;
 use crate::transfer::import::Chunk;
 
 /// Runs until the transport is closed. A transfer that finds its queue full is dropped, and requested again.
-pub(crate) async fn dispatch(
-    transport: Arc<dyn Transport>,
-    chunks: mpsc::Sender<Chunk>,
-    repairs: mpsc::Sender<Response>,
-) {
+pub(crate) async fn dispatch(transport: Arc<dyn Transport>, chunks: mpsc::Sender<Chunk>, repairs: Arc<Responses>) {
     while let Some((from, Bulk { header, body })) = transport.receive_bulk().await {
         let from = from.node;
         match Message::decode(header) {
             Some(Message::Chunk { fetch, total }) => drop(chunks.try_send(Chunk { from, fetch, total, body })),
-            Some(Message::Repairing { token }) => drop(repairs.try_send(Response { from, token, body: Some(body) })),
+            Some(Message::Repairing { token }) => repairs.deliver(from, token, Some(body)),
             _ => {}
         }
     }

@@ -45,6 +45,8 @@ pub enum ErrorKind {
     Unsupported,
     /// Another call changed the voters during [`set_voters`](crate::RaftNode::set_voters). A repetition would override it.
     Conflict,
+    /// The block store of this member or of a voter is full. Reads and deletes still work, and puts do once there is space.
+    StorageFull,
 }
 
 impl Error {

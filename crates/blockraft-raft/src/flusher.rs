@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::app::App;
+use crate::app::{App, Database};
 use crate::cancellable::cancellable;
 use crate::log_limit::LogLimit;
 use crate::observer::{Measurement, Observer};
@@ -27,6 +27,7 @@ pub(crate) struct Flusher<A> {
     pub(crate) files: Arc<dyn Files>,
     pub(crate) observer: Arc<Observer>,
     pub(crate) has_database: bool,
+    pub(crate) syncs_in_background: bool,
     log_limit: Arc<LogLimit>,
     /// About the bytes of all entries applied since the start.
     pub(crate) applied_bytes: AtomicU64,
@@ -57,18 +58,30 @@ impl<A: App> Flusher<A> {
     ) -> Self {
         let stored = Mutex::new(Stored::new(replica.applied.anchor(), 0, files.as_ref()));
         let has_database = replica.app.database().is_some();
-        Self { state, files, observer, has_database, log_limit, applied_bytes: AtomicU64::new(0), stored }
+        let syncs_in_background = replica.app.database().and_then(Database::background_sync).is_some();
+        let applied_bytes = AtomicU64::new(0);
+        Self { state, files, observer, has_database, syncs_in_background, log_limit, applied_bytes, stored }
     }
 
     pub(crate) fn anchor(&self) -> Anchor {
         self.stored.lock().anchor
     }
 
-    /// Syncs the database. An error is final.
+    /// Syncs the database, and returns the last entry that is durable in it. An error is final.
     pub(crate) fn sync(&self) -> io::Result<Anchor> {
-        self.state.change(|Replica { app, applied }| {
-            app.database().map_or(Ok(()), |database| database.sync()).map(|()| applied.anchor())
-        })
+        let mut stored = self.stored.lock();
+        let (anchor, rest) = self.state.change(|Replica { app, applied }| {
+            let Some(database) = app.database() else { return Ok((applied.anchor(), None)) };
+            let rest = database.background_sync();
+            if rest.is_none() {
+                database.sync()?;
+            }
+            Ok((applied.anchor(), rest))
+        })?;
+        if rest.map_or(Ok(true), |sync| sync())? {
+            stored.anchor = anchor;
+        }
+        Ok(stored.anchor)
     }
 
     /// Writes a snapshot if one is due, and returns the last entry of the newest snapshot.

@@ -1,5 +1,6 @@
 //! What a member knows about the health of its peers.
 
+use core::sync::atomic::AtomicU64;
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::io;
@@ -12,8 +13,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::block_hooks::BlockHealth;
 use crate::error::Error;
-use crate::message::{Failure, Status};
+use crate::message::{BlockStatus, Failure, Status};
 use crate::storage::files::Files;
 use crate::versions::Versions;
 
@@ -43,6 +45,9 @@ pub struct PeerHealth {
     pub app_version: Option<u32>,
     /// Why the last snapshot transfer to the peer failed, until one succeeds or five minutes pass.
     pub snapshot_error: Option<String>,
+    /// What the peer has reported about its block store; `None` for other applications and for blockraft 0.5 or earlier.
+    #[serde(default)]
+    pub blocks: Option<BlockHealth>,
 }
 
 impl PeerHealth {
@@ -58,6 +63,8 @@ pub(crate) struct Health {
     /// Makes this member send its status at once.
     pub(crate) news: Notify,
     pub(crate) table: Mutex<Table>,
+    /// The token of the newest question about the peers' blocks.
+    pub(crate) block_questions: AtomicU64,
 }
 
 #[derive(Default)]
@@ -67,6 +74,10 @@ pub(crate) struct Table {
     /// The snapshot transfers that failed at this end, by receiver.
     pub(crate) failures: BTreeMap<NodeId, (Instant, Failure)>,
     failure_count: u64,
+    /// The newest regular block report of each member, with the process that sent it.
+    pub(crate) blocks: BTreeMap<NodeId, (Peer, BlockHealth)>,
+    /// The same for answers to questions, with their tokens.
+    pub(crate) block_answers: BTreeMap<NodeId, (Peer, u64, BlockStatus)>,
 }
 
 #[derive(Default)]
@@ -85,7 +96,8 @@ pub(crate) struct Report {
 impl Health {
     /// Fails if the stored group version is above `app_version`.
     pub(crate) async fn open(app_version: u32, files: &Arc<dyn Files>) -> Result<Self, Error> {
-        Ok(Self { versions: Versions::open(app_version, files).await?, news: Notify::new(), table: Mutex::default() })
+        let (news, table, block_questions) = Default::default();
+        Ok(Self { versions: Versions::open(app_version, files).await?, news, table, block_questions })
     }
 
     pub(crate) fn heard(&self, from: NodeId) {

@@ -7,14 +7,14 @@ use blockraft_peers::Work;
 use blockraft_peers::guarded::Guarded;
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::{Membership, NodeId};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 
 use crate::app::App;
 use crate::digest::Subject;
 use crate::formation::answer_of_member;
 use crate::message::{Fetch, Message};
 use crate::proposer::propose;
-use crate::repair::{Responder, Response};
+use crate::repair::{Responder, Responses};
 use crate::running::Running;
 use crate::schema::Schema;
 use crate::storage::files::Files;
@@ -30,7 +30,7 @@ pub(crate) struct Inbox<A: App> {
     /// At most one export for each member.
     pub(crate) exports: BTreeMap<NodeId, watch::Sender<Fetch>>,
     pub(crate) responder: Responder,
-    pub(crate) repairs: mpsc::Sender<Response>,
+    pub(crate) repairs: Arc<Responses>,
 }
 
 impl<A: App> Inbox<A> {
@@ -71,10 +71,16 @@ impl<A: App> Inbox<A> {
         match message {
             Message::Inquiry { round } => self.answer(from, round),
             Message::Waiting { app_version } => drop(self.running.newcomers.send((from, app_version))),
-            Message::Fetch(fetch) => self.export(from.node, fetch),
+            Message::Fetch(fetch) => self.export(from.node, fetch, false),
+            Message::FetchList(fetch) => self.export(from.node, fetch, true),
             Message::SnapshotTypes(types) => self.schema.receive(types),
             _ if !self.running.is_member(from) => {}
             Message::Status(status) => self.running.take_status(from, status),
+            Message::AskBlocks { token } => {
+                let answer = Message::Blocks { status: self.running.block_status(), answers: Some((from.boot, token)) };
+                answer.send(from.node, self.running.transport.as_ref());
+            }
+            Message::Blocks { status, answers } => self.running.take_block_status(from, status, answers),
             Message::HandOver { term, to } => self.running.requests.hand_over(term, to),
             Message::Compare { token } => self.compare(from.node, token, Subject::Snapshot),
             Message::CompareFingerprints { token } => self.compare(from.node, token, Subject::Fingerprint),
@@ -86,9 +92,7 @@ impl<A: App> Inbox<A> {
                     self.tasks.spawn(work);
                 }
             }
-            Message::Repairing { token } => {
-                drop(self.repairs.try_send(Response { from: from.node, token, body: None }));
-            }
+            Message::Repairing { token } => self.repairs.deliver(from.node, token, None),
             Message::SetVoters { token, based_on, voters } => {
                 if let Some(work) = self.running.serve_voters(from.node, token, voters, based_on) {
                     self.tasks.spawn(work);
@@ -116,13 +120,14 @@ impl<A: App> Inbox<A> {
         Message::Compared { token, progress }.send(asker, self.running.transport.as_ref());
     }
 
-    fn export(&mut self, peer: NodeId, fetch: Fetch) {
+    fn export(&mut self, peer: NodeId, fetch: Fetch, accepts_list: bool) {
         self.exports.retain(|_, requests| !requests.is_closed());
         if let Some(requests) = self.exports.get(&peer) {
             requests.send_replace(fetch);
         } else if self.running.membership().incarnation(peer).is_some() {
             let (sender, requests) = watch::channel(fetch);
-            let export = Export { running: Arc::clone(&self.running), files: Arc::clone(&self.files), peer, requests };
+            let (running, files) = (Arc::clone(&self.running), Arc::clone(&self.files));
+            let export = Export { running, files, peer, accepts_list, requests };
             self.exports.insert(peer, sender);
             self.tasks.spawn(export.run());
         }

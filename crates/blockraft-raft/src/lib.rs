@@ -71,11 +71,13 @@ mod app;
 mod applied;
 mod backup;
 mod batch;
+mod block_hooks;
 mod builder;
 mod bulk_lane;
 mod cancellable;
 mod committed;
 mod comparison;
+mod completeness;
 mod digest;
 mod error;
 mod flusher;
@@ -104,6 +106,7 @@ mod repair;
 mod reports;
 mod requests;
 mod running;
+mod salvage;
 mod schema;
 mod shared;
 mod snapshot;
@@ -123,8 +126,13 @@ pub use blockraft_driver::{RaftConfig, RaftStats};
 pub use blockraft_transport::Network;
 pub use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 
+#[doc(hidden)]
+pub use app::BackgroundSync;
 pub use app::{App, Database, RequestTable};
 pub use batch::COMMAND_BYTES_MAX;
+pub use block_hooks::BlockHealth;
+#[doc(hidden)]
+pub use block_hooks::{BlockAddition, BlockReport, BlockSnapshot};
 pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};

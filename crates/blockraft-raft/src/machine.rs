@@ -5,7 +5,7 @@ use std::io::{self, BufRead};
 use std::sync::{Arc, Weak};
 
 use blockraft_driver::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
-use blockraft_log::Anchor;
+use blockraft_log::{Anchor, LogReader};
 use blockraft_types::{Entry, EntryKind, LogIndex};
 use tokio::time::Instant;
 use tracing::warn;
@@ -16,13 +16,13 @@ use crate::batch;
 use crate::cancellable::Cancellable;
 use crate::digest::{Digests, Subject};
 use crate::flusher::Flusher;
-use crate::log_limit::LogLimit;
-use crate::observer::{Measurement, Observer};
+use crate::observer::Measurement;
 use crate::pacing::ApplyCost;
+use crate::salvage::salvage;
 use crate::schema::Schema;
 use crate::schema::items::write_snapshot;
 use crate::snapshot::{SnapshotReader, decode};
-use crate::state::{Replica, State};
+use crate::state::Replica;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, RECEIVED, SNAPSHOT, if_found};
 use crate::writes::Writes;
@@ -32,6 +32,7 @@ pub(crate) struct Machine<A: App> {
     writes: Arc<Writes<A::Reply>>,
     digests: Arc<Digests>,
     schema: Arc<Schema>,
+    log: Arc<dyn LogReader>,
 }
 
 /// The parts of a state machine that requests use beside the driver.
@@ -42,18 +43,25 @@ pub(crate) struct MachineHandle<A> {
 }
 
 /// Brings `app` to its stored state, if any, and finishes an installation that a crash cut short.
-pub(crate) fn load<A: App>(app: &mut A, files: &dyn Files, schema: &Schema) -> io::Result<Option<Applied>> {
+pub(crate) fn load<A: App>(
+    app: &mut A,
+    files: &dyn Files,
+    schema: &Schema,
+    log: &dyn LogReader,
+) -> io::Result<Option<Applied>> {
     if if_found(checked_file::verify(files, SNAPSHOT))?.is_some() {
-        return restore(app, files, schema, || true).map(Some);
+        return restore(app, files, schema, (log, LogIndex::ZERO), || true).map(Some);
     }
     let Some(database) = app.database() else { return Ok(None) };
     database.position()?.map(|record| Applied::of_record(&record)).transpose()
 }
 
+/// The state has all that the entries of `log` up to `passed` hold.
 fn restore<A: App>(
     app: &mut A,
     files: &dyn Files,
     schema: &Schema,
+    (log, passed): (&dyn LogReader, LogIndex),
     is_wanted: impl Fn() -> bool,
 ) -> io::Result<Applied> {
     let (applied, stream) = checked_file::open::<Applied>(files, SNAPSHOT)?;
@@ -61,6 +69,9 @@ fn restore<A: App>(
     schema.restoring(files, || app.restore(SnapshotReader::new(&mut body)))?;
     if !body.fill_buf()?.is_empty() {
         return Err(io::Error::other("`App::restore` must read all that `App::snapshot` wrote"));
+    }
+    if applied.is_installed {
+        salvage(app, log, passed.next(), applied.position.index)?;
     }
     if let Some(database) = app.database() {
         database.commit(&applied.to_record()?)?;
@@ -77,18 +88,15 @@ fn restore<A: App>(
 
 impl<A: App> Machine<A> {
     pub(crate) fn new(
-        mut replica: Replica<A>,
-        state: Arc<State<A>>,
+        replica: Replica<A>,
+        flusher: Flusher<A>,
         writes: Arc<Writes<A::Reply>>,
-        files: Arc<dyn Files>,
-        observer: Arc<Observer>,
         schema: Arc<Schema>,
-        log_limit: Arc<LogLimit>,
+        log: Arc<dyn LogReader>,
     ) -> Self {
-        let flusher = Arc::new(Flusher::new(&mut replica, state, files, observer, log_limit));
         writes.skipped(replica.applied.executed(writes.own.node));
         flusher.state.set(Some(replica));
-        Self { flusher, writes, digests: Arc::default(), schema }
+        Self { flusher: Arc::new(flusher), writes, digests: Arc::default(), schema, log }
     }
 
     pub(crate) fn handle(&self) -> MachineHandle<A> {
@@ -148,7 +156,8 @@ impl<A: App> Machine<A> {
         state.change(|Replica { app, applied }| {
             self.schema.record_received(files.as_ref())?;
             files.rename(RECEIVED, SNAPSHOT)?;
-            *applied = restore(app, files.as_ref(), &self.schema, || !state.is_stopping())?;
+            let log = (self.log.as_ref(), applied.position.index);
+            *applied = restore(app, files.as_ref(), &self.schema, log, || !state.is_stopping())?;
             self.writes.skipped(applied.executed(self.writes.own.node));
             Ok(applied.anchor())
         })
@@ -198,10 +207,13 @@ impl<A: App> StateMachine for Machine<A> {
     }
 
     fn background_flush(&self) -> Option<BackgroundFlush> {
-        if self.flusher.has_database || self.flusher.state.is_stopping() {
+        let flusher = Arc::clone(&self.flusher);
+        if flusher.syncs_in_background {
+            return Some(Box::new(move || flusher.sync().map_err(|error| FlushError { source: error.into() })));
+        }
+        if flusher.has_database || flusher.state.is_stopping() {
             return None;
         }
-        let flusher = Arc::clone(&self.flusher);
         Some(Box::new(move || Ok(flusher.snapshot_if_due())))
     }
 }

@@ -24,7 +24,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::warn;
 
 use crate::app::App;
+use crate::block_hooks::BlockSnapshot;
 use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
+use crate::flusher::Flusher;
 use crate::formation::{Formation, closed};
 use crate::health::Health;
 use crate::inbox::Inbox;
@@ -37,7 +39,7 @@ use crate::outbox::SparingOutbox;
 use crate::pacing::BATCHES_MAX;
 use crate::policy::{Policy, REDIAL_TIME};
 use crate::proposer::propose_batches;
-use crate::repair::{Peers, Repairer, Responder};
+use crate::repair::{Peers, Repairer, Responder, Responses};
 use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
 use crate::state::{Replica, State};
@@ -127,7 +129,7 @@ impl<A: App> Member<A> {
 
     async fn take_part(
         &self,
-        replica: Replica<A>,
+        mut replica: Replica<A>,
         state: &Arc<State<A>>,
         log: LogThread,
         guard: Arc<RollbackGuard>,
@@ -147,6 +149,12 @@ impl<A: App> Member<A> {
         let log_limit = Arc::new(LogLimit::new(self.config.replica.compaction.bytes_max.saturating_mul(2)));
         let (transfers, repairer) = (Arc::new(Transfers::new(Arc::clone(&log_limit))), replica.app.repairer());
         let outbox = Arc::new(SparingOutbox::new(GuardedOutbox::new(Arc::clone(&guard))));
+        let accepts_lists = replica.app.block_snapshot(BlockSnapshot::List).is_some();
+        let (block_report, read_failure) = repairer.as_ref().and_then(|repairer| repairer.blocks.clone()).unzip();
+        read_failure.into_iter().for_each(|failure| drop(state.read_failure.set(failure)));
+        let (files, observer) = (Arc::clone(&self.files), Arc::clone(&self.shared.observer));
+        let flusher = Flusher::new(&mut replica, Arc::clone(state), files, observer, log_limit);
+        let (writes, schema, reader) = (Arc::clone(&self.shared.writes), Arc::clone(&self.shared.schema), log.reader());
         let parts = DriverParts {
             node: self.own.node,
             group: GROUP,
@@ -156,15 +164,7 @@ impl<A: App> Member<A> {
             seed: self.own.boot.0,
             log,
             outbox: Arc::<SparingOutbox>::clone(&outbox),
-            state_machine: Machine::new(
-                replica,
-                Arc::clone(state),
-                Arc::clone(&self.shared.writes),
-                Arc::clone(&self.files),
-                Arc::clone(&self.shared.observer),
-                Arc::clone(&self.shared.schema),
-                log_limit,
-            ),
+            state_machine: Machine::new(replica, flusher, writes, schema, reader),
             gate: Gate(Arc::clone(&transfers), self.own.node),
         };
         let machine = parts.state_machine.handle();
@@ -183,6 +183,9 @@ impl<A: App> Member<A> {
             read_indexes,
             newcomers: broadcast::Sender::new(NEWCOMERS_MAX),
             request_timeout,
+            boot: self.own.boot,
+            block_report,
+            accepts_lists,
         });
         self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));
         let (receiving, peers) = self.spawn_tasks(&running, genesis.clone(), repairer.as_ref());
@@ -268,7 +271,7 @@ impl<A: App> Member<A> {
     ) -> (oneshot::Receiver<()>, Peers) {
         let (tasks, files) = (&self.tasks, || Arc::clone(&self.files));
         let (chunk_sender, chunks) = mpsc::channel(bulk_lane::QUEUED_MAX);
-        let (repairs, responses) = mpsc::channel(bulk_lane::QUEUED_MAX);
+        let repairs = Arc::<Responses>::default();
         let inbox = Inbox {
             running: Arc::clone(running),
             files: files(),
@@ -277,7 +280,7 @@ impl<A: App> Member<A> {
             tasks: tasks.clone(),
             exports: BTreeMap::new(),
             responder: Responder::new(repairer, self.transport(), files()),
-            repairs: repairs.clone(),
+            repairs: Arc::clone(&repairs),
         };
         let ((is_receiving, receiving), inbox) = (oneshot::channel(), inbox.run(Arc::clone(&self.transport)));
         tasks.spawn(async move {
@@ -294,8 +297,8 @@ impl<A: App> Member<A> {
         tasks.spawn(Arc::clone(&running.transfers.log_limit).maintain(files(), running.driver.watch_status()));
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(report_statuses(Arc::clone(running), Arc::clone(&self.shared)));
-        tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, repairs));
-        (receiving, Peers::new(Arc::<Running<A>>::clone(running), files(), self.own.boot.0, responses))
+        tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, Arc::clone(&repairs)));
+        (receiving, Peers::new(Arc::<Running<A>>::clone(running), files(), self.own.boot.0, repairs))
     }
 
     /// Writes the marks of the peers whenever they have changed. The result writes them once more.
@@ -399,7 +402,7 @@ fn of_disowned(disowned: Disowned) -> Error {
 }
 
 /// The version of the messages between members.
-pub(crate) const WIRE_VERSION: u16 = 3;
+pub(crate) const WIRE_VERSION: u16 = 4;
 
 /// Every version states its term with a request for a read index.
 const ASKER_STATE_SINCE: u16 = 1;

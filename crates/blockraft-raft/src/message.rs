@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use blockraft_frames::{Frame, Kind, frame};
 use blockraft_transport::Transport;
-use blockraft_types::{ChangeRefusal, LogIndex, NodeId, Term};
+use blockraft_types::{BootNonce, ChangeRefusal, LogIndex, NodeId, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
+use crate::block_hooks::BlockReport;
 use crate::digest::Progress;
 use crate::schema::notes::SnapshotTypes;
 use crate::schema::types::Types;
@@ -74,6 +75,23 @@ pub(crate) enum Message {
     Types(Types),
     /// Accompanies the first chunk of a snapshot.
     SnapshotTypes(SnapshotTypes),
+    /// As `Fetch`, from a member that accepts a snapshot without blocks.
+    FetchList(Fetch),
+    AskBlocks {
+        token: u64,
+    },
+    /// Accompanies each status of a member with a block store, or answers the question of a process.
+    Blocks {
+        status: BlockStatus,
+        answers: Option<(BootNonce, u64)>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct BlockStatus {
+    pub(crate) applied: LogIndex,
+    /// `None` for an application without a block store.
+    pub(crate) report: Option<BlockReport>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -11,6 +11,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::app::App;
 use crate::batch::{COMMAND_BYTES_MAX, Call};
+use crate::block_hooks::BlockAddition;
+use crate::completeness::Holders;
 use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
 use crate::leadership::Leadership;
 use crate::observer::RequestKind;
@@ -103,8 +105,8 @@ impl<A: App> RaftNode<A> {
 
     /// Waits until `found` returns a value, without a time limit.
     ///
-    /// `found` sees the state of a [`read`](Self::read) first, and runs again after each group of commands. It should be
-    /// quick, and may miss a state that doesn't last.
+    /// `found` sees the state of a [`read`](Self::read) first, and runs again after each group of commands or of
+    /// repaired blocks. It should be quick, and may miss a state that doesn't last.
     ///
     /// # Errors
     /// The reason of a stop.
@@ -143,7 +145,8 @@ impl<A: App> RaftNode<A> {
     /// Adds the member that waits at `address` on an empty storage. Its id must be higher than all ids so far.
     ///
     /// Returns when the member votes. The member first receives the state, and the call waits for as long as the member
-    /// stays connected. For a present voter, the call records the address and waits for a connection.
+    /// stays connected. For a present voter, the call records the address and waits for a connection. With a replicated block
+    /// store, it also waits until the member [has all blocks](crate::BlockHealth::is_complete), or makes no more progress.
     ///
     /// The address isn't verified: a new member that connects to this one is added even with a wrong address. Repeat the call
     /// to correct it. If the snapshot for the new member can't be written or stored, the call fails with the cause. The member
@@ -159,14 +162,41 @@ impl<A: App> RaftNode<A> {
 
     /// Removes a member for ever, also the leader or this member. The member stops with [`ErrorKind::Removed`].
     ///
+    /// With a replicated block store, the call first waits until a majority of the remaining voters
+    /// [has all blocks](crate::BlockHealth::is_complete). It fails with the reason if they make no progress for the request timeout.
+    ///
     /// # Errors
     /// After [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
     pub async fn remove_member(&self, id: NodeId) -> Result<(), Error> {
+        if self.in_time(self.0.shared.running()).await?.block_report.is_none() {
+            return self.force_remove_member(id).await;
+        }
+        let removal = async { self.with_fresh_membership().await?.remove_block_holder(id).await };
+        self.removing(id, removal).await
+    }
+
+    /// As [`remove_member`](Self::remove_member), without waiting for blocks. **Blocks that only this member has are lost.**
+    ///
+    /// # Errors
+    /// As [`remove_member`](Self::remove_member).
+    pub async fn force_remove_member(&self, id: NodeId) -> Result<(), Error> {
         let running = self.in_time(self.0.shared.running()).await?;
-        match self.until_stopped(running.remove_member(id)).await {
-            Err(error) if error.kind() == ErrorKind::Removed && id == running.driver.node() => Ok(()),
+        self.removing(id, running.remove_member(id)).await
+    }
+
+    async fn removing(&self, id: NodeId, removal: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
+        match self.until_stopped(removal).await {
+            Err(error) if error.kind() == ErrorKind::Removed && id == self.shared().writes.own.node => Ok(()),
             removed => removed,
         }
+    }
+
+    /// For `blockraft-raft-blocks`: waits until a majority of the voters has all blocks that were listed before the call.
+    #[doc(hidden)]
+    pub async fn until_blocks_are_replicated(&self) -> Result<(), Error> {
+        let running = self.with_fresh_membership().await?;
+        let voters = running.membership().voters.into_keys().collect();
+        self.until_stopped(running.until_complete(&Holders { voters, ..Holders::default() })).await
     }
 
     /// The members, with all changes that were finished before this call.
@@ -253,7 +283,7 @@ impl<A: App> RaftNode<A> {
         &self.0.shared
     }
 
-    async fn timed_write(&self, call: Result<(Call, u32), Error>) -> Result<Replies<A::Reply>, Error> {
+    async fn timed_write(&self, call: Result<(Call, Needs), Error>) -> Result<Replies<A::Reply>, Error> {
         let timer = self.shared().observer.request(RequestKind::Write);
         timer.end(match call {
             Ok(call) => self.write(call).await,
@@ -261,7 +291,7 @@ impl<A: App> RaftNode<A> {
         })
     }
 
-    async fn write(&self, (call, version): (Call, u32)) -> Result<Replies<A::Reply>, Error> {
+    async fn write(&self, (call, Needs { version, addition }): (Call, Needs)) -> Result<Replies<A::Reply>, Error> {
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
         unless_fenced(ErrorKind::Unavailable)?;
@@ -270,11 +300,18 @@ impl<A: App> RaftNode<A> {
             // Boxed, to keep the future of every other command small.
             Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
         }
+        if let Some(addition) = addition {
+            let running = match self.if_running() {
+                Some(running) => running,
+                None => Box::pin(self.in_time(shared.running())).await?,
+            };
+            running.admit_blocks(addition)?;
+        }
         let replies = shared.writes.write(call, deadline).await.map_err(|error| shared.explain(error))?;
         unless_fenced(ErrorKind::Unknown).map(|()| replies)
     }
 
-    async fn write_all(&self, call: Option<Result<(Call, u32), Error>>) -> Result<Vec<A::Reply>, Error> {
+    async fn write_all(&self, call: Option<Result<(Call, Needs), Error>>) -> Result<Vec<A::Reply>, Error> {
         let Some(call) = call else { return Ok(Vec::new()) };
         let (mut replies, last) = self.timed_write(call).await?;
         replies.push(last);
@@ -312,16 +349,33 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// Encodes commands, and returns the version that they need. A command that can't be decoded would stop every member.
-fn encode_call<A: App>(first: &A::Command, mut later: impl Iterator<Item = A::Command>) -> Result<(Call, u32), Error> {
+/// What the members must offer for a call's commands.
+#[derive(Clone, Copy, Default)]
+struct Needs {
+    version: u32,
+    addition: Option<BlockAddition>,
+}
+
+impl Needs {
+    fn and<A: App>(self, command: &A::Command) -> Self {
+        let addition = self.addition.max(A::block_addition(command));
+        Self { version: self.version.max(A::command_version(command)), addition }
+    }
+}
+
+/// Encodes commands, and returns what they need. A command that can't be decoded would stop every member.
+fn encode_call<A: App>(
+    first: &A::Command,
+    mut later: impl Iterator<Item = A::Command>,
+) -> Result<(Call, Needs), Error> {
     let invalid = |error| ErrorKind::Invalid.saying(error);
     let mut call = Call { bytes: encode_readable(first).map_err(invalid)?, splits: Vec::new() };
-    let mut version = A::command_version(first);
+    let mut needs = Needs::default().and::<A>(first);
     while call.size() <= COMMAND_BYTES_MAX {
-        let Some(command) = later.next() else { return Ok((call, version)) };
+        let Some(command) = later.next() else { return Ok((call, needs)) };
         call.splits.push(call.bytes.len());
         call.bytes = append_readable(&command, call.bytes).map_err(invalid)?;
-        version = version.max(A::command_version(&command));
+        needs = needs.and::<A>(&command);
     }
     Err(ErrorKind::TooLarge.saying(match (call.splits.len(), call.size()) {
         (0, bytes) => format!("the command has {bytes} bytes, and the limit is {COMMAND_BYTES_MAX}: split it"),

@@ -91,7 +91,9 @@ impl<A: App> Opened<A> {
             let named = files.replace(FROM_BACKUP, &[]).and_then(|()| files.rename(RESTORING, SNAPSHOT));
             named.map_err(self.unwritable())?;
         }
-        self.applied = load(&mut self.app, files, &self.schema).map_err(|error| unreadable(files, error))?;
+        let log = self.log.reader();
+        self.applied =
+            load(&mut self.app, files, &self.schema, log.as_ref()).map_err(|error| unreadable(files, error))?;
         let Some(applied) = &self.applied else { return Ok(()) };
         if !has_group {
             return Err(lost(files, "the storage is empty, but the application's database isn't"));

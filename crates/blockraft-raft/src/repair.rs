@@ -4,17 +4,20 @@
 
 use core::fmt;
 use core::pin::Pin;
+use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use blockraft_transport::{Bulk, Transport};
 use blockraft_types::NodeId;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 
+use crate::block_hooks::BlockReport;
 use crate::message::Message;
 use crate::storage::files::{Files, with_files};
 
@@ -23,8 +26,10 @@ use crate::storage::files::{Files, with_files};
 pub struct Repairer {
     pub(crate) respond: Respond,
     pub(crate) run: Box<dyn FnOnce(Peers) -> Boxed<'static, io::Error> + Send>,
+    pub(crate) blocks: Option<(ReportBlocks, Arc<OnceLock<String>>)>,
 }
 
+pub(crate) type ReportBlocks = Arc<dyn Fn() -> BlockReport + Send + Sync>;
 type Respond = Arc<dyn Fn(&[u8]) -> Bytes + Send + Sync>;
 pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
@@ -35,7 +40,18 @@ impl Repairer {
         respond: impl Fn(&[u8]) -> Bytes + Send + Sync + 'static,
         run: impl FnOnce(Peers) -> F + Send + 'static,
     ) -> Self {
-        Self { respond: Arc::new(respond), run: Box::new(|peers| Box::pin(run(peers))) }
+        Self { respond: Arc::new(respond), run: Box::new(|peers| Box::pin(run(peers))), blocks: None }
+    }
+
+    /// Adds the store's report, which must not block. Once `read_failure` is set, the results of reads are discarded.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_blocks(
+        self,
+        report: impl Fn() -> BlockReport + Send + Sync + 'static,
+        read_failure: Arc<OnceLock<String>>,
+    ) -> Self {
+        Self { blocks: Some((Arc::new(report), read_failure)), ..self }
     }
 }
 
@@ -44,26 +60,47 @@ impl Repairer {
 pub struct Peers {
     group: Arc<dyn Group>,
     files: Arc<dyn Files>,
-    /// The token of the last request, and the responses.
-    exchange: tokio::sync::Mutex<(u64, mpsc::Receiver<Response>)>,
+    next_token: AtomicU64,
+    responses: Arc<Responses>,
+    /// A peer serves one request of this member at a time.
+    turns: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
 }
 
-pub(crate) struct Response {
-    pub(crate) from: NodeId,
-    pub(crate) token: u64,
-    /// `None` while the peer is still sending it.
-    pub(crate) body: Option<Bytes>,
+/// The open request to each peer, with its token.
+#[derive(Default)]
+pub(crate) struct Responses(Mutex<BTreeMap<NodeId, (u64, mpsc::Sender<Option<Bytes>>)>>);
+
+impl Responses {
+    /// `body` is `None` while the peer is still sending it. The request is repeated if this drops the response.
+    pub(crate) fn deliver(&self, from: NodeId, token: u64, body: Option<Bytes>) {
+        if let Some((_, sender)) = self.0.lock().get(&from).filter(|(open, _)| *open == token) {
+            drop(sender.try_send(body));
+        }
+    }
+
+    fn expect(&self, peer: NodeId, token: u64) -> mpsc::Receiver<Option<Bytes>> {
+        let ((sender, receiver), mut open) = (mpsc::channel(NOTICES_MAX), self.0.lock());
+        open.retain(|_, (_, sender)| !sender.is_closed());
+        open.insert(peer, (token, sender));
+        receiver
+    }
 }
 
 impl Peers {
     /// The tokens of the requests follow the random number `token`.
-    pub(crate) fn new(
-        group: Arc<dyn Group>,
-        files: Arc<dyn Files>,
-        token: u64,
-        responses: mpsc::Receiver<Response>,
-    ) -> Self {
-        Self { group, files, exchange: (token, responses).into() }
+    pub(crate) fn new(group: Arc<dyn Group>, files: Arc<dyn Files>, token: u64, responses: Arc<Responses>) -> Self {
+        Self { group, files, next_token: token.into(), responses, turns: Mutex::default() }
+    }
+
+    /// All other members, connected or not.
+    #[must_use]
+    pub fn others(&self) -> Vec<NodeId> {
+        self.group.others()
+    }
+
+    /// Tells waiting readers that the store's report has changed, and the peers too if that `is_urgent`.
+    pub fn announce(&self, is_urgent: bool) {
+        self.group.announce(is_urgent);
     }
 
     /// The members that can take a request now.
@@ -100,17 +137,22 @@ impl Peers {
 
     /// The response of `peer`; `None` if it disconnects, or is silent for the request timeout.
     pub async fn ask(&self, peer: NodeId, request: Vec<u8>) -> Option<Bytes> {
-        let (token, responses) = &mut *self.exchange.lock().await;
-        *token = token.wrapping_add(1);
-        let (message, mut heard) = (Message::Repair { token: *token, request }, Instant::now());
+        let turn = {
+            let mut turns = self.turns.lock();
+            turns.retain(|_, turn| 1 < Arc::strong_count(turn));
+            Arc::clone(turns.entry(peer).or_default())
+        };
+        let _turn = turn.lock().await;
+        let token = self.next_token.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
+        let mut responses = self.responses.expect(peer, token);
+        let (message, mut heard) = (Message::Repair { token, request }, Instant::now());
         while heard.elapsed() < self.group.request_timeout() && self.connected().contains(&peer) {
             message.send(peer, self.group.transport());
             let receive = async {
                 loop {
                     match responses.recv().await? {
-                        response if (response.from, response.token) != (peer, *token) => {}
-                        Response { body: None, .. } => heard = Instant::now(),
-                        Response { body, .. } => return body,
+                        None => heard = Instant::now(),
+                        body => return body,
                     }
                 }
             };
@@ -127,7 +169,9 @@ pub(crate) trait Group: Send + Sync {
     fn transport(&self) -> &dyn Transport;
     fn request_timeout(&self) -> Duration;
     fn connected(&self) -> Vec<NodeId>;
+    fn others(&self) -> Vec<NodeId>;
     fn caught_up(&self) -> Boxed<'_, ()>;
+    fn announce(&self, is_urgent: bool);
 }
 
 /// Serves the requests of the other members, one at a time for each.
@@ -204,6 +248,9 @@ impl fmt::Debug for Peers {
 
 /// The wire version that introduced these requests.
 const REPAIR_SINCE: u16 = 3;
+
+/// Notices of a transfer that may wait in front of the response.
+const NOTICES_MAX: usize = 8;
 
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
 

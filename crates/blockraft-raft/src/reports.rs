@@ -31,8 +31,19 @@ impl<A: App> Group for Running<A> {
         self.peers().into_iter().filter(|peer| peer.connected).map(|peer| peer.id).collect()
     }
 
+    fn others(&self) -> Vec<NodeId> {
+        self.membership().members().map(|(id, _)| id).filter(|id| *id != self.driver.node()).collect()
+    }
+
     fn caught_up(&self) -> Boxed<'_, ()> {
         Box::pin(self.catch_up())
+    }
+
+    fn announce(&self, is_urgent: bool) {
+        self.state.wake_waiters();
+        if is_urgent {
+            self.health.news.notify_one();
+        }
     }
 }
 
@@ -62,6 +73,7 @@ impl<A: App> Running<A> {
             let is_silent = report.is_some() && last_contact.is_some_and(|silence| SILENCE_MAX < silence);
             let connected = process.is_some() && !is_silent;
             let goal = report.filter(|_| connected).map_or(committed, |report| report.committed);
+            let blocks = table.blocks.get(&id).filter(|(from, _)| process.is_none_or(|process| process == *from));
             let last_applied = report.map(|report| report.status.applied);
             PeerHealth {
                 id,
@@ -75,6 +87,7 @@ impl<A: App> Running<A> {
                 match_index: progress.get(&id).map(|progress| progress.match_index),
                 app_version: report.map(|report| report.status.app_version),
                 snapshot_error,
+                blocks: blocks.map(|(_, health)| *health),
             }
         };
         membership.members().map(|(id, _)| id).filter(|id| *id != self.driver.node()).map(describe).collect()
@@ -118,8 +131,10 @@ impl<A: App> Running<A> {
         loop {
             // Not only to members: a new member may not know the current membership yet.
             let status = Message::Status(self.own_status());
+            let blocks =
+                self.block_report.is_some().then(|| Message::Blocks { status: self.block_status(), answers: None });
             for peer in self.transport.peers().into_iter().filter_map(|link| link.connected) {
-                status.send(peer.node, self.transport.as_ref());
+                blocks.iter().chain([&status]).for_each(|message| message.send(peer.node, self.transport.as_ref()));
             }
             outages.update(self.peers().iter().map(|peer| (peer.id, peer.connected)), self.transport.as_ref());
             let _news_or_due = timeout(STATUS_INTERVAL, self.health.news.notified()).await;
@@ -132,6 +147,8 @@ impl<A: App> Running<A> {
         let (versions, mut table) = (&self.health.versions, self.health.table.lock());
         table.contacts =
             membership.members().map(|(id, _)| (id, table.contacts.remove(&id).unwrap_or_default())).collect();
+        table.blocks.retain(|id, _| membership.incarnation(*id).is_some());
+        table.block_answers.retain(|id, _| membership.incarnation(*id).is_some());
         table.failures.retain(|_, (at, _)| at.elapsed() < FAILURE_AGE_MAX);
         let failures = table.failures.values().map(|(_, failure)| failure.clone()).collect();
         Status { applied, app_version: versions.own, group_version: versions.group(), failures }

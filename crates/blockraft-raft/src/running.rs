@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_driver::{DriverHandle, RoleStatus};
 use blockraft_peers::{MembersError, MembersObstacle, ReadIndexAsker, Requests, VoterGoal};
 use blockraft_transport::{Peer, PeerAddress, Transport};
-use blockraft_types::{ChangeRefusal, Incarnation, LogIndex, Membership, MembershipChange, NodeId};
+use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, MembershipChange, NodeId};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
@@ -17,6 +17,7 @@ use crate::health::Health;
 use crate::machine::{Machine, MachineHandle};
 use crate::message::Failure;
 use crate::outbox::SparingOutbox;
+use crate::repair::ReportBlocks;
 use crate::state::State;
 use crate::transfer::gate::{Gate, Transfers};
 
@@ -34,6 +35,11 @@ pub(crate) struct Running<A: App> {
     pub(crate) machine: MachineHandle<A>,
     pub(crate) health: Health,
     pub(crate) request_timeout: Duration,
+    pub(crate) boot: BootNonce,
+    /// `None` for an application without a block store.
+    pub(crate) block_report: Option<ReportBlocks>,
+    /// Whether the application can restore a snapshot without blocks.
+    pub(crate) accepts_lists: bool,
 }
 
 impl<A: App> Running<A> {

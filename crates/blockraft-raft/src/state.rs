@@ -4,7 +4,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 
 use blockraft_log::Anchor;
 use parking_lot::{Mutex, RwLock};
@@ -27,6 +27,8 @@ pub(crate) struct State<A> {
     busy_since: Mutex<Option<Instant>>,
     /// Set before a shutdown, which waits for no full snapshot and no restore.
     pub(crate) is_stopping: AtomicBool,
+    /// See [`Repairer::with_blocks`](crate::Repairer::with_blocks).
+    pub(crate) read_failure: OnceLock<Arc<OnceLock<String>>>,
 }
 
 pub(crate) struct Replica<A> {
@@ -36,8 +38,8 @@ pub(crate) struct Replica<A> {
 
 impl<A: App> State<A> {
     pub(crate) fn new(has_apply_thread: bool) -> Self {
-        let (replica, changed, held_up, busy_since, is_stopping) = Default::default();
-        Self { replica, has_apply_thread, changed, held_up, busy_since, is_stopping }
+        let (replica, changed, held_up, busy_since, is_stopping, read_failure) = Default::default();
+        Self { replica, has_apply_thread, changed, held_up, busy_since, is_stopping, read_failure }
     }
 
     pub(crate) fn set(&self, replica: Option<Replica<A>>) {
@@ -51,7 +53,7 @@ impl<A: App> State<A> {
             let changed = self.changed.notified();
             if let Some(place) = if self.has_apply_thread { self.replica.try_read() } else { Some(self.replica.read()) }
             {
-                return place.as_ref().map(|replica| read(&replica.app));
+                return place.as_ref().map(|replica| read(&replica.app)).filter(|_| self.is_readable());
             }
             turn.replace(self.held_up.lock().get_or_insert_with(mpsc::channel).0.clone());
             changed.await;
@@ -69,7 +71,17 @@ impl<A: App> State<A> {
         }
         let state = Arc::clone(self);
         let done = spawn_blocking(move || Some(read(&state.replica.try_read_for(timeout)?.as_ref()?.app))).await;
-        done.unwrap_or_else(|error| error.try_into_panic().map_or(None, |panic| resume_unwind(panic)))
+        let read = done.unwrap_or_else(|error| error.try_into_panic().map_or(None, |panic| resume_unwind(panic)));
+        read.filter(|_| self.is_readable())
+    }
+
+    fn is_readable(&self) -> bool {
+        self.read_failure.get().is_none_or(|failure| failure.get().is_none())
+    }
+
+    /// Makes [`wait_for`](Self::wait_for) look again, although no command has changed the state.
+    pub(crate) fn wake_waiters(&self) {
+        self.changed.notify_waiters();
     }
 
     /// Calls `found` now and after each change, until it returns a value.

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_peers::{VoterGoal, VoterLink, VotersError};
-use blockraft_types::{LogIndex, NodeId};
+use blockraft_peers::{MembersError, MembersObstacle, VoterGoal, VoterLink, VotersError};
+use blockraft_types::{ChangeRefusal, LogIndex, NodeId};
+use tokio::time::timeout;
 
 use crate::app::App;
+use crate::completeness::Holders;
 use crate::error::{Error, ErrorKind};
 use crate::message::Message;
 use crate::node::RaftNode;
@@ -16,7 +18,8 @@ impl<A: App> RaftNode<A> {
     /// Makes exactly the members `ids` the voters, in one joint-consensus step. Works on every member.
     ///
     /// Listed learners are promoted once they have caught up, and the call waits for as long as they stay connected.
-    /// Unlisted voters become learners, and a demoted leader hands over. Nobody is removed.
+    /// Unlisted voters become learners, and a demoted leader hands over. Nobody is removed. With a replicated block store, the
+    /// call waits for blocks as [`add_member`](Self::add_member) and [`remove_member`](Self::remove_member) do.
     ///
     /// # Errors
     /// [`ErrorKind::Invalid`] if `ids` is empty or names a non-member, [`ErrorKind::Conflict`] if another call changed
@@ -40,7 +43,7 @@ impl<A: App> RaftNode<A> {
     /// Makes the voter `id` a learner, and leaves the other members as they are. Works on every member.
     ///
     /// A demoted leader hands over. For a learner, the call does nothing. [`add_member`](Self::add_member) promotes the
-    /// member again.
+    /// member again. With a replicated block store, the call waits for blocks as [`remove_member`](Self::remove_member) does.
     ///
     /// During a demotion, [`members`](Self::members) lists the member in both `outgoing` and `learners`. An unfinished
     /// `add_member` call on a member that runs blockraft 0.4.0 can promote a demoted member again.
@@ -57,6 +60,68 @@ impl<A: App> RaftNode<A> {
 impl<A: App> Running<A> {
     /// Returns once a committed configuration meets `goal`. This member's configuration must be fresh.
     pub(crate) async fn change_voters(&self, goal: &VoterGoal) -> Result<(), Error> {
+        if self.block_report.is_none() {
+            return self.request_voters(goal).await;
+        }
+        loop {
+            let before = self.membership();
+            let voters = BTreeSet::from_iter(before.voters.keys().copied());
+            let (named, wanted) = match goal {
+                VoterGoal::Promote(id) => ([*id].into(), &voters | &[*id].into()),
+                VoterGoal::Demote(id) => ([*id].into(), &voters - &[*id].into()),
+                VoterGoal::Exactly(ids) => (ids.clone(), ids.clone()),
+                _ => return Err(ErrorKind::Invalid.saying("unknown voter change")),
+            };
+            if let Some(node) = named.into_iter().find(|id| before.incarnation(*id).is_none()) {
+                return Err(change_error(MembersError::Refused(ChangeRefusal::NotAMember { node })));
+            }
+            if before.is_joint() {
+                self.finish_change().await?;
+                continue;
+            }
+            let remaining = if wanted.is_superset(&voters) { BTreeSet::new() } else { wanted.clone() };
+            self.until_complete(&Holders { promoted: &wanted - &voters, voters: remaining }).await?;
+            // Only this goal fails if another change comes first, which the check doesn't cover.
+            let (now, is_exact) = (self.membership(), matches!(goal, VoterGoal::Exactly(_)));
+            let changed = if now.voters == before.voters && !now.is_joint() || now.voters.keys().eq(&wanted) {
+                self.request_voters(&VoterGoal::Exactly(wanted)).await
+            } else {
+                Err(ErrorKind::Conflict.saying(VotersError::Conflict { voters: now.voters.into_keys().collect() }))
+            };
+            match changed {
+                Err(error) if error.kind() == ErrorKind::Conflict && !is_exact => {}
+                changed => return changed,
+            }
+        }
+    }
+
+    /// Removes `id` once a majority of the other voters has all blocks. This member's configuration must be fresh.
+    pub(crate) async fn remove_block_holder(&self, id: NodeId) -> Result<(), Error> {
+        if self.membership().incarnation(id).is_some() {
+            // A removal can't name the configuration that was checked, but a demotion does.
+            let is_voter = self.membership().is_voter(id);
+            let demoted = if is_voter { self.change_voters(&VoterGoal::Demote(id)).await } else { Ok(()) };
+            if let Err(error) = demoted
+                && error.kind() != ErrorKind::Unsupported
+                && self.membership().incarnation(id).is_some()
+            {
+                return Err(error);
+            }
+            let voters = self.membership().voters.into_keys().filter(|voter| *voter != id).collect();
+            self.until_complete(&Holders { voters, ..Holders::default() }).await?;
+        }
+        self.remove_member(id).await
+    }
+
+    /// Waits for the end of a joint configuration.
+    async fn finish_change(&self) -> Result<(), Error> {
+        let (mut memberships, within) = (self.driver.memberships(), self.request_timeout);
+        let is_finished = timeout(within, memberships.wait_for(|now| !now.membership.is_joint())).await;
+        let under_way = || change_error(MembersError::NotYet { within, reason: MembersObstacle::UnderWay });
+        is_finished.ok().and_then(Result::ok).map(drop).ok_or_else(under_way)
+    }
+
+    async fn request_voters(&self, goal: &VoterGoal) -> Result<(), Error> {
         self.requests.change_voters(goal, self).await.map_err(|error| match error {
             VotersError::Members(error) => change_error(error),
             VotersError::Conflict { .. } => ErrorKind::Conflict.saying(error),

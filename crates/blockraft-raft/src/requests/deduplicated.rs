@@ -10,7 +10,8 @@ use blockraft_types::LogIndex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::app::{App, Database, RequestTable, incomplete_batch};
+use crate::app::{App, BackgroundSync, Database, RequestTable, incomplete_batch};
+use crate::block_hooks::{BlockAddition, BlockSnapshot};
 use crate::repair::Repairer;
 use crate::requests::history::{History, Record};
 use crate::requests::request::{Key, Request, RequestError};
@@ -190,6 +191,18 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
     fn stored_reply(&self) -> Option<StoredType> {
         Some(StoredType::of::<A::Reply>())
     }
+
+    fn block_snapshot(&self, kind: BlockSnapshot) -> Option<Snapshot> {
+        self.app.block_snapshot(kind).map(|inner| self.with_history(inner))
+    }
+
+    fn salvage(&mut self, requests: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
+        self.app.salvage(&mut requests.map(|request| request.command))
+    }
+
+    fn block_addition(request: &Self::Command) -> Option<BlockAddition> {
+        A::block_addition(&request.command)
+    }
 }
 
 /// The stored position names the keys that the request table must have, so a start detects lost records.
@@ -222,6 +235,10 @@ impl<A: App> Database for Deduplicated<A> {
 
     fn sync(&mut self) -> io::Result<()> {
         database(&mut self.app)?.sync()
+    }
+
+    fn background_sync(&mut self) -> Option<BackgroundSync> {
+        self.app.database()?.background_sync()
     }
 }
 

@@ -3,6 +3,7 @@
 use core::fmt::Write;
 use std::io;
 
+use blockraft_log::LogStore;
 use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, NodeId, Sequence, Term};
 
 use crate::app::App;
@@ -93,7 +94,14 @@ fn all_formats_have_their_golden_bytes() {
     assert!(text == include_str!("golden.txt"), "\n{text}");
 
     let (mut list, mut record) = (List::default(), applied.to_record().unwrap());
-    assert_eq!(load(&mut list, files.as_ref(), &schema).unwrap().unwrap().to_record().unwrap(), record);
+    assert_eq!(
+        load(&mut list, files.as_ref(), &schema, &*MemoryStorage::new().open().1.reader())
+            .unwrap()
+            .unwrap()
+            .to_record()
+            .unwrap(),
+        record
+    );
     assert_eq!(list.numbers, [1, 300]);
     assert_eq!(Applied::of_record(&record).unwrap().executed(node), BATCH.sequence);
     record[0] += 1;

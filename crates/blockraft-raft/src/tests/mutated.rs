@@ -2,6 +2,7 @@
 
 use std::io;
 
+use blockraft_log::LogStore;
 use blockraft_test_inputs::check_parser;
 use blockraft_types::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
 use xxhash_rust::xxh3::xxh3_128;
@@ -98,14 +99,14 @@ fn mutated_backups_start_in_a_later_term() {
 
 #[test]
 fn mutated_snapshot_and_identity_files_load_no_more_than_they_hold() {
-    let (files, _) = MemoryStorage::new().open();
+    let (files, log) = MemoryStorage::new().open();
     let schema = Schema::new(&List::default(), Vec::new());
     let samples = ["snapshot", "identity"].map(golden);
     check_parser(&samples.each_ref().map(|file| &file[..file.len() - 16]), |covered| {
         files.replace(SNAPSHOT, &[covered, &xxh3_128(covered).to_le_bytes()].concat()).unwrap();
         checked_file::verify(files.as_ref(), SNAPSHOT).unwrap();
         let mut list = List::default();
-        let is_snapshot = load(&mut list, files.as_ref(), &schema).is_ok();
+        let is_snapshot = load(&mut list, files.as_ref(), &schema, &*log.reader()).is_ok();
         assert!(5 * list.numbers.len() <= covered.len(), "an item has a length of four bytes, and a value");
         is_snapshot || checked_file::open::<Identity>(files.as_ref(), SNAPSHOT).is_ok()
     });

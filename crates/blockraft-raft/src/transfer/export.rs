@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::app::App;
+use crate::block_hooks::BlockSnapshot;
 use crate::cancellable::cancellable;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
@@ -27,6 +28,7 @@ pub(crate) struct Export<A: App> {
     pub(crate) running: Arc<Running<A>>,
     pub(crate) files: Arc<dyn Files>,
     pub(crate) peer: NodeId,
+    pub(crate) accepts_list: bool,
     /// The peer's newest request. The peer repeats it while waiting.
     pub(crate) requests: watch::Receiver<Fetch>,
 }
@@ -107,8 +109,11 @@ impl<A: App> Export<A> {
             counted.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
             !cancelled.is_closed() && !counted.is_outrun.load(Ordering::Relaxed)
         };
+        // An earlier release would promote the receiver before it has the blocks.
+        let is_list = self.accepts_list && !self.running.has_earlier_release();
         let write = move |files: &dyn Files| {
-            let (mut header, snapshot) = state.freeze()?;
+            let list = state.freeze_with(|app| is_list.then(|| app.block_snapshot(BlockSnapshot::List)).flatten())?;
+            let (mut header, snapshot) = list.map_or_else(|| state.freeze(), Ok)?;
             header.is_installed = true;
             let (snapshot, items) = observe(snapshot);
             let length = checked_file::write(files, &name, &header, cancellable(snapshot, is_wanted))?;

@@ -14,6 +14,7 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::applied::Applied;
+use crate::completeness::BLOCKS_SINCE;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
 use crate::storage::checked_file;
@@ -76,7 +77,7 @@ impl<A: App> Import<A> {
         }
         let mut install = core::pin::pin!(self.install());
         loop {
-            Message::Fetch(fetch).send(source, self.running.transport.as_ref());
+            self.request(source, fetch);
             if let Ok(installed) = timeout(REPEAT_INTERVAL, &mut install).await {
                 return installed;
             }
@@ -92,7 +93,7 @@ impl<A: App> Import<A> {
             if last < self.running.driver.status().last() {
                 return None;
             }
-            Message::Fetch(wanted).send(source, self.running.transport.as_ref());
+            self.request(source, wanted);
             let answer = async {
                 loop {
                     let Chunk { from, fetch, total, body } = self.chunks.recv().await?;
@@ -107,6 +108,13 @@ impl<A: App> Import<A> {
             }
         }
         None
+    }
+
+    fn request(&self, source: NodeId, fetch: Fetch) {
+        let Running { transport, accepts_lists, .. } = self.running.as_ref();
+        let is_list = *accepts_lists && BLOCKS_SINCE <= transport.wire_version(source);
+        let message = if is_list { Message::FetchList(fetch) } else { Message::Fetch(fetch) };
+        message.send(source, transport.as_ref());
     }
 
     async fn install(&self) -> io::Result<()> {

@@ -1,0 +1,50 @@
+//! Shows the application the log entries that an installed snapshot replaces.
+//!
+//! A snapshot may omit blocks, and this member's log may hold one of the copies that made a put durable.
+
+use std::io;
+
+use blockraft_log::{LogReader, ReadError};
+use blockraft_types::{Entry, EntryKind, LogIndex};
+
+use crate::app::App;
+use crate::batch;
+use crate::snapshot::decode;
+use crate::storage::identity::GROUP;
+
+/// Passes the commands of the entries from `next` to `last` to [`App::salvage`], as far as the log has them.
+pub(crate) fn salvage<A: App>(app: &mut A, log: &dyn LogReader, mut next: LogIndex, last: LogIndex) -> io::Result<()> {
+    let mut failure = None;
+    let read = || {
+        loop {
+            match log.entries(GROUP, next, last, READ_BYTES) {
+                Ok(entries) => {
+                    next = entries.last()?.head.position.index.next();
+                    return Some(entries);
+                }
+                Err(ReadError::Compacted { anchor, .. }) if next <= anchor.index => next = anchor.index.next(),
+                // One entry at a time, because the damaged one may be any of those that were read together.
+                Err(ReadError::Damaged { .. }) => {
+                    let intact = log.entries(GROUP, next, next, 0).unwrap_or_default();
+                    next = next.next();
+                    return Some(intact);
+                }
+                Err(ReadError::UnknownGroup { .. }) => return None,
+                Err(error) => {
+                    failure = Some(io::Error::other(error));
+                    return None;
+                }
+            }
+        }
+    };
+    app.salvage(&mut core::iter::from_fn(read).fuse().flatten().flat_map(|entry| commands::<A>(&entry)))?;
+    failure.map_or(Ok(()), Err)
+}
+
+/// Skips what this program can't decode, since such an entry may never have been committed.
+fn commands<A: App>(entry: &Entry) -> Vec<A::Command> {
+    let decoded = (entry.head.kind == EntryKind::Command).then(|| batch::decode(&entry.body).ok()).flatten();
+    decoded.into_iter().flat_map(|(_, encoded)| encoded).filter_map(|bytes| decode(bytes.ok()?).ok()).collect()
+}
+
+const READ_BYTES: u64 = 4 << 20;
