@@ -4,11 +4,20 @@ use core::error::Error;
 use core::fmt::Display;
 use std::io;
 
+use blockraft_blocks::store::WriteError;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::key::Key;
+
+/// What a command does to a block.
+pub(crate) enum Effect<Block> {
+    Put(Block),
+    Delete,
+    /// Lists a block that members find in their stores, or fetch.
+    Adopt,
+}
 
 /// A user's store, with the types and formats of its API.
 pub(crate) trait Backend: Send + Sync + 'static {
@@ -16,27 +25,45 @@ pub(crate) trait Backend: Send + Sync + 'static {
     type Block: Send + Sync;
     type Command: Serialize + DeserializeOwned + Send + 'static;
 
-    /// The first byte of a full snapshot. A local snapshot has the next number.
+    /// The first byte of a full snapshot. The other formats are counted from it.
     const SNAPSHOT_FORMAT: u8;
 
     fn parse(key: &Key) -> io::Result<Self::Id>;
     fn verify(id: Self::Id, bytes: Bytes) -> Option<Self::Block>;
+    /// Verifies the blocks of commands, unless decoding them did.
+    fn verify_all(blocks: &[Self::Block]) -> io::Result<()>;
     fn bytes(block: &Self::Block) -> &Bytes;
     /// `block` was read with [`get`](Self::get).
     fn put_command(block: Self::Block) -> Self::Command;
-    /// The key of a command, and its block if it is a put.
-    fn split(command: Self::Command) -> (Key, Option<Self::Block>);
+    fn delete_command(id: Self::Id) -> Self::Command;
+    fn split(command: Self::Command) -> (Key, Effect<Self::Block>);
 
     /// Verifies the block. `None` without an intact copy.
     fn get(&self, id: Self::Id) -> impl Future<Output = io::Result<Option<Self::Block>>> + Send;
     fn has_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<Vec<bool>>>;
-    /// Never stores an unverified block, and replaces damaged copies.
+    /// Stores verified blocks, and replaces damaged copies.
     fn put_many(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<()>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;
 }
 
-pub(crate) fn store_failed(error: &dyn Error) -> io::Error {
+/// The error has the kind [`io::ErrorKind::StorageFull`] if one of its causes is a lack of space.
+pub(crate) fn store_failed(error: &(dyn Error + 'static)) -> io::Error {
+    let kind = if is_full(error) { io::ErrorKind::StorageFull } else { io::ErrorKind::Other };
+    io::Error::new(kind, with_causes("the block store failed", error))
+}
+
+fn is_full(error: &(dyn Error + 'static)) -> bool {
+    let is_full_disk = |error: &io::Error| {
+        matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+            || error.get_ref().is_some_and(|inner| is_full(inner))
+    };
+    error.downcast_ref().is_some_and(is_full_disk)
+        || matches!(error.downcast_ref(), Some(WriteError::Full { .. }))
+        || error.source().is_some_and(is_full)
+}
+
+pub(crate) fn with_causes(what: &str, error: &dyn Error) -> String {
     let causes = core::iter::successors(error.source(), |cause| (*cause).source());
-    io::Error::other(causes.fold(format!("the block store failed: {error}"), |all, cause| format!("{all}: {cause}")))
+    causes.fold(format!("{what}: {error}"), |all, cause| format!("{all}: {cause}"))
 }

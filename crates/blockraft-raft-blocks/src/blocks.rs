@@ -6,27 +6,30 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, Page};
-use blockraft_raft::{App, LogIndex, Repairer, Snapshot, SnapshotReader};
+use blockraft_raft::{App, BlockAddition, BlockSnapshot, Database, LogIndex, Repairer, Snapshot, SnapshotReader};
+use blockraft_table::Table;
 use bytes::Bytes;
 
-use crate::backend::{Backend, store_failed};
+use crate::backend::{Backend, Effect, store_failed};
 use crate::command::Command;
+use crate::flush::Handle;
 use crate::key::Key;
-use crate::replica::{Replica, apply_one, needs_restart};
+use crate::replica::{Replica, needs_restart};
+use crate::rows::Set;
 
 /// The [`App`] that replicates a [`BlockStore`]. For a store that is keyed by CID, use [`CidBlocks`](crate::CidBlocks).
 ///
 /// The replicated state is the set of blocks that commands have put and not deleted. Replies and reads depend on that
 /// set alone, so the store may hold [other blocks](Self::untracked). Give each member its own store, and delete
 /// replicated blocks only by commands. The store's calls run in the context of the tokio runtime in which the value was
-/// created, if there is one. A failed write stops the member.
+/// created, if there is one. A failed write stops the member, unless the store is only full.
 ///
 /// # Panics
 ///
 /// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
 /// store has to wait while an `in_memory` member runs on a current-thread runtime.
 #[doc(alias = "ReplicatedBlockStore")]
-pub struct Blocks(Arc<Replica<Arc<dyn BlockStore>>>);
+pub struct Blocks(Handle<Arc<dyn BlockStore>>);
 
 impl Blocks {
     /// Replicates a store that may lose its blocks, like [`CidBlocks::volatile`](crate::CidBlocks::volatile).
@@ -38,7 +41,7 @@ impl Blocks {
     /// As [`new`](Self::new), for a caller that keeps a handle, for example to close the store after the shutdown.
     #[must_use]
     pub fn shared(store: Arc<dyn BlockStore>) -> Self {
-        Self(Replica::new(store, false))
+        Self(Handle(Replica::new(store, false)))
     }
 
     /// Replicates a store on disk without a second copy, like [`CidBlocks::durable`](crate::CidBlocks::durable).
@@ -46,7 +49,15 @@ impl Blocks {
     /// An existing member can switch from [`new`](Self::new) at a restart. Release 0.4.0 can't open its directory then.
     #[must_use]
     pub fn durable(store: Arc<dyn BlockStore>) -> Self {
-        Self(Replica::new(store, true))
+        Self(Handle(Replica::new(store, true)))
+    }
+
+    /// As [`durable`](Self::durable), with the block list in `table`, like [`CidBlocks::on_disk`](crate::CidBlocks::on_disk).
+    ///
+    /// # Errors
+    /// The table failed, or holds other data.
+    pub fn on_disk(store: Arc<dyn BlockStore>, table: impl Table) -> io::Result<Self> {
+        Ok(Self(Handle(Replica::open(store, Arc::new(table))?)))
     }
 
     /// Reads and verifies this member's copy of a replicated block. It waits for the store, so call it in
@@ -82,13 +93,18 @@ impl Blocks {
 
     /// The replicated blocks in the order of their multihashes, beginning behind `after`.
     pub fn list(&self, after: Option<Multihash>) -> impl Iterator<Item = Multihash> {
-        self.0.list(after.as_ref().map(key))
+        self.0.list(Set::Listed, after.as_ref().map(key))
     }
 
     /// See [`CidBlocks::missing_blocks`](crate::CidBlocks::missing_blocks).
     #[must_use]
     pub fn missing_blocks(&self) -> Option<usize> {
         self.0.missing_blocks()
+    }
+
+    /// See [`CidBlocks::list_missing`](crate::CidBlocks::list_missing).
+    pub fn list_missing(&self, after: Option<Multihash>) -> impl Iterator<Item = Multihash> {
+        self.0.list(Set::Missing, after.as_ref().map(key))
     }
 
     /// A page of the blocks in this member's store that aren't replicated. Even an empty page may have a next one.
@@ -118,7 +134,7 @@ impl App for Blocks {
     type Reply = bool;
 
     fn apply(&mut self, command: Command) -> bool {
-        apply_one(&self.0, command)
+        self.0.apply_one(command)
     }
 
     fn apply_batch(&mut self, commands: &mut dyn Iterator<Item = (LogIndex, Command)>) -> io::Result<Vec<bool>> {
@@ -126,7 +142,7 @@ impl App for Blocks {
     }
 
     fn snapshot(&self) -> Snapshot {
-        self.0.snapshot()
+        self.0.snapshot(None)
     }
 
     fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
@@ -137,8 +153,28 @@ impl App for Blocks {
         self.0.local_snapshot()
     }
 
+    fn fingerprint(&self) -> Snapshot {
+        self.0.snapshot(Some(Arc::default()))
+    }
+
     fn repairer(&self) -> Option<Repairer> {
         Some(self.0.repairer())
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        self.0.database()
+    }
+
+    fn block_snapshot(&self, kind: BlockSnapshot) -> Option<Snapshot> {
+        self.0.block_snapshot(kind)
+    }
+
+    fn salvage(&mut self, commands: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
+        self.0.salvage(commands).map_err(needs_restart)
+    }
+
+    fn block_addition(command: &Self::Command) -> Option<BlockAddition> {
+        matches!(command, Command::Put(_)).then_some(BlockAddition::Put)
     }
 }
 
@@ -163,6 +199,10 @@ impl Backend for Arc<dyn BlockStore> {
         Multihash::from_bytes(key.as_bytes()).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
     }
 
+    fn verify_all(_: &[Block]) -> io::Result<()> {
+        Ok(())
+    }
+
     fn verify(multihash: Multihash, bytes: Bytes) -> Option<Block> {
         Block::verify(multihash, bytes).ok()
     }
@@ -175,10 +215,14 @@ impl Backend for Arc<dyn BlockStore> {
         Command::Put(block)
     }
 
-    fn split(command: Command) -> (Key, Option<Block>) {
+    fn delete_command(multihash: Multihash) -> Command {
+        Command::Delete(multihash)
+    }
+
+    fn split(command: Command) -> (Key, Effect<Block>) {
         match command {
-            Command::Put(block) => (key(block.multihash()), Some(block)),
-            Command::Delete(multihash) => (key(&multihash), None),
+            Command::Put(block) => (key(block.multihash()), Effect::Put(block)),
+            Command::Delete(multihash) => (key(&multihash), Effect::Delete),
         }
     }
 

@@ -5,39 +5,56 @@ use core::future::ready;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{App, LogIndex, Repairer, Snapshot, SnapshotReader};
+use blockraft_raft::{
+    App, BlockAddition, BlockHealth, BlockSnapshot, Database, LogIndex, Repairer, Snapshot, SnapshotReader,
+};
+use blockraft_table::Table;
 use bytes::Bytes;
 use cid::Cid;
 use futures::stream::{self, StreamExt, TryStreamExt};
 
-use crate::backend::{Backend, store_failed};
-use crate::cid_command::{CidCommand, parse_cid, verify, verify_all};
+use crate::backend::{Backend, Effect, store_failed};
+use crate::cid_command::{CidCommand, check_hash_function, parse_cid, verify, verify_all};
 use crate::cid_store::CidStore;
+use crate::flush::Handle;
 use crate::key::Key;
-use crate::replica::{Replica, apply_one, needs_restart};
+use crate::replica::{Replica, needs_restart};
+use crate::rows::Set;
 
-/// The [`App`] that replicates a [`CidStore`]. [`CidCommand`] changes it.
+/// The [`App`] that replicates a [`CidStore`]. [`BlockNode`](crate::BlockNode) has the calls of a member, and
+/// [`CidCommand`] the commands behind them.
 ///
 /// The replicated state is the set of blocks that commands have put and not deleted. Replies and reads depend on that
 /// set alone, so the store may hold other blocks too. Give each member its own store, and delete replicated blocks only
 /// by commands. The store's calls run in the context of the tokio runtime in which the value was created, if there is
-/// one. A failed write stops the member.
+/// one. A failed write stops the member, unless the store is only full.
 ///
 /// # Panics
 ///
 /// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
 /// store has to wait while an `in_memory` member runs on a current-thread runtime.
 #[doc(alias = "ReplicatedBlockStore")]
-pub struct CidBlocks<S>(Arc<Replica<CidBackend<S>>>);
+pub struct CidBlocks<S>(pub(crate) Handle<CidBackend<S>>);
 
 impl<S: CidStore> CidBlocks<S> {
-    /// Replicates a store that keeps its blocks across restarts, once they are [flushed](CidStore::flush).
+    /// Replicates a store that keeps its blocks across restarts, once they are [flushed](CidStore::flush). The list of CIDs is
+    /// in `table`, such as `RedbTable` of `blockraft-table-redb`, so neither memory nor a restart grows with the store.
     ///
-    /// The member's directory holds only the log and the list of CIDs, and a restart continues from the last flush. If
-    /// the store was emptied or rolled back, the member refills it from the others.
+    /// A restart continues from the last flush. If the store was emptied or rolled back, the member refills it from the others.
+    /// The table belongs to the member's Raft directory: keep or delete them together. A member can switch to this constructor
+    /// at a restart, but not back.
+    ///
+    /// # Errors
+    /// The table failed, or holds other data.
+    pub fn on_disk(store: S, table: impl Table) -> io::Result<Self> {
+        Ok(Self(Handle(Replica::open(CidBackend(store), Arc::new(table))?)))
+    }
+
+    /// As [`on_disk`](Self::on_disk), with the list of CIDs in memory. Each compaction of the log writes the whole list to the
+    /// member's directory.
     #[must_use]
     pub fn durable(store: S) -> Self {
-        Self(Replica::new(CidBackend(store), true))
+        Self(Handle(Replica::new(CidBackend(store), true)))
     }
 
     /// Replicates a store that may lose its blocks, such as one in memory.
@@ -46,7 +63,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// [`durable`](Self::durable) can't become volatile.
     #[must_use]
     pub fn volatile(store: S) -> Self {
-        Self(Replica::new(CidBackend(store), false))
+        Self(Handle(Replica::new(CidBackend(store), false)))
     }
 
     /// Reads and verifies a replicated block. A damaged or missing copy is first repaired from another member.
@@ -75,10 +92,10 @@ impl<S: CidStore> CidBlocks<S> {
 
     /// The replicated blocks in the order of their CIDs' bytes, beginning behind `after`.
     pub fn list(&self, after: Option<Cid>) -> impl Iterator<Item = Cid> {
-        self.0.list(after.as_ref().map(key))
+        self.0.list(Set::Listed, after.as_ref().map(key))
     }
 
-    /// The number of replicated blocks that this member knows to be missing or damaged in its store, and is repairing.
+    /// The number of replicated blocks that this member has yet to verify, fetch or flush.
     ///
     /// `None` until a durable store has been checked after the start. That check reads no block, so it finds no
     /// damaged bytes. `RaftNode::compare_replicas` reads and repairs all blocks on every member.
@@ -87,10 +104,39 @@ impl<S: CidStore> CidBlocks<S> {
         self.0.missing_blocks()
     }
 
+    /// The blocks that this member has yet to verify or fetch, in the order of [`list`](Self::list). Those that stay here have no
+    /// intact copy on any connected member: put them again, or delete them.
+    pub fn list_missing(&self, after: Option<Cid>) -> impl Iterator<Item = Cid> {
+        self.0.list(Set::Missing, after.as_ref().map(key))
+    }
+
+    /// The number of blocks that no member has, once this member has all others.
+    pub(crate) fn lost_blocks(&self) -> Option<usize> {
+        Some(self.0.index.read().report().health).filter(BlockHealth::is_complete).map(|health| health.lost as usize)
+    }
+
+    /// Fails unless the store has each of the blocks that isn't replicated, and they can be verified.
+    pub(crate) fn check_adoptable(&self, cids: &[Cid]) -> io::Result<()> {
+        let invalid = |text| io::Error::new(io::ErrorKind::InvalidInput, text);
+        if !self.0.is_durable {
+            return Err(invalid("only a durable store can be adopted: use `put_many`".to_owned()));
+        }
+        for (cid, is_stored) in cids.iter().zip(self.0.wait(self.0.store.has_many(cids))?) {
+            check_hash_function::<S>(cid).map_err(|error| invalid(format!("block {cid}: {error}")))?;
+            if !is_stored && !self.has(cid) {
+                return Err(invalid(format!(
+                    "this member's store lacks block {cid}: adopt it at the member that has it"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Deletes blocks from this member's store, and skips those that are replicated. Call it in
     /// `RaftNode::read_blocking` with the store's own listing, to reclaim the space of deletes that the store missed.
     ///
-    /// A store misses deletes if it is rolled back, or if its member crashes while it installs a snapshot. Blocks that were in
+    /// A store misses deletes if it is rolled back, or if its list is in memory and its member crashes while it
+    /// installs a snapshot. Blocks that were in
     /// the store before the first start are untracked too, so leave those that you need out of the listing.
     ///
     /// ```rust
@@ -113,7 +159,7 @@ impl<S: CidStore> App for CidBlocks<S> {
     type Reply = bool;
 
     fn apply(&mut self, command: CidCommand<S>) -> bool {
-        apply_one(&self.0, command)
+        self.0.apply_one(command)
     }
 
     fn apply_batch(&mut self, commands: &mut dyn Iterator<Item = (LogIndex, CidCommand<S>)>) -> io::Result<Vec<bool>> {
@@ -121,7 +167,7 @@ impl<S: CidStore> App for CidBlocks<S> {
     }
 
     fn snapshot(&self) -> Snapshot {
-        self.0.snapshot()
+        self.0.snapshot(None)
     }
 
     fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
@@ -132,8 +178,28 @@ impl<S: CidStore> App for CidBlocks<S> {
         self.0.local_snapshot()
     }
 
+    fn fingerprint(&self) -> Snapshot {
+        self.0.snapshot(Some(Arc::default()))
+    }
+
     fn repairer(&self) -> Option<Repairer> {
         Some(self.0.repairer())
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        self.0.database()
+    }
+
+    fn block_snapshot(&self, kind: BlockSnapshot) -> Option<Snapshot> {
+        self.0.block_snapshot(kind)
+    }
+
+    fn salvage(&mut self, commands: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
+        self.0.salvage(commands).map_err(needs_restart)
+    }
+
+    fn block_addition(command: &Self::Command) -> Option<BlockAddition> {
+        if command.is_adoption { Some(BlockAddition::Adoption) } else { command.bytes().map(|_| BlockAddition::Put) }
     }
 }
 
@@ -147,7 +213,7 @@ fn key(cid: &Cid) -> Key {
     Key::new(&cid.to_bytes())
 }
 
-struct CidBackend<S>(S);
+pub(crate) struct CidBackend<S>(S);
 
 impl<S: CidStore> Backend for CidBackend<S> {
     type Id = Cid;
@@ -158,6 +224,10 @@ impl<S: CidStore> Backend for CidBackend<S> {
 
     fn parse(key: &Key) -> io::Result<Cid> {
         parse_cid(key.as_bytes()).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a key is not a CID"))
+    }
+
+    fn verify_all(blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+        verify_all::<S>(blocks)
     }
 
     fn verify(cid: Cid, bytes: Bytes) -> Option<(Cid, Bytes)> {
@@ -172,8 +242,13 @@ impl<S: CidStore> Backend for CidBackend<S> {
         CidCommand::verified_put(cid, bytes)
     }
 
-    fn split(CidCommand { cid, bytes, .. }: CidCommand<S>) -> (Key, Option<(Cid, Bytes)>) {
-        (key(&cid), bytes.map(|bytes| (cid, bytes)))
+    fn delete_command(cid: Cid) -> CidCommand<S> {
+        CidCommand::delete(cid)
+    }
+
+    fn split(CidCommand { cid, bytes, is_adoption, .. }: CidCommand<S>) -> (Key, Effect<(Cid, Bytes)>) {
+        let without_bytes = if is_adoption { Effect::Adopt } else { Effect::Delete };
+        (key(&cid), bytes.map_or(without_bytes, |bytes| Effect::Put((cid, bytes))))
     }
 
     async fn get(&self, cid: Cid) -> io::Result<Option<(Cid, Bytes)>> {
@@ -187,7 +262,6 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
-        verify_all::<S>(blocks)?;
         // Many stores skip the put of a key that they have, even if a power cut has torn its bytes.
         let is_damaged =
             async |cid: Cid| self.0.has(&cid).await.unwrap_or(true) && !matches!(self.get(cid).await, Ok(Some(_)));

@@ -21,6 +21,8 @@ use crate::key::Raw;
 pub struct CidCommand<S> {
     pub(crate) cid: Cid,
     pub(crate) bytes: Option<Bytes>,
+    /// Whether a command without bytes lists the block, instead of deleting it.
+    pub(crate) is_adoption: bool,
     is_verified: bool,
     store: PhantomData<fn() -> S>,
 }
@@ -53,13 +55,17 @@ impl<S: CidStore> CidCommand<S> {
     }
 
     pub(crate) const fn verified_put(cid: Cid, bytes: Bytes) -> Self {
-        Self { cid, bytes: Some(bytes), is_verified: true, store: PhantomData }
+        Self { cid, bytes: Some(bytes), is_adoption: false, is_verified: true, store: PhantomData }
     }
 
     /// Deletes a replicated block on every member.
     #[must_use]
     pub const fn delete(cid: Cid) -> Self {
-        Self { cid, bytes: None, is_verified: true, store: PhantomData }
+        Self { cid, bytes: None, is_adoption: false, is_verified: true, store: PhantomData }
+    }
+
+    pub(crate) const fn adopt(cid: Cid) -> Self {
+        Self { cid, bytes: None, is_adoption: true, is_verified: true, store: PhantomData }
     }
 
     /// The block that the command puts or deletes.
@@ -73,6 +79,19 @@ impl<S: CidStore> CidCommand<S> {
     pub const fn bytes(&self) -> Option<&Bytes> {
         self.bytes.as_ref()
     }
+}
+
+/// The CIDv1 of `bytes` with SHA2-256. `codec` is `0x55` for raw bytes, `0x70` for dag-pb or `0x71` for dag-cbor.
+#[must_use]
+#[expect(clippy::missing_panics_doc, reason = "a digest of 32 bytes always fits")]
+pub fn cid_of(codec: u64, bytes: &[u8]) -> Cid {
+    let multihash = cid::multihash::Multihash::from_bytes(Multihash::of(HashCode::Sha2_256, bytes).as_bytes());
+    Cid::new_v1(codec, multihash.expect("a digest of 32 bytes fits"))
+}
+
+/// Fails if no block could be verified against `cid`.
+pub(crate) fn check_hash_function<S: CidStore>(cid: &Cid) -> Result<(), InvalidBlock> {
+    verify::<S>(cid, &[]).or_else(|error| if error == InvalidBlock::Mismatch { Ok(()) } else { Err(error) })
 }
 
 pub(crate) fn verify<S: CidStore>(cid: &Cid, bytes: &[u8]) -> Result<(), InvalidBlock> {
@@ -109,15 +128,18 @@ impl<S: CidStore> Serialize for CidCommand<S> {
         if let Some(bytes) = self.bytes.as_ref().filter(|_| !self.is_verified) {
             verify::<S>(&self.cid, bytes).map_err(ser::Error::custom)?;
         }
-        (FORMAT, Raw(&self.cid.to_bytes()), self.bytes.as_deref().map(Raw)).serialize(serializer)
+        let format = if self.is_adoption { ADOPTION_FORMAT } else { FORMAT };
+        (format, Raw(&self.cid.to_bytes()), self.bytes.as_deref().map(Raw)).serialize(serializer)
     }
 }
 
 impl<'de, S: CidStore> Deserialize<'de> for CidCommand<S> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (format, cid, bytes) = <(u8, &[u8], Option<&[u8]>)>::deserialize(deserializer)?;
-        let cid = parse_cid(cid).filter(|_| format == FORMAT).ok_or_else(|| D::Error::custom("not a CID command"))?;
-        Ok(Self { cid, bytes: bytes.map(Bytes::copy_from_slice), is_verified: false, store: PhantomData })
+        let is_adoption = format == ADOPTION_FORMAT && bytes.is_none();
+        let cid = parse_cid(cid).filter(|_| format == FORMAT || is_adoption);
+        let cid = cid.ok_or_else(|| D::Error::custom("not a CID command"))?;
+        Ok(Self { cid, bytes: bytes.map(Bytes::copy_from_slice), is_adoption, is_verified: false, store: PhantomData })
     }
 }
 
@@ -131,6 +153,7 @@ impl<S> fmt::Debug for CidCommand<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.bytes {
             Some(bytes) => write!(f, "Put({}, {} bytes)", self.cid, bytes.len()),
+            None if self.is_adoption => write!(f, "Adopt({})", self.cid),
             None => write!(f, "Delete({})", self.cid),
         }
     }
@@ -138,5 +161,6 @@ impl<S> fmt::Debug for CidCommand<S> {
 
 /// Far from the variants of [`Command`](crate::Command), so that neither state machine accepts the other's log.
 const FORMAT: u8 = 64;
+const ADOPTION_FORMAT: u8 = 65;
 
 const IDENTITY: u64 = 0;

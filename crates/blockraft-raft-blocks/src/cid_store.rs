@@ -11,14 +11,16 @@ pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 /// Your block store on one machine, which [`CidBlocks`](crate::CidBlocks) replicates. Implement it with `async fn`.
 ///
-/// The key is the whole CID: two CIDs with the same multihash are two blocks, and deleting one must keep the other. The
+/// The key is either the whole CID or only its multihash, as in Kubo's stores. A member finds out which, by asking `has` for an
+/// unused codec, and keeps a shared copy until the last of its CIDs is deleted. The
 /// store needn't verify hashes, and a batch needn't be atomic. Reads and flushes may run beside any other call.
 #[doc(alias = "BlockStore")]
 pub trait CidStore: Send + Sync + 'static {
     /// Stores verified blocks, some of which may be present already.
     ///
-    /// The blocks are committed, so an error stops the member. If your store has limits of its own, check them before
-    /// you call `append_entry`.
+    /// If there is no space, return an [`std::io::Error`] of the kind `StorageFull`, or an error that has one as a source. The
+    /// group then refuses puts until there is. Any other error stops the member, because the blocks are committed: if your
+    /// store has limits of its own, check them before you submit a block.
     fn put_many(&self, blocks: &[(Cid, Bytes)]) -> impl Future<Output = StoreResult<()>> + Send;
 
     /// Reads a block. After an error, wrong bytes or `None`, a replicated block is repaired from another member.
@@ -32,7 +34,8 @@ pub trait CidStore: Send + Sync + 'static {
 
     /// Makes all earlier writes survive a power cut. Until then the log protects them, so they need no sync of their own.
     ///
-    /// A durable store is flushed before the log is compacted, and after every 8 MiB of puts.
+    /// That includes blocks that were in the store when it was opened, since a member that finds an intact copy fetches none. A
+    /// durable store is flushed before the log is compacted, and in the background after every 8 MiB or 8,192 blocks.
     fn flush(&self) -> impl Future<Output = StoreResult<()>> + Send;
 
     /// Adds hash functions: returns the digest of `bytes`, or `None` if you don't know the multihash `code` either.

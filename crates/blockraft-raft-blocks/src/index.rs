@@ -1,77 +1,234 @@
-//! The keys of the replicated blocks, and which of these blocks need a repair on this member.
+//! The list of replicated blocks, its frozen views, and what this member knows about its own copies.
 //!
-//! The index is in memory, at 40 bytes for a usual CID plus the tree's overhead. A store has no transactions, so its own listing
-//! can't serve as the state.
+//! A store has no transactions, so its own listing can't serve as the state.
 
-use std::collections::BTreeSet;
-use std::ops::Bound;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use blockraft_raft::{BlockHealth, BlockReport};
+use bytes::Bytes;
 
 use crate::key::Key;
+use crate::queue::Queue;
+use crate::rows::{BEYOND, Page, Rows, Set};
 
-#[derive(Default)]
 pub(crate) struct Index {
-    /// The replicated state. A store has no transactions, so its own listing can't serve as the state.
-    pub(crate) replicated: BTreeSet<Key>,
-    /// Missing or damaged blocks for which no peer was asked yet.
-    untried: BTreeSet<Key>,
-    /// The other missing or damaged blocks.
-    tried: BTreeSet<Key>,
-    /// The reads that wait for a repair; `None` while no repairer runs.
-    pub(crate) waiters: Option<Vec<(Key, Waiter)>>,
-    /// Whether a snapshot may block its thread until a repair ends.
-    pub(crate) has_threads: bool,
-    /// Whether the store may lack blocks that nobody has looked for since the start.
-    pub(crate) is_unchecked: bool,
+    pub(crate) rows: Rows,
+    pub(crate) queue: Queue,
+    /// What precedes the multihash in the keys that were listed since the start.
+    prefixes: BTreeSet<Vec<u8>>,
+    /// The frozen views by number, and whether each needs its blocks.
+    views: BTreeMap<u64, bool>,
+    next_view: u64,
+    /// Whether the deleted blocks may include some that nothing needs any more.
+    pub(crate) needs_sweep: bool,
+    /// Puts for which the store had no space. The log keeps them, because no state is made durable meanwhile.
+    unstored: BTreeMap<Key, Bytes>,
+    pub(crate) unstored_bytes: usize,
+    /// Whether the store had no space for the last fetched block.
+    pub(crate) is_full: bool,
+    pub(crate) unflushed: Unflushed,
+    pub(crate) install: Install,
+    /// The numbers of restores and of removed keys so far, which tell whether a read of the store is still valid.
+    pub(crate) restores: u64,
+    pub(crate) removals: u64,
+    pub(crate) check: Check,
+    pub(crate) progress: u64,
+    /// Whether commands have changed the rows since the last commit.
+    pub(crate) has_uncommitted: bool,
+    pub(crate) layer_rows_max: usize,
 }
 
-/// The sender of a channel. Dropping it tells a read that the repair has ended.
-pub(crate) type Waiter = Box<dyn Send>;
+/// The writes since the last flush began.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Unflushed {
+    pub(crate) bytes: usize,
+    pub(crate) blocks: usize,
+    /// The blocks that no log entry protects. They count as missing until a flush has ended.
+    pub(crate) repairs: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Install {
+    Finished,
+    /// The list is partly the old one.
+    Listing,
+    /// The blocks of the snapshot or of the old log are being stored.
+    Storing,
+}
+
+/// How far the check after a start is.
+#[derive(Clone, Copy)]
+pub(crate) struct Check {
+    /// Whether the store may lack blocks that nobody has looked for.
+    pub(crate) is_due: bool,
+    /// Whether all puts that the log had at the start are applied.
+    pub(crate) has_caught_up: bool,
+}
 
 impl Index {
-    pub(crate) fn after(&self, key: Option<&Key>) -> impl Iterator<Item = &Key> {
-        self.replicated.range((key.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
-    }
-
-    pub(crate) fn is_missing(&self, key: &Key) -> bool {
-        self.untried.contains(key) || self.tried.contains(key)
-    }
-
-    pub(crate) fn missing_count(&self) -> usize {
-        self.untried.len() + self.tried.len()
-    }
-
-    /// Returns false for a block that has been deleted meanwhile.
-    pub(crate) fn mark_missing(&mut self, key: &Key) -> bool {
-        let is_replicated = self.replicated.contains(key);
-        if is_replicated && !self.tried.contains(key) {
-            self.untried.insert(key.clone());
+    pub(crate) fn new(rows: Rows) -> Self {
+        Self {
+            check: Check { is_due: 0 < rows.count(Set::Listed), has_caught_up: false },
+            rows,
+            queue: Queue::new(),
+            prefixes: BTreeSet::new(),
+            views: BTreeMap::new(),
+            next_view: 0,
+            needs_sweep: true,
+            unstored: BTreeMap::new(),
+            unstored_bytes: 0,
+            is_full: false,
+            unflushed: Unflushed::default(),
+            install: Install::Finished,
+            restores: 0,
+            removals: 0,
+            progress: 0,
+            has_uncommitted: false,
+            layer_rows_max: LAYER_ROWS_MAX,
         }
-        is_replicated
     }
 
-    pub(crate) fn clear_missing(&mut self, key: &Key) {
-        self.untried.remove(key);
-        self.tried.remove(key);
+    /// Finds the prefixes of a stored list, with one lookup for each.
+    pub(crate) fn load_prefixes(&mut self) -> io::Result<()> {
+        let mut after = None;
+        while let Some(key) = self.rows.page(Set::Listed, after.as_ref(), 1)?.keys.first() {
+            let prefix = key.split().0;
+            self.prefixes.insert(prefix.to_vec());
+            after = Some(Key::new(&[prefix, &BEYOND].concat())).filter(|next| key < next).or_else(|| Some(key.clone()));
+        }
+        Ok(())
     }
 
-    pub(crate) fn remove(&mut self, key: &Key) {
-        self.replicated.remove(key);
-        self.clear_missing(key);
+    pub(crate) fn has(&self, key: &Key) -> io::Result<bool> {
+        self.rows.contains(Set::Listed, key)
     }
 
-    /// Takes up to `limit` keys to repair, first those for which reads wait.
-    pub(crate) fn next_repairs(&mut self, limit: usize) -> (Vec<Key>, Vec<Waiter>) {
-        let waiting = self.waiters.iter_mut().flat_map(|waiters| waiters.drain(..limit.min(waiters.len())));
-        let (mut keys, waiters): (BTreeSet<Key>, Vec<Waiter>) = waiting.unzip();
-        keys.extend(self.untried.iter().take(limit - keys.len()).cloned());
-        self.tried.extend(keys.iter().filter_map(|key| self.untried.take(key)));
-        (keys.into_iter().collect(), waiters)
+    /// Adds a key that isn't listed, or removes one that is.
+    pub(crate) fn toggle(&mut self, key: &Key, is_listed: bool) -> io::Result<()> {
+        for view in self.views.keys().copied().map(Set::Toggled) {
+            let was_toggled = self.rows.contains(view, key)?;
+            self.rows.change(view, key.clone(), !was_toggled);
+        }
+        self.rows.change(Set::Listed, key.clone(), is_listed);
+        let prefix = key.split().0;
+        if !is_listed {
+            self.removals += 1;
+            self.clear_missing(key)?;
+        } else if !self.prefixes.contains(prefix) {
+            self.prefixes.insert(prefix.to_vec());
+        }
+        Ok(())
     }
 
-    /// Queues the blocks again that no peer had, and returns one of them.
-    pub(crate) fn retry_repairs(&mut self) -> Option<Key> {
-        let example = self.tried.first().cloned();
-        self.untried.append(&mut self.tried);
-        example
+    /// The other keys with the same multihash that may be in use.
+    pub(crate) fn aliases<'a>(&'a self, key: &'a Key) -> impl Iterator<Item = Key> {
+        let (own, multihash) = key.split();
+        self.prefixes
+            .iter()
+            .filter(move |prefix| *prefix != own)
+            .map(|prefix| Key::new(&[prefix, &*multihash].concat()))
+    }
+
+    /// Whether the list or a snapshot has the block.
+    pub(crate) fn needs(&self, key: &Key) -> io::Result<bool> {
+        let mut is_needed = self.has(key)?;
+        for (view, _) in self.views.iter().filter(|(_, holds_blocks)| **holds_blocks) {
+            is_needed = is_needed || self.rows.contains(Set::Toggled(*view), key)?;
+        }
+        Ok(is_needed)
+    }
+
+    /// Freezes the list at no cost, and returns the number of the view.
+    pub(crate) fn freeze(&mut self, holds_blocks: bool) -> u64 {
+        self.next_view += 1;
+        self.views.insert(self.next_view, holds_blocks);
+        self.next_view
+    }
+
+    pub(crate) fn release(&mut self, view: u64) {
+        self.needs_sweep |= self.views.remove(&view) == Some(true);
+        self.rows.drop_set(Set::Toggled(view));
+    }
+
+    pub(crate) fn frozen_page(&self, view: u64, after: Option<&Key>, limit: usize) -> io::Result<Page> {
+        let (listed, toggled) =
+            (self.rows.page(Set::Listed, after, limit)?, self.rows.page(Set::Toggled(view), after, limit)?);
+        let next = listed.next.into_iter().chain(toggled.next).min();
+        let keys = &BTreeSet::from_iter(listed.keys) ^ &BTreeSet::from_iter(toggled.keys);
+        Ok(Page {
+            keys: keys.into_iter().take_while(|key| next.as_ref().is_none_or(|next| key <= next)).collect(),
+            next,
+        })
+    }
+
+    pub(crate) fn is_missing(&self, key: &Key) -> io::Result<bool> {
+        self.rows.contains(Set::Missing, key)
+    }
+
+    /// Queues a listed block for repair.
+    pub(crate) fn add_missing(&mut self, key: &Key) -> io::Result<()> {
+        if !self.unstored.contains_key(key) && self.rows.set(Set::Missing, key, true)? {
+            self.queue.add(key);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the block was missing.
+    pub(crate) fn clear_missing(&mut self, key: &Key) -> io::Result<bool> {
+        self.rows.set(Set::Lost, key, false)?;
+        self.rows.set(Set::Missing, key, false)
+    }
+
+    /// Records that the store has an intact copy, which the next flush makes durable.
+    pub(crate) fn set_repaired(&mut self, key: &Key) -> io::Result<()> {
+        if self.clear_missing(key)? {
+            self.unflushed.repairs += 1;
+            self.progress += 1;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_lost(&self, key: &Key) -> io::Result<bool> {
+        self.rows.contains(Set::Lost, key)
+    }
+
+    pub(crate) const fn unstored(&self) -> &BTreeMap<Key, Bytes> {
+        &self.unstored
+    }
+
+    pub(crate) fn set_unstored(&mut self, key: &Key, block: Option<Bytes>) {
+        self.unstored_bytes += block.as_ref().map_or(0, Bytes::len);
+        let earlier = match block {
+            Some(block) => self.unstored.insert(key.clone(), block),
+            None => self.unstored.remove(key),
+        };
+        self.unstored_bytes -= earlier.map_or(0, |bytes| bytes.len());
+    }
+
+    /// Whether a block that the store lacks is in no other place of this member, such as its log.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.check.has_caught_up && self.install == Install::Finished
+    }
+
+    /// Seals the recent rows, unless the log must keep a put. Returns whether it did.
+    pub(crate) fn seal(&mut self) -> io::Result<bool> {
+        let may_seal = self.unstored.is_empty();
+        if may_seal {
+            self.rows.seal()?;
+        }
+        Ok(may_seal)
+    }
+
+    pub(crate) fn report(&self) -> BlockReport {
+        let (missing, lost) = (self.rows.count(Set::Missing), self.rows.count(Set::Lost));
+        let is_known = !self.check.is_due && self.install != Install::Listing && self.rows.failure.get().is_none();
+        let mut health = BlockHealth::default();
+        health.missing = is_known.then(|| missing + self.unflushed.repairs + self.unstored.len() as u64);
+        (health.lost, health.is_full) = (lost, !self.unstored.is_empty() || self.is_full && lost < missing);
+        BlockReport { health, progress: self.progress }
     }
 }
+
+/// About 9 MiB. In a larger layer, more rows share the write of a table's page.
+const LAYER_ROWS_MAX: usize = 1 << 17;

@@ -26,6 +26,12 @@ impl Key {
             Self::Long(bytes) => bytes,
         }
     }
+
+    /// The prefix and the multihash. Only a CIDv1 has a prefix: its version, and the varint of its codec.
+    pub(crate) fn split(&self) -> (&[u8], &[u8]) {
+        let codec = self.as_bytes().strip_prefix(&[1]).and_then(|rest| rest.iter().position(|byte| *byte < 0x80));
+        self.as_bytes().split_at_checked(codec.map_or(0, |last| last + 2)).unwrap_or_default()
+    }
 }
 
 impl Ord for Key {

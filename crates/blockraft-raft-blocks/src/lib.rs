@@ -7,7 +7,7 @@
 //! | [`BlockStore`], by multihash | [`Blocks`] | [`Command`] |
 //!
 //! Every block is verified before it is stored and after it is read. A damaged or missing block is repaired from another
-//! member.
+//! member. [`BlockNode`] puts, reads, deletes and adopts blocks in one call each.
 //!
 //! # Guides
 //!
@@ -15,7 +15,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 5, built on `blockraft-raft` and `blockraft-blocks`.
+//! Layer 5, built on `blockraft-raft`, `blockraft-blocks` and `blockraft-table`.
 //!
 //! # Example
 //!
@@ -23,28 +23,58 @@
 #![doc = include_str!("../examples/block_store.rs")]
 //! ```
 //!
+//! # Why no block is lost
+//!
+//! A snapshot for a durable member has only the list of blocks, and the member fetches what it lacks afterwards. So a member may
+//! vote without having every block. These rules keep a copy of each acknowledged block on a majority of the voters:
+//!
+//! 1. **A put is acknowledged once a majority has it in the log**, and an adoption once a majority of the voters is complete.
+//! 2. **No member gives a copy up.** It compacts its log only after it has flushed the store, and not at all while a put waits
+//!    for space. Before a snapshot replaces its log, it stores and flushes the logged puts that the new list names. A copy that
+//!    several CIDs share stays until the last of them is deleted.
+//! 3. **A learner is promoted only when it is complete**: it has verified and flushed every listed block, except the lost ones.
+//! 4. **A member is demoted or removed only when a majority of the remaining voters is complete.** Only
+//!    [`force_remove_member`](blockraft_raft::RaftNode::force_remove_member) and a forced recovery skip this rule.
+//! 5. **A block is lost only if every member lists it and has no copy.** A member that is down, still replays its log, or gets a
+//!    read error says nothing about a block.
+//!
+//! Rules 3 and 4 use fresh reports from members that have applied all entries committed before the call. Later puts reach a
+//! majority of the old voters by rule 1. A new voter that misses them and needs another snapshot has fewer copies until it has
+//! fetched them, but rule 4 stops the removal of their holders. Complete doesn't mean that no copy has rotted since it was
+//! verified: [`compare_replicas`](blockraft_raft::RaftNode::compare_replicas) reads them all.
+//!
 //! # Limits
 //!
-//! Blocks pass through the log, so a block and its CID must fit into
-//! [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX). All CIDs stay in memory. While a new or lagging member
-//! receives a snapshot, it and the leader need disk space for a copy of all blocks.
+//! Blocks pass through the log, so a block and its CID must fit into [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX).
+//!
+//! A snapshot has all blocks if its sender or receiver is volatile, if a connected member runs blockraft 0.5 or earlier, or if an
+//! `App` other than [`Deduplicated`](blockraft_raft::Deduplicated) wraps the blocks. Both ends then need disk space for a copy,
+//! and a lost block fails the transfer. Such a wrapper also doesn't refuse puts when the store is full.
 
 mod backend;
 mod blocks;
 mod blockstore_adapter;
+mod calls;
 mod cid_blocks;
 mod cid_command;
 mod cid_store;
 mod command;
+mod exchange;
+mod flush;
 mod index;
 mod key;
 #[cfg(any(doc, doctest))]
 pub mod manual;
+mod queue;
+mod reads;
 mod repair;
 mod replica;
+mod restore;
+mod rows;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod writes;
 
 pub use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
 pub use bytes::Bytes;
@@ -52,7 +82,8 @@ pub use cid::Cid;
 
 pub use blocks::Blocks;
 pub use blockstore_adapter::BlockstoreAdapter;
+pub use calls::{Adopted, BlockError, BlockNode};
 pub use cid_blocks::CidBlocks;
-pub use cid_command::{CidCommand, InvalidBlock};
+pub use cid_command::{CidCommand, InvalidBlock, cid_of};
 pub use cid_store::{CidStore, StoreResult};
 pub use command::Command;

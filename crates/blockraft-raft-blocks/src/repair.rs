@@ -1,181 +1,299 @@
-//! Finds the blocks that this member's store lacks, and replaces missing and damaged blocks with those of other members.
+//! The background task of a member: it checks the store after a start, fetches the missing blocks, and flushes.
 //!
-//! A request is a list of keys. Its response has an optional block for each of the first keys. Both use postcard.
-//!
-//! The member reads a block once more, and then asks one connected peer after the other, except for those of release 0.4.0.
-//! Blocks that no peer has are requested again with backoff. No log entry protects a repaired block, so the store is flushed
-//! after each response. If a power cut tears such a block, it counts as present until the next read finds the damage.
+//! For a batch of missing blocks, the member first reads its own store, which may have been seeded with a copy. It then asks one
+//! connected peer after the other, the least busy first, while other batches go to other peers. Blocks that no peer has supplied
+//! are requested again with backoff. No log entry protects a fetched block, so it counts as missing until the store is flushed.
 //!
 //! The check after a start asks the store for every key. A marker block with the position would be cheaper, but it would appear
 //! in the user's store, and wouldn't reveal single lost blocks.
 
 use core::convert::Infallible;
+use core::sync::atomic::Ordering;
 use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
-use blockraft_raft::{NodeId, Peers, Repairer};
-use bytes::Bytes;
-use futures::future::try_join;
-use tokio::time::{Instant, timeout_at};
+use blockraft_raft::{BlockHealth, BlockReport, NodeId, Peers, Repairer};
+use futures::StreamExt;
+use futures::future::try_join3;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{error, info, warn};
 
 use crate::backend::Backend;
-use crate::key::{Key, Raw};
-use crate::replica::{REPAIR_KEYS_MAX, Replica, needs_restart};
+use crate::flush::is_flush_due;
+use crate::index::Install;
+use crate::key::Key;
+use crate::queue::Queue;
+use crate::replica::{PAGE_KEYS, Replica, damaged, needs_restart};
+use crate::rows::Set;
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn repairer(self: &Arc<Self>) -> Repairer {
-        let (responder, replica) = (Arc::clone(self), Arc::clone(self));
+        let (responder, replica, reporter) = (Arc::clone(self), Arc::clone(self), Arc::downgrade(self));
+        let unknown = BlockReport { health: BlockHealth::default(), progress: 0 };
+        let report = move || Weak::upgrade(&reporter).map_or(unknown, |replica| replica.index.read().report());
         Repairer::new(move |request| responder.respond(request), move |peers| Repair::new(replica, peers).run())
+            .with_blocks(report, Arc::clone(&self.index.read().rows.failure))
     }
 
-    pub(crate) fn respond(&self, request: &[u8]) -> Bytes {
-        let (mut blocks, mut bytes, start) = (Vec::new(), 0, Instant::now());
-        for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
-            let block = self.wait(self.read(key)).ok();
-            bytes += block.as_ref().map_or(0, |block| B::bytes(block).len());
-            blocks.push(block);
-            if RESPONSE_BYTES <= bytes || RESPONSE_TIME <= start.elapsed() {
-                break;
+    /// Looks for a page of blocks in the store without reading them. Returns where the next page begins.
+    fn check_page(&self, after: Option<&Key>) -> io::Result<Option<Key>> {
+        let page = self.index.read().rows.page(Set::Listed, after, PAGE_KEYS)?;
+        page.keys.chunks(PAGE_KEYS).try_for_each(|keys| self.find_missing(keys))?;
+        self.index.write().progress += 1;
+        self.flush_if_due().map(|()| page.next)
+    }
+
+    /// Verifies the store's own copies. Returns the keys that are still missing, and whether each is certainly absent here.
+    fn verify_own(&self, keys: Vec<Key>) -> io::Result<BTreeMap<Key, bool>> {
+        let mut missing = BTreeMap::new();
+        for key in keys {
+            let index = self.index.read();
+            let Some(removals) = index.is_missing(&key)?.then_some(index.removals) else { continue };
+            drop(index);
+            let (mut block, mut is_absent) = self.find(&key);
+            // The copy that was read may be gone if its key has left the list and returned.
+            let _writing = self.writes.lock();
+            if block.is_some() && self.index.read().removals != removals {
+                (block, is_absent) = self.find(&key);
+            }
+            match block {
+                Some(_) => self.index.write().set_repaired(&key)?,
+                None => drop(missing.insert(key, is_absent)),
             }
         }
-        let raw: Vec<_> = blocks.iter().map(|block| block.as_ref().map(|block| Raw(B::bytes(block)))).collect();
-        postcard::to_extend(&raw, Vec::new()).unwrap_or_default().into()
-    }
-
-    /// Looks for a page of blocks in the store without reading them. Returns the last key, or `None` at the end.
-    fn check_page(&self, after: Option<&Key>) -> Option<Key> {
-        let mut keys: Vec<Key> = self.index.lock().after(after).take(REPAIR_KEYS_MAX).cloned().collect();
-        self.find_missing(&keys);
-        keys.pop()
-    }
-
-    /// Keeps the keys that really need a repair: a read may have raced with a delete and a put, or failed only once.
-    /// Also returns the first error.
-    fn confirm_missing(&self, mut keys: Vec<Key>) -> (Vec<Key>, Option<io::Error>) {
-        let mut first_error = None;
-        keys.retain(|key| {
-            let read = if self.index.lock().is_missing(key) { self.wait(self.read(key)).map(drop) } else { Ok(()) };
-            let mut index = self.index.lock();
-            match read {
-                Err(error) if index.is_missing(key) => _ = first_error.get_or_insert(error),
-                Ok(()) | Err(_) => index.clear_missing(key),
-            }
-            index.is_missing(key)
-        });
-        (keys, first_error)
-    }
-
-    /// Stores the intact blocks of a response. Returns how many of the keys it covers, and how many it repaired.
-    pub(crate) fn store_response(&self, keys: &[Key], response: &[u8]) -> io::Result<(usize, usize)> {
-        let found = postcard::from_bytes::<Vec<Option<&[u8]>>>(response).unwrap_or_default();
-        let verify = |(key, bytes): (&Key, &Option<&[u8]>)| {
-            Some((key.clone(), B::verify(B::parse(key).ok()?, Bytes::copy_from_slice((*bytes)?))?))
-        };
-        let mut blocks: Vec<_> = keys.iter().zip(&found).filter_map(verify).collect();
-        let mut writes = self.writes.lock();
-        // A put would bring back a block that was deleted in the meantime.
-        blocks.retain(|(key, _)| self.index.lock().is_missing(key));
-        let repaired = blocks.len();
-        self.put(&mut writes, blocks)?;
-        drop(writes);
-        if 0 < repaired && self.is_durable {
-            self.flush()?;
-        }
-        Ok((found.len().min(keys.len()), repaired))
+        Ok(missing)
     }
 }
 
 struct Repair<B: Backend> {
     replica: Arc<Replica<B>>,
     peers: Peers,
+    /// The open requests by peer.
+    requests: Mutex<BTreeMap<NodeId, usize>>,
+    /// The blocks fetched since none was missing; `None` while none is.
+    fetched: Mutex<Option<usize>>,
+    /// What the peers were last told at once: whether the store is complete, and whether it is full.
+    announced: Mutex<(bool, bool)>,
 }
 
 impl<B: Backend> Repair<B> {
     fn new(replica: Arc<Replica<B>>, peers: Peers) -> Self {
-        let mut index = replica.index.lock();
-        (index.waiters, index.has_threads) = (Some(Vec::new()), peers.has_threads());
-        drop(index);
-        Self { replica, peers }
+        replica.index.write().queue.has_threads = Some(peers.has_threads());
+        let (requests, fetched, announced) = Default::default();
+        Self { replica, peers, requests, fetched, announced }
     }
 
-    /// Returns only if the store refuses a write.
+    /// Returns only if the store or the list has failed.
     async fn run(self) -> io::Error {
-        let Err(error) = try_join(self.check_store(), self.repair_all()).await;
+        if self.replica.index.read().rows.has_table() && !self.replica.is_database.load(Ordering::Relaxed) {
+            return io::Error::other("an `App` that wraps a block list on disk must forward `database`");
+        }
+        let Err(error) = try_join3(self.check_store(), self.repair_all(), self.keep_flushing()).await;
         error!(%error, "block_store_repair_failed");
         needs_restart(error)
     }
 
-    /// Detects a store that was emptied or rolled back while the member was down.
+    /// Detects a store that was emptied or rolled back while the member was down. It leaves the disk idle half of the time.
     async fn check_store(&self) -> io::Result<()> {
-        if !self.replica.index.lock().is_unchecked {
-            return Ok(());
-        }
-        // After a crash, the index still has blocks whose deletes are about to be replayed.
+        // After a crash, the list still has blocks whose deletes are about to be replayed.
         self.peers.caught_up().await;
-        let mut after = None;
-        while let Some(last) = self.blocking(move |replica| Ok(replica.check_page(after.as_ref()))).await? {
-            after = Some(last);
+        let is_due = {
+            let mut index = self.replica.index.write();
+            (index.check.has_caught_up, index.queue.needs_pass) = (true, true);
+            index.check.is_due
+        };
+        self.replica.repair_wanted.notify_one();
+        let mut cursor = is_due.then_some(None);
+        while let Some(after) = cursor {
+            let start = Instant::now();
+            cursor = self.blocking(move |replica| replica.check_page(after.as_ref())).await?.map(Some);
+            if cursor.is_some() {
+                sleep(start.elapsed()).await;
+            }
         }
-        self.replica.index.lock().is_unchecked = false;
+        self.replica.index.write().check.is_due = false;
         self.replica.repair_wanted.notify_one();
         Ok(())
     }
 
-    async fn repair_all(&self) -> io::Result<Infallible> {
-        // `repaired` counts from the first missing block until none is left.
-        let (mut pause, mut retry_at, mut repaired, mut preferred) = (PAUSE_MIN, None, None, None);
+    async fn keep_flushing(&self) -> io::Result<Infallible> {
         loop {
-            let (keys, waiters) = self.replica.index.lock().next_repairs(REPAIR_KEYS_MAX);
-            if !keys.is_empty() {
-                if let (keys, Some(error)) = self.blocking(|replica| Ok(replica.confirm_missing(keys))).await? {
-                    if repaired.is_none() {
-                        warn!(%error, "repairing_block_store");
-                    }
-                    *repaired.get_or_insert(0) += self.repair(keys, &mut preferred).await?;
-                }
-                drop(waiters);
-            } else if self.replica.index.lock().missing_count() == 0 {
-                if let Some(blocks) = repaired.take_if(|_| self.replica.missing_blocks().is_some()) {
-                    info!(blocks, "repaired_block_store");
-                }
-                (pause, retry_at) = (PAUSE_MIN, None);
-                self.replica.repair_wanted.notified().await;
-            } else {
-                let at = *retry_at.get_or_insert_with(|| Instant::now() + pause);
-                let _wanted_or_due = timeout_at(at, self.replica.repair_wanted.notified()).await;
+            let _wanted_or_due = timeout(SPACE_INTERVAL, self.replica.flush_wanted.notified()).await;
+            self.announce();
+            let (has_unstored, is_due) = {
+                let index = self.replica.index.read();
+                index.rows.check()?;
+                (!index.unstored().is_empty(), self.replica.is_durable && is_flush_due(&index))
+            };
+            if has_unstored {
+                self.blocking(|replica| replica.put_unstored(&replica.writes.lock())).await?;
             }
-            if retry_at.take_if(|at| *at <= Instant::now()).is_some() {
-                pause = PAUSE_MAX.min(2 * pause);
-                let mut index = self.replica.index.lock();
-                if let Some(example) = index.retry_repairs().and_then(|key| B::parse(&key).ok()) {
-                    warn!(blocks = index.missing_count(), %example, "block_store_incomplete");
+            if is_due {
+                self.blocking(Replica::flush).await?;
+            }
+            self.announce();
+        }
+    }
+
+    async fn repair_all(&self) -> io::Result<Infallible> {
+        let (mut batches, mut pause, mut retry_at) = (FuturesUnordered::new(), PAUSE_MIN, None);
+        loop {
+            while let keys @ [_, ..] = &self.next_batch(batches.len())?[..] {
+                batches.push(self.repair(keys.to_vec()));
+            }
+            if batches.is_empty() {
+                if self.finish_batches().await? {
+                    (pause, retry_at) = (PAUSE_MIN, None);
+                } else {
+                    retry_at.get_or_insert_with(|| Instant::now() + pause);
+                }
+            }
+            self.announce();
+            tokio::select! {
+                biased;
+                Some(repaired) = batches.next() => repaired?,
+                () = self.replica.repair_wanted.notified() => {}
+                () = sleep_until(retry_at.unwrap_or_else(Instant::now)), if retry_at.is_some() => {
+                    (pause, retry_at) = (PAUSE_MAX.min(2 * pause), None);
+                    self.retry();
                 }
             }
         }
     }
 
-    /// Asks one peer after the other, first the one that helped last. Returns the number of repaired blocks.
-    async fn repair(&self, mut keys: Vec<Key>, preferred: &mut Option<NodeId>) -> io::Result<usize> {
-        let (mut peers, mut total) = (self.peers.connected(), 0);
-        peers.sort_by_key(|peer| Some(*peer) != *preferred);
-        for peer in peers {
-            keys.retain(|key| self.replica.index.lock().is_missing(key));
-            let mut unasked = keys.clone();
-            while !unasked.is_empty() {
-                let request = postcard::to_extend(&unasked, Vec::new()).map_err(io::Error::other)?;
-                let Some(response) = self.peers.ask(peer, request).await else { break };
-                let asked = unasked.clone();
-                let (covered, repaired) =
-                    self.blocking(move |replica| replica.store_response(&asked, &response)).await?;
-                if 0 < repaired {
-                    (*preferred, total) = (Some(peer), total + repaired);
+    /// Each peer gets two batches, so that it sends one while this member stores the other. Reads may add two more.
+    fn next_batch(&self, running: usize) -> io::Result<Vec<Key>> {
+        if self.replica.index.read().queue.is_idle() {
+            return Ok(Vec::new());
+        }
+        let limit = 2 * self.peers.connected().len().clamp(1, PEERS_MAX);
+        let index = &mut *self.replica.index.write();
+        if index.install != Install::Finished || limit + 2 <= running {
+            return Ok(Vec::new());
+        }
+        let awaited = index.queue.next_awaited();
+        if awaited.is_empty() && running < limit { index.queue.next(&index.rows) } else { Ok(awaited) }
+    }
+
+    /// Flushes what the last batches have verified. Returns whether no block is missing.
+    async fn finish_batches(&self) -> io::Result<bool> {
+        if 0 < self.replica.index.read().unflushed.repairs {
+            self.blocking(Replica::flush).await?;
+        }
+        if let Some(blocks) = self.fetched.lock().take_if(|_| self.replica.missing_blocks() == Some(0)) {
+            info!(blocks, "repaired_block_store");
+        }
+        Ok(self.replica.index.read().rows.count(Set::Missing) == 0)
+    }
+
+    fn retry(&self) {
+        let example = self.replica.list(Set::Missing, None).next();
+        let mut index = self.replica.index.write();
+        if let Some(example) = example.filter(|_| index.install == Install::Finished && index.queue.is_idle()) {
+            let (blocks, lost) = (index.rows.count(Set::Missing), index.rows.count(Set::Lost));
+            warn!(blocks, lost, %example, "block_store_incomplete");
+            index.queue.needs_pass = true;
+        }
+    }
+
+    async fn repair(&self, keys: Vec<Key>) -> io::Result<()> {
+        let own = keys.clone();
+        let missing = self.blocking(|replica| replica.verify_own(own)).await?;
+        if let Some(key) = missing.keys().next() {
+            self.note_start(key);
+            if 0 < self.fetch(missing).await? {
+                self.blocking(Replica::flush).await?;
+            }
+        }
+        self.blocking(Replica::flush_if_due).await?;
+        let is_unserved = |key: &Key| {
+            let index = self.replica.index.read();
+            index.queue.is_awaited(key)
+                && index.is_missing(key).unwrap_or(false)
+                && !index.is_lost(key).unwrap_or(false)
+        };
+        if keys.iter().any(is_unserved) {
+            // The peers may have applied a delete of the block already.
+            let _caught_up_or_late = timeout(CATCH_UP_TIMEOUT, self.peers.caught_up()).await;
+        }
+        let mut index = self.replica.index.write();
+        for key in &keys {
+            index.queue.end(key);
+        }
+        Ok(())
+    }
+
+    fn note_start(&self, key: &Key) {
+        let (mut fetched, mut index) = (self.fetched.lock(), self.replica.index.write());
+        let has_found_damage = core::mem::take(&mut index.queue.has_found_damage);
+        if fetched.is_none() && has_found_damage {
+            warn!(error = %damaged::<B>(key), "repairing_block_store");
+        } else if fetched.is_none() {
+            info!(blocks = index.rows.count(Set::Missing), "fetching_blocks");
+        }
+        fetched.get_or_insert(0);
+    }
+
+    /// Asks the peers for the blocks, and records those that all members deny. Returns the number of stored blocks.
+    async fn fetch(&self, missing: BTreeMap<Key, bool>) -> io::Result<usize> {
+        let (mut unasked, mut total) = (self.peers.connected(), 0);
+        let mut denials = BTreeSet::<(Key, NodeId)>::new();
+        while let Some(peer) = self.least_busy(&mut unasked) {
+            let mut keys = Vec::from_iter(missing.keys().cloned());
+            loop {
+                keys.retain(|key| self.replica.index.read().is_missing(key).unwrap_or(false));
+                let Some(response) = self.ask(peer, &keys).await? else { break };
+                let asked = keys.clone();
+                let outcome = self.blocking(move |replica| replica.store_response(&asked, &response)).await?;
+                total += outcome.stored;
+                *self.fetched.lock().get_or_insert(0) += outcome.stored;
+                denials.extend(outcome.denied.into_iter().map(|key| (key, peer)));
+                keys.drain(..if outcome.covered == 0 { keys.len() } else { outcome.covered });
+                if outcome.is_store_full {
+                    keys.retain(|key| self.replica.index.read().queue.is_awaited(key));
+                    unasked.retain(|_| !keys.is_empty());
                 }
-                unasked.drain(..if covered == 0 { unasked.len() } else { covered });
+            }
+        }
+        let (others, mut index) = (self.peers.others(), self.replica.index.write());
+        for (key, is_absent) in missing {
+            let is_denied = is_absent && others.iter().all(|peer| denials.contains(&(key.clone(), *peer)));
+            if is_denied && index.is_missing(&key)? && index.rows.set(Set::Lost, &key, true)? {
+                index.progress += 1;
             }
         }
         Ok(total)
+    }
+
+    fn least_busy(&self, peers: &mut Vec<NodeId>) -> Option<NodeId> {
+        let requests = self.requests.lock();
+        let peer = *peers.iter().min_by_key(|peer| requests.get(peer))?;
+        peers.retain(|other| *other != peer);
+        Some(peer)
+    }
+
+    async fn ask(&self, peer: NodeId, keys: &[Key]) -> io::Result<Option<bytes::Bytes>> {
+        if keys.is_empty() {
+            return Ok(None);
+        }
+        let request = postcard::to_extend(keys, Vec::new()).map_err(io::Error::other)?;
+        *self.requests.lock().entry(peer).or_default() += 1;
+        let response = self.peers.ask(peer, request).await;
+        self.requests.lock().retain(|other, count| {
+            *count -= usize::from(*other == peer);
+            0 < *count
+        });
+        Ok(response)
+    }
+
+    fn announce(&self) {
+        let health = self.replica.index.read().report().health;
+        let now = (health.is_complete(), health.is_full);
+        self.peers.announce(core::mem::replace(&mut *self.announced.lock(), now) != now);
     }
 
     async fn blocking<T: Send + 'static>(
@@ -189,14 +307,18 @@ impl<B: Backend> Repair<B> {
 
 impl<B: Backend> Drop for Repair<B> {
     fn drop(&mut self) {
-        self.replica.index.lock().waiters = None;
+        self.replica.index.write().queue = Queue::new();
     }
 }
 
-/// A response ends after the block that reaches either limit.
-const RESPONSE_BYTES: usize = 2 << 20;
-const RESPONSE_TIME: Duration = Duration::from_millis(200);
+/// The peers from which blocks are fetched at the same time.
+const PEERS_MAX: usize = 4;
 
 /// The pause before peers are asked again for blocks that none of them had. It doubles between these limits.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// How often a full store is tried again.
+const SPACE_INTERVAL: Duration = Duration::from_secs(1);
+
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);

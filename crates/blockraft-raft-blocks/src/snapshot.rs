@@ -1,127 +1,149 @@
-//! The two kinds of snapshot. Both begin with a format number and a count, followed by the sorted keys.
+//! Writes snapshots. Each begins with a format number and a count, followed by the sorted keys.
 //!
-//! A full snapshot continues with a put for each key. A local snapshot continues with a count and the keys of deleted
-//! blocks that are still in the store. All parts are items of [`Snapshot::of_items`].
+//! | kind | `Blocks` | `CidBlocks` | continues with |
+//! |---|---|---|---|
+//! | full | 1 | 3 | a put for each key, or a delete in place of a lost block |
+//! | local | 2 | 4 | a count, and the keys of deleted blocks that are still in the store |
+//! | list, for another member | 5 | 7 | nothing |
+//! | local, with missing blocks | 6 | 8 | the same as a local one, then a count and the keys of the missing blocks |
 //!
-//! The formats are 1 (full) and 2 (local) for `Blocks`, and 3 and 4 for `CidBlocks`.
+//! All parts are items of [`Snapshot::of_items`].
 //!
 //! A local snapshot flushes the store first, and the log is compacted only up to that snapshot. After a power cut, replaying the
 //! log therefore repeats every write that the store may have lost. A full snapshot reads one block at a time while commands
 //! continue, and blocks that are deleted meanwhile stay in the store until it ends.
-//!
-//! Other members receive full snapshots. Sending only the index and repairing the rest would save the temporary copy. But a new
-//! member would then vote before it has the blocks, and replacing members one by one could lose data.
 
-use std::collections::BTreeSet;
+use core::sync::atomic::{AtomicU64, Ordering};
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_raft::{Snapshot, SnapshotReader};
+use blockraft_raft::{BlockSnapshot, Snapshot};
 
 use crate::backend::Backend;
 use crate::key::Key;
-use crate::replica::{Replica, Writes};
+use crate::replica::{PAGE_KEYS, Replica, paged};
+use crate::rows::Set;
+
+/// The distance from [`Backend::SNAPSHOT_FORMAT`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    Full = 0,
+    Local = 1,
+    List = 4,
+    LocalWithMissing = 5,
+}
+
+impl Format {
+    pub(crate) fn of<B: Backend>(number: u8) -> Option<Self> {
+        [Self::Full, Self::Local, Self::List, Self::LocalWithMissing].into_iter().find(|it| it.number::<B>() == number)
+    }
+
+    const fn number<B: Backend>(self) -> u8 {
+        B::SNAPSHOT_FORMAT + self as u8
+    }
+}
 
 impl<B: Backend> Replica<B> {
-    /// Reads one block at a time while it is written. Deleted blocks stay in the store until then.
-    pub(crate) fn snapshot(self: &Arc<Self>) -> Snapshot {
-        let (keys, replica) = (Arc::new(self.keys()), Arc::clone(self));
-        self.writes.lock().snapshots.push(Arc::downgrade(&keys));
+    /// With `lost`, the snapshot omits and counts the blocks that no member has. Otherwise they fail it.
+    pub(crate) fn snapshot(self: &Arc<Self>, lost: Option<Arc<AtomicU64>>) -> Snapshot {
+        let (frozen, replica) = (Frozen::new(self, true), Arc::clone(self));
         Snapshot::of_bytes(move |out| {
-            let written = replica.write_blocks(&keys, out);
-            drop(keys);
-            written.and(replica.remove(&mut replica.writes.lock(), Vec::new()))
+            let written = frozen.write_blocks(lost.as_deref(), out);
+            drop(frozen);
+            written.and(replica.sweep(&replica.writes.lock()))
         })
     }
 
+    pub(crate) fn block_snapshot(self: &Arc<Self>, kind: BlockSnapshot) -> Option<Snapshot> {
+        match kind {
+            BlockSnapshot::Backup(lost) => Some(self.snapshot(Some(lost))),
+            BlockSnapshot::List => {
+                let frozen = self.is_durable.then(|| Frozen::new(self, false))?;
+                Some(Snapshot::of_bytes(move |out| frozen.write_keys(Format::List, out)))
+            }
+        }
+    }
+
     pub(crate) fn local_snapshot(self: &Arc<Self>) -> Option<Snapshot> {
-        let replica = self.is_durable.then(|| Arc::clone(self))?;
-        let (keys, postponed) = (self.keys(), self.writes.lock().postponed.clone());
+        let is_in_memory = !self.index.read().rows.has_table();
+        let frozen = (self.is_durable && is_in_memory).then(|| Frozen::new(self, false))?;
+        // A sweep or a repair may run beside this call. What it takes out of these sets is flushed below.
+        let [deleted, missing] =
+            [Set::Deleted, Set::Missing].map(|set| self.keys(set, None).collect::<io::Result<Vec<Key>>>());
         Some(Snapshot::of_bytes(move |out| {
+            let (deleted, missing) = (deleted?, missing?);
             // The log is compacted after this snapshot, and can then no longer replace a lost write.
-            replica.flush()?;
-            Snapshot::of_items([(B::SNAPSHOT_FORMAT + 1, keys.len() as u64)]).write_to(out)?;
-            Snapshot::of_items(keys).write_to(out)?;
-            Snapshot::of_items([postponed.len() as u64]).write_to(out)?;
-            Snapshot::of_items(postponed).write_to(out)
+            frozen.replica.flush_all()?;
+            frozen.write_keys(if missing.is_empty() { Format::Local } else { Format::LocalWithMissing }, out)?;
+            [Some(deleted), Some(missing).filter(|keys| !keys.is_empty())].into_iter().flatten().try_for_each(|keys| {
+                Snapshot::of_items([keys.len() as u64]).write_to(out)?;
+                Snapshot::of_items(keys).write_to(out)
+            })
         }))
     }
+}
 
-    fn keys(&self) -> Vec<Key> {
-        self.index.lock().replicated.iter().cloned().collect()
+/// The list as it was when a snapshot was taken.
+struct Frozen<B: Backend> {
+    replica: Arc<Replica<B>>,
+    view: u64,
+    count: u64,
+}
+
+impl<B: Backend> Frozen<B> {
+    fn new(replica: &Arc<Replica<B>>, holds_blocks: bool) -> Self {
+        let mut index = replica.index.write();
+        Self { replica: Arc::clone(replica), view: index.freeze(holds_blocks), count: index.rows.count(Set::Listed) }
     }
 
-    fn write_blocks(&self, keys: &[Key], out: &mut dyn Write) -> io::Result<()> {
-        Snapshot::of_items([(B::SNAPSHOT_FORMAT, keys.len() as u64)]).write_to(out)?;
-        keys.iter().try_for_each(|key| Snapshot::of_items([key.clone()]).write_to(out))?;
-        let mut unread = keys.iter();
-        while let Some(key) = unread.next() {
-            // After a failure, all other damaged blocks are queued for repair too, so that the next attempt succeeds.
-            let find_damage = |_: &io::Error| unread.clone().for_each(|key| drop(self.wait(self.read(key))));
-            let block = self.read_for_snapshot(key, unread.as_slice()).inspect_err(find_damage)?;
-            Snapshot::of_items([B::put_command(block)]).write_to(out)?;
-        }
-        Ok(())
+    fn pages(&self) -> impl Iterator<Item = io::Result<Vec<Key>>> {
+        let mut keys = paged(None, |after| self.replica.index.read().frozen_page(self.view, after, PAGE_KEYS));
+        let page = move || keys.by_ref().take(PAGE_KEYS).collect::<io::Result<Vec<Key>>>();
+        core::iter::repeat_with(page).take_while(|page| !page.as_ref().is_ok_and(Vec::is_empty))
     }
 
-    pub(crate) fn restore(&self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
-        let (format, count) = snapshot.item::<(u8, u64)>()?;
-        let is_local = format == B::SNAPSHOT_FORMAT + 1;
-        if format != B::SNAPSHOT_FORMAT && !is_local {
-            return Err(io::Error::other(
-                "the snapshot has an unknown format: run a later version of the program, and don't switch between \
-                 `Blocks` and `CidBlocks`",
-            ));
+    fn write_keys(&self, format: Format, out: &mut dyn Write) -> io::Result<()> {
+        Snapshot::of_items([(format.number::<B>(), self.count)]).write_to(out)?;
+        let mut written = 0;
+        for keys in self.pages() {
+            let keys = keys?;
+            written += keys.len() as u64;
+            Snapshot::of_items(keys).write_to(out)?;
         }
-        if is_local && !self.is_durable {
-            return Err(io::Error::other(
-                "this member's blocks are only in its durable store: start it with `durable`, or replace the member",
-            ));
-        }
-        let valid = |key: io::Result<Key>| key.and_then(|key| B::parse(&key).map(|_| key));
-        let keys = (0..count).map(|_| valid(snapshot.item())).collect::<io::Result<BTreeSet<Key>>>()?;
-        let mut writes = self.writes.lock();
-        // Deletes come first, so that the store never needs space for both states.
-        let deleted = self.index.lock().replicated.difference(&keys).cloned().collect();
-        self.remove(&mut writes, deleted)?;
-        if !is_local {
-            return self.restore_blocks(&mut writes, keys, snapshot);
-        }
-        let leftovers = (0..snapshot.item::<u64>()?).map(|_| valid(snapshot.item())).collect::<io::Result<_>>()?;
-        self.remove(&mut writes, leftovers)?;
-        let mut index = self.index.lock();
-        (index.replicated, index.is_unchecked) = (keys, true);
-        Ok(())
+        let text = || format!("the block list is damaged, with {written} of {} keys: replace this member", self.count);
+        if written == self.count { Ok(()) } else { Err(io::Error::new(io::ErrorKind::InvalidData, text())) }
     }
 
-    fn restore_blocks(
-        &self,
-        writes: &mut Writes,
-        keys: BTreeSet<Key>,
-        mut snapshot: SnapshotReader<'_>,
-    ) -> io::Result<()> {
-        let (mut keys, mut batch, mut bytes) = (keys.into_iter(), Vec::new(), 0);
-        while let Some(key) = keys.next() {
-            let (found, block) = B::split(snapshot.item()?);
-            let Some(block) = block.filter(|_| found == key) else {
-                return Err(io::Error::new(
-                    io::ErrorKind::InvalidData,
-                    format!("the snapshot lacks {}", B::parse(&key)?),
-                ));
-            };
-            if !self.has(&key) || self.wait(self.read(&key)).is_err() {
-                bytes += B::bytes(&block).len();
-                batch.push((key, block));
-            }
-            if BATCH_BYTES <= bytes || batch.len() == LIST_LIMIT_MAX || keys.len() == 0 {
-                self.put(writes, core::mem::take(&mut batch))?;
-                bytes = 0;
+    fn write_blocks(&self, lost: Option<&AtomicU64>, out: &mut dyn Write) -> io::Result<()> {
+        self.write_keys(Format::Full, out)?;
+        let (replica, mut pages) = (&self.replica, self.pages());
+        while let Some(keys) = pages.next().transpose()? {
+            let mut unread = keys.iter();
+            while let Some(key) = unread.next() {
+                let command = match (replica.read_for_snapshot(key, unread.as_slice()), lost) {
+                    (Ok(block), _) => B::put_command(block),
+                    (Err(_), Some(lost)) if replica.index.read().is_lost(key)? => {
+                        lost.fetch_add(1, Ordering::Relaxed);
+                        B::delete_command(B::parse(key)?)
+                    }
+                    (Err(error), _) => {
+                        // Without threads nothing waits for a repair, so all damage is queued for the next attempt.
+                        if replica.index.read().queue.has_threads == Some(false) {
+                            let later = unread.cloned().chain(pages.map_while(Result::ok).flatten());
+                            later.for_each(|key| drop(replica.wait(replica.lookup(&key))));
+                        }
+                        return Err(error);
+                    }
+                };
+                Snapshot::of_items([command]).write_to(out)?;
             }
         }
         Ok(())
     }
 }
 
-/// A restore hands the store about this much at once, so that many blocks share a sync.
-const BATCH_BYTES: usize = 8 << 20;
+impl<B: Backend> Drop for Frozen<B> {
+    fn drop(&mut self) {
+        self.replica.index.write().release(self.view);
+    }
+}

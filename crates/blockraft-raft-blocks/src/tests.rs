@@ -1,14 +1,21 @@
 //! Tests of the state machines, alone and in groups. All but those on directories run in virtual time.
 
+mod adoptions;
+mod calls;
+mod catch_ups;
 mod cids;
 mod costs;
 mod directories;
 mod faults;
 mod formats;
+mod full_stores;
 mod group;
+mod holders;
 #[cfg(seeded_bugs)]
 mod injected_bugs;
+mod lists;
 mod members;
+mod multihashes;
 mod mutated;
 mod repairs;
 mod restarts;

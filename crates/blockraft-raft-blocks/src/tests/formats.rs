@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
-use blockraft_raft::{App, Snapshot, SnapshotReader};
+use blockraft_raft::{App, BlockSnapshot, Snapshot, SnapshotReader};
+use blockraft_table::{KeyRange, MemoryTable, Table};
 
 use crate::blocks::Blocks;
 use crate::command::Command::{Delete, Put};
 use crate::tests::cids::{encode, with};
 use crate::tests::group::{Group, assert_says};
 use crate::tests::state::{block, bytes, hash, restore};
-use crate::tests::store::{cid, delete, put};
+use crate::tests::store::{Change, Cids, Store, cid, delete, put};
 
 /// A length of 36, version 1, dag-cbor and the multihash.
 fn key(number: u32) -> Vec<u8> {
@@ -38,6 +39,35 @@ fn snapshots_by_cid_keep_their_bytes() {
         assert!(restored.list(None).eq([cid(7)]));
         assert_says(&restore(&mut Blocks::new(MemoryStore::new()), &golden).unwrap_err(), "don't switch");
     }
+}
+
+#[test]
+fn adoptions_and_snapshots_without_blocks_keep_their_bytes() {
+    assert_eq!(encode(Change::adopt(cid(7))), [&[65][..], &key(7), &[0]].concat());
+    let list = [&[2, 0, 0, 0, 7, 1, 37, 0, 0, 0][..], &key(7)].concat();
+    assert_eq!(bytes(with([7]).0.block_snapshot(BlockSnapshot::List).unwrap()), list);
+    let local =
+        [&[2, 0, 0, 0, 8, 1, 37, 0, 0, 0][..], &key(7), &[1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 37, 0, 0, 0], &key(7)].concat();
+    let lost = [&[2, 0, 0, 0, 3, 1, 37, 0, 0, 0][..], &key(7), &[39, 0, 0, 0, 64], &key(7), &[0]].concat();
+    for golden in [&list, &local, &lost] {
+        let mut restored = with([]).0;
+        restore(&mut restored, golden).unwrap();
+        assert!(restored.list(None).eq([cid(7)]) && restored.list_missing(None).eq([cid(7)]));
+        assert_eq!(bytes(restored.local_snapshot().unwrap()), local);
+    }
+}
+
+#[test]
+fn a_list_on_disk_keeps_its_bytes() {
+    let table = MemoryTable::new();
+    let mut blocks = Cids::on_disk(Store::default(), table.clone()).unwrap();
+    blocks.apply(Change::adopt(cid(7)));
+    let database = blocks.database().unwrap();
+    database.request_table().unwrap().store(9, Some(b"r")).unwrap();
+    database.commit(b"p").and_then(|()| database.sync()).unwrap();
+    let row = |tag: u8| ([&[tag], &key(7)[1..]].concat(), Vec::new());
+    let (header, request) = ((vec![0], vec![1, 3, 1, 1, 0, 1, 1, b'p']), (vec![4, 0, 0, 0, 0, 0, 0, 0, 9], vec![b'r']));
+    assert_eq!(table.view().scan(KeyRange { first: &[], end: &[255] }, 9).unwrap(), [header, row(1), row(2), request]);
 }
 
 #[test]
@@ -82,5 +112,5 @@ async fn repair_requests_and_responses_keep_their_bytes() {
     futures::future::join_all(reads).await;
     let (traffic, request) = (group.traffic.lock(), [&[2][..], &key(8), &key(7)].concat());
     assert!(traffic.frames.iter().flatten().any(|frame| frame.ends_with(&request)));
-    assert_eq!(traffic.transfers[0], [2, 0, 1, 1, b'7'][..]);
+    assert_eq!(traffic.transfers[0], [2, 0, 1, 1, b'7', 1, 0][..], "two blocks, and one denial");
 }

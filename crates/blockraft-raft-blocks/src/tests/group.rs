@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{App, Builder, Error, MemoryStorage, Network, NodeId, RaftConfig, RaftNode};
+use blockraft_table::MemoryTable;
 use blockraft_testkit::rand::SeedableRng;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_transport::hooked::{Hooked, Hooks};
@@ -20,7 +21,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::tests::store::{Cids, Store, cid, put};
+use crate::tests::store::{Cids, Fate, Store, cid, put};
 
 pub(super) struct Group<A: App = Cids> {
     pub(super) network: Network,
@@ -33,8 +34,10 @@ pub(super) struct Group<A: App = Cids> {
     pub(super) storages: BTreeMap<u64, MemoryStorage>,
     pub(super) nodes: BTreeMap<u64, RaftNode<A>>,
     pub(super) seed: u64,
-    stores: BTreeMap<u64, Store>,
-    tasks: BTreeMap<u64, JoinHandle<()>>,
+    /// Without them, the block lists are in memory.
+    pub(super) tables: Option<BTreeMap<u64, MemoryTable>>,
+    pub(super) stores: BTreeMap<u64, Store>,
+    pub(super) tasks: BTreeMap<u64, JoinHandle<()>>,
 }
 
 /// The faults of the bulk lane, and what the links have carried.
@@ -57,7 +60,7 @@ impl<A: App> Group<A> {
     pub(super) fn planned(size: u64) -> Self {
         let (network, traffic, directory, storages, nodes, seed, stores, tasks) = Default::default();
         let (config, listed) = (RaftConfig::default(), (1..=size).collect());
-        Self { network, traffic, config, listed, directory, storages, nodes, seed, stores, tasks }
+        Self { network, traffic, config, listed, directory, storages, nodes, seed, tables: None, stores, tasks }
     }
 
     pub(super) fn store(&mut self, id: u64) -> Store {
@@ -114,8 +117,41 @@ impl Group {
     }
 
     pub(super) async fn start(&mut self, id: u64) {
-        let blocks = Cids::durable(self.store(id));
+        let blocks = self.app(id);
         self.start_app(id, blocks).await.unwrap();
+    }
+
+    /// A list on disk gets small layers, so that every test writes several.
+    pub(super) fn app(&mut self, id: u64) -> Cids {
+        let Some(table) = self.table(id) else { return Cids::durable(self.store(id)) };
+        let blocks = Cids::on_disk(self.store(id), table).unwrap();
+        blocks.0.index.write().layer_rows_max = 16;
+        blocks
+    }
+
+    pub(super) fn table(&mut self, id: u64) -> Option<MemoryTable> {
+        Some(self.tables.as_mut()?.entry(id).or_default().clone())
+    }
+
+    /// One group with its lists in memory, and one with them on disk.
+    pub(super) fn of_both_kinds(size: u64) -> [Self; 2] {
+        [None, Some(BTreeMap::new())].map(|tables| Self { tables, ..Self::planned(size) })
+    }
+
+    /// Crashes the member. Its table keeps all that it was given, and its store loses the unflushed writes.
+    pub(super) async fn cut_power(&mut self, id: u64, fate: Fate) {
+        self.crash(id).await;
+        self.store(id).cut_power(|| fate);
+    }
+
+    /// Starts a member that waits to be added.
+    pub(super) async fn start_new(&mut self, id: u64) {
+        self.listed.push(id);
+        self.start(id).await;
+    }
+
+    pub(super) async fn add(&self, at: u64, id: u64) -> Result<(), Error> {
+        soon(self[at].add_member(NodeId(id), format!("host:{id}"))).await
     }
 
     /// Returns when all running members have applied the puts.

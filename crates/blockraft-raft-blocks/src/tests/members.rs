@@ -49,12 +49,13 @@ async fn a_member_in_memory_lets_its_store_use_the_only_worker() {
 }
 
 #[tokio::test]
-async fn a_full_store_stops_its_member_and_the_next_start_finishes_the_put() {
+async fn a_full_store_refuses_puts_and_the_log_keeps_the_last_one_for_the_next_start() {
     let directory = tempfile::tempdir().unwrap();
     let node = on_disk(single(Arc::new(MemoryStore::with_bytes_max(0))).bootstrap(), directory.path()).await;
-    assert_eq!(node.append_entry(Put(block(1))).await.unwrap_err().kind(), ErrorKind::Unknown);
-    let reason = node.stopped().await;
-    assert!(reason.kind() == ErrorKind::Failed && reason.to_string().contains("not enough disk space"), "{reason}");
+    assert!(node.append_entry(Put(block(1))).await.unwrap());
+    assert_eq!(node.append_entry(Put(block(2))).await.unwrap_err().kind(), ErrorKind::StorageFull);
+    assert_eq!(readable(&node).await, [1]);
+    node.shutdown().await;
     let node = on_disk(single(Arc::new(MemoryStore::new())), directory.path()).await;
     assert_eq!(readable(&node).await, [1]);
     node.shutdown().await;

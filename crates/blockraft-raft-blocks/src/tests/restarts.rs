@@ -165,7 +165,7 @@ async fn neither_state_machine_opens_the_storage_of_the_other() {
     let (mut by_cid, mut by_multihash) = (Group::of(1, 1).await, Group::planned(1));
     by_multihash.start_app(1, Blocks::new(MemoryStore::new())).await.unwrap();
     by_multihash[1].append_entry(Put(block(1))).await.unwrap();
-    // First with only a log, then with a snapshot.
+    // First with only a log, then with a snapshot. `formats.rs` checks the advice for data without recorded types.
     for words in ["the command type"; 2] {
         assert_says(&refusal(&by_cid, Blocks::new(MemoryStore::new())).await, words);
         assert_says(&refusal(&by_multihash, Cids::durable(by_cid.store(2))).await, words);

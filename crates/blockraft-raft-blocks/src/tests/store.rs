@@ -1,6 +1,7 @@
 //! A store in memory that counts its calls, and has the faults of a disk.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -28,6 +29,16 @@ pub(super) struct Content {
     /// The name of the method that fails.
     failing: Option<&'static str>,
     has_got_wrong_bytes: bool,
+    /// Whether all CIDs of a block share one copy, under the raw CID.
+    pub(super) is_by_multihash: bool,
+    /// The number of blocks that fit.
+    pub(super) capacity: Option<usize>,
+}
+
+impl Content {
+    fn key(&self, cid: &Cid) -> Cid {
+        if self.is_by_multihash { Cid::new_v1(RAW, *cid.hash()) } else { *cid }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -84,12 +95,18 @@ impl Store {
     }
 
     pub(super) fn damage(&self, cid: &Cid) {
-        self.0.lock().blocks.entry(*cid).and_modify(|bytes| *bytes = "damaged".into());
+        let key = self.0.lock().key(cid);
+        self.0.lock().blocks.entry(key).and_modify(|bytes| *bytes = "damaged".into());
+    }
+
+    pub(super) fn set_capacity(&self, blocks: Option<usize>) {
+        self.0.lock().capacity = blocks;
     }
 
     #[track_caller]
     pub(super) fn assert_holds(&self, numbers: impl IntoIterator<Item = u32>) {
-        let expected: BTreeMap<_, _> = numbers.into_iter().map(|number| (cid(number), data(number))).collect();
+        let block = |number| (self.0.lock().key(&cid(number)), data(number));
+        let expected: BTreeMap<_, _> = numbers.into_iter().map(block).collect();
         let found = self.blocks();
         assert!(found == expected, "the store holds {:?}", found.values());
     }
@@ -118,21 +135,26 @@ impl CidStore for Store {
                 content.calls.put_blocks += blocks.len();
                 for (cid, bytes) in blocks {
                     content.has_got_wrong_bytes |= verify::<Self>(cid, bytes).is_err();
-                    if !content.blocks.contains_key(cid) {
-                        content.blocks.insert(*cid, bytes.clone());
-                        content.unflushed.entry(*cid).or_default();
+                    let key = content.key(cid);
+                    if !content.blocks.contains_key(&key) {
+                        if content.capacity.is_some_and(|capacity| capacity <= content.blocks.len()) {
+                            return Err(io::Error::from(io::ErrorKind::StorageFull).into());
+                        }
+                        content.blocks.insert(key, bytes.clone());
+                        content.unflushed.entry(key).or_default();
                     }
                 }
+                Ok(())
             },
-        )
+        )?
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
-        self.call("get", |calls| calls.gets += 1, |content| content.blocks.get(cid).cloned())
+        self.call("get", |calls| calls.gets += 1, |content| content.blocks.get(&content.key(cid)).cloned())
     }
 
     async fn has(&self, cid: &Cid) -> StoreResult<bool> {
-        self.call("has", |_| {}, |content| content.blocks.contains_key(cid))
+        self.call("has", |_| {}, |content| content.blocks.contains_key(&content.key(cid)))
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
@@ -141,7 +163,8 @@ impl CidStore for Store {
             |calls| calls.writes += 1,
             |content| {
                 for cid in cids {
-                    content.unflushed.entry(*cid).or_insert(content.blocks.remove(cid));
+                    let key = content.key(cid);
+                    content.unflushed.entry(key).or_insert(content.blocks.remove(&key));
                 }
             },
         )

@@ -1,0 +1,205 @@
+//! One call for each common task of a member that replicates a [`CidStore`].
+
+use std::io;
+
+use blockraft_raft::{COMMAND_BYTES_MAX, Error, ErrorKind, RaftNode};
+use bytes::Bytes;
+use cid::Cid;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use tokio::time::{Duration, Instant, sleep};
+
+use crate::cid_blocks::CidBlocks;
+use crate::cid_command::{CidCommand, InvalidBlock, cid_of};
+use crate::cid_store::CidStore;
+
+/// Why a call of [`BlockNode`] failed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BlockError {
+    /// The request failed. [`Error::kind`] says whether it may have taken effect.
+    #[error(transparent)]
+    Raft(#[from] Error),
+    /// A block can't be verified against its CID.
+    #[error("block {0}: {1}")]
+    Invalid(Box<Cid>, InvalidBlock),
+    /// No intact copy of a block could be read, or the listing of a store failed.
+    #[error(transparent)]
+    Store(#[from] io::Error),
+}
+
+/// The result of [`BlockNode::adopt`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Adopted {
+    /// The blocks that weren't replicated before.
+    pub added: usize,
+    /// The replicated blocks of which no member has an intact copy, such as damaged files.
+    /// [`CidBlocks::list_missing`] names them.
+    pub lost: usize,
+}
+
+/// Puts, reads and deletes blocks at any member of a group. All reads are linearizable.
+///
+/// The calls for many blocks take any number of them, in several log entries, so a failed call may have done a part. They repeat
+/// an entry whose outcome is unknown, which can undo another caller's concurrent change of the same block. For all-or-nothing
+/// changes, pass [`CidCommand`]s to [`RaftNode::append_entries`].
+pub trait BlockNode: sealed::Sealed {
+    /// Stores `bytes` as a raw block, and returns its CID. For other codecs, see [`cid_of`] and [`put_many`](Self::put_many).
+    fn put(&self, bytes: impl Into<Bytes>) -> impl Future<Output = Result<Cid, BlockError>> + Send;
+
+    /// Verifies and stores blocks, and returns how many of them are new. It takes them from `blocks` as it needs them.
+    fn put_many<B: Into<Bytes>>(
+        &self,
+        blocks: impl IntoIterator<Item = (Cid, B), IntoIter: Send> + Send,
+    ) -> impl Future<Output = Result<usize, BlockError>> + Send;
+
+    /// Reads a block; `None` if it isn't replicated. A damaged or missing copy is first fetched from another member.
+    fn get(&self, cid: &Cid) -> impl Future<Output = Result<Option<Bytes>, BlockError>> + Send;
+
+    /// As [`get`](Self::get), for several blocks at once.
+    fn get_many(&self, cids: &[Cid]) -> impl Future<Output = Result<Vec<Option<Bytes>>, BlockError>> + Send;
+
+    /// Deletes blocks on every member, and returns how many of them were replicated.
+    fn delete_many(
+        &self,
+        cids: impl IntoIterator<Item = Cid, IntoIter: Send> + Send,
+    ) -> impl Future<Output = Result<usize, BlockError>> + Send;
+
+    /// Replicates blocks that are already in this member's durable store, without writing them again.
+    ///
+    /// Only the CIDs pass through the log. Every member verifies the copies that its own store has, and fetches the rest. The call
+    /// returns once a majority of the voters has them all; until then, this member may have the only copy. If it is
+    /// interrupted, repeat it. All members must be up, with blockraft 0.6 or later.
+    fn adopt(
+        &self,
+        cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
+    ) -> impl Future<Output = Result<Adopted, BlockError>> + Send;
+}
+
+mod sealed {
+    #[expect(unnameable_types, reason = "later releases may add methods to `BlockNode`")]
+    pub trait Sealed {}
+}
+
+impl<S: CidStore> sealed::Sealed for RaftNode<CidBlocks<S>> {}
+
+impl<S: CidStore> BlockNode for RaftNode<CidBlocks<S>> {
+    fn put(&self, bytes: impl Into<Bytes>) -> impl Future<Output = Result<Cid, BlockError>> + Send {
+        let bytes = bytes.into();
+        let cid = cid_of(RAW, &bytes);
+        async move { Ok(self.append_entry(CidCommand::verified_put(cid, bytes)).await.map(|_is_new| cid)?) }
+    }
+
+    async fn put_many<B: Into<Bytes>>(
+        &self,
+        blocks: impl IntoIterator<Item = (Cid, B), IntoIter: Send> + Send,
+    ) -> Result<usize, BlockError> {
+        let put =
+            |(cid, bytes): (Cid, B)| CidCommand::put(cid, bytes).map_err(|why| BlockError::Invalid(cid.into(), why));
+        append_all(self, blocks.into_iter().map(put), |_| async { Ok(()) }).await
+    }
+
+    async fn get(&self, cid: &Cid) -> Result<Option<Bytes>, BlockError> {
+        Ok(self.read(|blocks| blocks.get(cid)).await?.await?)
+    }
+
+    async fn get_many(&self, cids: &[Cid]) -> Result<Vec<Option<Bytes>>, BlockError> {
+        let mut found = Vec::with_capacity(cids.len());
+        for part in cids.chunks(ENTRY_COMMANDS_MAX) {
+            let reads = self.read(|blocks| Vec::from_iter(part.iter().map(|cid| blocks.get(cid)))).await?;
+            found.extend(stream::iter(reads).buffered(READS_MAX).try_collect::<Vec<_>>().await?);
+        }
+        Ok(found)
+    }
+
+    async fn delete_many(
+        &self,
+        cids: impl IntoIterator<Item = Cid, IntoIter: Send> + Send,
+    ) -> Result<usize, BlockError> {
+        append_all(self, cids.into_iter().map(CidCommand::delete).map(Ok), |_| async { Ok(()) }).await
+    }
+
+    async fn adopt(
+        &self,
+        cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
+    ) -> Result<Adopted, BlockError> {
+        // Otherwise a restart could replay an earlier delete of a block that has no copy in the log.
+        let applied = self.read(|_| self.stats().last_applied).await?;
+        if self.snapshot().await? < applied {
+            return Err(io::Error::new(io::ErrorKind::StorageFull, "the block store is full: free some space").into());
+        }
+        let commands = cids.into_iter().map(|cid| Ok(CidCommand::adopt(cid?)));
+        let check =
+            |cids: Vec<Cid>| async { Ok(self.read_blocking(move |blocks| blocks.check_adoptable(&cids)).await??) };
+        let added = append_all(self, commands, check).await?;
+        self.until_blocks_are_replicated().await?;
+        Ok(Adopted { added, lost: self.wait_for(CidBlocks::lost_blocks).await? })
+    }
+}
+
+/// Appends the commands in entries of a moderate size, each after `check`. Returns how many changed the list.
+async fn append_all<S: CidStore, F: Future<Output = Result<(), BlockError>> + Send>(
+    node: &RaftNode<CidBlocks<S>>,
+    commands: impl Iterator<Item = Result<CidCommand<S>, BlockError>> + Send,
+    check: impl Fn(Vec<Cid>) -> F + Sync,
+) -> Result<usize, BlockError> {
+    let (mut commands, check) = (commands.fuse().peekable(), &check);
+    let mut under_way = stream::FuturesUnordered::new();
+    let mut changed = 0;
+    loop {
+        while under_way.len() < ENTRIES_MAX && commands.peek().is_some() {
+            let entry = next_entry(&mut commands)?;
+            under_way.push(async move {
+                check(entry.iter().map(|command| command.cid).collect()).await?;
+                append(node, entry).await
+            });
+        }
+        let Some(count) = under_way.next().await else { return Ok(changed) };
+        changed += count?;
+    }
+}
+
+fn next_entry<S: CidStore>(
+    commands: &mut core::iter::Peekable<impl Iterator<Item = Result<CidCommand<S>, BlockError>>>,
+) -> Result<Vec<CidCommand<S>>, BlockError> {
+    let size = |command: &CidCommand<S>| COMMAND_OVERHEAD_BYTES + command.bytes().map_or(0, Bytes::len);
+    let (mut entry, mut bytes) = (Vec::new(), 0);
+    while entry.len() < ENTRY_COMMANDS_MAX
+        && let Some(command) =
+            commands.next_if(|next| bytes == 0 || next.as_ref().map_or(0, size) + bytes <= ENTRY_BYTES)
+    {
+        let command = command?;
+        bytes += size(&command);
+        entry.push(command);
+    }
+    Ok(entry)
+}
+
+/// Repeats the entry through elections and overload.
+async fn append<S: CidStore>(node: &RaftNode<CidBlocks<S>>, entry: Vec<CidCommand<S>>) -> Result<usize, BlockError> {
+    let (start, mut unknown) = (Instant::now(), None);
+    loop {
+        let error = match node.append_entries(entry.iter().cloned()).await {
+            Ok(replies) => return Ok(replies.into_iter().filter(|has_changed| *has_changed).count()),
+            Err(error) => error,
+        };
+        if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) || RETRY_TIME <= start.elapsed() {
+            return Err(unknown.unwrap_or(error).into());
+        }
+        unknown = unknown.or_else(|| Some(error).filter(|error| error.kind() == ErrorKind::Unknown));
+        sleep(RETRY_PAUSE).await;
+    }
+}
+
+const RAW: u64 = 0x55;
+
+/// A larger block gets an entry of its own.
+const ENTRY_BYTES: usize = COMMAND_BYTES_MAX / 4;
+const ENTRY_COMMANDS_MAX: usize = 1_000;
+/// More than the longest CID with its lengths.
+const COMMAND_OVERHEAD_BYTES: usize = 100;
+const ENTRIES_MAX: usize = 8;
+const READS_MAX: usize = 64;
+
+const RETRY_TIME: Duration = Duration::from_secs(30);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);

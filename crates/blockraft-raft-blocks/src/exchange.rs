@@ -1,0 +1,94 @@
+//! The requests with which members fetch blocks from each other.
+//!
+//! A request is a list of keys. Its response has an optional block for each of the first keys. If the responder *denies* some of
+//! them, their places follow: it lists these blocks, and has no copy. A read error is no denial. All parts use postcard.
+
+use core::time::Duration;
+use std::io;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::backend::Backend;
+use crate::key::{Key, Raw};
+use crate::queue::REPAIR_KEYS_MAX;
+use crate::replica::Replica;
+
+/// What a response has brought.
+#[derive(Default)]
+pub(crate) struct Outcome {
+    /// How many of the keys it covers.
+    pub(crate) covered: usize,
+    pub(crate) stored: usize,
+    pub(crate) denied: Vec<Key>,
+    pub(crate) is_store_full: bool,
+}
+
+impl<B: Backend> Replica<B> {
+    pub(crate) fn respond(&self, request: &[u8]) -> Bytes {
+        let (mut blocks, mut denied, mut bytes, start) = (Vec::new(), Vec::new(), 0, Instant::now());
+        for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
+            let (block, is_absent) = self.find(key);
+            denied.extend(is_absent.then_some(blocks.len()));
+            bytes += block.as_ref().map_or(0, |block| B::bytes(block).len());
+            blocks.push(block);
+            if RESPONSE_BYTES <= bytes || RESPONSE_TIME <= start.elapsed() {
+                break;
+            }
+        }
+        let raw: Vec<_> = blocks.iter().map(|block| block.as_ref().map(|block| Raw(B::bytes(block)))).collect();
+        let response = postcard::to_extend(&raw, Vec::with_capacity(bytes + 8 * raw.len()));
+        let with_denials =
+            |response| if denied.is_empty() { Ok(response) } else { postcard::to_extend(&denied, response) };
+        response.and_then(with_denials).unwrap_or_default().into()
+    }
+
+    /// Reads a block. Also returns whether it is listed, and certainly has no copy on this member.
+    pub(crate) fn find(&self, key: &Key) -> (Option<B::Block>, bool) {
+        let settled_state = || Some(self.index.read()).filter(|index| index.is_settled()).map(|index| index.restores);
+        let (before, found) = (settled_state(), self.wait(self.lookup(key)));
+        let is_absent = matches!(found, Ok(None))
+            && before.is_some()
+            && before == settled_state()
+            && self.index.read().is_missing(key).unwrap_or(false);
+        (found.ok().flatten(), is_absent)
+    }
+
+    /// Stores the intact blocks of a response.
+    pub(crate) fn store_response(&self, keys: &[Key], response: &[u8]) -> io::Result<Outcome> {
+        let (found, rest) = postcard::take_from_bytes::<Vec<Option<&[u8]>>>(response).unwrap_or_default();
+        let places = postcard::from_bytes::<Vec<usize>>(rest).unwrap_or_default();
+        let denied = keys.iter().enumerate().filter(|(place, _)| places.contains(place)).map(|(_, key)| key.clone());
+        let mut outcome =
+            Outcome { covered: found.len().min(keys.len()), denied: denied.collect(), ..Outcome::default() };
+        // A copy, since a store in memory would otherwise keep the whole response for one block.
+        let verify = |(key, bytes): (&Key, &Option<&[u8]>)| {
+            Some((key.clone(), B::verify(B::parse(key).ok()?, Bytes::copy_from_slice((*bytes)?))?))
+        };
+        let mut blocks: Vec<_> = keys.iter().zip(&found).filter_map(verify).collect();
+        let writing = self.writes.lock();
+        // A put would bring back a block that was deleted in the meantime.
+        blocks.retain(|(key, _)| self.index.read().is_missing(key).unwrap_or(false));
+        let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
+        let (stored, mut index) = (self.put(&writing, &blocks)?, self.index.write());
+        if let Err(error) = stored {
+            if !core::mem::replace(&mut index.is_full, true) {
+                warn!(%error, "block_store_full");
+            }
+            index.queue.pause();
+            for (key, block) in keys.iter().zip(blocks) {
+                index.queue.take_waiters(key).into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
+            }
+            return Ok(Outcome { is_store_full: true, ..outcome });
+        }
+        keys.iter().try_for_each(|key| index.set_repaired(key))?;
+        index.is_full &= keys.is_empty();
+        outcome.stored = keys.len();
+        Ok(outcome)
+    }
+}
+
+/// A response ends after the block that reaches either limit.
+const RESPONSE_BYTES: usize = 2 << 20;
+const RESPONSE_TIME: Duration = Duration::from_millis(200);

@@ -1,0 +1,73 @@
+//! A group takes over the blocks that are already in a store.
+
+use std::io;
+
+use blockraft_raft::NodeId;
+use cid::Cid;
+
+use crate::calls::{Adopted, BlockNode};
+use crate::tests::cids::with;
+use crate::tests::group::{Group, assert_says, soon};
+use crate::tests::store::{Cids, Fate, RAW, cid, cid_with, data, delete};
+
+fn cids(numbers: core::ops::Range<u32>) -> impl Iterator<Item = io::Result<Cid>> {
+    numbers.map(cid).map(Ok)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_store_is_adopted_without_a_write_and_outlives_its_first_member() {
+    for group in Group::of_both_kinds(1) {
+        let mut group = group.started(0).await;
+        let store = group.store(1);
+        store.replace(with(0..1_200).1.blocks());
+        store.damage(&cid(0));
+        assert_eq!(soon(group[1].adopt(cids(0..1_200))).await.unwrap(), Adopted { added: 1_200, lost: 1 });
+        assert_eq!(soon(group[1].adopt(cids(0..1_200))).await.unwrap().added, 0);
+        for id in [2, 3] {
+            group.start_new(id).await;
+            group.add(1, id).await.unwrap();
+        }
+        soon(group[2].remove_member(NodeId(1))).await.unwrap();
+        assert_eq!(store.take_calls().writes, 0);
+        [2, 3].into_iter().for_each(|id| group.store(id).assert_holds(1..1_200));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn an_adoption_returns_once_a_majority_has_the_blocks() {
+    let mut group = Group::of(3, 0).await;
+    group.store(2).replace(with(0..9).1.blocks());
+    group.traffic.lock().transfer_time = 2_000;
+    soon(group[2].adopt(cids(0..9))).await.unwrap();
+    let stores = [1, 3].map(|id| group.store(id));
+    stores.iter().for_each(|store| store.cut_power(|| Fate::Lost));
+    assert!(stores.iter().any(|store| store.blocks().len() == 9));
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_restart_does_not_repeat_an_earlier_delete_of_an_adopted_block() {
+    for group in Group::of_both_kinds(1) {
+        let mut group = group.started(1).await;
+        group[1].append_entry(delete(0)).await.unwrap();
+        group.store(1).replace(with([0]).1.blocks());
+        soon(group[1].adopt(cids(0..1))).await.unwrap();
+        group.crash(1).await;
+        group.start(1).await;
+        assert_eq!(group.get(1, 0).await.unwrap(), Some(data(0)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_adoption_that_could_only_list_lost_blocks_is_refused() {
+    let mut group = Group::of(3, 0).await;
+    let unknown = cid_with(RAW, b"\x7e\x0221");
+    group.store(1).replace([(cid(0), data(0)), (unknown, data(12))].into());
+    assert_says(&group[2].adopt(cids(0..1)).await.unwrap_err(), "adopt it at the member that has it");
+    assert_says(&group[1].adopt([Ok(unknown)]).await.unwrap_err(), "implement `CidStore::digest`");
+    assert_says(&group[1].adopt([Err(io::Error::other("unreadable"))]).await.unwrap_err(), "unreadable");
+    group.shut_down(3).await;
+    assert_says(&group[1].adopt(cids(0..1)).await.unwrap_err(), "check member 3");
+    let volatile = Cids::volatile(group.store(1));
+    assert_says(&volatile.check_adoptable(&[cid(0)]).unwrap_err(), "use `put_many`");
+    assert_eq!(group[1].read(Cids::count).await.unwrap(), 0);
+}

@@ -1,0 +1,51 @@
+//! The calls of `BlockNode`.
+
+use blockraft_raft::ErrorKind;
+use bytes::Bytes;
+
+use crate::calls::{BlockError, BlockNode};
+use crate::cid_command::cid_of;
+use crate::tests::group::{Group, assert_says, pass, soon};
+use crate::tests::store::{RAW, cid, data};
+
+#[tokio::test(start_paused = true)]
+async fn one_call_puts_gets_or_deletes_more_than_fits_an_entry() {
+    let group = Group::of(2, 0).await;
+    let hello = group[1].put("hello world").await.unwrap();
+    assert_eq!(hello.to_string(), "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e");
+    let large = [1, 2].map(|byte| Bytes::from(vec![byte; 3 << 20])).map(|bytes| (cid_of(RAW, &bytes), bytes));
+    let blocks = Vec::from_iter((0..1_100).map(|number| (cid(number), data(number))).chain(large));
+    assert_eq!(group[1].put_many(blocks.clone()).await.unwrap(), 1_102);
+    let cids = Vec::from_iter(blocks.iter().map(|(cid, _)| *cid));
+    assert!(group[2].get_many(&cids).await.unwrap().into_iter().eq(blocks.into_iter().map(|(_, bytes)| Some(bytes))));
+    assert_eq!(group[2].delete_many(cids).await.unwrap(), 1_102);
+    assert_eq!(
+        [group[1].get(&cid(0)).await.unwrap(), group[1].get(&hello).await.unwrap()],
+        [None, Some("hello world".into())]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_or_oversized_block_is_an_error() {
+    let group = Group::of(1, 0).await;
+    assert_says(
+        &group[1].put_many([(cid(1), data(2))]).await.unwrap_err(),
+        &format!("block {}: the bytes don't match", cid(1)),
+    );
+    let refused = group[1].put(vec![0; 4 << 20]).await;
+    assert!(matches!(refused, Err(BlockError::Raft(error)) if error.kind() == ErrorKind::TooLarge));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_import_outlasts_a_lost_quorum_but_not_for_ever() {
+    let mut group = Group::of(2, 0).await;
+    let node = group[1].clone();
+    group.crash(2).await;
+    let import = tokio::spawn(async move { node.put_many([(cid(1), data(1))]).await });
+    pass(15_000).await;
+    group.start(2).await;
+    soon(import).await.unwrap().unwrap();
+    group.store(1).assert_holds([1]);
+    group.crash(2).await;
+    assert!(soon(group[1].put_many([(cid(2), data(2))])).await.is_err());
+}
