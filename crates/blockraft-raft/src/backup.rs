@@ -26,6 +26,7 @@ use crate::schema::notes::Items;
 use crate::schema::types::Types;
 use crate::schema::{Schema, items};
 use crate::snapshot::{self, Snapshot, SnapshotReader, write_item};
+use crate::storage::backup_file::{BackupFile, Changed};
 use crate::storage::checked_file::{self, Append, CHECKSUM_BYTES, FIRST_FORMAT, WRITE_BYTES};
 use crate::storage::directory::append_synced;
 use crate::storage::files::{Files, RECEIVED, RESTORING, temporary, with_files};
@@ -150,40 +151,84 @@ fn description(files: &dyn Files) -> io::Result<Option<(Description, u64)>> {
     Ok(Some((snapshot::decode(&bytes)?, u64::from(length) + 4)))
 }
 
-/// Copies a backup to [`RECEIVED`] and verifies the copy, since a newer backup may replace the original at any time.
-pub(crate) fn import(path: &Path, files: &dyn Files, app_version: u32, schema: &Schema) -> Result<(), Error> {
-    let unusable = |error: io::Error| {
-        let cause = if error.kind() == io::ErrorKind::InvalidData {
-            "it is damaged, or `RaftNode::backup` didn't write it".to_owned()
-        } else {
-            error.to_string()
-        };
-        ErrorKind::Invalid.saying(format_args!("can't bootstrap from {}: {cause}", path.display()))
+/// A verified backup, whose bytes can't change unnoticed.
+pub(crate) struct Imported {
+    path: PathBuf,
+    /// Has the backup under the name [`RECEIVED`].
+    source: Arc<dyn Files>,
+}
+
+/// Opens and verifies a backup. The file stays open, since a newer backup may replace it at any time.
+pub(crate) fn import(
+    path: &Path,
+    files: &Arc<dyn Files>,
+    app_version: u32,
+    schema: &Schema,
+) -> Result<Imported, Error> {
+    let unusable = |error| unusable(path, &error);
+    let file = File::open(path).map_err(unusable)?;
+    let metadata = file.metadata().map_err(unusable)?;
+    let source: Arc<dyn Files> = if metadata.is_file() {
+        Arc::new(BackupFile::new(file, metadata.len()))
+    } else {
+        receive(path, file, files.as_ref())?;
+        Arc::clone(files)
     };
-    let unwritable = |error| failed(format!("copying the backup to {files}"))(error);
-    let mut source = BufReader::with_capacity(WRITE_BYTES, File::open(path).map_err(unusable)?);
+    checked_file::verify(source.as_ref(), RECEIVED).map_err(unusable)?;
+    let (_, version, _) = open(source.as_ref()).map_err(unusable)?;
+    versions::refuse_downgrade(app_version, version)?;
+    if let Some(((types, _), _)) = description(source.as_ref()).map_err(unusable)? {
+        schema.check_reply(&types, &path.display().to_string())?;
+    }
+    Ok(Imported { path: path.to_owned(), source })
+}
+
+/// Copies a backup to [`RECEIVED`], because a pipe can be read only once.
+fn receive(path: &Path, pipe: File, files: &dyn Files) -> Result<(), Error> {
+    let unwritable = |error| not_copied(files, error);
+    let mut source = BufReader::with_capacity(WRITE_BYTES, pipe);
     files.remove(RECEIVED).and_then(|()| files.append(RECEIVED, &[])).map_err(unwritable)?;
-    while let bytes @ [_, ..] = source.fill_buf().map_err(unusable)? {
+    while let bytes @ [_, ..] = source.fill_buf().map_err(|error| unusable(path, &error))? {
         files.append(RECEIVED, bytes).map_err(unwritable)?;
         source.consume(source.buffer().len());
     }
-    checked_file::verify(files, RECEIVED).map_err(unusable)?;
-    let (_, version, _) = open(files).map_err(unusable)?;
-    versions::refuse_downgrade(app_version, version)?;
-    let described = description(files).map_err(unusable)?;
-    described.map_or(Ok(()), |((types, _), _)| schema.check_reply(&types, &path.display().to_string()))
+    Ok(())
 }
 
-/// Rewrites an [imported](import) backup to [`RESTORING`], as a snapshot of the new group.
+fn unusable(path: &Path, error: &io::Error) -> Error {
+    let cause = if error.kind() == io::ErrorKind::InvalidData {
+        "it is damaged, or `RaftNode::backup` didn't write it".to_owned()
+    } else {
+        error.to_string()
+    };
+    ErrorKind::Invalid.saying(format_args!("can't bootstrap from {}: {cause}", path.display()))
+}
+
+fn not_copied(files: &dyn Files, error: io::Error) -> Error {
+    failed(format!("copying the backup to {files}"))(error)
+}
+
+/// Rewrites a backup to [`RESTORING`], as a snapshot of the new group.
 ///
 /// The log begins after the backup's position, so members that are added later need a snapshot.
-pub(crate) fn adopt(files: &Arc<dyn Files>, genesis: Membership) -> io::Result<()> {
-    let (mut header, source) = (Applied::new(genesis), Arc::clone(files));
-    let (position, version, _) = open(files.as_ref())?;
+pub(crate) fn adopt(
+    Imported { path, source }: Imported,
+    files: &Arc<dyn Files>,
+    genesis: Membership,
+) -> Result<(), Error> {
+    rewrite(source, files, genesis).map_err(|error| match error.get_ref() {
+        Some(cause) if cause.is::<Changed>() => unusable(&path, &error),
+        _ => not_copied(files.as_ref(), error),
+    })
+}
+
+fn rewrite(source: Arc<dyn Files>, files: &Arc<dyn Files>, genesis: Membership) -> io::Result<()> {
+    let (mut header, described) = (Applied::new(genesis), description(source.as_ref())?);
+    let (position, version, _) = open(source.as_ref())?;
     (header.position, header.is_installed) = (position, true);
     let body = Snapshot::of_bytes(move |out| io::copy(&mut open(source.as_ref())?.2, out).map(drop));
     checked_file::write(files.as_ref(), RESTORING, &header, body)?;
-    if let Some(((_, items), _)) = description(files.as_ref())? {
+    if let Some(((_, items), _)) = described {
         items::record(files.as_ref(), items.of_file(files.as_ref(), RESTORING)?)?;
     }
     // After `RESTORING`, which tells a start without a group to remove the version too.

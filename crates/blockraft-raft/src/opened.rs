@@ -41,7 +41,7 @@ pub(crate) struct Opened<A> {
     pub(crate) app: A,
     applied: Option<Applied>,
     log: Box<dyn LogStore>,
-    has_imported_backup: bool,
+    imported: Option<backup::Imported>,
     schema: Arc<Schema>,
     /// A committed configuration; empty without a group.
     pub(crate) membership: Membership,
@@ -69,8 +69,7 @@ impl<A: App> Opened<A> {
         schema: Arc<Schema>,
     ) -> Result<Self, Error> {
         let (identity, membership) = (Identity::open(files.as_ref(), log.as_ref(), new)?, Membership::default());
-        let mut opened =
-            Self { app, applied: None, log, has_imported_backup: false, schema, membership, identity, files };
+        let mut opened = Self { app, applied: None, log, imported: None, schema, membership, identity, files };
         opened.load()?;
         match opened.identity.genesis.clone() {
             Some(genesis) => opened.resume(genesis, origin)?,
@@ -119,8 +118,7 @@ impl<A: App> Opened<A> {
                 return invalid("with `bootstrap_from`, list only this member, and add the others with `add_member`");
             }
             Origin { backup: Some(path), .. } => {
-                backup::import(path, files, self.app.app_version(), &self.schema)?;
-                self.has_imported_backup = true;
+                self.imported = Some(backup::import(path, &self.files, self.app.app_version(), &self.schema)?);
             }
             Origin { bootstraps: Some(false), lists_only_itself: true, .. } => {
                 return invalid("check the directory, list the members of the group to join, or bootstrap a new group");
@@ -154,14 +152,15 @@ impl<A: App> Opened<A> {
 
     /// Records the group if it is new, and starts the log.
     pub(crate) fn join(mut self, genesis: Membership, observer: Arc<Observer>) -> Result<Joined<A>, Error> {
-        if self.has_imported_backup {
-            backup::adopt(&self.files, genesis.clone()).map_err(self.unwritable())?;
+        let has_imported_backup = self.imported.is_some();
+        if let Some(imported) = self.imported.take() {
+            backup::adopt(imported, &self.files, genesis.clone())?;
         }
         self.schema.record(self.files.as_ref());
         if self.identity.genesis.is_none() {
             self.identity.join(genesis.clone(), self.files.as_ref(), self.log.as_mut()).map_err(self.unwritable())?;
         }
-        if self.has_imported_backup {
+        if has_imported_backup {
             self.load()?;
         }
         let log_state = self.log_state()?;

@@ -8,6 +8,7 @@
 //! batches and a database's position. The empty file `lock` locks out a second process, and `reserve` sets space aside
 //! for a start on a full volume.
 
+pub(crate) mod backup_file;
 pub(crate) mod checked_file;
 pub(crate) mod delays;
 pub(crate) mod directory;

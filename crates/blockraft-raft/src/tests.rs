@@ -23,6 +23,7 @@ mod peers;
 mod power_cuts;
 mod recovery;
 mod requests;
+mod restores;
 mod services;
 mod slow_links;
 mod stalls;
