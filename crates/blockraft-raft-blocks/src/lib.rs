@@ -72,6 +72,7 @@ mod replica;
 mod restore;
 mod rows;
 mod snapshot;
+pub mod suite;
 #[cfg(test)]
 mod tests;
 mod writes;

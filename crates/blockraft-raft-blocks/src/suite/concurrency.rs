@@ -1,0 +1,88 @@
+//! The check of reads and flushes that run beside writes.
+
+use core::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::thread;
+
+use futures::executor::block_on;
+use futures::future::join3;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use crate::cid_store::CidStore;
+use crate::suite::factory::StoreFactory;
+use crate::suite::probe::{Block, Checked, Presence, Probe, small};
+
+/// One task overlaps the calls of a store that awaits, and threads overlap those of a store that blocks.
+pub(super) async fn check(factory: &mut impl StoreFactory) -> Checked {
+    let (store, kept) = (Arc::new(Probe::create(factory).await?), [0, 1].map(small));
+    store.put(&kept).await?;
+    let (written, read, flushed) = join3(write(&store), read(&store, &kept), flush(&store)).await;
+    written.and(read).and(flushed)?;
+    on_threads(store, kept).await
+}
+
+async fn on_threads<S: CidStore>(store: Arc<Probe<S>>, kept: [Block; 2]) -> Checked {
+    let is_done = Arc::new(AtomicBool::new(false));
+    let stop = Stop(Arc::clone(&is_done));
+    let reader = spawn(&store, move |store| {
+        while !is_done.load(Ordering::Relaxed) {
+            block_on(store.expect(Presence::Present, &kept))?;
+            thread::yield_now();
+        }
+        Ok(())
+    })?;
+    let flusher = spawn(&store, |store| block_on(flush(store)))?;
+    let (written, flushed) = (write(&store).await, flusher.await);
+    drop(stop);
+    let [read, flushed] =
+        [reader.await, flushed].map(|sent| sent.unwrap_or_else(|_| Err("a call panicked".to_owned())));
+    written.and(read).and(flushed)
+}
+
+async fn write(store: &Probe<impl CidStore>) -> Checked {
+    for round in 1..=ROUNDS {
+        store.cycle(&[small(2 * round), small(2 * round + 1)]).await?;
+    }
+    Ok(())
+}
+
+async fn read(store: &Probe<impl CidStore>, kept: &[Block]) -> Checked {
+    for _ in 0..4 * ROUNDS {
+        store.expect(Presence::Present, kept).await?;
+    }
+    Ok(())
+}
+
+async fn flush(store: &Probe<impl CidStore>) -> Checked {
+    for _ in 0..ROUNDS {
+        store.flush().await?;
+    }
+    Ok(())
+}
+
+fn spawn<S: CidStore>(
+    store: &Arc<Probe<S>>,
+    work: impl FnOnce(&Probe<S>) -> Checked + Send + 'static,
+) -> Checked<oneshot::Receiver<Checked>> {
+    let (store, runtime, (sender, receiver)) = (Arc::clone(store), Handle::try_current().ok(), oneshot::channel());
+    let thread = thread::Builder::new().spawn(move || {
+        let _entered = runtime.as_ref().map(Handle::enter);
+        let result = work(&store);
+        // The store must be closed before the next one is created.
+        drop(store);
+        let _suite_was_cancelled = sender.send(result);
+    });
+    thread.map(|_| receiver).map_err(|error| format!("the suite couldn't start a thread: {error}"))
+}
+
+/// Stops the reader, also if the store panics or the suite is cancelled.
+struct Stop(Arc<AtomicBool>);
+
+impl Drop for Stop {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+const ROUNDS: u64 = 16;
