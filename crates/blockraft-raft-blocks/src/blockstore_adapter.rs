@@ -1,6 +1,7 @@
 //! A [`CidStore`] for any store with the trait of the `blockstore` crate.
 
 use core::fmt;
+use core::panic::AssertUnwindSafe;
 
 use blockstore::Blockstore;
 use bytes::Bytes;
@@ -16,18 +17,51 @@ use crate::cid_store::{CidStore, StoreResult};
 /// let store = BlockstoreAdapter::new(blockstore::InMemoryBlockstore::<64>::new(), |_| Ok(()));
 /// let blocks = CidBlocks::volatile(store);
 /// ```
+///
+/// # Limits
+///
+/// - The adapter passes a batch of puts to `put_many_keyed`, and deletes one block at a time. In `blockstore` 0.8, neither
+///   `SledBlockstore` nor `RedbBlockstore` writes batches, and `RedbBlockstore` syncs one transaction per block. For bulk
+///   writes, use `Flatfs` of the crate `blockraft-flatfs`, or implement [`CidStore`] on your database.
+/// - Those two stores turn I/O errors into text, so a full disk isn't recognised. It stops the member, like any failed write.
+/// - They need a Tokio runtime, which must be multi-threaded.
 pub struct BlockstoreAdapter<B> {
     store: B,
-    flush: fn(&B) -> StoreResult<()>,
+    flush: Flush<B>,
+}
+
+enum Flush<B> {
+    Function(fn(&B) -> StoreResult<()>),
+    /// The wrapper keeps the auto traits that the adapter was released with.
+    Closure(AssertUnwindSafe<Box<dyn Fn() -> StoreResult<()> + Send + Sync>>),
 }
 
 impl<B> BlockstoreAdapter<B> {
     /// Wraps `store`. Its trait has no [`flush`](CidStore::flush), so you supply one, which may block.
     ///
-    /// Pass `|_| Ok(())` for a store that is volatile or syncs every write, like `RedbBlockstore`. `SledBlockstore`
-    /// needs `|store| Ok(store.raw_db().flush().map(drop)?)`.
+    /// Pass `|_| Ok(())` only for a store that is volatile or syncs every write, like `RedbBlockstore`. `SledBlockstore`
+    /// needs [`with_flush`](Self::with_flush).
     pub const fn new(store: B, flush: fn(&B) -> StoreResult<()>) -> Self {
-        Self { store, flush }
+        Self { store, flush: Flush::Function(flush) }
+    }
+
+    /// As [`new`](Self::new), with a closure that can capture your own handle to the database.
+    ///
+    /// `SledBlockstore` doesn't sync its writes, and keeps its handle private. Without this flush, a crash can lose blocks
+    /// that the log no longer has.
+    ///
+    /// ```
+    /// use blockraft_raft_blocks::{BlockstoreAdapter, CidBlocks, StoreResult};
+    /// use blockstore::SledBlockstore;
+    ///
+    /// async fn open(path: &str) -> StoreResult<CidBlocks<BlockstoreAdapter<SledBlockstore>>> {
+    ///     let db = sled::open(path)?;
+    ///     let store = SledBlockstore::new(db.clone()).await?;
+    ///     Ok(CidBlocks::durable(BlockstoreAdapter::with_flush(store, move || Ok(db.flush().map(drop)?))))
+    /// }
+    /// ```
+    pub fn with_flush(store: B, flush: impl Fn() -> StoreResult<()> + Send + Sync + 'static) -> Self {
+        Self { store, flush: Flush::Closure(AssertUnwindSafe(Box::new(flush))) }
     }
 
     /// The wrapped store.
@@ -57,7 +91,10 @@ impl<B: Blockstore + Send + 'static> CidStore for BlockstoreAdapter<B> {
     }
 
     async fn flush(&self) -> StoreResult<()> {
-        (self.flush)(&self.store)
+        match &self.flush {
+            Flush::Function(flush) => flush(&self.store),
+            Flush::Closure(AssertUnwindSafe(flush)) => flush(),
+        }
     }
 }
 

@@ -51,6 +51,10 @@
 //! `App` other than [`Deduplicated`](blockraft_raft::Deduplicated) wraps the blocks. Both ends then need disk space for a copy,
 //! and a lost block fails the transfer. Such a wrapper also doesn't refuse puts when the store is full.
 
+// The tests include an example that names this crate.
+#[cfg(test)]
+extern crate self as blockraft_raft_blocks;
+
 mod backend;
 mod blocks;
 mod blockstore_adapter;

@@ -1,6 +1,7 @@
 //! Tests of the state machines, alone and in groups. All but those on directories run in virtual time.
 
 mod adoptions;
+mod blockstores;
 mod broken_stores;
 mod calls;
 mod catch_ups;
