@@ -2,7 +2,7 @@
 use std::{collections::HashMap, error::Error};
 
 use blockraft_raft::{MemoryStorage, Network, NodeId, RaftNode};
-use blockraft_raft_blocks::{Bytes, Cid, CidBlocks, CidCommand, CidStore, StoreResult};
+use blockraft_raft_blocks::{BlockNode, Bytes, Cid, CidBlocks, CidStore, StoreResult};
 
 #[derive(Default)]
 struct Store(tokio::sync::Mutex<HashMap<Cid, Bytes>>);
@@ -37,9 +37,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let builder = builder.members("1=a:7000,2=b:7000,3=c:7000").transport(network.clone());
         nodes.push(builder.in_memory(&MemoryStorage::new()).start().await?);
     }
-    let cid: Cid = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e".parse()?;
-    nodes[0].append_entry(CidCommand::put(cid, "hello world")?).await?;
+    let cid = nodes[0].put("hello world").await?;
     nodes[0].shutdown().await;
-    println!("{:?}", nodes[2].read(|blocks| blocks.get(&cid)).await?.await?);
+    println!("{:?}", nodes[2].get(&cid).await?);
     Ok(())
 }

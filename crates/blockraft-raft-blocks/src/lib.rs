@@ -11,7 +11,8 @@
 //!
 //! # Guides
 //!
-//! [Replicate your own block store](manual::block_store) builds a durable member, and covers failures of the store.
+//! [Replicate your own block store](manual::block_store) builds a durable member.
+//! [Operate a replicated block store](manual::block_groups) covers existing data, membership changes and failures.
 //!
 //! # Dependencies
 //!
