@@ -238,7 +238,9 @@ async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<(
                 let [log, list] = ["log", "blocks.redb"].map(|name| size(&directory.join(name)).unwrap_or(0) >> 20);
                 let (stats, largest) = (node.stats(), largest.load(Relaxed) >> 20);
                 let role = format!("{:?} in term {}", stats.state, stats.term.0);
-                format!("{role}, peak memory {peak}, log {log} MiB, list {list} MiB, Raft directory at most {largest} MiB")
+                format!(
+                    "{role}, peak memory {peak}, log {log} MiB, list {list} MiB, Raft directory at most {largest} MiB"
+                )
             }
             _ => bail!("unknown request"),
         };
