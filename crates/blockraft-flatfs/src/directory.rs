@@ -17,14 +17,23 @@ pub(crate) struct Directory {
     /// Holds the lock. `syncfs` reports the write errors since it was opened.
     pub(crate) handle: File,
     pub(crate) sharding: Sharding,
+    access: Access,
     was_changed: AtomicBool,
     temporary_files: AtomicU64,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    ReadOnly,
+    ReadWrite,
+}
+
 impl Directory {
-    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+    pub(crate) fn open(path: &Path, access: Access) -> io::Result<Self> {
         let path = path::absolute(path)?;
-        fs::create_dir_all(&path)?;
+        if access == Access::ReadWrite {
+            fs::create_dir_all(&path)?;
+        }
         let handle = File::open(&path)?;
         handle.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
@@ -32,8 +41,8 @@ impl Directory {
             }
             TryLockError::Error(error) => error,
         })?;
-        let sharding = prepare(&path, &handle).inspect_err(|_| drop(handle.unlock()))?;
-        Ok(Self { path, handle, sharding, was_changed: AtomicBool::new(false), temporary_files: AtomicU64::new(0) })
+        let sharding = prepare(&path, &handle, access).inspect_err(|_| drop(handle.unlock()))?;
+        Ok(Self { path, handle, sharding, access, was_changed: AtomicBool::new(false), temporary_files: AtomicU64::new(0) })
     }
 
     /// The length of a block's file, if there is one.
@@ -77,6 +86,9 @@ impl Directory {
 
     /// Kubo trusts its cached size without a check, and computes the size again if the file is missing.
     fn announce_change(&self) -> io::Result<()> {
+        if self.access == Access::ReadOnly {
+            return Err(io::Error::new(ErrorKind::PermissionDenied, "the store was opened read-only"));
+        }
         if !self.was_changed.load(Ordering::Acquire) {
             self.unlink(DISK_USAGE)?;
             self.was_changed.store(true, Ordering::Release);
@@ -108,12 +120,16 @@ impl Drop for Directory {
 }
 
 /// Reads or creates `SHARDING`, and deletes temporary files. An existing store needs no free space for this.
-fn prepare(path: &Path, handle: &File) -> io::Result<Sharding> {
+fn prepare(path: &Path, handle: &File, access: Access) -> io::Result<Sharding> {
     // The two parents differ if `path` is a symbolic link.
     if path.parent().is_some_and(is_used_by_kubo) || is_used_by_kubo(&path.join("..")) {
         return Err(io::Error::new(ErrorKind::ResourceBusy, "Kubo holds `repo.lock`: stop its daemon first"));
     }
     if !path.join(SHARDING).try_exists()? {
+        if access == Access::ReadOnly {
+            let text = "the directory has no SHARDING file: use the `blocks` directory of a Kubo repository";
+            return Err(io::Error::new(ErrorKind::InvalidData, text));
+        }
         create(path, handle)?;
     }
     let mut text = Vec::new();
@@ -123,6 +139,9 @@ fn prepare(path: &Path, handle: &File) -> io::Result<Sharding> {
         let text = format!("SHARDING contains {:?}, which is not prefix/N, suffix/N or next-to-last/N", text.trim());
         io::Error::new(ErrorKind::InvalidData, text)
     })?;
+    if access == Access::ReadOnly {
+        return Ok(sharding);
+    }
     match fs::remove_dir_all(path.join(TEMPORARY)) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
         _ => Ok(sharding),

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cid::Cid;
 use tokio::runtime::Handle;
 
-use crate::directory::{BLOCK_BYTES_MAX, Directory, at};
+use crate::directory::{Access, BLOCK_BYTES_MAX, Directory, at};
 use crate::flusher::Flusher;
 use crate::listing::Listing;
 use crate::sharding::{Place, RAW};
@@ -46,7 +46,20 @@ impl Flatfs {
     /// `ResourceBusy` if the directory is already open, or if Kubo is running in its parent directory. `InvalidData` if
     /// the directory has files but no `SHARDING`, or an unknown shard function. Otherwise the error of the file system.
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
-        let directory = Directory::open(path.as_ref()).map_err(|error| at(path.as_ref(), &error))?;
+        Self::open_with(path.as_ref(), Access::ReadWrite)
+    }
+
+    /// Opens an existing store, and never changes its directory. A put or delete that would change it fails with
+    /// `PermissionDenied`, which stops a member.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open), and also if the directory is empty or doesn't exist.
+    pub fn open_read_only(path: impl AsRef<Path>) -> io::Result<Self> {
+        Self::open_with(path.as_ref(), Access::ReadOnly)
+    }
+
+    fn open_with(path: &Path, access: Access) -> io::Result<Self> {
+        let directory = Directory::open(path, access).map_err(|error| at(path, &error))?;
         Ok(Self { shared: Arc::new(Shared { directory, flusher: Flusher::default() }), reserve: None })
     }
 

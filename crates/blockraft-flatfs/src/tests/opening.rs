@@ -5,6 +5,8 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 use std::process::{Command, Stdio};
 
+use blockraft_raft_blocks::{Bytes, CidStore, cid_of};
+use futures::executor::block_on;
 use rustix::fs::{FlockOperation, fcntl_lock};
 
 use crate::store::Flatfs;
@@ -23,6 +25,25 @@ fn a_foreign_directory_is_refused_and_left_unchanged() {
         assert!(directory.path().join(".temp/kept").exists());
         assert_eq!(fs::read_dir(&directory).unwrap().count(), 2);
     }
+}
+
+#[test]
+fn a_read_only_store_changes_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    assert_eq!(Flatfs::open_read_only(&directory).unwrap_err().kind(), ErrorKind::InvalidData);
+    assert_eq!(Flatfs::open_read_only(directory.path().join("absent")).unwrap_err().kind(), ErrorKind::NotFound);
+    assert_eq!(fs::read_dir(&directory).unwrap().count(), 0);
+
+    let [old, new] = [b"old", b"new"].map(|bytes| (cid_of(0x55, bytes), Bytes::from_static(bytes)));
+    let old_cid = old.0;
+    block_on(Flatfs::open(&directory).unwrap().put_many(&[old])).unwrap();
+    write(&directory, ".temp/kept", b"");
+    let store = Flatfs::open_read_only(&directory).unwrap();
+    for refused in [block_on(store.put_many(&[new])), block_on(store.delete_many(&[old_cid]))] {
+        assert_eq!(refused.unwrap_err().downcast::<io::Error>().unwrap().kind(), ErrorKind::PermissionDenied);
+    }
+    assert_eq!(store.cids().map(Result::unwrap).collect::<Vec<_>>(), [old_cid]);
+    assert!(directory.path().join(".temp/kept").exists());
 }
 
 #[test]
