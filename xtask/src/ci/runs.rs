@@ -29,6 +29,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         "--example=fault_test",
         "--example=key_value",
         "--example=own_transport",
+        "--example=replicate",
     ];
     let folder = programs::build_as_tests(workspace, &targets)?;
     Ok(BUILT.get_or_init(|| folder))

@@ -13,6 +13,7 @@
 
 pub(crate) mod kit;
 
+mod adoption;
 mod answer;
 mod browser;
 mod cases;
@@ -57,6 +58,7 @@ use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::workspace::Workspace;
 
+use crate::clients::adoption::Adoption;
 use crate::clients::browser::Browser;
 use crate::clients::client::Task;
 use crate::clients::compare::Comparison;
@@ -110,6 +112,9 @@ pub(crate) struct Clients {
     dir: Option<PathBuf>,
 
     #[command(flatten)]
+    adoption: Adoption,
+
+    #[command(flatten)]
     folders: Folders,
 
     #[command(flatten)]
@@ -126,6 +131,10 @@ impl Clients {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         let is_for_swarm = self.control.is_some_and(|control| control != Control::WrongCid);
         ensure!(self.swarm.swarm || !is_for_swarm, "this fault needs --swarm");
+        if self.adoption.adopt {
+            let scratch = Scratch::claim(self.dir.as_deref(), "clients")?;
+            return self.adoption.check(workspace, &self.choice, &scratch.path().join("adoption"));
+        }
         let profile = match (self.swarm.swarm, self.only.as_deref()) {
             (true, Some("bench" | "announce" | "sources")) => Profile::Dist,
             (true, _) => Profile::Release,
@@ -220,6 +229,11 @@ impl Clients {
         }
         if self.compare || self.folders.alone || self.swarm.swarm {
             return Ok(());
+        }
+        if self.checks_all() {
+            let check = || self.adoption.check(workspace, &self.choice, &folder.join("adoption"));
+            let ended = stage::timed("adoption", || Ended::of(check));
+            rows.push(Row { scenario: "adopting a blocks directory", client: "Kubo", place: 0, ended });
         }
         let ended = Ended::of(|| options::check(workspace, &kubo));
         rows.push(Row { scenario: "table of options", client: "Kubo", place: 0, ended });

@@ -41,13 +41,15 @@ pub(crate) const CLIENTS: &str = "\
 Examples:
   cargo xtask clients
       Run the JavaScript and Python clients, and read every acknowledged write back through another node.
-      Also runs --compare, --page, short rounds of --kubo, --folders and --swarm, and promtool on metrics and alerts.
+      Also runs --adopt, --compare, --page, short rounds of --kubo, --folders and --swarm, and promtool on metrics and alerts.
       A part that lacks npm, pip, micromamba, nginx, Chromium or promtool prints `skipped:`, and the rest runs.
   cargo xtask clients --compare
       Fail on any difference from an offline Kubo that docs/reference/compatibility.md doesn't explain.
       The cases are in tests/clients/table.
   cargo xtask clients --kubo --rounds 20
       Run `ipfs add` through a follower while the leader is killed. Also checks the manual's options and nginx setup.
+  cargo xtask clients --adopt --adopt-mib 1024 --adopt-from ~/.rustup
+      Replicate the blocks directory of a stopped Kubo, remove the first member, and let Kubo verify both copies.
   cargo xtask clients --folders --sequences 1000
       Expect Kubo's root CID after each random `ipfs files` command.
   cargo xtask clients --page --picture docs/use/web-page.png

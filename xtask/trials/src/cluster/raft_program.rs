@@ -46,6 +46,7 @@ impl RaftProgram {
         let group = &mut self.group(folder.join("group"))?;
         group.environment.extend(self.preload.clone().map(|library| ("LD_PRELOAD", library.into())));
         group.environment.extend(self.skips_flush.then(|| ("SKIP_FLUSH", "1".into())));
+        group.environment.extend((self.skips_flush && self.cuts_power).then(|| ("POWER_CUT", "1".into())));
         group.journal = self.preload.as_ref().map(|_| Journal::Lazy).or(self.cuts_power.then_some(Journal::Usual));
         if let Some(lacking) = group.journal.and_then(|_| disk::lacking()) {
             bail!("can't cut power here: {lacking}");

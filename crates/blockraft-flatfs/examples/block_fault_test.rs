@@ -3,8 +3,6 @@
 //! `docs/rust/fault-tests.md` describes the protocol on standard input and output.
 #![expect(clippy::print_stdout, reason = "the responses are the output")]
 
-#[path = "stores/redb_store.rs"]
-mod redb_store;
 #[path = "../../blockraft-transport/examples/tcp_transport.rs"]
 #[allow(unfulfilled_lint_expectations, unreachable_pub, reason = "the file is a library in its own crate")]
 mod tcp_transport;
@@ -12,31 +10,34 @@ mod tcp_transport;
 use std::{env, fs, io, net::SocketAddr, path::Path, sync::Arc, thread};
 
 use anyhow::{Context, Error, Result, bail};
+use blockraft_flatfs::Flatfs;
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::{Bytes, Cid, CidBlocks, CidCommand, CidStore, StoreResult};
+use blockraft_table_redb::RedbTable;
 use blockraft_transport::Binding;
 use blockraft_transport_quic::Quic;
 
-use crate::redb_store::RedbStore;
 use crate::tcp_transport::Tcp;
 
 #[tokio::main]
 async fn main() -> Result<()> {
     tracing_subscriber::fmt().with_writer(io::stderr).init();
     let [_, id, directory, members] = &env::args().collect::<Vec<_>>()[..] else { bail!(USAGE) };
-    let directory = Path::new(directory);
-    fs::create_dir_all(directory)?;
-    let redb = RedbStore::open(&directory.join("store")).map_err(Error::from_boxed)?;
-    // A new file survives a power cut only after a sync of its directory.
-    fs::File::open(directory)?.sync_all()?;
-    let store = Arc::new(Store { redb, skips_flush: env::var_os("SKIP_FLUSH").is_some() });
-    let builder = RaftNode::builder(NodeId(id.parse().context(USAGE)?), CidBlocks::durable(Arc::clone(&store)))
+    let [blocks, raft] = ["store", "raft"].map(|name| Path::new(directory).join(name));
+    let skips_flush = env::var_os("SKIP_FLUSH").is_some();
+    if skips_flush && env::var_os("POWER_CUT").is_none() && blocks.exists() {
+        // Unflushed files survive a kill in the page cache. Lose them, as a power cut could.
+        fs::remove_dir_all(&blocks)?;
+    }
+    let store = Arc::new(Store { inner: Flatfs::open(blocks)?, skips_flush });
+    let app = CidBlocks::on_disk(Arc::clone(&store), RedbTable::open(raft.join("blocks.redb"))?)?;
+    let builder = RaftNode::builder(NodeId(id.parse().context(USAGE)?), app)
         .members(members)
         .bootstrap()
         // With a short log, faults also hit flushes, compactions and snapshots.
         .config(RaftConfig::default().with_max_log_entries(40))
-        .on_disk(directory.join("raft"), RedbLog::opener());
+        .on_disk(raft, RedbLog::opener());
     let builder = match env::var("TRANSPORT").context(USAGE)?.as_str() {
         "quic" => builder.transport(Quic::from_secret(env::var("SECRET").context(USAGE)?)?),
         "tcp" => builder.transport(async |binding: Binding| {
@@ -76,29 +77,29 @@ async fn respond(node: &RaftNode<CidBlocks<Arc<Store>>>, store: &Store, line: &s
 
 /// Adds the bug for `--control skipped-flush` to a store.
 struct Store {
-    redb: RedbStore,
+    inner: Flatfs,
     skips_flush: bool,
 }
 
 impl CidStore for Store {
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
-        self.redb.put_many(blocks).await
+        self.inner.put_many(blocks).await
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
-        self.redb.get(cid).await
+        self.inner.get(cid).await
     }
 
     async fn has(&self, cid: &Cid) -> StoreResult<bool> {
-        self.redb.has(cid).await
+        self.inner.has(cid).await
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
-        self.redb.delete_many(cids).await
+        self.inner.delete_many(cids).await
     }
 
     async fn flush(&self) -> StoreResult<()> {
-        if self.skips_flush { Ok(()) } else { self.redb.flush().await }
+        if self.skips_flush { Ok(()) } else { self.inner.flush().await }
     }
 }
 
