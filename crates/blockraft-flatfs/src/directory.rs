@@ -42,7 +42,14 @@ impl Directory {
             TryLockError::Error(error) => error,
         })?;
         let sharding = prepare(&path, &handle, access).inspect_err(|_| drop(handle.unlock()))?;
-        Ok(Self { path, handle, sharding, access, was_changed: AtomicBool::new(false), temporary_files: AtomicU64::new(0) })
+        Ok(Self {
+            path,
+            handle,
+            sharding,
+            access,
+            was_changed: AtomicBool::new(false),
+            temporary_files: AtomicU64::new(0),
+        })
     }
 
     /// The length of a block's file, if there is one.
