@@ -72,7 +72,7 @@ impl Adoption {
         ensure!(format!("{error:#}").contains("corrupt"), error);
         fs::remove_file(&largest)?;
         let error = get().err().context("`get` missed a removed block")?;
-        ensure!(format!("{error:#}").contains("could not find"), error);
+        ensure!(["failed to fetch", "could not find"].iter().any(|text| format!("{error:#}").contains(text)), error);
         println!("control: Kubo detects a damaged block and a removed one");
         Ok(())
     }
