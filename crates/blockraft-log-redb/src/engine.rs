@@ -7,35 +7,36 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_log::{Anchor, ENTRY_OVERHEAD_BYTES, LogReader, LogState, ReadError};
 use blockraft_types::{Entry, GroupId, LogIndex};
-use redb::{Builder, Database, ReadOnlyTable, ReadableDatabase, ReadableTable, StorageBackend, Table, TableDefinition};
+use redb::{Builder, Database, ReadableDatabase, ReadableTable, StorageBackend};
 
 use crate::checked::Checked;
 use crate::directory::Directory;
 use crate::error::OpenError;
-use crate::record::{GroupRecord, decode_entry};
+use crate::record::GroupRecord;
+use crate::tables::{Joiner, RECORD, ROWS, Writer};
 
 #[derive(Debug)]
 pub(crate) struct Engine {
     database: Database,
     poisoned: AtomicBool,
-    _lock: Directory,
+    directory: Directory,
 }
-
-/// The only table, by group and log index. A group's record is at [`RECORD`].
-pub(crate) type Rows<'a> = Table<'a, (u32, u64), &'static [u8]>;
 
 impl Engine {
     pub(crate) fn create(file: &Path) -> Result<(), OpenError> {
-        commit(&Database::create(file).map_err(OpenError::of)?, |_| Ok(())).map_err(OpenError::of)
+        let database = Database::create(file).map_err(OpenError::of)?;
+        let transaction = database.begin_write().map_err(OpenError::of)?;
+        transaction.open_table(ROWS).map_err(OpenError::of)?;
+        transaction.commit().map_err(OpenError::of)
     }
 
-    pub(crate) fn open(lock: Directory, file: impl StorageBackend, cache_bytes: usize) -> Result<Self, OpenError> {
+    pub(crate) fn open(directory: Directory, file: impl StorageBackend, cache_bytes: usize) -> Result<Self, OpenError> {
         let mut builder = Builder::new();
         builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
         // This is the only call in which redb sees unverified bytes.
         let opened = catch_unwind(AssertUnwindSafe(|| builder.create_with_backend(Checked::new(file))));
         let database = opened.map_err(|_| OpenError::Damaged("redb panicked".into()))?.map_err(OpenError::of)?;
-        Ok(Self { database, poisoned: AtomicBool::new(false), _lock: lock })
+        Ok(Self { database, poisoned: AtomicBool::new(false), directory })
     }
 
     pub(crate) fn poison(&self) {
@@ -47,14 +48,20 @@ impl Engine {
     }
 
     /// Makes `change` durable, with one sync.
-    pub(crate) fn write(&self, change: impl FnOnce(&mut Rows<'_>) -> redb::Result) -> Result<(), redb::Error> {
-        commit(&self.database, change)
+    pub(crate) fn write(
+        &self,
+        change: impl FnOnce(&mut Writer<'_>) -> Result<(), redb::Error>,
+    ) -> Result<(), redb::Error> {
+        let transaction = self.database.begin_write()?;
+        change(&mut Writer::new(&transaction, &self.directory)?)?;
+        Ok(transaction.commit()?)
     }
 
-    /// Verifies all rows. Returns the groups, and the number of the last transaction.
+    /// Verifies all rows and pieces. Returns the groups, and the number of the last transaction.
     pub(crate) fn load(&self) -> Result<(BTreeMap<GroupId, LogState>, u64), redb::Error> {
         let (mut groups, mut transactions) = (BTreeMap::new(), 0);
-        let table = self.rows()?;
+        let transaction = self.database.begin_read()?;
+        let (table, mut joiner) = (transaction.open_table(ROWS)?, Joiner::new(&transaction));
         let mut rows = table.iter()?;
         while let Some((key, row)) = rows.next().transpose()? {
             let group = GroupId(key.value().0);
@@ -64,11 +71,14 @@ impl Engine {
             while state.last.position.index < record.last {
                 let index = state.last.position.index.next();
                 let row = rows.next().transpose()?.filter(|(key, _)| key.value() == (group.0, index.0));
-                let entry = row.and_then(|(_, row)| decode_entry(index, row.value()));
+                let entry = row.map_or(Ok(None), |(_, row)| joiner.entry(group, index, row.value()))?;
                 entry.and_then(|entry| state.append(&entry).ok()).ok_or_else(|| corrupt(index.0))?;
             }
             transactions = record.transaction.max(transactions);
             groups.insert(group, state);
+        }
+        if !joiner.has_read_all_pieces()? {
+            return Err(redb::Error::Corrupted("a piece belongs to no entry".into()));
         }
         Ok((groups, transactions))
     }
@@ -81,10 +91,6 @@ impl Engine {
         let entry = self.entries(group, index, index, 0)?.pop();
         let anchor = entry.map(|Entry { head, .. }| Anchor { position: head.position, chain: head.chain });
         anchor.filter(|anchor| state.term_at(index) == Some(anchor.position.term)).ok_or_else(|| damaged(group, index))
-    }
-
-    fn rows(&self) -> Result<ReadOnlyTable<(u32, u64), &'static [u8]>, redb::Error> {
-        Ok(self.database.begin_read()?.open_table(ROWS)?)
     }
 }
 
@@ -99,10 +105,14 @@ impl LogReader for Engine {
         if self.is_poisoned() {
             return Err(ReadError::Poisoned);
         }
-        let rows = self.rows().map_err(|error| ReadError::Failed { group, source: error.into() })?;
-        let row = |index| rows.get((group.0, index)).map_err(|error| ReadError::Failed { group, source: error.into() });
-        let entry_at = |index: LogIndex| {
-            row(index.0)?.and_then(|row| decode_entry(index, row.value())).ok_or_else(|| damaged(group, index))
+        let failed = |error: redb::Error| ReadError::Failed { group, source: error.into() };
+        let transaction = self.database.begin_read().map_err(|error| failed(error.into()))?;
+        let rows = transaction.open_table(ROWS).map_err(|error| failed(error.into()))?;
+        let row = |index| rows.get((group.0, index)).map_err(|error| failed(error.into()));
+        let mut joiner = Joiner::new(&transaction);
+        let mut entry_at = |index: LogIndex| {
+            let row = row(index.0)?.ok_or_else(|| damaged(group, index))?;
+            joiner.entry(group, index, row.value()).map_err(failed)?.ok_or_else(|| damaged(group, index))
         };
         let record = row(RECORD)?.ok_or(ReadError::UnknownGroup { group })?;
         let record = GroupRecord::decode(group, record.value()).ok_or_else(|| damaged(group, LogIndex(RECORD)))?;
@@ -132,17 +142,6 @@ impl LogReader for Engine {
     }
 }
 
-fn commit(database: &Database, change: impl FnOnce(&mut Rows<'_>) -> redb::Result) -> Result<(), redb::Error> {
-    let transaction = database.begin_write()?;
-    change(&mut transaction.open_table(ROWS)?)?;
-    Ok(transaction.commit()?)
-}
-
 const fn damaged(group: GroupId, index: LogIndex) -> ReadError {
-    ReadError::Damaged { group, index, what: "the row is missing, or doesn't match its digests" }
+    ReadError::Damaged { group, index, what: "its row or a piece is missing, or doesn't match its digests" }
 }
-
-const ROWS: TableDefinition<'_, (u32, u64), &[u8]> = TableDefinition::new("log");
-
-/// No entry has this index.
-pub(crate) const RECORD: u64 = 0;

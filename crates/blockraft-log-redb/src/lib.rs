@@ -36,6 +36,27 @@
 //! atomically. There is no repair, and no conversion from or to a RocksDB log: replace the member instead. The members
 //! of a group may use different log engines.
 //!
+//! redb doubles the length of its file when the file is full, up to 4 GiB, and then adds 4 GiB at a time. The unused
+//! part is a hole, so measure a log with `du`, not with `ls -l`.
+//!
+//! # Stored format
+//!
+//! The file `FORMAT` holds the version. In **format 1**, the database has the table `log`, whose key is the group and
+//! the log index. Index 0 holds the group's record. Every other row holds an entry: its head in postcard encoding, a
+//! 16-byte digest of that encoding, and the body.
+//!
+//! **Format 2** adds the table `pieces`, because redb rounds a large row up to a power of two. If a row holds fewer body
+//! bytes than its head states, they are the end of the body, and the bytes before them are in `pieces`. The key of a
+//! piece is the group, the log index and the piece's offset in the body (a `u32`); its value is the plain bytes. The
+//! pieces of an entry are not empty and leave no gap. The length and digest in the head cover the whole body, so a
+//! missing or damaged piece makes the entry damaged. A row and its pieces are written and removed in one transaction.
+//!
+//! The writer cuts pieces that fill pages of 4 to 64 KiB, and only where that saves space. Readers accept any cut.
+//!
+//! A new log has format 1. The version is raised to 2 just before the first piece is written, which takes two more
+//! syncs once, and is never lowered. An entry of less than 4,076 bytes, including its head and digest, has no pieces.
+//! Releases up to 0.5.0 refuse format 2 with [`OpenError::Newer`], and change no file.
+//!
 //! # Why redb
 //!
 //! fjall is about twice as fast, but takes some corruption for the end of its journal. With one bit flipped behind the
@@ -55,8 +76,10 @@ mod checked;
 mod directory;
 mod engine;
 mod error;
+mod pieces;
 mod record;
 mod store;
+mod tables;
 
 pub use error::OpenError;
 pub use store::RedbLog;

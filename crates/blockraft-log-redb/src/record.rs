@@ -1,7 +1,7 @@
-//! The rows of the database: a postcard value, its digest, and for an entry its body.
+//! The rows of the database: a postcard value, its digest, and for an entry its body or the end of it.
 
 use blockraft_log::{Anchor, LogState};
-use blockraft_types::{BodyDigest, Entry, GroupId, HardState, LogIndex};
+use blockraft_types::{BodyDigest, Entry, EntryHead, GroupId, HardState, LogIndex};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -26,14 +26,14 @@ impl GroupRecord {
     }
 }
 
-pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
-    seal(&entry.head, &entry.body)
+/// Verifies the head and the index. Also returns the part of the body that is in the row.
+pub(crate) fn decode_head(index: LogIndex, row: &[u8]) -> Option<(EntryHead, &[u8])> {
+    unseal::<EntryHead>(row).filter(|(head, _)| head.position.index == index)
 }
 
-/// Verifies the head, the index and the body. The caller has to check the digest chain.
-pub(crate) fn decode_entry(index: LogIndex, row: &[u8]) -> Option<Entry> {
-    let entry = unseal(row).map(|(head, body)| Entry { head, body: body.to_vec().into() })?;
-    (entry.head.position.index == index && entry.body_matches_head()).then_some(entry)
+/// Verifies the length and the digest of the body.
+pub(crate) fn verify_body(head: EntryHead, body: Vec<u8>) -> Option<Entry> {
+    Some(Entry { head, body: body.into() }).filter(Entry::body_matches_head)
 }
 
 pub(crate) fn seal(value: &impl Serialize, body: &[u8]) -> Vec<u8> {

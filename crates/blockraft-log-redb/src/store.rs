@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -16,15 +15,18 @@ use redb::StorageBackend;
 use redb::backends::FileBackend;
 
 use crate::directory::{DATABASE, Directory, Watermark};
-use crate::engine::{Engine, RECORD, Rows};
+use crate::engine::Engine;
 use crate::error::OpenError;
-use crate::record::{GroupRecord, encode_entry};
+use crate::pieces::{Layout, fill_pages};
+use crate::record::GroupRecord;
+use crate::tables::{RECORD, Writer};
 
 /// A [`LogStore`] in a redb database.
 #[derive(Debug)]
 #[doc(alias = "BoltStore", alias = "FileLog")]
 pub struct RedbLog {
-    engine: Arc<Engine>,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) layout: Layout,
     groups: BTreeMap<GroupId, LogState>,
     transactions: u64,
     watermark: Watermark,
@@ -65,23 +67,24 @@ impl RedbLog {
         // The member will rely on all that it finds, acknowledged or not.
         watermark.raise(transactions)?;
         watermark.sync()?;
-        Ok(Self { engine, groups, transactions, watermark, totals: WriteTotals::default() })
+        Ok(Self { engine, layout: fill_pages, groups, transactions, watermark, totals: WriteTotals::default() })
     }
 
     /// Stores the new `states` together with a `change` of their entries. An error poisons the store.
     fn write(
         &mut self,
         states: Vec<(GroupId, LogState)>,
-        change: impl FnOnce(&mut Rows<'_>) -> redb::Result,
+        change: impl FnOnce(&mut Writer<'_>) -> Result<(), redb::Error>,
     ) -> Result<(), Cause> {
         self.transactions += 1;
-        let written = self.engine.write(|rows| {
-            change(rows)?;
-            states.iter().try_for_each(|(group, state)| {
+        let written = self.engine.write(|writer| {
+            change(writer)?;
+            for (group, state) in &states {
                 let row = GroupRecord::encode(*group, self.transactions, state);
                 self.totals.bytes_written += row.len() as u64;
-                rows.insert((group.0, RECORD), row.as_slice()).map(drop)
-            })
+                writer.rows.insert((group.0, RECORD), row.as_slice())?;
+            }
+            Ok(())
         });
         written.map_err(|error| self.fail(error))?;
         self.totals.syncs += 1;
@@ -141,16 +144,14 @@ impl LogStore for RedbLog {
         if batches.is_empty() {
             return Ok(Vec::new());
         }
-        let mut bytes = 0;
-        let written = self.write(self.admit(&batches)?, |rows| {
+        let (mut bytes, layout) = (0, self.layout);
+        let written = self.write(self.admit(&batches)?, |writer| {
             for batch in &batches {
                 if let Some(from) = batch.truncate_from {
-                    remove(rows, batch.group(), from.0..=u64::MAX)?;
+                    writer.remove(batch.group(), from.0..=u64::MAX)?;
                 }
                 for entry in &batch.entries {
-                    let row = encode_entry(entry);
-                    bytes += row.len() as u64;
-                    rows.insert((batch.group().0, entry.head.position.index.0), row.as_slice())?;
+                    bytes += writer.insert(batch.group(), entry, layout)?;
                 }
             }
             Ok(())
@@ -174,7 +175,7 @@ impl LogStore for RedbLog {
             error => CompactError::Failed { group, source: self.fail(error) },
         })?;
         state.compact(anchor);
-        self.write(vec![(group, state)], |rows| remove(rows, group, 1..=through.0))
+        self.write(vec![(group, state)], |writer| writer.remove(group, 1..=through.0))
             .map_err(|source| CompactError::Failed { group, source })?;
         Ok(anchor)
     }
@@ -183,7 +184,7 @@ impl LogStore for RedbLog {
         let state = self.load(group).map_err(|_| ResetError::Poisoned)?;
         let mut state = state.ok_or(ResetError::UnknownGroup { group })?;
         state.reset(anchor);
-        self.write(vec![(group, state)], |rows| remove(rows, group, 1..=u64::MAX))
+        self.write(vec![(group, state)], |writer| writer.remove(group, 1..=u64::MAX))
             .map_err(|source| ResetError::Failed { group, source })
     }
 
@@ -196,11 +197,7 @@ impl LogStore for RedbLog {
     }
 }
 
-fn remove(rows: &mut Rows<'_>, group: GroupId, indexes: RangeInclusive<u64>) -> redb::Result {
-    rows.retain_in((group.0, *indexes.start())..=(group.0, *indexes.end()), |_, _| false)
-}
-
-const CACHE_BYTES: usize = 16 << 20;
+pub(crate) const CACHE_BYTES: usize = 16 << 20;
 
 /// The watermark is synced at least once in so many transactions.
 const WATERMARK_LAG_MAX: u64 = 32;

@@ -3,4 +3,6 @@ mod damage;
 mod directories;
 mod disk;
 mod mutated;
+mod pieces;
 mod sample;
+mod space;

@@ -4,7 +4,9 @@ use blockraft_test_inputs::sized;
 use blockraft_types::LogIndex;
 
 use super::disk::Disk;
-use super::sample::{GROUP, STEPS, after, content, expected, step};
+use super::sample::{
+    GROUP, LARGE_STEPS, STEPS, after, after_large, content, expected, expected_large, large_step, step,
+};
 use crate::error::OpenError;
 
 impl Directory for Disk {
@@ -21,6 +23,47 @@ impl Directory for Disk {
 #[test]
 fn the_log_passes_the_conformance_suite() {
     assert_eq!(suite::run(&|| Box::new(Disk::new())), Ok(()));
+}
+
+/// The suite's bodies are short, so this log cuts every body into up to three pieces.
+struct CuttingDisk(Disk);
+
+impl Directory for CuttingDisk {
+    fn open(&self) -> Box<dyn LogStore> {
+        let mut log = self.0.log().unwrap();
+        log.layout = |_, body| vec![body.div_ceil(4); body.min(3)];
+        Box::new(log)
+    }
+
+    fn cut_power(&self) -> PowerCut {
+        self.0.cut_power()
+    }
+}
+
+#[test]
+fn the_log_passes_the_conformance_suite_with_pieces() {
+    assert_eq!(suite::run(&|| Box::new(CuttingDisk(Disk::new()))), Ok(()));
+}
+
+#[test]
+fn a_power_cut_at_any_write_keeps_all_or_none_of_an_entrys_pieces() {
+    let tears: [fn(usize) -> bool; 4] = [|_| false, |_| true, |sector| sector % 2 == 0, |sector| sector != 0];
+    for survives in tears.into_iter().skip(sized(3, 0)) {
+        for calls in 0.. {
+            let disk = Disk::new();
+            let mut log = after_large(0, disk.log().unwrap());
+            disk.file().calls_left = calls;
+            let done = (0..LARGE_STEPS).find(|number| large_step(&mut log, *number).is_err()).unwrap_or(LARGE_STEPS);
+            disk.file().calls_left = 0;
+            drop(log);
+            disk.tear(survives);
+            let found = content(&disk.log().unwrap()).unwrap();
+            assert!(found == expected_large(done) || found == expected_large(done + 1), "after {calls} calls");
+            if done == LARGE_STEPS {
+                break;
+            }
+        }
+    }
 }
 
 #[test]

@@ -22,8 +22,8 @@ fn a_newer_format_and_a_lost_version_record_are_refused_unchanged() {
     fs::remove_file(&format).unwrap();
     let before = files(directory.path());
     assert!(matches!(RedbLog::open(&directory), Err(OpenError::Foreign)));
-    fs::write(&format, "blockraft-log-redb 2\n").unwrap();
-    assert!(matches!(RedbLog::open(&directory), Err(OpenError::Newer { found: 2 })));
+    fs::write(&format, "blockraft-log-redb 3\n").unwrap();
+    assert!(matches!(RedbLog::open(&directory), Err(OpenError::Newer { found: 3 })));
     fs::remove_file(&format).unwrap();
     assert!(files(directory.path()) == before);
 }

@@ -2,11 +2,11 @@
 
 use blockraft_test_inputs::check_parser;
 use blockraft_types::{
-    BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, Membership, NodeId,
-    Position, Term,
+    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, Membership,
+    NodeId, Position, Term,
 };
 
-use crate::record::{GroupRecord, decode_entry, encode_entry};
+use crate::record::{GroupRecord, decode_head, seal, verify_body};
 
 #[test]
 fn mutated_entries_round_trip() {
@@ -20,9 +20,9 @@ fn mutated_entries_round_trip() {
         let body = postcard::take_from_bytes::<EntryHead>(bytes).map_or(&[][..], |(_, body)| body);
         let head = &bytes[..bytes.len() - body.len()];
         let row = [head, BodyDigest::of(head).as_bytes(), body].concat();
-        let Some(entry) = decode_entry(POSITION.index, &row) else { return false };
+        let Some(entry) = decode(&row) else { return false };
         assert!(entry.body_matches_head());
-        assert_eq!(decode_entry(POSITION.index, &encode_entry(&entry)), Some(entry));
+        assert_eq!(decode(&seal(&entry.head, &entry.body)), Some(entry));
         true
     });
 }
@@ -37,6 +37,10 @@ fn mutated_group_records_belong_to_one_group() {
         assert!(!is_accepted || GroupRecord::decode(GroupId(6), &row).is_none());
         is_accepted
     });
+}
+
+fn decode(row: &[u8]) -> Option<Entry> {
+    decode_head(POSITION.index, row).and_then(|(head, body)| verify_body(head, body.to_vec()))
 }
 
 const CHAIN: ChainDigest = ChainDigest::from_bytes([9; 16]);

@@ -52,6 +52,58 @@ pub(super) fn batch(mut last: Anchor, term: u64, bytes: usize) -> Batch {
     batch
 }
 
+/// Continues the history of [`step`] with entries that have pieces. The golden directory of format 2 holds the result.
+pub(super) fn large_step(log: &mut dyn LogStore, step: u64) -> Result<(), Cause> {
+    let state = log.load(GROUP)?.unwrap();
+    match step {
+        1 => log.reset(GROUP, state.last)?,
+        4 => drop(log.compact(GROUP, state.anchor.position.index.next())?),
+        _ => {
+            let last = if step == 3 { state.anchor } else { state.last };
+            let lengths = if step == 2 { [9000, 100, 33_000] } else { [4156, 21_000, 4156] };
+            log.persist(vec![commands(last, STEPS + step, &lengths)])?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) const LARGE_STEPS: u64 = 6;
+
+pub(super) fn after_large<L: LogStore>(steps: u64, log: L) -> L {
+    let mut log = after(STEPS, log);
+    (0..steps).for_each(|number| large_step(&mut log, number).unwrap());
+    log
+}
+
+pub(super) fn expected_large(steps: u64) -> Option<(LogState, Vec<Entry>)> {
+    content(&after_large(steps, MemoryDisk::new().open())).unwrap()
+}
+
+/// Replaces all entries after `last` by commands of the given lengths, whose pieces differ from each other.
+pub(super) fn commands(mut last: Anchor, term: u64, lengths: &[usize]) -> Batch {
+    let mut batch = Batch::new(PersistTicket::new(GROUP, PersistNumber(term)));
+    batch.hard_state = Some(HardState { term: Term(term), voted_for: Some(NodeId(2)) });
+    batch.truncate_from = Some(last.position.index.next());
+    for bytes in lengths {
+        let position = Position { term: Term(term), index: last.position.index.next() };
+        let pattern: Vec<u8> = (0..251).map(|byte| byte ^ position.index.0 as u8).collect();
+        let mut body = pattern.repeat(bytes / 251 + 1);
+        body.truncate(*bytes);
+        let head = EntryHead::chained(last.chain, position, EntryKind::Command, *bytes as u32, BodyDigest::of(&body));
+        last = Anchor { position, chain: head.chain };
+        batch.entries.push(Entry { head, body: body.into() });
+    }
+    batch
+}
+
+/// Appends commands in one transaction, as a member does: without a truncation or a new vote.
+pub(super) fn append(log: &mut dyn LogStore, lengths: &[usize]) {
+    let state = log.load(GROUP).unwrap().unwrap();
+    let mut batch = commands(state.last, state.hard_state.term.0.max(1), lengths);
+    batch.truncate_from = None;
+    log.persist(vec![batch]).unwrap();
+}
+
 pub(super) fn after<L: LogStore>(steps: u64, mut log: L) -> L {
     (0..steps).for_each(|number| step(&mut log, number).unwrap());
     log
