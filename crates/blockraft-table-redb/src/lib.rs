@@ -35,7 +35,7 @@
 //! The cache takes at most 64 MiB. redb also keeps a few bits for each page of the file, and a few words for each page
 //! that changed since the last flush.
 //!
-//! A batch rewrites each page of 4 KiB that it changes, so random keys in a large table cost up to one page each. The
+//! A batch rewrites each page of 4 KiB that it changes, so random keys in a large table cost one to three pages each. The
 //! old pages are reused after the next flush, once no older view exists. Removing a range takes time in proportion to
 //! its keys. Because of the checksums, other programs can't open the file as a redb database.
 

@@ -93,6 +93,7 @@ const SLOW_TESTS: &[&str] = &[
     "every_wrong_store_is_flagged",
     "old_and_new_views_show_what_the_unfiltered_table_shows",
     "restore_earlier_states",
+    "the_redb_blockstore_conforms_without_a_flush",
     // Simulations that must meet certain situations.
     "a_catalog_and_the_model_agree_on_",
     "a_node_that_joins_and_loses_its_power",
