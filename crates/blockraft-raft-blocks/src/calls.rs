@@ -124,10 +124,8 @@ impl<S: CidStore> BlockNode for RaftNode<CidBlocks<S>> {
         cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
     ) -> Result<Adopted, BlockError> {
         // Otherwise a restart could replay an earlier delete of a block that has no copy in the log.
-        let applied = self.read(|_| self.stats().last_applied).await?;
-        if self.snapshot().await? < applied {
-            return Err(io::Error::new(io::ErrorKind::StorageFull, "the block store is full: free some space").into());
-        }
+        self.read(|_| ()).await?;
+        self.snapshot().await?;
         let commands = cids.into_iter().map(|cid| Ok(CidCommand::adopt(cid?)));
         let check =
             |cids: Vec<Cid>| async { Ok(self.read_blocking(move |blocks| blocks.check_adoptable(&cids)).await??) };

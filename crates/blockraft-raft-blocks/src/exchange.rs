@@ -77,7 +77,9 @@ impl<B: Backend> Replica<B> {
                 warn!(%error, "block_store_full");
             }
             index.queue.pause();
+            let lost = index.lost();
             for (key, block) in keys.iter().zip(blocks) {
+                index.rows.set(lost, key, false)?;
                 index.queue.take_waiters(key).into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
             }
             return Ok(Outcome { is_store_full: true, ..outcome });

@@ -33,6 +33,10 @@ pub(crate) struct Index {
     pub(crate) restores: u64,
     pub(crate) removals: u64,
     pub(crate) check: Check,
+    /// The number of the present inquiry into lost blocks.
+    inquiry: u64,
+    /// The adoptions since the last saved state. A replay could repeat an earlier delete, and then not restore the block.
+    pub(crate) unsaved_adoptions: u64,
     pub(crate) progress: u64,
     /// Whether commands have changed the rows since the last commit.
     pub(crate) has_uncommitted: bool,
@@ -81,6 +85,8 @@ impl Index {
             is_full: false,
             unflushed: Unflushed::default(),
             install: Install::Finished,
+            inquiry: 0,
+            unsaved_adoptions: 0,
             restores: 0,
             removals: 0,
             progress: 0,
@@ -176,7 +182,7 @@ impl Index {
 
     /// Returns whether the block was missing.
     pub(crate) fn clear_missing(&mut self, key: &Key) -> io::Result<bool> {
-        self.rows.set(Set::Lost, key, false)?;
+        self.rows.set(self.lost(), key, false)?;
         self.rows.set(Set::Missing, key, false)
     }
 
@@ -189,8 +195,20 @@ impl Index {
         Ok(())
     }
 
+    pub(crate) const fn lost(&self) -> Set {
+        Set::Lost(self.inquiry)
+    }
+
+    /// Forgets which blocks are lost, and asks for the missing ones again unless that is under way.
+    pub(crate) fn begin_inquiry(&mut self) {
+        self.queue.needs_pass |=
+            0 < self.rows.count(Set::Missing) && self.queue.is_idle() || 0 < self.rows.count(self.lost());
+        self.rows.drop_set(self.lost());
+        self.inquiry += 1;
+    }
+
     pub(crate) fn is_lost(&self, key: &Key) -> io::Result<bool> {
-        self.rows.contains(Set::Lost, key)
+        self.rows.contains(self.lost(), key)
     }
 
     pub(crate) const fn unstored(&self) -> &BTreeMap<Key, Bytes> {
@@ -221,10 +239,12 @@ impl Index {
     }
 
     pub(crate) fn report(&self) -> BlockReport {
-        let (missing, lost) = (self.rows.count(Set::Missing), self.rows.count(Set::Lost));
+        let (missing, lost) = (self.rows.count(Set::Missing), self.rows.count(self.lost()));
         let is_known = !self.check.is_due && self.install != Install::Listing && self.rows.failure.get().is_none();
         let mut health = BlockHealth::default();
-        health.missing = is_known.then(|| missing + self.unflushed.repairs + self.unstored.len() as u64);
+        let unsaved = (self.unflushed.repairs + self.unstored.len() as u64)
+            .max(u64::from(0 < self.unsaved_adoptions && missing == lost));
+        health.missing = is_known.then_some(missing + unsaved);
         (health.lost, health.is_full) = (lost, !self.unstored.is_empty() || self.is_full && lost < missing);
         BlockReport { health, progress: self.progress }
     }

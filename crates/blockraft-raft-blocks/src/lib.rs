@@ -32,12 +32,13 @@
 //! 1. **A put is acknowledged once a majority has it in the log**, and an adoption once a majority of the voters is complete.
 //! 2. **No member gives a copy up.** It compacts its log only after it has flushed the store, and not at all while a put waits
 //!    for space. Before a snapshot replaces its log, it stores and flushes the logged puts that the new list names. A copy that
-//!    several CIDs share stays until the last of them is deleted.
+//!    several CIDs share stays until the last of them is deleted. An adopted block counts only once no restart can replay an
+//!    earlier delete of it.
 //! 3. **A learner is promoted only when it is complete**: it has verified and flushed every listed block, except the lost ones.
 //! 4. **A member is demoted or removed only when a majority of the remaining voters is complete.** Only
 //!    [`force_remove_member`](blockraft_raft::RaftNode::force_remove_member) and a forced recovery skip this rule.
 //! 5. **A block is lost only if every member lists it and has no copy.** A member that is down, still replays its log, or gets a
-//!    read error says nothing about a block.
+//!    read error says nothing about a block. Each check of rule 3 or 4 makes the members ask for lost blocks again.
 //!
 //! Rules 3 and 4 use fresh reports from members that have applied all entries committed before the call. Later puts reach a
 //! majority of the old voters by rule 1. A new voter that misses them and needs another snapshot has fewer copies until it has

@@ -4,7 +4,7 @@
 //! connected peer after the other, the least busy first, while other batches go to other peers. Blocks that no peer has supplied
 //! are requested again with backoff. No log entry protects a fetched block, so it counts as missing until the store is flushed.
 //!
-//! The check after a start asks the store for every key. A marker block with the position would be cheaper, but it would appear
+//! The check after a start asks the store for every key, and only reads fetch blocks until it has ended. A marker block with the position would be cheaper, but it would appear
 //! in the user's store, and wouldn't reveal single lost blocks.
 
 use core::convert::Infallible;
@@ -16,7 +16,7 @@ use std::sync::{Arc, Weak};
 
 use blockraft_raft::{BlockHealth, BlockReport, NodeId, Peers, Repairer};
 use futures::StreamExt;
-use futures::future::try_join3;
+use futures::future::try_join4;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -34,9 +34,18 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn repairer(self: &Arc<Self>) -> Repairer {
         let (responder, replica, reporter) = (Arc::clone(self), Arc::clone(self), Arc::downgrade(self));
         let unknown = BlockReport { health: BlockHealth::default(), progress: 0 };
-        let report = move || Weak::upgrade(&reporter).map_or(unknown, |replica| replica.index.read().report());
+        let report =
+            move |is_new_inquiry| Weak::upgrade(&reporter).map_or(unknown, |replica| replica.report(is_new_inquiry));
         Repairer::new(move |request| responder.respond(request), move |peers| Repair::new(replica, peers).run())
             .with_blocks(report, Arc::clone(&self.index.read().rows.failure))
+    }
+
+    fn report(&self, is_new_inquiry: bool) -> BlockReport {
+        if is_new_inquiry {
+            self.index.write().begin_inquiry();
+            self.repair_wanted.notify_one();
+        }
+        self.index.read().report()
     }
 
     /// Looks for a page of blocks in the store without reading them. Returns where the next page begins.
@@ -92,7 +101,8 @@ impl<B: Backend> Repair<B> {
         if self.replica.index.read().rows.has_table() && !self.replica.is_database.load(Ordering::Relaxed) {
             return io::Error::other("an `App` that wraps a block list on disk must forward `database`");
         }
-        let Err(error) = try_join3(self.check_store(), self.repair_all(), self.keep_flushing()).await;
+        let Err(error) =
+            try_join4(self.check_store(), self.repair_all(), self.keep_flushing(), self.keep_saving_adoptions()).await;
         error!(%error, "block_store_repair_failed");
         needs_restart(error)
     }
@@ -115,9 +125,42 @@ impl<B: Backend> Repair<B> {
                 sleep(start.elapsed()).await;
             }
         }
+        // A power cut may tear a fetched block, which `has` wouldn't reveal. So the next start must know what was missing.
+        if is_due && self.replica.index.read().queue.has_found_damage {
+            self.save_state().await;
+        }
         self.replica.index.write().check.is_due = false;
         self.replica.repair_wanted.notify_one();
         Ok(())
+    }
+
+    async fn save_state(&self) -> bool {
+        self.peers.save_state().await.inspect_err(|error| warn!(%error, "snapshot_not_written")).unwrap_or(false)
+    }
+
+    /// Saves the state once the adoptions have paused. A volatile member's snapshot needs the blocks first.
+    async fn keep_saving_adoptions(&self) -> io::Result<Infallible> {
+        let (mut earlier, mut pause) = (0, PAUSE_MIN);
+        loop {
+            sleep(pause).await;
+            let (adoptions, missing) = {
+                let index = self.replica.index.read();
+                (index.unsaved_adoptions, index.rows.count(Set::Missing))
+            };
+            let has_paused = core::mem::replace(&mut earlier, adoptions) == adoptions;
+            if adoptions == 0 || !has_paused || !self.replica.is_durable && 0 < missing {
+                continue;
+            }
+            if self.save_state().await {
+                let mut index = self.replica.index.write();
+                (index.unsaved_adoptions, index.progress) = (index.unsaved_adoptions - adoptions, index.progress + 1);
+                (earlier, pause) = (0, PAUSE_MIN);
+                drop(index);
+                self.announce();
+            } else {
+                pause = PAUSE_MAX.min(2 * pause);
+            }
+        }
     }
 
     async fn keep_flushing(&self) -> io::Result<Infallible> {
@@ -176,7 +219,11 @@ impl<B: Backend> Repair<B> {
             return Ok(Vec::new());
         }
         let awaited = index.queue.next_awaited();
-        if awaited.is_empty() && running < limit { index.queue.next(&index.rows) } else { Ok(awaited) }
+        if awaited.is_empty() && running < limit && !index.check.is_due {
+            index.queue.next(&index.rows)
+        } else {
+            Ok(awaited)
+        }
     }
 
     /// Flushes what the last batches have verified. Returns whether no block is missing.
@@ -194,18 +241,18 @@ impl<B: Backend> Repair<B> {
         let example = self.replica.list(Set::Missing, None).next();
         let mut index = self.replica.index.write();
         if let Some(example) = example.filter(|_| index.install == Install::Finished && index.queue.is_idle()) {
-            let (blocks, lost) = (index.rows.count(Set::Missing), index.rows.count(Set::Lost));
+            let (blocks, lost) = (index.rows.count(Set::Missing), index.rows.count(index.lost()));
             warn!(blocks, lost, %example, "block_store_incomplete");
             index.queue.needs_pass = true;
         }
     }
 
     async fn repair(&self, keys: Vec<Key>) -> io::Result<()> {
-        let own = keys.clone();
+        let (own, lost) = (keys.clone(), self.replica.index.read().lost());
         let missing = self.blocking(|replica| replica.verify_own(own)).await?;
         if let Some(key) = missing.keys().next() {
             self.note_start(key);
-            if 0 < self.fetch(missing).await? {
+            if 0 < self.fetch(missing, lost).await? {
                 self.blocking(Replica::flush).await?;
             }
         }
@@ -239,7 +286,7 @@ impl<B: Backend> Repair<B> {
     }
 
     /// Asks the peers for the blocks, and records those that all members deny. Returns the number of stored blocks.
-    async fn fetch(&self, missing: BTreeMap<Key, bool>) -> io::Result<usize> {
+    async fn fetch(&self, missing: BTreeMap<Key, bool>, lost: Set) -> io::Result<usize> {
         let (mut unasked, mut total) = (self.peers.connected(), 0);
         let mut denials = BTreeSet::<(Key, NodeId)>::new();
         while let Some(peer) = self.least_busy(&mut unasked) {
@@ -262,7 +309,9 @@ impl<B: Backend> Repair<B> {
         let (others, mut index) = (self.peers.others(), self.replica.index.write());
         for (key, is_absent) in missing {
             let is_denied = is_absent && others.iter().all(|peer| denials.contains(&(key.clone(), *peer)));
-            if is_denied && index.is_missing(&key)? && index.rows.set(Set::Lost, &key, true)? {
+            if is_denied && lost != index.lost() {
+                index.queue.needs_pass = true;
+            } else if is_denied && index.is_missing(&key)? && index.rows.set(lost, &key, true)? {
                 index.progress += 1;
             }
         }

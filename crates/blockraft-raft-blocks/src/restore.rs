@@ -30,6 +30,7 @@ impl<B: Backend> Replica<B> {
         let (writing, mut index) = (self.writes.lock(), self.index.write());
         (index.install, index.has_uncommitted, index.needs_sweep) = (Install::Listing, true, true);
         index.restores += 1;
+        index.begin_inquiry();
         drop((index, writing));
         // Only this member's own snapshot vouches for blocks in its store. Any other copy may be torn.
         let is_own = matches!(format, Format::Local | Format::LocalWithMissing);

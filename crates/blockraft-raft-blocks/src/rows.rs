@@ -26,8 +26,8 @@ pub(crate) enum Set {
     Missing,
     /// Blocks that left the list, and may still be in the store.
     Deleted,
-    /// Missing blocks that every other member lacks too.
-    Lost,
+    /// Missing blocks that every other member lacks too, as found in one inquiry.
+    Lost(u64),
     /// The keys that have entered or left the list since a snapshot was taken.
     Toggled(u64),
 }
@@ -38,7 +38,7 @@ impl Set {
             Self::Listed => [&[1], key].concat(),
             Self::Missing => [&[2], key].concat(),
             Self::Deleted => [&[3], key].concat(),
-            Self::Lost => [&[TEMPORARY, 0], key].concat(),
+            Self::Lost(number) => [&[TEMPORARY, 0][..], &number.to_be_bytes(), key].concat(),
             Self::Toggled(number) => [&[TEMPORARY, 1][..], &number.to_be_bytes(), key].concat(),
         }
     }

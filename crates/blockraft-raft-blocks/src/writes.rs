@@ -53,6 +53,7 @@ impl<B: Backend> Replica<B> {
         B::verify_all(&blocks)?;
         let (writing, mut index) = (self.writes.lock(), self.index.write());
         index.has_uncommitted = true;
+        index.unsaved_adoptions += adoptions.len() as u64;
         removals.iter().try_for_each(|key| index.toggle(key, false))?;
         adoptions.iter().try_for_each(|key| index.toggle(key, true).and_then(|()| index.add_missing(key)))?;
         drop(index);

@@ -40,9 +40,8 @@ enum Shortfall {
 impl<A: App> Running<A> {
     /// Waits until `holders` are complete, for as long as one of them makes progress. The membership must be fresh.
     pub(crate) async fn until_complete(&self, holders: &Holders) -> Result<(), Error> {
-        if self.block_report.is_none() {
-            return Ok(());
-        }
+        let Some(report) = &self.block_report else { return Ok(()) };
+        report(true);
         let first_token = self.health.block_questions.fetch_add(1, Ordering::Relaxed) + 1;
         let (goal, mut earlier, mut progressed) = (self.committed(), BTreeMap::new(), Instant::now());
         let (mut pause, all) = (PAUSE_MIN, &holders.promoted | &holders.voters);
@@ -103,7 +102,17 @@ impl<A: App> Running<A> {
     /// The index is read first, so that the report covers at least the entries up to there.
     pub(crate) fn block_status(&self) -> BlockStatus {
         let applied = self.driver.applied_index();
-        BlockStatus { applied, report: self.block_report.as_ref().map(|report| report()) }
+        BlockStatus { applied, report: self.block_report.as_ref().map(|report| report(false)) }
+    }
+
+    /// A block that was lost may have been found since, so a new question makes this member ask for it again.
+    pub(crate) fn answer_block_question(&self, asker: Peer, token: u64) {
+        let earlier = self.health.table.lock().block_askers.insert(asker.node, (asker, token));
+        if let Some(report) = self.block_report.as_ref().filter(|_| earlier != Some((asker, token))) {
+            report(true);
+        }
+        let answer = Message::Blocks { status: self.block_status(), answers: Some((asker.boot, token)) };
+        answer.send(asker.node, self.transport.as_ref());
     }
 
     /// Keeps a peer's regular report, or its answer to a question of this process.
@@ -137,7 +146,7 @@ impl<A: App> Running<A> {
                 ),
             ));
         }
-        let own = self.block_report.as_ref().filter(|report| report().health.is_full).map(|_| self.driver.node());
+        let own = self.block_report.as_ref().filter(|report| report(false).health.is_full).map(|_| self.driver.node());
         let is_any_full = self.health.table.lock().blocks.values().any(|(_, health)| health.is_full);
         let peers = if is_any_full { self.peers() } else { Vec::new() };
         let full =

@@ -69,6 +69,11 @@ impl<A: App> Flusher<A> {
 
     /// Syncs the database, and returns the last entry that is durable in it. An error is final.
     pub(crate) fn sync(&self) -> io::Result<Anchor> {
+        Ok(self.try_sync()?.unwrap_or_else(|| self.anchor()))
+    }
+
+    /// As [`sync`](Self::sync); `None` if the database has put the sync off.
+    pub(crate) fn try_sync(&self) -> io::Result<Option<Anchor>> {
         let mut stored = self.stored.lock();
         let (anchor, rest) = self.state.change(|Replica { app, applied }| {
             let Some(database) = app.database() else { return Ok((applied.anchor(), None)) };
@@ -78,10 +83,9 @@ impl<A: App> Flusher<A> {
             }
             Ok((applied.anchor(), rest))
         })?;
-        if rest.map_or(Ok(true), |sync| sync())? {
-            stored.anchor = anchor;
-        }
-        Ok(stored.anchor)
+        let synced = rest.map_or(Ok(true), |sync| sync())?.then_some(anchor);
+        stored.anchor = synced.unwrap_or(stored.anchor);
+        Ok(synced)
     }
 
     /// Writes a snapshot if one is due, and returns the last entry of the newest snapshot.

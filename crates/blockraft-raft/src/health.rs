@@ -78,6 +78,8 @@ pub(crate) struct Table {
     pub(crate) blocks: BTreeMap<NodeId, (Peer, BlockHealth)>,
     /// The same for answers to questions, with their tokens.
     pub(crate) block_answers: BTreeMap<NodeId, (Peer, u64, BlockStatus)>,
+    /// The last question of each member.
+    pub(crate) block_askers: BTreeMap<NodeId, (Peer, u64)>,
 }
 
 #[derive(Default)]

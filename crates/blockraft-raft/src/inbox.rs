@@ -76,10 +76,7 @@ impl<A: App> Inbox<A> {
             Message::SnapshotTypes(types) => self.schema.receive(types),
             _ if !self.running.is_member(from) => {}
             Message::Status(status) => self.running.take_status(from, status),
-            Message::AskBlocks { token } => {
-                let answer = Message::Blocks { status: self.running.block_status(), answers: Some((from.boot, token)) };
-                answer.send(from.node, self.running.transport.as_ref());
-            }
+            Message::AskBlocks { token } => self.running.answer_block_question(from, token),
             Message::Blocks { status, answers } => self.running.take_block_status(from, status, answers),
             Message::HandOver { term, to } => self.running.requests.hand_over(term, to),
             Message::Compare { token } => self.compare(from.node, token, Subject::Snapshot),

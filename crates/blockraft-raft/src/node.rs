@@ -126,8 +126,7 @@ impl<A: App> RaftNode<A> {
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
         let files = Arc::clone(&flusher.files);
         let flush = move |_: &dyn Files| {
-            let stop = |error: &io::Error| running.driver.fail_member(Arc::new(failed("syncing the database")(error)));
-            let anchor = if flusher.has_database { flusher.sync().inspect_err(stop) } else { flusher.snapshot_now() }?;
+            let anchor = running.save(&flusher)?.ok_or_else(|| io::Error::other("the block store is full"))?;
             running.transfers.compaction_wanted.lock().replace(anchor.position.index);
             Ok(anchor.position.index)
         };

@@ -29,7 +29,8 @@ pub struct Repairer {
     pub(crate) blocks: Option<(ReportBlocks, Arc<OnceLock<String>>)>,
 }
 
-pub(crate) type ReportBlocks = Arc<dyn Fn() -> BlockReport + Send + Sync>;
+/// With `true`, the store first forgets which blocks it has found lost.
+pub(crate) type ReportBlocks = Arc<dyn Fn(bool) -> BlockReport + Send + Sync>;
 type Respond = Arc<dyn Fn(&[u8]) -> Bytes + Send + Sync>;
 pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
@@ -48,7 +49,7 @@ impl Repairer {
     #[must_use]
     pub fn with_blocks(
         self,
-        report: impl Fn() -> BlockReport + Send + Sync + 'static,
+        report: impl Fn(bool) -> BlockReport + Send + Sync + 'static,
         read_failure: Arc<OnceLock<String>>,
     ) -> Self {
         Self { blocks: Some((Arc::new(report), read_failure)), ..self }
@@ -96,6 +97,15 @@ impl Peers {
     #[must_use]
     pub fn others(&self) -> Vec<NodeId> {
         self.group.others()
+    }
+
+    /// Makes the applied state the one from which the next start begins. Returns false if the application has put that off.
+    ///
+    /// # Errors
+    /// The snapshot or the sync failed.
+    pub async fn save_state(&self) -> io::Result<bool> {
+        let group = Arc::clone(&self.group);
+        self.blocking(move || group.save_state()).await
     }
 
     /// Tells waiting readers that the store's report has changed, and the peers too if that `is_urgent`.
@@ -172,6 +182,8 @@ pub(crate) trait Group: Send + Sync {
     fn others(&self) -> Vec<NodeId>;
     fn caught_up(&self) -> Boxed<'_, ()>;
     fn announce(&self, is_urgent: bool);
+    /// Blocks.
+    fn save_state(&self) -> io::Result<bool>;
 }
 
 /// Serves the requests of the other members, one at a time for each.

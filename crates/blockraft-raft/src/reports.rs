@@ -5,6 +5,7 @@
 
 use core::convert::Infallible;
 use core::time::Duration;
+use std::io;
 
 use blockraft_peers::Outages;
 use blockraft_transport::{Peer, Transport};
@@ -37,6 +38,11 @@ impl<A: App> Group for Running<A> {
 
     fn caught_up(&self) -> Boxed<'_, ()> {
         Box::pin(self.catch_up())
+    }
+
+    fn save_state(&self) -> io::Result<bool> {
+        let Some(flusher) = self.machine.flusher.upgrade() else { return Ok(false) };
+        Ok(self.save(&flusher)?.is_some())
     }
 
     fn announce(&self, is_urgent: bool) {
@@ -148,6 +154,7 @@ impl<A: App> Running<A> {
         table.contacts =
             membership.members().map(|(id, _)| (id, table.contacts.remove(&id).unwrap_or_default())).collect();
         table.blocks.retain(|id, _| membership.incarnation(*id).is_some());
+        table.block_askers.retain(|id, _| membership.incarnation(*id).is_some());
         table.block_answers.retain(|id, _| membership.incarnation(*id).is_some());
         table.failures.retain(|_, (at, _)| at.elapsed() < FAILURE_AGE_MAX);
         let failures = table.failures.values().map(|(_, failure)| failure.clone()).collect();

@@ -2,9 +2,11 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
+use std::io;
 use std::sync::Arc;
 
 use blockraft_driver::{DriverHandle, RoleStatus};
+use blockraft_log::Anchor;
 use blockraft_peers::{MembersError, MembersObstacle, ReadIndexAsker, Requests, VoterGoal};
 use blockraft_transport::{Peer, PeerAddress, Transport};
 use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, MembershipChange, NodeId};
@@ -12,7 +14,8 @@ use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::app::App;
-use crate::error::{Error, ErrorKind, unavailable};
+use crate::error::{Error, ErrorKind, failed, unavailable};
+use crate::flusher::Flusher;
 use crate::health::Health;
 use crate::machine::{Machine, MachineHandle};
 use crate::message::Failure;
@@ -84,6 +87,12 @@ impl<A: App> Running<A> {
             }
             sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Writes a snapshot, or syncs the database. `None` if the database has put that off. Blocks.
+    pub(crate) fn save(&self, flusher: &Flusher<A>) -> io::Result<Option<Anchor>> {
+        let stop = |error: &io::Error| self.driver.fail_member(Arc::new(failed("syncing the database")(error)));
+        if flusher.has_database { flusher.try_sync().inspect_err(stop) } else { flusher.snapshot_now().map(Some) }
     }
 
     /// Adds `node` as a learner, and promotes it once it has caught up.

@@ -71,3 +71,21 @@ async fn an_adoption_that_could_only_list_lost_blocks_is_refused() {
     assert_says(&volatile.check_adoptable(&[cid(0)]).unwrap_err(), "use `put_many`");
     assert_eq!(group[1].read(Cids::count).await.unwrap(), 0);
 }
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn no_member_replays_an_earlier_delete_after_the_adoption_has_returned() {
+    for group in Group::of_both_kinds(2) {
+        let mut group = group.started(1).await;
+        group[1].append_entry(delete(0)).await.unwrap();
+        // The adoption falls into a later batch of the replay.
+        group.put(1, 1..1_100).await;
+        let mut blocks = group.store(1).blocks();
+        blocks.insert(cid(0), data(0));
+        group.store(1).replace(blocks);
+        soon(group[1].adopt(cids(0..1))).await.unwrap();
+        soon(group[2].remove_member(NodeId(1))).await.unwrap();
+        group.crash(2).await;
+        group.start(2).await;
+        assert_eq!(group.get(2, 0).await.unwrap(), Some(data(0)));
+    }
+}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_raft::{ErrorKind, NodeId};
 
-use crate::tests::group::{Group, assert_says, soon, until};
+use crate::tests::group::{Group, assert_says, pass, soon, until};
 use crate::tests::store::{Fate, cid};
 
 /// Only member 1 has the blocks, and the others can't fetch them.
@@ -137,5 +137,36 @@ async fn wrong_voter_changes_are_refused_at_once() {
         group[1].set_voters([NodeId(9)]).await,
     ] {
         assert_eq!(refused.unwrap_err().kind(), ErrorKind::Invalid);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_block_that_was_lost_is_fetched_before_the_member_that_found_it_is_removed() {
+    let mut group = Group::of(2, 3).await;
+    let intact = group.store(1).blocks();
+    [1, 2].into_iter().for_each(|id| group.store(id).damage(&cid(1)));
+    assert!(group.get(2, 1).await.is_err());
+    until(async || group[1].peers()[0].blocks.is_some_and(|blocks| blocks.lost == 1)).await;
+    pass(40_000).await;
+    group.store(1).replace(intact);
+    soon(group[1].remove_member(NodeId(1))).await.unwrap();
+    group.store(2).assert_holds(0..3);
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_copy_that_a_power_cut_tears_during_a_refill_does_not_count() {
+    for group in Group::of_both_kinds(2) {
+        let mut group = group.started(5).await;
+        group.shut_down(2).await;
+        let store = group.store(2);
+        store.replace(BTreeMap::new());
+        group.traffic.lock().transfer_time = 500;
+        group.start(2).await;
+        until(async || !group.traffic.lock().transfers.is_empty()).await;
+        group.crash(2).await;
+        store.replace((0..5).map(|number| (cid(number), "torn".into())).collect());
+        group.start(2).await;
+        soon(group[2].remove_member(NodeId(1))).await.unwrap();
+        store.assert_holds(0..5);
     }
 }
