@@ -9,6 +9,7 @@ mod cids;
 mod costs;
 mod directories;
 mod faults;
+mod flushes;
 mod formats;
 mod full_stores;
 mod group;

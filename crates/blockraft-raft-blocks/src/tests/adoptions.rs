@@ -49,7 +49,9 @@ pub(super) async fn a_restart_does_not_repeat_an_earlier_delete_of_an_adopted_bl
     for group in Group::of_both_kinds(1) {
         let mut group = group.started(1).await;
         group[1].append_entry(delete(0)).await.unwrap();
-        group.store(1).replace(with([0]).1.blocks());
+        // The replay then has the delete and the adoption in different batches.
+        group.put(1, 1..1_100).await;
+        group.store(1).overwrite(&cid(0), Some(data(0)));
         soon(group[1].adopt(cids(0..1))).await.unwrap();
         group.crash(1).await;
         group.start(1).await;

@@ -54,8 +54,19 @@ pub(super) async fn a_report_from_before_a_restart_does_not_count() {
         group.shut_down(id).await;
         group.store(id).replace(BTreeMap::new());
         group.start(id).await;
+        group.until_missing(id, 20).await;
     }
-    assert_says(&soon(group[1].remove_member(NodeId(1))).await.unwrap_err(), "lacks 20 blocks");
+    assert_says(&soon(group[1].demote_member(NodeId(1))).await.unwrap_err(), "lacks 20 blocks");
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_report_for_an_earlier_call_does_not_count() {
+    let mut group = Group::of(2, 3).await;
+    group[1].until_blocks_are_replicated().await.unwrap();
+    group.traffic.lock().loses_transfers = true;
+    group.store(2).damage(&cid(1));
+    assert!(group.get(2, 1).await.is_err());
+    assert_says(&soon(group[1].demote_member(NodeId(1))).await.unwrap_err(), "member 2 lacks 1 blocks");
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::panic::catch_unwind;
 
 use crate::planted;
-use crate::tests::{cids, costs, faults, repairs, restarts};
+use crate::tests::{
+    adoptions, catch_ups, cids, costs, faults, flushes, full_stores, holders, lists, multihashes, repairs, restarts,
+};
 
 #[test]
 fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
@@ -28,13 +30,55 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("DurableMemberBecomesVolatile", restarts::a_volatile_member_can_become_durable_but_not_the_reverse),
         ("SnapshotHoldsNoBlocks", cids::a_snapshot_holds_deleted_blocks_until_it_is_written),
         ("PostponedDeleteUndoesPut", cids::a_snapshot_holds_deleted_blocks_until_it_is_written),
+        ("IncompleteLearnerPromoted", holders::a_learner_votes_only_once_it_has_all_blocks),
+        ("LastHolderDemoted", holders::no_call_takes_the_last_copy_out_of_the_voters),
+        ("LastHolderRemoved", holders::no_call_takes_the_last_copy_out_of_the_voters),
+        ("LearnerWithLastCopyRemoved", holders::a_learner_with_the_last_copy_is_not_removed),
+        ("ReportOfEarlierProcessCounted", holders::a_report_from_before_a_restart_does_not_count),
+        ("ReportForEarlierCallCounted", holders::a_report_for_an_earlier_call_does_not_count),
+        ("VoterChangeNotTiedToCheck", holders::concurrent_removals_leave_a_copy),
+        ("LogNotSalvaged", catch_ups::a_member_keeps_the_blocks_of_the_log_that_a_list_replaces),
+        ("SalvageUnflushed", flushes::salvaged_blocks_survive_a_power_cut),
+        ("SalvageLeavesPutUnstored", full_stores::a_full_member_stops_before_it_discards_a_log_with_an_unstored_block),
+        ("SalvageLeavesDeletedBlocks", catch_ups::a_member_keeps_the_blocks_of_the_log_that_a_list_replaces),
+        ("ReceivedListTrusted", catch_ups::a_seeded_member_verifies_its_copy_and_fetches_the_rest),
+        ("OwnCopyUnverified", catch_ups::a_seeded_member_verifies_its_copy_and_fetches_the_rest),
+        ("MissingSetNotInSnapshot", flushes::a_restart_does_not_trust_the_copy_of_a_missing_block),
+        ("MissingSetNotInTable", flushes::a_restart_does_not_trust_the_copy_of_a_missing_block),
+        ("FetchedBlockCountedUnflushed", flushes::a_fetched_block_is_missing_until_it_is_flushed),
+        ("TableWrittenWithoutStoreFlush", lists::the_table_is_never_ahead_of_the_store),
+        ("TableWrittenBeforeStoreFlush", flushes::the_table_is_not_written_if_the_flush_of_the_store_fails),
+        (
+            "SnapshotDropsUnstoredPut",
+            full_stores::full_stores_refuse_puts_and_still_read_and_delete_also_after_a_restart,
+        ),
+        ("TableDropsUnstoredPut", full_stores::full_stores_refuse_puts_and_still_read_and_delete_also_after_a_restart),
+        ("FullStoreAdmitsPuts", full_stores::one_full_voter_stops_puts_at_all_members_until_it_has_space_or_is_down),
+        ("ReadErrorDeniesBlock", holders::a_read_error_does_not_make_a_block_lost),
+        ("LostWithoutAllDenials", holders::the_blocks_of_a_dead_member_are_given_up_only_by_force),
+        ("SharedCopyDeleted", multihashes::the_copy_stays_until_its_last_cid_is_deleted_also_after_a_restart),
+        ("AdoptionReturnsEarly", adoptions::an_adoption_returns_once_a_majority_has_the_blocks),
+        ("AdoptionWithoutSnapshot", adoptions::a_restart_does_not_repeat_an_earlier_delete_of_an_adopted_block),
+        ("FailedListReadServed", lists::a_failed_read_of_the_list_stops_the_member_instead_of_hiding_a_block),
+        ("IncompleteBackupReplacesFile", catch_ups::a_lost_block_is_listed_and_stops_no_catch_up_comparison_or_backup),
     ];
-    assert_eq!(BTreeSet::from_iter(cases.iter().map(|(bug, _)| bug)), BTreeSet::from_iter(planted::ALL));
+    // The tests of `blockraft-raft` cover its other mutations.
+    let own = cases.iter().map(|(bug, _)| bug).filter(|bug| !blockraft_raft::planted::ALL.contains(bug));
+    assert_eq!(BTreeSet::from_iter(own), BTreeSet::from_iter(planted::ALL));
+    choose(None);
+    simulation();
     let is_missed = |(bug, test): &&(&str, fn())| {
-        planted::choose(None);
-        test();
-        planted::choose(Some(bug));
+        choose(None);
+        if !core::ptr::fn_addr_eq(*test, simulation) {
+            test();
+        }
+        choose(Some(bug));
         catch_unwind(test).is_ok()
     };
     assert_eq!(Vec::from_iter(cases.iter().filter(is_missed).map(|(bug, _)| *bug)), [""; 0]);
+}
+
+fn choose(bug: Option<&str>) {
+    planted::choose(bug);
+    blockraft_raft::planted::choose(bug);
 }

@@ -99,6 +99,25 @@ impl Store {
         self.0.lock().blocks.entry(key).and_modify(|bytes| *bytes = "damaged".into());
     }
 
+    /// The key of a block in [`blocks`](Self::blocks).
+    pub(super) fn key(&self, cid: &Cid) -> Cid {
+        self.0.lock().key(cid)
+    }
+
+    /// The present bytes of a block, and whether they are flushed.
+    pub(super) fn copy(&self, cid: &Cid) -> Option<(Bytes, bool)> {
+        let (key, content) = (self.key(cid), self.0.lock());
+        Some((content.blocks.get(&key)?.clone(), !content.unflushed.contains_key(&key)))
+    }
+
+    /// Durably writes or deletes a block, without the member's knowledge.
+    pub(super) fn overwrite(&self, cid: &Cid, bytes: Option<Bytes>) {
+        let (key, mut content) = (self.key(cid), self.0.lock());
+        content.unflushed.remove(&key);
+        content.blocks.remove(&key);
+        content.blocks.extend(bytes.map(|bytes| (key, bytes)));
+    }
+
     pub(super) fn set_capacity(&self, blocks: Option<usize>) {
         self.0.lock().capacity = blocks;
     }

@@ -1,0 +1,99 @@
+//! The clients of a simulation run, and what the responses have told them.
+
+use core::cell::RefCell;
+use core::ops::Range;
+use std::collections::BTreeMap;
+
+use blockraft_raft::{ErrorKind, RaftNode};
+use blockraft_testkit::rand::Rng;
+use blockraft_testkit::rand::rngs::StdRng;
+use blockraft_testkit::rand::seq::{IndexedRandom, IteratorRandom};
+use cid::Cid;
+use tokio::time::Instant;
+
+use crate::tests::group::{pass, soon};
+use crate::tests::store::{Change, Cids, cid, data};
+
+#[derive(Default)]
+pub(super) struct Model {
+    /// The newest handles of the members, some of which may have stopped.
+    pub(super) nodes: RefCell<Vec<RaftNode<Cids>>>,
+    /// By number. A block isn't here during a write, and never again after an unknown outcome.
+    pub(super) known: RefCell<BTreeMap<u32, Known>>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Known {
+    pub(super) cids: [Cid; 2],
+    pub(super) is_present: [bool; 2],
+    /// When the last write ended.
+    pub(super) since: Instant,
+}
+
+impl Known {
+    /// A block that is absent under both of its CIDs.
+    pub(super) fn new(number: u32) -> Self {
+        let first = cid(number);
+        Self { cids: [first, Cid::new_v1(DAG_PB, *first.hash())], is_present: [false; 2], since: Instant::now() }
+    }
+
+    pub(super) fn present(&self) -> impl Iterator<Item = Cid> + use<> {
+        self.cids.into_iter().zip(self.is_present).filter_map(|(cid, is_present)| is_present.then_some(cid))
+    }
+}
+
+impl Model {
+    /// The acknowledged and undeleted blocks whose last write ended before `time`.
+    pub(super) fn settled(&self, time: Instant) -> Vec<(u32, Cid)> {
+        let known = self.known.borrow();
+        let older = known.iter().filter(|(_, block)| block.since < time);
+        older.flat_map(|(number, block)| block.present().map(|cid| (*number, cid))).collect()
+    }
+}
+
+/// Makes one request at a time, for blocks that no other client uses.
+pub(super) struct Client {
+    chance: StdRng,
+    used: Range<u32>,
+}
+
+impl Client {
+    pub(super) const fn new(id: u32, chance: StdRng) -> Self {
+        Self { chance, used: id << 20..id << 20 }
+    }
+
+    pub(super) async fn work(&mut self, model: &Model) {
+        for _ in 0..12 {
+            pass(self.chance.random_range(0..150)).await;
+            let node = model.nodes.borrow().choose(&mut self.chance).unwrap().clone();
+            let old = model.known.borrow().range(self.used.clone()).map(|(number, _)| *number).choose(&mut self.chance);
+            let (old, name) = (old.filter(|_| self.chance.random_bool(0.6)), usize::from(self.chance.random_bool(0.3)));
+            let number = old.unwrap_or(self.used.end);
+            self.used.end += 1;
+            let mut block = model.known.borrow().get(&number).copied().unwrap_or_else(|| Known::new(number));
+            let (cid, was_present) = (block.cids[name], block.is_present[name]);
+            if old.is_some() && self.chance.random_bool(0.3) {
+                if let Ok(read) = node.read(|blocks| blocks.get(&cid)).await
+                    && let Ok(bytes) = soon(read).await
+                {
+                    assert_eq!(bytes, was_present.then(|| data(number)), "block {number}");
+                }
+                continue;
+            }
+            let is_put = old.is_none() || self.chance.random();
+            let command = if is_put { Change::put(cid, data(number)).unwrap() } else { Change::delete(cid) };
+            model.known.borrow_mut().remove(&number);
+            match soon(node.append_entry(command)).await {
+                Ok(has_changed) => {
+                    assert_eq!(has_changed, is_put != was_present, "block {number}");
+                    (block.is_present[name], block.since) = (is_put, Instant::now());
+                }
+                Err(error) if error.kind() == ErrorKind::Unknown => continue,
+                Err(_without_effect) => {}
+            }
+            model.known.borrow_mut().insert(number, block);
+        }
+    }
+}
+
+const DAG_PB: u64 = 0x70;
