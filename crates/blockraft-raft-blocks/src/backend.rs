@@ -23,15 +23,19 @@ pub(crate) enum Effect<Block> {
 pub(crate) trait Backend: Send + Sync + 'static {
     type Id: Display + Send + Sync;
     type Block: Send + Sync;
-    type Command: Serialize + DeserializeOwned + Send + 'static;
+    type Command: Clone + Serialize + DeserializeOwned + Send + 'static;
 
     /// The first byte of a full snapshot. The other formats are counted from it.
     const SNAPSHOT_FORMAT: u8;
 
     fn parse(key: &Key) -> io::Result<Self::Id>;
     fn verify(id: Self::Id, bytes: Bytes) -> Option<Self::Block>;
-    /// Verifies the blocks of commands, unless decoding them did.
-    fn verify_all(blocks: &[Self::Block]) -> io::Result<()>;
+    /// As [`verify`](Self::verify), in much less time than one after the other.
+    fn verify_many(blocks: Vec<(Self::Id, Bytes)>) -> Vec<Option<Self::Block>>;
+    /// Verifies the blocks of commands, unless making or decoding them did.
+    fn verify_all(commands: &[Self::Command]) -> io::Result<()>;
+    /// The block of an encoded put, unverified. `None` for any other command.
+    fn parse_put(command: &[u8]) -> Option<(Self::Id, &[u8])>;
     fn bytes(block: &Self::Block) -> &Bytes;
     /// `block` was read with [`get`](Self::get).
     fn put_command(block: Self::Block) -> Self::Command;

@@ -6,12 +6,15 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, Page};
-use blockraft_raft::{App, BlockAddition, BlockSnapshot, Database, LogIndex, Repairer, Snapshot, SnapshotReader};
+use blockraft_raft::{
+    App, BlockAddition, BlockSnapshot, Database, EncodedCommand, LogIndex, OriginalCommand, Repairer, Snapshot,
+    SnapshotReader,
+};
 use blockraft_table::Table;
 use bytes::Bytes;
 
 use crate::backend::{Backend, Effect, store_failed};
-use crate::command::Command;
+use crate::command::{Command, parse_put};
 use crate::flush::Handle;
 use crate::key::Key;
 use crate::replica::{Replica, needs_restart};
@@ -173,6 +176,14 @@ impl App for Blocks {
         self.0.salvage(commands).map_err(needs_restart)
     }
 
+    fn original_command(command: &Self::Command) -> Option<OriginalCommand> {
+        Some(Box::new(command.clone()))
+    }
+
+    fn decode_commands(&self, commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<Self::Command>> {
+        self.0.decode(commands)
+    }
+
     fn block_addition(command: &Self::Command) -> Option<BlockAddition> {
         matches!(command, Command::Put(_)).then_some(BlockAddition::Put)
     }
@@ -199,8 +210,16 @@ impl Backend for Arc<dyn BlockStore> {
         Multihash::from_bytes(key.as_bytes()).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
     }
 
-    fn verify_all(_: &[Block]) -> io::Result<()> {
+    fn verify_many(blocks: Vec<(Multihash, Bytes)>) -> Vec<Option<Block>> {
+        Block::verify_many(blocks).into_iter().map(Result::ok).collect()
+    }
+
+    fn verify_all(_: &[Command]) -> io::Result<()> {
         Ok(())
+    }
+
+    fn parse_put(command: &[u8]) -> Option<(Multihash, &[u8])> {
+        parse_put(command)
     }
 
     fn verify(multihash: Multihash, bytes: Bytes) -> Option<Block> {

@@ -6,7 +6,8 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_raft::{
-    App, BlockAddition, BlockHealth, BlockSnapshot, Database, LogIndex, Repairer, Snapshot, SnapshotReader,
+    App, BlockAddition, BlockHealth, BlockSnapshot, Database, EncodedCommand, LogIndex, OriginalCommand, Repairer,
+    Snapshot, SnapshotReader,
 };
 use blockraft_table::Table;
 use bytes::Bytes;
@@ -14,7 +15,7 @@ use cid::Cid;
 use futures::stream::{self, StreamExt, TryStreamExt};
 
 use crate::backend::{Backend, Effect, store_failed};
-use crate::cid_command::{CidCommand, check_hash_function, parse_cid, verify, verify_all};
+use crate::cid_command::{CidCommand, check_hash_function, parse_cid, parse_put, verify, verify_all, verify_each};
 use crate::cid_store::CidStore;
 use crate::flush::Handle;
 use crate::key::Key;
@@ -198,6 +199,16 @@ impl<S: CidStore> App for CidBlocks<S> {
         self.0.salvage(commands).map_err(needs_restart)
     }
 
+    fn original_command(command: &Self::Command) -> Option<OriginalCommand> {
+        // Otherwise the trial decoding refuses the command.
+        parse_cid(&command.cid.to_bytes())?;
+        Some(Box::new(command.clone()))
+    }
+
+    fn decode_commands(&self, commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<Self::Command>> {
+        self.0.decode(commands)
+    }
+
     fn block_addition(command: &Self::Command) -> Option<BlockAddition> {
         if command.is_adoption { Some(BlockAddition::Adoption) } else { command.bytes().map(|_| BlockAddition::Put) }
     }
@@ -226,8 +237,17 @@ impl<S: CidStore> Backend for CidBackend<S> {
         parse_cid(key.as_bytes()).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a key is not a CID"))
     }
 
-    fn verify_all(blocks: &[(Cid, Bytes)]) -> io::Result<()> {
-        verify_all::<S>(blocks)
+    fn verify_many(blocks: Vec<(Cid, Bytes)>) -> Vec<Option<(Cid, Bytes)>> {
+        let results = verify_each::<S>(&blocks);
+        blocks.into_iter().zip(results).map(|(block, result)| result.ok().map(|()| block)).collect()
+    }
+
+    fn verify_all(commands: &[CidCommand<S>]) -> io::Result<()> {
+        verify_all::<S>(commands)
+    }
+
+    fn parse_put(command: &[u8]) -> Option<(Cid, &[u8])> {
+        parse_put(command)
     }
 
     fn verify(cid: Cid, bytes: Bytes) -> Option<(Cid, Bytes)> {

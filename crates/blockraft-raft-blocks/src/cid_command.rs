@@ -11,6 +11,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 
 use crate::cid_store::CidStore;
+use crate::decode::decode_whole;
 use crate::key::Raw;
 
 /// A put or a delete for the store `S`. The reply is `true` if the command added or removed a block.
@@ -106,15 +107,29 @@ pub(crate) fn verify<S: CidStore>(cid: &Cid, bytes: &[u8]) -> Result<(), Invalid
 }
 
 /// Verifies many blocks. Those with SHA2-256 are hashed together, which is much faster.
-pub(crate) fn verify_all<S: CidStore>(blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+pub(crate) fn verify_each<S: CidStore>(blocks: &[(Cid, Bytes)]) -> Vec<Result<(), InvalidBlock>> {
     let usual = |cid: &Cid| Multihash::try_from(cid.hash()).ok().filter(|hash| hash.hash_code() == HashCode::Sha2_256);
     let messages = Vec::from_iter(blocks.iter().filter(|(cid, _)| usual(cid).is_some()).map(|(_, bytes)| &**bytes));
     let mut found = Multihash::of_many(HashCode::Sha2_256, &messages).into_iter();
-    blocks.iter().try_for_each(|(cid, bytes)| {
-        let verified =
-            if usual(cid).is_some_and(|hash| found.next() == Some(hash)) { Ok(()) } else { verify::<S>(cid, bytes) };
-        verified.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("block {cid}: {error}")))
+    let result = |(cid, bytes): &(Cid, Bytes)| {
+        if usual(cid).is_some_and(|hash| found.next() == Some(hash)) { Ok(()) } else { verify::<S>(cid, bytes) }
+    };
+    blocks.iter().map(result).collect()
+}
+
+/// Verifies the puts that were deserialised.
+pub(crate) fn verify_all<S: CidStore>(commands: &[CidCommand<S>]) -> io::Result<()> {
+    let unverified = commands.iter().filter(|command| !command.is_verified);
+    let blocks = Vec::from_iter(unverified.filter_map(|command| Some((command.cid, command.bytes.clone()?))));
+    blocks.iter().zip(verify_each::<S>(&blocks)).try_for_each(|((cid, _), result)| {
+        result.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("block {cid}: {error}")))
     })
+}
+
+/// Reads an encoded put without verifying or copying its block.
+pub(crate) fn parse_put(command: &[u8]) -> Option<(Cid, &[u8])> {
+    let (FORMAT, cid, Some(bytes)) = decode_whole::<(u8, &[u8], Option<&[u8]>)>(command)? else { return None };
+    Some((parse_cid(cid)?, bytes))
 }
 
 /// Reads a CID that fills `bytes` and has its shortest encoding, so that each CID has one key.

@@ -4,6 +4,7 @@ use blockraft_blocks::{Block, Multihash};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::decode::decode_whole;
 use crate::key::Raw;
 
 /// A change of the replicated blocks. The reply is `true` if the command added or removed a block.
@@ -16,6 +17,11 @@ pub enum Command {
     Put(#[serde(serialize_with = "write_block", deserialize_with = "read_block")] Block),
     /// Deletes a replicated block on every member.
     Delete(Multihash),
+}
+
+/// Reads an encoded [`Command::Put`] without verifying or copying its block.
+pub(crate) fn parse_put(command: &[u8]) -> Option<(Multihash, &[u8])> {
+    decode_whole(command.strip_prefix(&[0])?)
 }
 
 fn write_block<S: Serializer>(block: &Block, serializer: S) -> Result<S::Ok, S::Error> {

@@ -56,17 +56,18 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Stores the intact blocks of a response.
-    pub(crate) fn store_response(&self, keys: &[Key], response: &[u8]) -> io::Result<Outcome> {
+    pub(crate) fn store_response(&self, keys: &[Key], response: &Bytes) -> io::Result<Outcome> {
         let (found, rest) = postcard::take_from_bytes::<Vec<Option<&[u8]>>>(response).unwrap_or_default();
         let places = postcard::from_bytes::<Vec<usize>>(rest).unwrap_or_default();
         let denied = keys.iter().enumerate().filter(|(place, _)| places.contains(place)).map(|(_, key)| key.clone());
         let mut outcome =
             Outcome { covered: found.len().min(keys.len()), denied: denied.collect(), ..Outcome::default() };
-        // A copy, since a store in memory would otherwise keep the whole response for one block.
-        let verify = |(key, bytes): (&Key, &Option<&[u8]>)| {
-            Some((key.clone(), B::verify(B::parse(key).ok()?, Bytes::copy_from_slice((*bytes)?))?))
+        let extract = |(key, bytes): (&Key, Option<&[u8]>)| {
+            Some((key.clone(), (B::parse(key).ok()?, self.extract(response, bytes?))))
         };
-        let mut blocks: Vec<_> = keys.iter().zip(&found).filter_map(verify).collect();
+        let (keys, blocks): (Vec<Key>, Vec<_>) = keys.iter().zip(found).filter_map(extract).unzip();
+        let verified = keys.into_iter().zip(B::verify_many(blocks));
+        let mut blocks = Vec::from_iter(verified.filter_map(|(key, block)| Some((key, block?))));
         let writing = self.writes.lock();
         // A put would bring back a block that was deleted in the meantime.
         blocks.retain(|(key, _)| self.index.read().is_missing(key).unwrap_or(false));

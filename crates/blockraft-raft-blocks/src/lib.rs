@@ -65,6 +65,7 @@ mod cid_blocks;
 mod cid_command;
 mod cid_store;
 mod command;
+mod decode;
 mod exchange;
 mod flush;
 mod index;

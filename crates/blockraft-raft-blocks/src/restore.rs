@@ -95,7 +95,8 @@ impl<B: Backend> Replica<B> {
     fn restore_blocks(&self, snapshot: &mut SnapshotReader<'_>) -> io::Result<()> {
         let mut batch = Batch::<B>::new();
         for key in self.keys(Set::Listed, None) {
-            let (key, (found, effect)) = (key?, B::split(snapshot.item()?));
+            let (key, command) = (key?, snapshot.item::<B::Command>()?);
+            let (found, effect) = B::split(command.clone());
             if found != key {
                 let text = format!("the snapshot lacks {}", B::parse(&key)?);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
@@ -103,7 +104,7 @@ impl<B: Backend> Replica<B> {
             let is_missing = self.index.read().is_missing(&key)?;
             if let Effect::Put(block) = effect
                 && (is_missing || self.wait(self.read(&key)).is_err())
-                && batch.push(key, block)
+                && batch.push(command, key, block)
             {
                 self.store_batch(&mut batch)?;
                 if self.is_durable && !self.index.read().unstored().is_empty() {
@@ -119,12 +120,12 @@ impl<B: Backend> Replica<B> {
     /// A put counts as durable once a majority has it in the log, so no member may give such a copy up for a list.
     pub(crate) fn salvage(&self, commands: impl Iterator<Item = B::Command>) -> io::Result<()> {
         let (mut batch, mut unlisted) = (Batch::<B>::new(), Vec::new());
-        for (key, effect) in commands.map(B::split) {
-            let Effect::Put(block) = effect else { continue };
+        for command in commands {
+            let (key, Effect::Put(block)) = B::split(command.clone()) else { continue };
             let is_listed = self.index.read().has(&key)?;
             if !is_listed {
                 unlisted.push(key);
-            } else if batch.push(key, block) {
+            } else if batch.push(command, key, block) {
                 self.store_batch(&mut batch)?;
             }
             if unlisted.len() == PAGE_KEYS {
@@ -139,8 +140,8 @@ impl<B: Backend> Replica<B> {
     }
 
     fn store_batch(&self, batch: &mut Batch<B>) -> io::Result<()> {
-        let Batch { keys, blocks, .. } = core::mem::replace(batch, Batch::new());
-        B::verify_all(&blocks)?;
+        let Batch { commands, keys, blocks, .. } = core::mem::replace(batch, Batch::new());
+        B::verify_all(&commands)?;
         self.put_logged(&self.writes.lock(), &keys, &blocks)?;
         self.limit_rows()?;
         self.flush_if_due()
@@ -178,6 +179,7 @@ fn read_keys<B: Backend>(snapshot: &mut SnapshotReader<'_>, count: u64) -> impl 
 
 /// Blocks that share a write of the store.
 struct Batch<B: Backend> {
+    commands: Vec<B::Command>,
     keys: Vec<Key>,
     blocks: Vec<B::Block>,
     bytes: usize,
@@ -185,11 +187,12 @@ struct Batch<B: Backend> {
 
 impl<B: Backend> Batch<B> {
     const fn new() -> Self {
-        Self { keys: Vec::new(), blocks: Vec::new(), bytes: 0 }
+        Self { commands: Vec::new(), keys: Vec::new(), blocks: Vec::new(), bytes: 0 }
     }
 
     /// Returns whether the batch is full.
-    fn push(&mut self, key: Key, block: B::Block) -> bool {
+    fn push(&mut self, command: B::Command, key: Key, block: B::Block) -> bool {
+        self.commands.push(command);
         self.bytes += B::bytes(&block).len();
         self.keys.push(key);
         self.blocks.push(block);

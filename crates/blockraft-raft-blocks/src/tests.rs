@@ -7,6 +7,7 @@ mod calls;
 mod catch_ups;
 mod cids;
 mod costs;
+mod decoding;
 mod directories;
 mod faults;
 mod flushes;

@@ -3,7 +3,7 @@
 //! A key enters the list after its block was put, and leaves it before its block is deleted. So a listed block that the store
 //! can't supply is damaged or lost.
 //!
-//! A put is verified before it enters the log, and again on each member. A batch of commands is reduced to its net effect, and
+//! A put is verified before it enters the log, and again on each other member. A batch of commands is reduced to its net effect, and
 //! reaches the store as one delete and one put.
 
 use std::collections::BTreeMap;
@@ -22,7 +22,9 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn apply(&self, commands: impl Iterator<Item = B::Command>) -> io::Result<Vec<bool>> {
         // By key: whether it was listed before the batch, and the last effect.
         let (mut changes, mut replies) = (BTreeMap::<Key, (bool, Effect<B::Block>)>::new(), Vec::new());
-        for (key, effect) in commands.map(B::split) {
+        let commands = Vec::from_iter(commands);
+        B::verify_all(&commands)?;
+        for (key, effect) in commands.into_iter().map(B::split) {
             let (was_listed, is_listed) = match changes.get(&key) {
                 Some((was_listed, last)) => (*was_listed, !matches!(last, Effect::Delete)),
                 None => self.index.read().has(&key).map(|is_listed| (is_listed, is_listed))?,
@@ -50,7 +52,6 @@ impl<B: Backend> Replica<B> {
                 Effect::Adopt => adoptions.extend((!was_listed).then_some(key)),
             }
         }
-        B::verify_all(&blocks)?;
         let (writing, mut index) = (self.writes.lock(), self.index.write());
         index.has_uncommitted = true;
         index.unsaved_adoptions += adoptions.len() as u64;

@@ -6,7 +6,7 @@ use blockraft_types::LogIndex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::block_hooks::{BlockAddition, BlockSnapshot};
+use crate::block_hooks::{BlockAddition, BlockSnapshot, EncodedCommand, OriginalCommand};
 use crate::repair::Repairer;
 use crate::schema::types::StoredType;
 use crate::snapshot::{Snapshot, SnapshotReader};
@@ -207,6 +207,21 @@ pub trait App: Send + Sync + 'static {
     #[doc(hidden)]
     fn salvage(&mut self, _commands: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
         Ok(())
+    }
+
+    /// A copy of `command` for [`decode_commands`](Self::decode_commands). Such a command isn't decoded on trial.
+    #[doc(hidden)]
+    fn original_command(_command: &Self::Command) -> Option<OriginalCommand>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
+    /// Decodes all commands of an `apply_batch` together. After `None`, they are decoded one by one, which reports any error.
+    #[doc(hidden)]
+    fn decode_commands(&self, _commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<Self::Command>> {
+        None
     }
 
     /// How `command` adds a block, if it does.

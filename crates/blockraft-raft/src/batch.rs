@@ -5,6 +5,8 @@ use std::io;
 use blockraft_types::{BootNonce, Entry, EntryKind, NodeId, Sequence};
 use bytes::Bytes;
 
+use crate::block_hooks::OriginalCommand;
+
 /// The name of a batch, which is the same in every repetition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchId {
@@ -57,10 +59,13 @@ pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
 }
 
 /// The encoded commands of one call, which always share a batch.
+#[derive(Default)]
 pub(crate) struct Call {
     pub(crate) bytes: Vec<u8>,
     /// Where each command but the first begins.
     pub(crate) splits: Vec<usize>,
+    /// The commands that the application wants back, by their places in the call.
+    pub(crate) originals: Vec<(usize, OriginalCommand)>,
 }
 
 impl Call {

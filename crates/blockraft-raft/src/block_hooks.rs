@@ -2,9 +2,11 @@
 //!
 //! These types serve `blockraft-raft-blocks`, whose crate documentation has the safety argument.
 
+use core::any::Any;
 use core::sync::atomic::AtomicU64;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 /// Whether a member's block store has all replicated blocks. See [`PeerHealth::blocks`](crate::PeerHealth::blocks).
@@ -53,4 +55,17 @@ pub enum BlockAddition {
     Put,
     /// Lists a block that is in one member's store. Release 0.5.0 can't read this command.
     Adoption,
+}
+
+/// A copy of a command, which its member applies instead of decoding and verifying the command again.
+#[doc(hidden)]
+pub type OriginalCommand = Box<dyn Any + Send>;
+
+/// A committed command.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct EncodedCommand {
+    /// Shares the memory of its log entry.
+    pub bytes: Bytes,
+    pub original: Option<OriginalCommand>,
 }

@@ -132,7 +132,7 @@ pub use app::{App, Database, RequestTable};
 pub use batch::COMMAND_BYTES_MAX;
 pub use block_hooks::BlockHealth;
 #[doc(hidden)]
-pub use block_hooks::{BlockAddition, BlockReport, BlockSnapshot};
+pub use block_hooks::{BlockAddition, BlockReport, BlockSnapshot, EncodedCommand, OriginalCommand};
 pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};

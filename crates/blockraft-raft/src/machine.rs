@@ -1,18 +1,21 @@
 //! An application as the driver's state machine.
 
 use core::sync::atomic::Ordering;
+use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 use std::sync::{Arc, Weak};
 
 use blockraft_driver::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 use blockraft_log::{Anchor, LogReader};
 use blockraft_types::{Entry, EntryKind, LogIndex};
+use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::warn;
 
 use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
 use crate::batch;
+use crate::block_hooks::EncodedCommand;
 use crate::cancellable::Cancellable;
 use crate::digest::{Digests, Subject};
 use crate::flusher::Flusher;
@@ -110,7 +113,7 @@ impl<A: App> Machine<A> {
         let changed = self.flusher.state.change(|Replica { app, applied }| {
             // A removal within a snapshot doesn't tell which batches came before it.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
-            let mut commands = Vec::new();
+            let (mut commands, mut originals) = (Vec::new(), BTreeMap::new());
             for Entry { head, body } in entries {
                 index = head.position.index;
                 self.flusher.applied_bytes.fetch_add(body.len() as u64 + ENTRY_BYTES, Ordering::Relaxed);
@@ -124,12 +127,19 @@ impl<A: App> Machine<A> {
                 }
                 let (before, is_own) = (commands.len(), batch.node == self.writes.own.node);
                 for bytes in encoded {
-                    commands.push(Encoded { index, bytes: bytes?, is_own });
+                    commands.push(Encoded { index, body, bytes: bytes?, is_own });
                 }
-                own.extend(is_own.then_some((batch, commands.len() - before)));
+                if is_own {
+                    own.push((batch, commands.len() - before));
+                    self.writes
+                        .take_originals(batch, |place, original| drop(originals.insert(before + place, original)));
+                }
             }
-            for part in commands.chunks(APPLIED_COMMANDS_MAX) {
-                let all = apply_commands(app, part, &mut index)?.into_iter().zip(part);
+            for (part, first) in commands.chunks(APPLIED_COMMANDS_MAX).zip((0..).step_by(APPLIED_COMMANDS_MAX)) {
+                let decoded = app.decode_commands(&mut part.iter().zip(first..).map(|(command, place)| {
+                    EncodedCommand { bytes: command.body.slice_ref(command.bytes), original: originals.remove(&place) }
+                }));
+                let all = apply_commands(app, part, decoded.unwrap_or_default(), &mut index)?.into_iter().zip(part);
                 replies.extend(all.filter(|(_, command)| command.is_own).map(|(reply, _)| reply));
             }
             index = applied.position.index;
@@ -221,17 +231,24 @@ impl<A: App> StateMachine for Machine<A> {
 /// A command in an entry.
 struct Encoded<'a> {
     index: LogIndex,
+    body: &'a Bytes,
     bytes: &'a [u8],
     /// Whether this member proposed it, and so needs the reply.
     is_own: bool,
 }
 
-/// Decodes each command when the application takes it. After a failure, `index` names the last one taken.
-fn apply_commands<A: App>(app: &mut A, commands: &[Encoded<'_>], index: &mut LogIndex) -> io::Result<Vec<A::Reply>> {
-    let (mut undecodable, mut untaken) = (None, commands.iter());
+/// Decodes each command that isn't `decoded` when the application takes it. After a failure, `index` names the last one taken.
+fn apply_commands<A: App>(
+    app: &mut A,
+    commands: &[Encoded<'_>],
+    decoded: Vec<A::Command>,
+    index: &mut LogIndex,
+) -> io::Result<Vec<A::Reply>> {
+    let (mut undecodable, mut untaken, mut decoded) = (None, commands.iter(), decoded.into_iter());
     let next = |command: &Encoded<'_>| {
         *index = command.index;
-        decode(command.bytes).map(|decoded| (command.index, decoded)).map_err(|error| undecodable = Some(error)).ok()
+        let decoded = decoded.next().map_or_else(|| decode(command.bytes), Ok);
+        decoded.map(|decoded| (command.index, decoded)).map_err(|error| undecodable = Some(error)).ok()
     };
     let replies = app.apply_batch(&mut untaken.by_ref().map_while(next).fuse())?;
     match undecodable {

@@ -18,7 +18,7 @@ use crate::leadership::Leadership;
 use crate::observer::RequestKind;
 use crate::running::Running;
 use crate::shared::Shared;
-use crate::snapshot::{append_readable, encode_readable};
+use crate::snapshot::{append_encoded, append_readable};
 use crate::storage::files::{Files, with_files};
 use crate::writes::Replies;
 
@@ -367,13 +367,21 @@ fn encode_call<A: App>(
     first: &A::Command,
     mut later: impl Iterator<Item = A::Command>,
 ) -> Result<(Call, Needs), Error> {
-    let invalid = |error| ErrorKind::Invalid.saying(error);
-    let mut call = Call { bytes: encode_readable(first).map_err(invalid)?, splits: Vec::new() };
+    let append = |mut call: Call, command: &A::Command| {
+        let bytes = if let Some(original) = A::original_command(command) {
+            call.originals.push((call.splits.len(), original));
+            append_encoded(command, call.bytes)
+        } else {
+            append_readable(command, call.bytes)
+        };
+        bytes.map(|bytes| Call { bytes, ..call }).map_err(|error| ErrorKind::Invalid.saying(error))
+    };
+    let mut call = append(Call { bytes: Vec::with_capacity(64), ..Call::default() }, first)?;
     let mut needs = Needs::default().and::<A>(first);
     while call.size() <= COMMAND_BYTES_MAX {
         let Some(command) = later.next() else { return Ok((call, needs)) };
         call.splits.push(call.bytes.len());
-        call.bytes = append_readable(&command, call.bytes).map_err(invalid)?;
+        call = append(call, &command)?;
         needs = needs.and::<A>(&command);
     }
     Err(ErrorKind::TooLarge.saying(match (call.splits.len(), call.size()) {

@@ -119,13 +119,16 @@ pub(crate) fn encode_readable<T: Serialize + DeserializeOwned>(value: &T) -> io:
 /// As [`encode_readable`], at the end of `bytes`.
 pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     let start = bytes.len();
-    let bytes = postcard::to_extend(value, bytes).map_err(|error| invalid::<T>("encode", &error));
-    let readable = bytes.and_then(|bytes| decode::<T>(bytes.split_at(start).1).map(|_| bytes));
+    let readable = append_encoded(value, bytes).and_then(|bytes| decode::<T>(bytes.split_at(start).1).map(|_| bytes));
     readable.map_err(|error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}")))
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
-    postcard::to_extend(value, Vec::with_capacity(64)).map_err(|error| invalid::<T>("encode", &error))
+    append_encoded(value, Vec::with_capacity(64))
+}
+
+pub(crate) fn append_encoded<T: Serialize>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
+    postcard::to_extend(value, bytes).map_err(|error| invalid::<T>("encode", &error))
 }
 
 /// Decodes all of `bytes`. A rest would be a field that this version of the type ignores.

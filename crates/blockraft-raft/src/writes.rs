@@ -21,6 +21,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::batch::{self, BatchId, Call};
+use crate::block_hooks::OriginalCommand;
 use crate::error::{Error, ErrorKind, removed, unavailable};
 use crate::pacing::{ApplyCost, Pacing};
 
@@ -181,6 +182,16 @@ impl<R> Writes<R> {
     /// Frees the place of a batch whose fate this member won't learn.
     pub(crate) fn forget(&self, sequence: Sequence) {
         self.commands.lock().open.remove(&sequence);
+    }
+
+    /// Passes the originals of a batch that is about to be executed to `take`, with their places in the batch.
+    pub(crate) fn take_originals(&self, batch: BatchId, mut take: impl FnMut(usize, OriginalCommand)) {
+        let (mut all, mut first) = (self.commands.lock(), 0);
+        let open = all.open.get_mut(&batch.sequence).filter(|_| batch.boot == self.own.boot);
+        for command in open.into_iter().flat_map(|open| &mut open.commands) {
+            command.call.originals.drain(..).for_each(|(place, original)| take(first + place, original));
+            first += command.count();
+        }
     }
 
     /// Takes the replies to an executed batch of this member, which an earlier process may have sent.

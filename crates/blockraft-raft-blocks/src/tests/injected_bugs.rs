@@ -5,7 +5,8 @@ use std::panic::catch_unwind;
 
 use crate::planted;
 use crate::tests::{
-    adoptions, catch_ups, cids, costs, faults, flushes, full_stores, holders, lists, multihashes, repairs, restarts,
+    adoptions, catch_ups, cids, costs, decoding, faults, flushes, full_stores, holders, lists, multihashes, repairs,
+    restarts,
 };
 
 #[test]
@@ -59,6 +60,13 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("SharedCopyDeleted", multihashes::the_copy_stays_until_its_last_cid_is_deleted_also_after_a_restart),
         ("AdoptionReturnsEarly", adoptions::an_adoption_returns_once_a_majority_has_the_blocks),
         ("AdoptionWithoutSnapshot", adoptions::a_restart_does_not_repeat_an_earlier_delete_of_an_adopted_block),
+        ("UnsavedAdoptionCounted", adoptions::no_member_replays_an_earlier_delete_after_the_adoption_has_returned),
+        (
+            "LostBlockNeverRechecked",
+            holders::a_block_that_was_lost_is_fetched_before_the_member_that_found_it_is_removed,
+        ),
+        ("RefillStartsUnsaved", holders::a_copy_that_a_power_cut_tears_during_a_refill_does_not_count),
+        ("DecodedPutUnverified", decoding::commands_that_are_decoded_together_keep_their_order_and_have_no_wrong_block),
         ("FailedListReadServed", lists::a_failed_read_of_the_list_stops_the_member_instead_of_hiding_a_block),
         ("IncompleteBackupReplacesFile", catch_ups::a_lost_block_is_listed_and_stops_no_catch_up_comparison_or_backup),
     ];

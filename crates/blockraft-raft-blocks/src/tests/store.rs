@@ -1,5 +1,6 @@
 //! A store in memory that counts its calls, and has the faults of a disk.
 
+use core::cell::Cell;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -194,8 +195,14 @@ impl CidStore for Store {
     }
 
     fn digest(code: u64, bytes: &[u8]) -> Option<Vec<u8>> {
+        DIGESTS.set(DIGESTS.get() + 1);
         (code == REVERSED).then(|| bytes.iter().rev().copied().collect())
     }
+}
+
+thread_local! {
+    /// The calls of the store's own hash function. Each store also calls it once, to check a put.
+    pub(super) static DIGESTS: Cell<usize> = const { Cell::new(0) };
 }
 
 pub(super) fn cid(number: u32) -> Cid {

@@ -1,0 +1,42 @@
+//! Decodes committed commands with as few copies and hashes as possible.
+//!
+//! The member that took a put applies the caller's verified block. The others hash the blocks of all puts together.
+
+use blockraft_raft::EncodedCommand;
+use bytes::Bytes;
+
+use crate::backend::Backend;
+use crate::replica::Replica;
+
+impl<B: Backend> Replica<B> {
+    /// `None` if a command or a block is invalid.
+    pub(crate) fn decode(&self, encoded: impl Iterator<Item = EncodedCommand>) -> Option<Vec<B::Command>> {
+        // `None` stands for the next of the puts.
+        let (mut commands, mut puts) = (Vec::new(), Vec::new());
+        for EncodedCommand { bytes, original } in encoded {
+            commands.push(if let Some(original) = original {
+                Some(*original.downcast().ok()?)
+            } else if let Some((id, block)) = B::parse_put(&bytes) {
+                puts.push((id, self.extract(&bytes, block)));
+                None
+            } else {
+                Some(decode_whole(&bytes)?)
+            });
+        }
+        let mut puts = B::verify_many(puts).into_iter();
+        commands.into_iter().map(|command| command.or_else(|| puts.next()?.map(B::put_command))).collect()
+    }
+
+    /// The `block` within `message`. It is a copy if the store might otherwise keep a far larger message in memory for it.
+    pub(crate) fn extract(&self, message: &Bytes, block: &[u8]) -> Bytes {
+        let is_shared = self.is_durable && SHARED_BYTES_MIN <= block.len();
+        if is_shared { message.slice_ref(block) } else { Bytes::copy_from_slice(block) }
+    }
+}
+
+/// `None` if bytes are left over.
+pub(crate) fn decode_whole<'a, T: serde::Deserialize<'a>>(bytes: &'a [u8]) -> Option<T> {
+    postcard::take_from_bytes(bytes).ok().filter(|(_, rest)| rest.is_empty()).map(|(value, _)| value)
+}
+
+const SHARED_BYTES_MIN: usize = 64 << 10;
