@@ -16,7 +16,9 @@ use crate::graph::reach::{Extent, Missing, Reach};
 use crate::graph::vertex::Vertex;
 use crate::pins::pin_changes::ChangedPins;
 use crate::storage::keys::Keys;
-use crate::storage::moment::{RowError, bond_in, bonds_in, links_in, moment_of, row_in, rows_in, rows_of, sight_in};
+use crate::storage::moment::{
+    RowError, bond_in, bonds_in, bonds_of, links_in, moment_of, row_in, rows_in, rows_of, sight_in,
+};
 use crate::storage::record::LoadError;
 use crate::storage::row::{CatalogState, Row};
 use crate::storage::row_names::RowNames;
@@ -169,6 +171,23 @@ impl<T: Table> CatalogReader<T> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: bond_in(view.as_ref(), keys, multihash)? })
+    }
+
+    /// Those of the vertices whose links aren't recorded, in key order.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn unlinked(&self, mut vertices: Vec<Vertex>) -> Result<Vec<Vertex>, RowError> {
+        if vertices.is_empty() {
+            return Ok(vertices);
+        }
+        vertices.sort_unstable();
+        let names: Vec<_> = vertices.iter().map(|vertex| vertex.multihash).collect();
+        let view = self.shared.table().view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let mut bonds = bonds_of(view.as_ref(), keys, &names)?.into_iter();
+        vertices.retain(|vertex| bonds.next().flatten().is_none_or(|bond| !bond.linked.contains(&vertex.codec)));
+        Ok(vertices)
     }
 
     /// The recorded links of a vertex; `None` if no links are recorded.

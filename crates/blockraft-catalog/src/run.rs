@@ -89,14 +89,17 @@ impl<'a> Run<'a> {
                 self.cold.begin_epoch(entry.head.chain);
             }
         }
-        let block = |request: &AnyRequest| match request.command {
-            AnyCommand::Basic(Command::Put { multihash, .. }) => Some(multihash),
-            AnyCommand::Basic(Command::Link { parent, .. }) => Some(parent.multihash),
-            _ => None,
-        };
-        let mut names = Vec::with_capacity(requests.len());
-        names.extend(requests.iter().filter_map(block));
+        let (mut names, mut parents) = (Vec::with_capacity(requests.len()), Vec::new());
+        for request in &requests {
+            match request.command {
+                AnyCommand::Basic(Command::Put { multihash, .. }) => names.push(multihash),
+                AnyCommand::Basic(Command::Link { parent, .. }) => parents.push(parent.multihash),
+                _ => {}
+            }
+        }
+        names.extend(&parents);
         self.dag.look_ahead(names);
+        self.dag.look_ahead_bonds(parents);
         let mut outcomes = Vec::with_capacity(requests.len());
         let mut effects = Vec::with_capacity(requests.len());
         for (number, AnyRequest { turn, command }) in (0..).zip(requests) {

@@ -9,6 +9,7 @@ mod collection;
 mod collection_random;
 mod dag;
 mod durability;
+mod flat_directory;
 mod golden;
 mod golden_gradual;
 mod gradual;

@@ -16,7 +16,7 @@ use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::version_in;
 use crate::storage::cache::Cache;
 use crate::storage::keys::Keys;
-use crate::storage::moment::{RowError, bond_in, bonds_in, links_in, row_in, rows_of};
+use crate::storage::moment::{RowError, bond_in, bonds_in, bonds_of, links_in, links_of, row_in, rows_of};
 use crate::storage::row::Row;
 use blockraft_table::table::{Change, View};
 
@@ -31,6 +31,8 @@ pub(crate) struct DagRun<'a> {
     bonds: Cache<Multihash, Bond>,
     /// Only the changed links, since lists can be long. `None` stands for removed links.
     links: BTreeMap<Vertex, Option<Links>>,
+    /// Links in the view that the current step of a pin has read ahead. Changed links take precedence.
+    links_ahead: Cache<Vertex, Links>,
     /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
     /// age.
     renewal: Option<Position>,
@@ -62,6 +64,7 @@ impl<'a> DagRun<'a> {
             rows: Cache::new(),
             bonds: Cache::new(),
             links: BTreeMap::new(),
+            links_ahead: Cache::new(),
             renewal: None,
             underflows: Underflows::default(),
             repinned: Vec::new(),
@@ -75,9 +78,33 @@ impl<'a> DagRun<'a> {
         self.rows.look_ahead(names, |names| rows_of(self.view.as_ref(), self.keys, names));
     }
 
+    /// As [`look_ahead`](Self::look_ahead), for the bonds of the blocks.
+    pub(crate) fn look_ahead_bonds(&mut self, names: Vec<Multihash>) {
+        self.bonds.look_ahead(names, |names| bonds_of(self.view.as_ref(), self.keys, names));
+    }
+
+    /// Looks up what a pin needs to hold `vertices`. Returns the first `limit` links that were found, in the order in
+    /// which a step would examine them.
+    pub(crate) fn look_below(&mut self, mut vertices: Vec<Vertex>, limit: usize) -> Vec<Vertex> {
+        let names = |vertices: &[Vertex]| vertices.iter().map(|vertex| vertex.multihash).collect();
+        self.look_ahead(names(&vertices));
+        vertices.retain(|vertex| self.row(&vertex.multihash).is_ok_and(|row| row.is_some()));
+        self.look_ahead_bonds(names(&vertices));
+        let is_short = |vertex: &Vertex| self.length(&vertex.multihash).is_ok_and(|bytes| bytes <= SHORT_BYTES_MAX);
+        vertices.retain(|vertex| !vertex.is_raw() && is_short(vertex));
+        let stored = vertices.iter().copied().filter(|vertex| !self.links.contains_key(vertex)).collect();
+        self.links_ahead.look_ahead(stored, |stored| links_of(self.view.as_ref(), self.keys, stored));
+        let mut below = Vec::new();
+        for links in vertices.iter().filter_map(|vertex| self.links_in_memory(vertex).flatten()) {
+            below.extend(links.as_slice().iter().rev().take(limit - below.len()));
+        }
+        below
+    }
+
     /// Prepares for a command; `None` before the first collection by age.
-    pub(crate) const fn begin(&mut self, renewal: Option<Position>) {
+    pub(crate) fn begin(&mut self, renewal: Option<Position>) {
         self.renewal = renewal;
+        self.links_ahead.clear();
     }
 
     /// Gives a visible block the age of a new one, which also protects the block for all open imports.
@@ -322,9 +349,13 @@ impl<'a> DagRun<'a> {
     }
 
     fn links(&self, vertex: &Vertex) -> Result<Option<Links>, RowError> {
-        match self.links.get(vertex) {
-            Some(links) => Ok(links.clone()),
-            None => links_in(self.view.as_ref(), self.keys, vertex),
-        }
+        self.links_in_memory(vertex).map_or_else(|| links_in(self.view.as_ref(), self.keys, vertex), Ok)
+    }
+
+    fn links_in_memory(&self, vertex: &Vertex) -> Option<Option<Links>> {
+        self.links.get(vertex).cloned().or_else(|| self.links_ahead.peek(vertex))
     }
 }
+
+/// The links of a longer block aren't read ahead: the list may be long, and the step may end before it gets there.
+const SHORT_BYTES_MAX: u64 = 4 << 10;

@@ -7,7 +7,7 @@ use crate::graph::vertex::Vertex;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
 use crate::storage::keys::{Keys, Kind};
-use crate::storage::moment::RowError;
+use crate::storage::moment::{RowError, records_of};
 use crate::storage::record::{decode, encode};
 
 /// The state and the referrers of a vertex.
@@ -107,11 +107,8 @@ impl Referrer {
 
 /// The stored share of each vertex.
 pub(crate) fn shares_of(view: &dyn View, keys: Keys, vertices: &[Vertex]) -> Result<Vec<Option<Share>>, RowError> {
-    let keys: Vec<_> = vertices.iter().map(|vertex| keys.share(vertex)).collect();
-    let keys: Vec<_> = keys.iter().map(Vec::as_slice).collect();
-    let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
-    let shares = records.into_iter().map(|record| record.map(|record| decode::<Share>(&record)).transpose());
-    shares.collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+    let decode = |_: &_, record: &_| decode(record).map_err(|source| RowError::Pin { source });
+    records_of(view, vertices, |vertex| keys.share(vertex), decode)
 }
 
 /// Referrers inside a share: enough for an old version of a graph, its successor, and one more.

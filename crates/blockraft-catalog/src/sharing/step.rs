@@ -3,6 +3,8 @@
 //! A step goes depth first through the vertices that it discovers, and leaves the rest on the frontier. A filling pin
 //! lists the open vertices that it has visited. Once no vertex is wanted, the last steps mark these vertices as whole.
 
+use std::collections::HashSet;
+
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
@@ -31,6 +33,8 @@ pub(crate) struct Step<'run, 'view> {
     left: StepLimits,
     /// Discovered vertices that wait for their turn, and aren't on the frontier.
     stack: IndexSet<Vertex, RandomState>,
+    /// The vertices whose records were [read ahead](Self::look_ahead).
+    foreseen: HashSet<Vertex, RandomState>,
 }
 
 impl<'run, 'view> Step<'run, 'view> {
@@ -42,7 +46,7 @@ impl<'run, 'view> Step<'run, 'view> {
         pin: &'run mut GradualPin,
         limits: StepLimits,
     ) -> Self {
-        Self { store, shares, dag, id, pin, left: limits, stack: IndexSet::default() }
+        Self { store, shares, dag, id, pin, left: limits, stack: IndexSet::default(), foreseen: HashSet::default() }
     }
 
     /// Makes the pin a referrer of its root, before the first step.
@@ -93,6 +97,10 @@ impl<'run, 'view> Step<'run, 'view> {
             } else {
                 break;
             };
+            if self.pin.phase == PinPhase::Filling && !self.foreseen.contains(&vertex) {
+                let waiting = self.stack.iter().rev().chain(due.as_slice());
+                self.look_ahead([&vertex].into_iter().chain(waiting).take(WAITING_AHEAD_MAX).copied().collect());
+            }
             self.left.vertices_max -= 1;
             let is_done = examine(self, &vertex)?;
             let frontier = &mut self.pin.frontier;
@@ -112,10 +120,30 @@ impl<'run, 'view> Step<'run, 'view> {
         Ok(())
     }
 
+    /// Reads the records of the next vertices, and of those below them, with one batch per kind of record and level.
+    /// This only fills caches, so it has no effect on the result of the step.
+    fn look_ahead(&mut self, mut level: Vec<Vertex>) {
+        let mut left = self.left.vertices_max.min(AHEAD_MAX);
+        level.truncate(left);
+        while !level.is_empty() {
+            left -= level.len();
+            self.foreseen.extend(&level);
+            self.look_ahead_shares(&level);
+            level.retain(|vertex| self.find(vertex).is_ok_and(|found| found.is_none_or(|found| !found.is_whole())));
+            level = self.dag.look_below(level, left);
+        }
+    }
+
+    fn look_ahead_shares(&mut self, vertices: &[Vertex]) {
+        self.shares.look_ahead(vertices.to_vec(), |vertices| shares_of(self.dag.view(), self.store.keys, vertices));
+    }
+
     /// Takes visited vertices from the frontier, once no vertex is wanted.
     fn drain_visited(&mut self, each: impl Fn(&mut Self, &Vertex) -> Result<(), RowError>) -> Result<(), RowError> {
         if self.pin.frontier.wanted() == 0 {
-            for vertex in self.next(Part::Visited)? {
+            let visited = self.next(Part::Visited)?;
+            self.look_ahead_shares(&visited);
+            for vertex in visited {
                 self.left.vertices_max -= 1;
                 self.pin.frontier.pass(Part::Visited, vertex);
                 self.store.unwant(&self.id, &mut self.pin.frontier, Part::Visited, &vertex);
@@ -254,7 +282,7 @@ impl<'run, 'view> Step<'run, 'view> {
     fn follow(&mut self, vertex: &Vertex) -> Result<Option<Links>, RowError> {
         let Sight::Known(links) = self.dag.sight(vertex, PinMode::Recursive)? else { return Ok(None) };
         self.left.links_max = self.left.links_max.saturating_sub(links.as_slice().len());
-        self.shares.look_ahead(links.as_slice().to_vec(), |links| shares_of(self.dag.view(), self.store.keys, links));
+        self.look_ahead_shares(links.as_slice());
         Ok(Some(links))
     }
 
@@ -281,6 +309,11 @@ impl<'run, 'view> Step<'run, 'view> {
         self.shares.set(*vertex, Some(share));
     }
 }
+
+/// A step reads ahead for so many waiting vertices at a time, and for so many vertices in all, including those below. Higher
+/// limits would read more records that only a later step needs.
+const WAITING_AHEAD_MAX: usize = 32;
+const AHEAD_MAX: usize = 96;
 
 /// The error for records that break an invariant of shared holds.
 const fn contradiction() -> RowError {

@@ -44,13 +44,19 @@ impl<K: Copy + Ord + Hash, V: Clone> Cache<K, V> {
         Self::load(self.0.get_mut(), key, read)
     }
 
-    /// Reads the unknown records among `keys` together, which costs less than one by one.
+    /// A copy of a record that is in memory.
+    pub(crate) fn peek(&self, key: &K) -> Option<Option<V>> {
+        self.0.borrow().get(key).map(|cached| cached.value.clone())
+    }
+
+    /// Reads the unknown records among `keys` together and in key order, which costs less than one by one.
     pub(crate) fn look_ahead(&mut self, mut keys: Vec<K>, read: impl FnOnce(&[K]) -> Result<Vec<Option<V>>, RowError>) {
+        let records = self.0.get_mut();
+        keys.retain(|key| !records.contains_key(key));
         if keys.len() < LOOKED_AHEAD_MIN {
             return;
         }
-        let records = self.0.get_mut();
-        keys.retain(|key| !records.contains_key(key));
+        keys.sort_unstable();
         // After an error each record is read on first use, which reports the error only if the record is needed.
         let values = read(&keys).unwrap_or_default();
         records.reserve(values.len());
@@ -59,6 +65,11 @@ impl<K: Copy + Ord + Hash, V: Clone> Cache<K, V> {
 
     pub(crate) fn set(&mut self, key: K, value: Option<V>) {
         self.0.get_mut().insert(key, Cached { value, is_changed: true });
+    }
+
+    /// Forgets all records, also the changed ones.
+    pub(crate) fn clear(&mut self) {
+        self.0.get_mut().clear();
     }
 
     /// The number of records in memory.

@@ -161,6 +161,34 @@ pub(crate) fn links_in(view: &dyn View, keys: Keys, vertex: &Vertex) -> Result<O
     links.map_err(|source| RowError::Bond { multihash: vertex.multihash, source })
 }
 
+/// As [`bond_in`], for each block.
+pub(crate) fn bonds_of(view: &dyn View, keys: Keys, multihashes: &[Multihash]) -> Result<Vec<Option<Bond>>, RowError> {
+    let decode =
+        |&multihash: &_, record: &_| Bond::decode(record).map_err(|source| RowError::Bond { multihash, source });
+    records_of(view, multihashes, |multihash| keys.bond(multihash), decode)
+}
+
+/// As [`links_in`], for each vertex.
+pub(crate) fn links_of(view: &dyn View, keys: Keys, vertices: &[Vertex]) -> Result<Vec<Option<Links>>, RowError> {
+    let decode = |&Vertex { multihash, .. }: &_, record: &_| {
+        Links::decode(record).map_err(|source| RowError::Bond { multihash, source })
+    };
+    records_of(view, vertices, |vertex| keys.links(vertex), decode)
+}
+
+/// The record for each of `names`, read in one batch.
+pub(crate) fn records_of<N, R>(
+    view: &dyn View,
+    names: &[N],
+    key_of: impl Fn(&N) -> Vec<u8>,
+    decode: impl Fn(&N, &[u8]) -> Result<R, RowError>,
+) -> Result<Vec<Option<R>>, RowError> {
+    let keys: Vec<_> = names.iter().map(key_of).collect();
+    let keys: Vec<_> = keys.iter().map(Vec::as_slice).collect();
+    let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
+    names.iter().zip(records).map(|(name, record)| record.map(|record| decode(name, &record)).transpose()).collect()
+}
+
 /// The links of a vertex, or the missing part.
 pub(crate) fn sight_in(view: &dyn View, keys: Keys, vertex: &Vertex) -> Result<Sight, RowError> {
     if row_in(view, keys, &vertex.multihash)?.is_none() {

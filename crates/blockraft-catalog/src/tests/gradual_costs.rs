@@ -21,12 +21,17 @@ use blockraft_test_inputs::sized;
 pub(super) struct Counted {
     table: MemoryTable,
     pub(super) rows: Arc<AtomicUsize>,
-    reads: Arc<Reads>,
+    pub(super) reads: Arc<Reads>,
 }
 
 #[derive(Debug, Default)]
-struct Reads {
-    lookups: AtomicUsize,
+pub(super) struct Reads {
+    /// The keys that were looked up, alone or in a batch.
+    pub(super) lookups: AtomicUsize,
+    /// The calls that looked these keys up.
+    pub(super) calls: AtomicUsize,
+    /// The batches whose keys weren't in order.
+    pub(super) unsorted: AtomicUsize,
     scans: AtomicUsize,
 }
 
@@ -55,7 +60,16 @@ impl View for CountedView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         self.rows.fetch_add(1, Ordering::Relaxed);
         self.reads.lookups.fetch_add(1, Ordering::Relaxed);
+        self.reads.calls.fetch_add(1, Ordering::Relaxed);
         self.view.get(key)
+    }
+
+    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
+        self.rows.fetch_add(keys.len(), Ordering::Relaxed);
+        self.reads.lookups.fetch_add(keys.len(), Ordering::Relaxed);
+        self.reads.calls.fetch_add(1, Ordering::Relaxed);
+        self.reads.unsorted.fetch_add(usize::from(!keys.is_sorted()), Ordering::Relaxed);
+        self.view.get_many(keys)
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
