@@ -97,7 +97,7 @@ enum Command {
     Measure {
         kind: Kind,
         /// Get blocks over HTTP from these gateways of the cluster
-        #[arg(long = "gateway", value_name = "ADDRESS", conflicts_with = "etcd")]
+        #[arg(long = "gateway", value_name = "ADDRESS", conflicts_with_all = ["etcd", "members", "stores"])]
         gateways: Vec<SocketAddr>,
         #[command(flatten)]
         whom: Whom,
@@ -205,6 +205,12 @@ struct Whom {
     /// The client addresses of an etcd cluster instead, separated by commas
     #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
     etcd: Vec<SocketAddr>,
+    /// The client addresses of a group of the example `block_member` instead
+    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
+    members: Vec<SocketAddr>,
+    /// The same for stores without Raft; each put goes to all of them
+    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
+    stores: Vec<SocketAddr>,
 }
 
 #[derive(Debug, Args)]
@@ -248,6 +254,8 @@ impl Whom {
     fn target(self) -> Result<Target> {
         Ok(match self.cluster {
             Some(folder) => Target::Cluster(Box::new(recorded_client::load(&folder)?)),
+            None if !self.members.is_empty() => Target::Members(self.members),
+            None if !self.stores.is_empty() => Target::Stores(self.stores),
             None => Target::Etcd(self.etcd),
         })
     }

@@ -6,7 +6,7 @@
 //! - [`blockraft_history`] has the workload and the checker for blocks; [`files`] has those for files, pins and
 //!   references. The checkers use no server code.
 //! - [`measure`] benchmarks a cluster or etcd. [`pipe`] is the baseline: a node's network and block store without
-//!   consensus.
+//!   consensus. The example `block_member` serves a replicated block store to it, over the protocol of [`framed`].
 //! - [`relay`] sits between a cluster and its clients, and turns loopback into a slow or lossy [`line`](mod@line).
 
 pub mod car;
@@ -17,6 +17,7 @@ pub mod disks;
 pub mod etcd;
 pub mod files;
 pub mod floors;
+pub mod framed;
 pub mod http_client;
 pub mod kind;
 pub mod line;

@@ -1,12 +1,14 @@
-//! The target of a load: a cluster or an etcd, behind the same methods.
+//! The target of a load: a cluster, an etcd or a block store, behind the same methods.
 
 use std::net::SocketAddr;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use blockraft_blocks::{Block, Multihash};
 use blockraft_client::{Client, ClientConfig, Consistency, DeleteOutcome};
+use futures::future::try_join_all;
 
 use crate::etcd::Etcd;
+use crate::framed::Framed;
 use crate::http_client::HttpClient;
 
 /// A system that accepts puts.
@@ -18,6 +20,10 @@ pub enum Target {
     Etcd(Vec<SocketAddr>),
     /// A cluster, with the addresses of the gateways that answer gets.
     Gateways(Box<ClientConfig>, Vec<SocketAddr>),
+    /// A replicated block store, with the addresses where its members serve [`Framed`] clients.
+    Members(Vec<SocketAddr>),
+    /// Stores without replication that serve [`Framed`] clients. Each put goes to all of them.
+    Stores(Vec<SocketAddr>),
 }
 
 /// A connection to a member.
@@ -29,6 +35,8 @@ pub enum Connection {
     Etcd(Etcd),
     /// To a node for writes, and to a gateway for gets.
     Gateway(Client, Box<HttpClient>),
+    /// To servers that all receive each put. The first one serves the gets.
+    Framed(Vec<Framed>),
 }
 
 impl From<ClientConfig> for Target {
@@ -41,7 +49,7 @@ impl Target {
     /// Opens connection number `number`; connections go to the members in turn.
     ///
     /// # Errors
-    /// For a cluster, no member can be reached; for an etcd, the chosen member can't be reached.
+    /// For a cluster, no member can be reached; otherwise, a chosen server can't be reached.
     pub async fn connect(&self, number: usize) -> Result<Connection> {
         match self {
             Self::Cluster(config) => {
@@ -61,6 +69,14 @@ impl Target {
                 let member = members.get(number % members.len().max(1)).context("an etcd has at least one member")?;
                 Ok(Connection::Etcd(Etcd::connect(*member).await?))
             }
+            Self::Members(members) => {
+                let member = members.get(number % members.len().max(1)).context("no member is named")?;
+                Ok(Connection::Framed(vec![Framed::connect(*member).await?]))
+            }
+            Self::Stores(stores) => {
+                let stores = stores.iter().cycle().skip(number).take(stores.len());
+                Ok(Connection::Framed(try_join_all(stores.copied().map(Framed::connect)).await?))
+            }
         }
     }
 }
@@ -74,6 +90,7 @@ impl Connection {
         match self {
             Self::Cluster(client) | Self::Gateway(client, _) => client.put(block).await.map(drop).map_err(Into::into),
             Self::Etcd(etcd) => etcd.put(&block).await,
+            Self::Framed(servers) => try_join_all(servers.iter().map(|server| server.put(&block))).await.map(drop),
         }
     }
 
@@ -89,6 +106,10 @@ impl Connection {
                 let bytes = etcd.get(&multihash).await?;
                 bytes.map(|bytes| Block::verify(multihash, bytes).map_err(Into::into)).transpose()
             }
+            Self::Framed(servers) => {
+                let bytes = servers.first().context("no store is named")?.get(&multihash).await?;
+                Ok(bytes.map(|bytes| Block::verify(multihash, bytes)).transpose()?)
+            }
         }
     }
 
@@ -102,6 +123,7 @@ impl Connection {
                 Ok(client.delete(multihash).await? == DeleteOutcome::Deleted)
             }
             Self::Etcd(etcd) => etcd.delete(&multihash).await,
+            Self::Framed(_) => bail!("the framed protocol has no deletes"),
         }
     }
 
@@ -110,6 +132,7 @@ impl Connection {
         match self {
             Self::Cluster(client) | Self::Gateway(client, _) => client.close().await,
             Self::Etcd(etcd) => drop(etcd),
+            Self::Framed(servers) => drop(servers),
         }
     }
 }
