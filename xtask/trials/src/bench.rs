@@ -50,6 +50,7 @@ use xtask::workspace::Workspace;
 
 use crate::bench::bucket::BucketBench;
 use crate::bench::compare::Compare;
+use crate::bench::compare::block_store::BlockStore;
 use crate::bench::far_bucket::FarBucket;
 use crate::bench::imports::Imports;
 use crate::bench::jobs::Jobs;
@@ -64,7 +65,7 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
 
-    /// Draw the parts compare, jobs and growth into this SVG file
+    /// Draw the parts block-store, compare, jobs and growth into this SVG file
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
 
@@ -132,6 +133,9 @@ pub(crate) struct Bench {
     compare: Compare,
 
     #[command(flatten)]
+    block_store: BlockStore,
+
+    #[command(flatten)]
     imports: Imports,
 
     #[command(flatten)]
@@ -147,6 +151,8 @@ pub(crate) struct Bench {
 /// A part of the benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Part {
+    /// Puts, gets and catch-up of the replicated block stores, compared with etcd and with no Raft (only if named)
+    BlockStore,
     /// Puts of three block sizes, compared with a baseline without consensus and with the systems that you name
     Compare,
     /// Throughput, latency and disk writes of puts, compared with the baselines
@@ -186,9 +192,14 @@ enum Part {
 }
 
 impl Part {
-    /// Whether the part compares systems, and has bars in the plot.
+    /// Whether the part compares the IPFS node with other systems.
     const fn compares(self) -> bool {
         matches!(self, Self::Compare | Self::Jobs | Self::Growth)
+    }
+
+    /// Whether the part has bars in the plot.
+    const fn is_drawn(self) -> bool {
+        self.compares() || matches!(self, Self::BlockStore)
     }
 
     /// Whether the part works with `--hosts` and `--beside`.
@@ -203,17 +214,19 @@ impl Bench {
             return rafts::run(workspace);
         }
         self.check()?;
-        let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dist)?;
+        let programs = self.programs(workspace)?;
         let network = self.network()?;
         let scratch = Scratch::claim(self.dir.as_deref(), "bench")?;
         let mut stage = Stage::new(programs, scratch.path());
         stage.network = network;
+        let mut block_stores = Vec::new();
         let mut compared = Vec::new();
         let mut rows = Vec::new();
         let mut failed = Vec::new();
         for part in Part::value_variants().iter().filter(|part| self.wants(**part)) {
             match self.measure(workspace, *part, &mut stage, &mut failed) {
-                // The comparison has printed its own tables.
+                // These two parts have printed their own tables.
+                Ok(measured) if *part == Part::BlockStore => block_stores.extend(measured),
                 Ok(measured) if *part == Part::Compare => compared.extend(measured),
                 Ok(measured) => rows.extend(measured),
                 Err(error) => failed.push(format!("{part:?}: {error:#}")),
@@ -222,7 +235,8 @@ impl Bench {
         if !rows.is_empty() {
             print!("\n{}", table(&rows));
         }
-        rows.extend(compared);
+        // The plot has its panels in this order.
+        let rows = [block_stores, rows, compared].concat();
         if let Some(file) = &self.json {
             let text = serde_json::to_string_pretty(&rows)?;
             fs::write(file, text + "\n").with_context(|| format!("can't write {}", file.display()))?;
@@ -236,16 +250,36 @@ impl Bench {
         Ok(())
     }
 
+    /// Finds or builds the programs, before the machine's network is left.
+    fn programs(&self, workspace: &Workspace) -> Result<Programs> {
+        let needs_node = Part::value_variants().iter().any(|part| *part != Part::BlockStore && self.wants(*part));
+        let programs = match &self.choice.programs {
+            Some(folder) if !needs_node => {
+                let load = folder.join("blockraft-load");
+                let load = load.canonicalize().with_context(|| format!("can't find {}", load.display()))?;
+                Programs { blockraft: load.with_file_name("blockraft"), load }
+            }
+            _ => Programs::find_or_build(workspace, &self.choice, Profile::Dist)?,
+        };
+        if self.wants(Part::BlockStore) {
+            BlockStore::program(workspace, &self.choice)?;
+        }
+        Ok(programs)
+    }
+
     /// Refuses options that the chosen parts would ignore.
     fn check(&self) -> Result<()> {
-        if self.compare.hosts && !self.only.iter().all(|part| part.takes_hosts()) {
-            bail!("--hosts works with the parts compare, jobs, growth and serial: measure other parts without --hosts");
+        if self.compare.hosts && !self.only.iter().all(|part| part.takes_hosts() || *part == Part::BlockStore) {
+            bail!("--hosts works only with the parts block-store, compare, jobs, growth and serial");
+        }
+        if !self.block_store.store_systems.is_empty() && !self.wants(Part::BlockStore) {
+            bail!("--store-systems needs --only block-store");
         }
         if !self.far_bucket.cases.is_empty() && !self.wants(Part::FarBucket) {
             bail!("--cases needs --only far-bucket");
         }
-        if self.plot.is_some() && !Part::value_variants().iter().any(|part| part.compares() && self.wants(*part)) {
-            bail!("--plot draws the parts compare, jobs and growth: choose one with --only");
+        if self.plot.is_some() && !Part::value_variants().iter().any(|part| part.is_drawn() && self.wants(*part)) {
+            bail!("--plot draws the parts block-store, compare, jobs and growth: choose one with --only");
         }
         Ok(())
     }
@@ -254,6 +288,9 @@ impl Bench {
     fn network(&self) -> Result<Network> {
         if !self.compare.hosts {
             return Ok(Network::Loopback);
+        }
+        if self.wants(Part::BlockStore) {
+            self.block_store.etcd()?;
         }
         if self.wants(Part::Compare) {
             self.compare.fetch()?;
@@ -271,7 +308,7 @@ impl Bench {
             return part.compares();
         }
         if self.only.is_empty() && self.json.is_some() && !self.compare.is_wanted() {
-            return !part.compares()
+            return !part.is_drawn()
                 && !matches!(part, Part::Pins | Part::Serial | Part::RaftNode)
                 && !matches!(
                     part,
@@ -293,6 +330,12 @@ impl Bench {
         failed: &mut Vec<String>,
     ) -> Result<Vec<Row>> {
         match part {
+            Part::BlockStore => {
+                let program = BlockStore::program(workspace, &self.choice)?;
+                let compared = self.block_store.measure(stage, &program, self.seconds, self.repeats)?;
+                failed.extend(compared.failed);
+                Ok(compared.rows)
+            }
             Part::Compare => {
                 let compared = self.compare.measure(stage, self.seconds, self.repeats)?;
                 failed.extend(compared.failed);
@@ -388,6 +431,12 @@ mod tests {
     }
 
     #[test]
+    fn the_block_store_is_measured_if_named_and_comes_first() {
+        assert_eq!(parts("--only block-store --store-systems redb,etcd --plot a.svg"), Some(vec![Part::BlockStore]));
+        assert_eq!(parts("--hosts --only jobs --only block-store --peers"), Some(vec![Part::BlockStore, Part::Jobs]));
+    }
+
+    #[test]
     fn what_could_not_be_measured_is_refused_at_once() {
         for line in [
             "--minutes 0",
@@ -401,6 +450,7 @@ mod tests {
             "--goals --minutes 5",
             "--only peers",
             "--cases site",
+            "--store-systems etcd",
             "--hosts --only kills",
             "--hosts --goals",
             "--fill-blocks 5",

@@ -2,6 +2,7 @@
 //!
 //! The result shows the cost of consensus, and the performance of other systems.
 
+pub(crate) mod block_store;
 mod busy;
 pub(crate) mod contestant;
 pub(crate) mod etcd;

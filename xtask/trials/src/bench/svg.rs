@@ -18,8 +18,9 @@ pub(crate) fn plot(rows: &[Row]) -> String {
             shapes.push(format!(r#"<g font-weight="bold">{}</g>"#, text(left, top, work)));
             let fastest = bars.iter().map(|(_, row)| speed(row)).fold(f64::MIN_POSITIVE, f64::max);
             for ((system, row), y) in bars.iter().zip((top + LINE..).step_by(LINE)) {
-                let (x, length) = (left + 150, (speed(row) / fastest * BAR_MAX).ceil() as usize);
-                let colour = if system.starts_with("blockraft") { "#1f6feb" } else { "#9aa4af" };
+                let (x, length) = (left + 160, (speed(row) / fastest * BAR_MAX).ceil() as usize);
+                let is_ours = OURS.iter().any(|name| system.starts_with(name));
+                let colour = if is_ours { "#1f6feb" } else { "#9aa4af" };
                 shapes.push(text(left, y, system));
                 shapes.push(format!(r#"<rect x="{x}" y="{}" width="{length}" height="11" fill="{colour}"/>"#, y - 10));
                 shapes.push(text(x + length + 5, y, &format!("{:.0} {}", row.value, row.unit)));
@@ -46,9 +47,12 @@ fn text(x: usize, y: usize, words: &str) -> String {
     format!(r#"<text x="{x}" y="{y}">{}</text>"#, words.replace('&', "&amp;").replace('<', "&lt;"))
 }
 
+/// The beginnings of the names whose bars are highlighted.
+const OURS: [&str; 3] = ["blockraft", "CidBlocks", "Blocks"];
+
 const WIDTH: usize = 880;
 const LINE: usize = 15;
-const BAR_MAX: f64 = 170.0;
+const BAR_MAX: f64 = 160.0;
 
 #[cfg(test)]
 mod tests {
@@ -59,7 +63,7 @@ mod tests {
         let rows = [(1.0, "puts/s"), (2.0, "puts/s"), (1.0, "ms"), (2.0, "ms")];
         let svg = plot(&rows.map(|(value, unit)| Row::new("", value, unit).drawn(unit, "a<b")));
         let bars = svg.lines().filter(|line| line.starts_with("<rect x"));
-        assert_eq!(bars.filter_map(|bar| bar.split('"').nth(5)).collect::<Vec<_>>(), ["85", "170", "170", "85"]);
+        assert_eq!(bars.filter_map(|bar| bar.split('"').nth(5)).collect::<Vec<_>>(), ["80", "160", "160", "80"]);
         assert!(svg.contains(">a&lt;b<"));
     }
 }

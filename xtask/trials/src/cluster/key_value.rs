@@ -3,7 +3,7 @@
 mod cases;
 pub(crate) mod group;
 mod judge;
-mod member;
+pub(crate) mod member;
 mod presence;
 pub(crate) mod protocol;
 pub(crate) mod races;

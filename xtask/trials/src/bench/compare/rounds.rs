@@ -176,7 +176,8 @@ fn room_for_round(stage: &Stage) -> Result<u64> {
     Ok(free / 12)
 }
 
-fn measure(
+/// Runs one load, and reads the servers' counters around it.
+pub(super) fn measure(
     stage: &mut Stage,
     started: &dyn Servers,
     cell: Cell,
