@@ -1,6 +1,7 @@
 //! Walks down a stored DAG and records its links in batches, without waiting for a commit at each level.
 
 use std::collections::{BTreeSet, HashSet};
+use std::mem;
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
@@ -22,6 +23,7 @@ use crate::node::Node;
 use crate::pins::graph::{LinkError, PinError, linked};
 use crate::pins::linking::{LINK_READS_MAX, links_of};
 use crate::read::read_error::ReadError;
+use crate::read::reader::{LOOKED_UP_HERE_MAX, storage};
 use crate::runtime;
 
 impl Node {
@@ -122,20 +124,25 @@ impl Walk<'_> {
     /// Fills `batch`. No read outlasts the call, since it would keep other pins from reading during the commit.
     async fn read(&mut self, batch: &mut Vec<(Vertex, Links)>) -> Result<(), PinError> {
         let (node, mut reading, mut batch_links) = (self.node, FuturesUnordered::new(), 0);
+        let mut leaves = Vec::new();
         while !self.is_over() {
-            let has_room = batch.len() + reading.len() < BATCH_BLOCKS_MAX && batch_links < BATCH_LINKS_MAX;
+            let has_room =
+                batch.len() + leaves.len() + reading.len() < BATCH_BLOCKS_MAX && batch_links < BATCH_LINKS_MAX;
             if has_room
                 && reading.len() < LINK_READS_MAX
                 && let Some(vertex) = self.ahead.pop()
             {
                 consume_budget().await;
-                if !self.is_new(vertex)? {
+                if !self.meet(vertex) {
                     continue;
                 }
                 if node.shared.writer.recent_leaves.contains(&vertex) {
                     self.has_read = true;
-                    batch.push((vertex, Links::default()));
-                } else {
+                    leaves.push(vertex);
+                    if LOOKED_UP_HERE_MAX <= leaves.len() {
+                        self.add_leaves(mem::take(&mut leaves), batch)?;
+                    }
+                } else if !self.unlinked(vec![vertex])?.is_empty() {
                     reading.push(async move { (vertex, node.links_for_batch(vertex).await) });
                 }
                 continue;
@@ -160,6 +167,11 @@ impl Walk<'_> {
                 }
             }
         }
+        self.add_leaves(leaves, batch)
+    }
+
+    fn add_leaves(&self, leaves: Vec<Vertex>, batch: &mut Vec<(Vertex, Links)>) -> Result<(), PinError> {
+        batch.extend(self.unlinked(leaves)?.into_iter().map(|leaf| (leaf, Links::default())));
         Ok(())
     }
 
@@ -167,9 +179,15 @@ impl Walk<'_> {
         let command = |(parent, links)| (parent, Command::Link { parent, links });
         let (vertices, commands): (Vec<_>, Vec<_>) = batch.into_iter().map(command).unzip();
         if !vertices.is_empty() {
-            // This read protects the blocks from garbage collection while an import is open, until the pin holds them.
-            let names: Vec<_> = vertices.iter().map(|vertex| vertex.multihash).collect();
-            self.node.shared.reader.stat_many(&names, Consistency::default()).await?;
+            let (reader, consistency) = (&self.node.shared.reader, Consistency::default());
+            let deadline = reader.deadline();
+            reader.come_up_to(consistency, deadline).await?;
+            if reader.rows.protects_imports() {
+                // This read protects the blocks from garbage collection until the pin holds them.
+                let names: Vec<_> = vertices.iter().map(|vertex| vertex.multihash).collect();
+                let seen = reader.rows_of(&names, deadline).await?;
+                reader.protected(&names, consistency, seen, deadline).await?;
+            }
         }
         let done = self.node.shared.writer.run_many(&commands).await?;
         for (vertex, done) in vertices.into_iter().zip(done) {
@@ -180,18 +198,17 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Whether the links of `vertex` are neither recorded nor under way.
-    fn is_new(&mut self, vertex: Vertex) -> Result<bool, ReadError> {
+    /// Remembers `vertex`, and returns whether it is new to the walk.
+    fn meet(&mut self, vertex: Vertex) -> bool {
         if VERTICES_MAX <= self.met.len() {
             // At worst, a few blocks are read twice.
             self.met.clear();
         }
-        if !self.met.insert(vertex) {
-            return Ok(false);
-        }
-        let bond = self.node.shared.rows.bond(&vertex.multihash);
-        let bond = bond.map_err(|error| ReadError::Storage { what: error.to_string() })?.value;
-        Ok(bond.is_none_or(|bond| !bond.linked.contains(&vertex.codec)))
+        self.met.insert(vertex)
+    }
+
+    fn unlinked(&self, vertices: Vec<Vertex>) -> Result<Vec<Vertex>, ReadError> {
+        self.node.shared.rows.unlinked(vertices).map_err(storage)
     }
 
     /// Ends the walk at an error, and returns only the errors of wanted vertices.

@@ -566,7 +566,7 @@ pub(crate) const SCANS_MAX: usize = 4;
 pub(crate) const CHECKS_MAX: usize = 4;
 
 /// Rows read on the caller's thread: fewer than a switch to another thread is worth.
-const LOOKED_UP_HERE_MAX: usize = 64;
+pub(crate) const LOOKED_UP_HERE_MAX: usize = 64;
 
 /// Waits before each repair of a read but the first, so that a disk that damages every copy causes no busy loop.
 pub(crate) async fn pace_repairs(was_repaired: &mut bool, deadline: Instant) {
