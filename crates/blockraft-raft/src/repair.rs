@@ -69,7 +69,9 @@ pub struct Peers {
 
 /// The open request to each peer, with its token.
 #[derive(Default)]
-pub(crate) struct Responses(Mutex<BTreeMap<NodeId, (u64, mpsc::Sender<Option<Bytes>>)>>);
+pub(crate) struct Responses(Mutex<BTreeMap<NodeId, (u64, ResponseSender)>>);
+
+type ResponseSender = mpsc::Sender<Option<Bytes>>;
 
 impl Responses {
     /// `body` is `None` while the peer is still sending it. The request is repeated if this drops the response.

@@ -3,8 +3,6 @@
 //! A step goes depth first through the vertices that it discovers, and leaves the rest on the frontier. A filling pin
 //! lists the open vertices that it has visited. Once no vertex is wanted, the last steps mark these vertices as whole.
 
-use std::collections::HashSet;
-
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
@@ -34,7 +32,7 @@ pub(crate) struct Step<'run, 'view> {
     /// Discovered vertices that wait for their turn, and aren't on the frontier.
     stack: IndexSet<Vertex, RandomState>,
     /// The vertices whose records were [read ahead](Self::look_ahead).
-    foreseen: HashSet<Vertex, RandomState>,
+    foreseen: IndexSet<Vertex, RandomState>,
 }
 
 impl<'run, 'view> Step<'run, 'view> {
@@ -46,7 +44,7 @@ impl<'run, 'view> Step<'run, 'view> {
         pin: &'run mut GradualPin,
         limits: StepLimits,
     ) -> Self {
-        Self { store, shares, dag, id, pin, left: limits, stack: IndexSet::default(), foreseen: HashSet::default() }
+        Self { store, shares, dag, id, pin, left: limits, stack: IndexSet::default(), foreseen: IndexSet::default() }
     }
 
     /// Makes the pin a referrer of its root, before the first step.
