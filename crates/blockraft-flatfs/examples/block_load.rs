@@ -1,6 +1,5 @@
 //! A benchmark of durable members, each in its own process, with `Flatfs` and a redb log and list, over QUIC on loopback.
 //!
-//! - `rate DIRECTORY SECONDS BYTES`: 64 callers on the leader of three members put blocks.
 //! - `scale DIRECTORY MEMBERS BLOCKS BYTES CALLERS`: fills the group and restarts it. Then adds a member while `CALLERS`
 //!   callers put up to `BLOCKS` further blocks.
 //! - `list DIRECTORY BLOCKS [join]`: lists so many small blocks on one member, whose store computes them instead of keeping them.
@@ -25,13 +24,11 @@ use blockraft_transport_quic::Quic;
 use cid::multihash::Multihash;
 use futures::future::{FutureExt, try_join, try_join_all};
 use parking_lot::Mutex;
-use tokio::time::sleep;
 
 fn main() -> Result<()> {
     let quic = Quic::from_secret(env::var("SECRET").context(USAGE)?)?;
     let arguments = Vec::from_iter(env::args().skip(1));
     match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
-        ["rate", directory, seconds, bytes] => rate(Group::new(directory, bytes)?, seconds),
         ["scale", directory, members, blocks, bytes, callers] => {
             scale(Group::new(directory, bytes)?, members.parse()?, blocks, callers)
         }
@@ -40,14 +37,6 @@ fn main() -> Result<()> {
         ["member", id, members, bytes] => member(NodeId(id.parse()?), members, bytes.parse()?, quic),
         _ => bail!(USAGE),
     }
-}
-
-fn rate(mut group: Group, seconds: &str) -> Result<()> {
-    group.start(3)?;
-    group.ask(1, "lead")?;
-    println!("{}", group.ask(1, &format!("load {seconds}"))?);
-    group.report()?;
-    group.stop()
 }
 
 fn scale(mut group: Group, members: usize, blocks: &str, callers: &str) -> Result<()> {
@@ -199,10 +188,6 @@ async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<(
             ["count"] => count.to_string(),
             ["snapshot"] => node.snapshot().await?.to_string(),
             ["lead"] => node.transfer_leadership(id).await.map(|()| String::new())?,
-            ["load", seconds] => {
-                let time = Duration::from_secs(seconds.parse()?);
-                load(&node, CALLERS, bytes, count..u64::MAX, sleep(time).map(Ok)).await?
-            }
             ["fill", blocks] => {
                 let blocks: usize = blocks.parse()?;
                 let filled = node.wait_for(|stored| (blocks <= stored.count()).then_some(()));
@@ -350,5 +335,5 @@ const MEASURED_PUTS: u64 = 100_000;
 const CALLERS: u32 = 64;
 const PUT_TIMEOUT: Duration = Duration::from_secs(60);
 const RAW: u64 = 0x55;
-const USAGE: &str = "expected `rate DIRECTORY SECONDS BYTES`, `scale DIRECTORY MEMBERS BLOCKS BYTES CALLERS` or `list \
-                     DIRECTORY BLOCKS [join]`, and the group's SECRET in the environment";
+const USAGE: &str = "expected `scale DIRECTORY MEMBERS BLOCKS BYTES CALLERS` or `list DIRECTORY BLOCKS [join]`, \
+                     and the group's SECRET in the environment";
