@@ -36,6 +36,8 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn verify_all(commands: &[Self::Command]) -> io::Result<()>;
     /// The block of an encoded put, unverified. `None` for any other command.
     fn parse_put(command: &[u8]) -> Option<(Self::Id, &[u8])>;
+    /// The block in memory of its own. `None` if its bytes have changed.
+    fn copy(block: Self::Block) -> Option<Self::Block>;
     fn bytes(block: &Self::Block) -> &Bytes;
     /// `block` was read with [`get`](Self::get).
     fn put_command(block: Self::Block) -> Self::Command;

@@ -226,6 +226,10 @@ impl Backend for Arc<dyn BlockStore> {
         Block::verify(multihash, bytes).ok()
     }
 
+    fn copy(block: Block) -> Option<Block> {
+        block.with_copy(Bytes::copy_from_slice(block.bytes()))
+    }
+
     fn bytes(block: &Block) -> &Bytes {
         block.bytes()
     }

@@ -254,6 +254,10 @@ impl<S: CidStore> Backend for CidBackend<S> {
         verify::<S>(&cid, &bytes).ok().map(|()| (cid, bytes))
     }
 
+    fn copy((cid, bytes): (Cid, Bytes)) -> Option<(Cid, Bytes)> {
+        Some((cid, Bytes::copy_from_slice(&bytes)))
+    }
+
     fn bytes((_, bytes): &(Cid, Bytes)) -> &Bytes {
         bytes
     }

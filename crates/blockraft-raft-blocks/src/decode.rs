@@ -5,7 +5,7 @@
 use blockraft_raft::EncodedCommand;
 use bytes::Bytes;
 
-use crate::backend::Backend;
+use crate::backend::{Backend, Effect};
 use crate::replica::Replica;
 
 impl<B: Backend> Replica<B> {
@@ -15,7 +15,7 @@ impl<B: Backend> Replica<B> {
         let (mut commands, mut puts) = (Vec::new(), Vec::new());
         for EncodedCommand { bytes, original } in encoded {
             commands.push(if let Some(original) = original {
-                Some(*original.downcast().ok()?)
+                Some(self.detach(*original.downcast().ok()?)?)
             } else if let Some((id, block)) = B::parse_put(&bytes) {
                 puts.push((id, self.extract(&bytes, block)));
                 None
@@ -27,10 +27,22 @@ impl<B: Backend> Replica<B> {
         commands.into_iter().map(|command| command.or_else(|| puts.next()?.map(B::put_command))).collect()
     }
 
-    /// The `block` within `message`. It is a copy if the store might otherwise keep a far larger message in memory for it.
+    /// The `block` within `message`.
     pub(crate) fn extract(&self, message: &Bytes, block: &[u8]) -> Bytes {
-        let is_shared = self.is_durable && SHARED_BYTES_MIN <= block.len();
-        if is_shared { message.slice_ref(block) } else { Bytes::copy_from_slice(block) }
+        if self.may_share(block) { message.slice_ref(block) } else { Bytes::copy_from_slice(block) }
+    }
+
+    /// Separates a put from the caller's buffer.
+    fn detach(&self, command: B::Command) -> Option<B::Command> {
+        match B::split(command.clone()) {
+            (_, Effect::Put(block)) if !self.may_share(B::bytes(&block)) => B::copy(block).map(B::put_command),
+            _ => Some(command),
+        }
+    }
+
+    /// Whether a block may be part of a larger buffer, all of which a store would keep in memory with it.
+    fn may_share(&self, block: &[u8]) -> bool {
+        self.is_durable && SHARED_BYTES_MIN <= block.len()
     }
 }
 

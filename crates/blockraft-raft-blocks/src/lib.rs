@@ -43,7 +43,8 @@
 //! Rules 3 and 4 use fresh reports from members that have applied all entries committed before the call. Later puts reach a
 //! majority of the old voters by rule 1. A new voter that misses them and needs another snapshot has fewer copies until it has
 //! fetched them, but rule 4 stops the removal of their holders. Complete doesn't mean that no copy has rotted since it was
-//! verified: [`compare_replicas`](blockraft_raft::RaftNode::compare_replicas) reads them all.
+//! verified, or that no power cut has torn the repair that a read started:
+//! [`compare_replicas`](blockraft_raft::RaftNode::compare_replicas) reads them all.
 //!
 //! # Limits
 //!

@@ -4,8 +4,8 @@
 //! connected peer after the other, the least busy first, while other batches go to other peers. Blocks that no peer has supplied
 //! are requested again with backoff. No log entry protects a fetched block, so it counts as missing until the store is flushed.
 //!
-//! The check after a start asks the store for every key, and only reads fetch blocks until it has ended. A marker block with the position would be cheaper, but it would appear
-//! in the user's store, and wouldn't reveal single lost blocks.
+//! The check after a start asks the store for every key, and only reads fetch blocks until it has ended. A marker block with the
+//! position would be cheaper, but it would appear in the user's store, and wouldn't reveal single lost blocks.
 
 use core::convert::Infallible;
 use core::sync::atomic::Ordering;
@@ -126,8 +126,10 @@ impl<B: Backend> Repair<B> {
             }
         }
         // A power cut may tear a fetched block, which `has` wouldn't reveal. So the next start must know what was missing.
-        if is_due && self.replica.index.read().queue.has_found_damage {
-            self.save_state().await;
+        let (needs_save, mut pause) = (|| is_due && 0 < self.replica.index.read().rows.count(Set::Missing), PAUSE_MIN);
+        while needs_save() && !self.save_state().await {
+            sleep(pause).await;
+            pause = PAUSE_MAX.min(2 * pause);
         }
         self.replica.index.write().check.is_due = false;
         self.replica.repair_wanted.notify_one();
@@ -270,6 +272,8 @@ impl<B: Backend> Repair<B> {
         let mut index = self.replica.index.write();
         for key in &keys {
             index.queue.end(key);
+            // An inquiry that began meanwhile needs its own responses.
+            index.queue.needs_pass |= lost != index.lost() && index.is_missing(key)?;
         }
         Ok(())
     }
@@ -309,9 +313,7 @@ impl<B: Backend> Repair<B> {
         let (others, mut index) = (self.peers.others(), self.replica.index.write());
         for (key, is_absent) in missing {
             let is_denied = is_absent && others.iter().all(|peer| denials.contains(&(key.clone(), *peer)));
-            if is_denied && lost != index.lost() {
-                index.queue.needs_pass = true;
-            } else if is_denied && index.is_missing(&key)? && index.rows.set(lost, &key, true)? {
+            if is_denied && lost == index.lost() && index.is_missing(&key)? && index.rows.set(lost, &key, true)? {
                 index.progress += 1;
             }
         }

@@ -36,7 +36,7 @@ impl<B: Backend> Replica<B> {
             replies.push(is_change);
         }
         let [mut removals, mut deletes, mut adoptions, mut additions, mut keys] = <[Vec<Key>; 5]>::default();
-        let mut blocks = Vec::new();
+        let (mut blocks, mut adopted) = (Vec::new(), 0);
         for (key, (was_listed, effect)) in changes {
             match effect {
                 Effect::Put(block) => {
@@ -49,12 +49,16 @@ impl<B: Backend> Replica<B> {
                     removals.extend(was_listed.then(|| key.clone()));
                     deletes.push(key);
                 }
-                Effect::Adopt => adoptions.extend((!was_listed).then_some(key)),
+                // If the block was listed, this batch deleted it first. A replay may do that in a batch of its own.
+                Effect::Adopt => {
+                    adopted += 1;
+                    adoptions.extend((!was_listed).then_some(key));
+                }
             }
         }
         let (writing, mut index) = (self.writes.lock(), self.index.write());
         index.has_uncommitted = true;
-        index.unsaved_adoptions += adoptions.len() as u64;
+        index.unsaved_adoptions += adopted;
         removals.iter().try_for_each(|key| index.toggle(key, false))?;
         adoptions.iter().try_for_each(|key| index.toggle(key, true).and_then(|()| index.add_missing(key)))?;
         drop(index);

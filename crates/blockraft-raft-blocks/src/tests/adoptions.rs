@@ -8,7 +8,7 @@ use cid::Cid;
 use crate::calls::{Adopted, BlockNode};
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, soon};
-use crate::tests::store::{Cids, Fate, RAW, cid, cid_with, data, delete};
+use crate::tests::store::{Change, Cids, Fate, RAW, cid, cid_with, data, delete};
 
 fn cids(numbers: core::ops::Range<u32>) -> impl Iterator<Item = io::Result<Cid>> {
     numbers.map(cid).map(Ok)
@@ -90,4 +90,12 @@ pub(super) async fn no_member_replays_an_earlier_delete_after_the_adoption_has_r
         group.start(2).await;
         assert_eq!(group.get(2, 0).await.unwrap(), Some(data(0)));
     }
+}
+
+#[test]
+fn an_adoption_in_the_batch_of_an_earlier_delete_counts_only_once_it_is_saved() {
+    let (blocks, _) = with([1]);
+    let commands = [delete(1), Change::adopt(cid(1))];
+    blocks.0.apply(commands.into_iter()).unwrap();
+    assert_eq!(blocks.missing_blocks(), Some(1));
 }

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 
 use crate::blocks::Blocks;
+use crate::calls::BlockNode;
 use crate::cid_command::cid_of;
 use crate::command::Command;
 use crate::tests::cids::{encode, kinds, with};
@@ -20,8 +21,8 @@ fn decode<A: App>(app: &A, commands: &[Bytes]) -> Option<Vec<A::Command>> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_member_hashes_a_block_once_and_the_caller_s_member_stores_the_caller_s_bytes() {
-    let mut group = Group::of(3, 0).await;
+async fn each_member_hashes_a_block_once() {
+    let group = Group::of(3, 0).await;
     for (id, calls) in [(1, 1), (2, 10), (3, 100)] {
         let block = |number: u8| (cid_with(RAW, &[REVERSED as u8, 2, number, id]), Bytes::from(vec![id, number]));
         let blocks = Vec::from_iter((0..2 * calls).map(block));
@@ -33,8 +34,15 @@ async fn each_member_hashes_a_block_once_and_the_caller_s_member_stores_the_call
         }
         group.catch_up().await;
         assert_eq!(DIGESTS.get(), (3 + 3) * blocks.len(), "three members, and the checks of their three stores");
-        let stored = group.store(id.into()).blocks();
-        assert!(blocks.iter().all(|(cid, bytes)| stored[cid].as_ptr() == bytes.as_ptr()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_large_block_reaches_the_store_in_the_buffer_of_its_caller() {
+    let (mut group, buffer) = (Group::of(3, 0).await, Bytes::from(vec![7; 1 << 20]));
+    for (length, is_shared) in [(256 << 10, true), (100, false)] {
+        let cid = group[2].put(buffer.slice(..length)).await.unwrap();
+        assert_eq!(group.store(2).blocks()[&cid].as_ptr() == buffer.as_ptr(), is_shared);
     }
 }
 
