@@ -24,6 +24,7 @@ use blockraft_transport_quic::Quic;
 use cid::multihash::Multihash;
 use futures::future::{FutureExt, try_join, try_join_all};
 use parking_lot::Mutex;
+use tracing_subscriber::filter::LevelFilter;
 
 fn main() -> Result<()> {
     let quic = Quic::from_secret(env::var("SECRET").context(USAGE)?)?;
@@ -166,7 +167,7 @@ fn size(path: &Path) -> io::Result<u64> {
 #[tokio::main]
 async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<()> {
     ensure!(8 <= bytes, "a block needs 8 bytes for its number");
-    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::stderr).init();
+    tracing_subscriber::fmt().with_max_level(LevelFilter::WARN).with_writer(io::stderr).init();
     let (store, directory) = (Flatfs::open(format!("store-{id}"))?, PathBuf::from(format!("raft-{id}")));
     let blocks = CidBlocks::on_disk(Computing(store.clone()), RedbTable::open(directory.join("blocks.redb"))?)?;
     let builder = RaftNode::builder(id, blocks).members(members).bootstrap();
