@@ -52,5 +52,9 @@ mod store;
 
 pub use store::Flatfs;
 
+#[cfg(doctest)]
+#[doc = include_str!("../../blockraft-raft-blocks/guides/block-store.md")]
+#[doc = include_str!("../../blockraft-raft-blocks/guides/block-groups.md")]
+mod guides {}
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,7 @@
 //! stall the syncs of the log.
 
 use core::sync::atomic::Ordering;
+use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
@@ -44,6 +45,14 @@ impl<B: Backend> Replica<B> {
         self.flush()
     }
 
+    /// Slows commands down while a flush is running and the table lags.
+    pub(crate) fn pace(&self, commands: usize) {
+        let pause = backpressure(self.index.read().rows.sealed_layers(), commands);
+        if !pause.is_zero() {
+            drop(self.flushing.try_lock_for(pause));
+        }
+    }
+
     /// Starts a flush if enough has been written. Waits for it only without a repairer, or to limit the rows in memory.
     pub(crate) fn flush_if_due(&self) -> io::Result<()> {
         let mut index = self.index.write();
@@ -64,6 +73,14 @@ pub(crate) fn is_flush_due(index: &Index) -> bool {
     UNFLUSHED_BYTES_MAX <= index.unflushed.bytes
         || UNFLUSHED_BLOCKS_MAX <= index.unflushed.blocks.max(index.unflushed.repairs as usize)
         || 0 < index.rows.sealed_layers()
+}
+
+/// How long `commands` wait for a table that lags by `layers`. The pause grows until commands arrive no faster than the table
+/// takes them, so that none has to wait for a whole flush, and reads pass in between.
+pub(crate) fn backpressure(layers: usize, commands: usize) -> Duration {
+    let steps = layers.saturating_sub(1).min(SEALED_LAYERS_MAX) as u32;
+    let each = if steps == 0 { Duration::ZERO } else { FIRST_PAUSE * 3_u32.pow(steps - 1) };
+    each.saturating_mul(u32::try_from(commands).unwrap_or(u32::MAX))
 }
 
 fn full() -> io::Error {
@@ -140,4 +157,6 @@ const UNFLUSHED_BYTES_MAX: usize = 8 << 20;
 const UNFLUSHED_BLOCKS_MAX: usize = 8_192;
 
 /// Further commands wait for the table.
-const SEALED_LAYERS_MAX: usize = 2;
+const SEALED_LAYERS_MAX: usize = 5;
+/// For each command.
+const FIRST_PAUSE: Duration = Duration::from_micros(30);

@@ -71,7 +71,8 @@ mod exchange;
 mod flush;
 mod index;
 mod key;
-#[cfg(any(doc, doctest))]
+// `blockraft-flatfs` tests the guides, since they use its store.
+#[cfg(all(doc, not(doctest)))]
 pub mod manual;
 mod queue;
 mod reads;

@@ -217,7 +217,7 @@ impl Rows {
         move || {
             let Some(table) = rows.table.as_ref().filter(|_| !layers.is_empty()) else { return Ok(0) };
             rows.check()?;
-            layers.iter().try_for_each(|layer| rows.checked(table.write(layer.batch())))?;
+            rows.checked(table.write(batch_of(&layers)))?;
             rows.checked(table.flush()).map(|()| layers.len())
         }
     }
@@ -242,19 +242,24 @@ impl Rows {
     }
 }
 
-impl Layer {
-    fn batch(&self) -> WriteBatch {
-        let change = |key, value| match value {
-            Some(value) => Change::Set { key, value },
-            None => Change::Remove { key },
-        };
-        let keys = self.sets.iter().flat_map(|(set, keys)| {
-            keys.iter().map(move |(key, is_present)| change(set.row(key.as_bytes()), is_present.then(Vec::new)))
-        });
-        let records = self.records.iter().map(|(row, record)| change(row.clone(), record.clone()));
-        let dropped = self.dropped.iter().map(|set| Change::RemoveRange { first: set.row(&[]), end: set.row(&BEYOND) });
-        WriteBatch { changes: keys.chain(records).chain(dropped).collect() }
+/// One batch in key order, so that the table rewrites each page once for all layers.
+fn batch_of(layers: &[Arc<Layer>]) -> WriteBatch {
+    let mut rows = Vec::new();
+    for layer in layers {
+        for (set, keys) in &layer.sets {
+            rows.extend(keys.iter().map(|(key, is_present)| (set.row(key.as_bytes()), is_present.then(Vec::new))));
+        }
+        rows.extend(layer.records.clone());
     }
+    // The sort is stable, so the newest change of a row comes last.
+    rows.sort_by(|(one, _), (other, _)| one.cmp(other));
+    let change = |(key, value)| match value {
+        Some(value) => Change::Set { key, value },
+        None => Change::Remove { key },
+    };
+    let dropped = layers.iter().flat_map(|layer| &layer.dropped);
+    let dropped = dropped.map(|set| Change::RemoveRange { first: set.row(&[]), end: set.row(&BEYOND) });
+    WriteBatch { changes: rows.into_iter().map(change).chain(dropped).collect() }
 }
 
 const VERSION: u8 = 1;

@@ -77,6 +77,7 @@ impl<B: Backend> Replica<B> {
         if is_awaited {
             self.repair_wanted.notify_one();
         }
+        self.pace(replies.len());
         self.flush_if_due().map(|()| replies)
     }
 

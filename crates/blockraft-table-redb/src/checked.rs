@@ -13,6 +13,7 @@
 //! commit, and a two-phase commit syncs its pages before the header refers to them. Only the header, in page 0, is
 //! overwritten. Its checksum therefore follows it in the same sector, and [`FORMAT`] takes the place in the first group.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{io, iter};
 
 use redb::{BackendError, StorageBackend};
@@ -20,13 +21,16 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The file as redb sees it, without the checksums.
 #[derive(Debug)]
-pub(crate) struct Checked<F>(F);
+pub(crate) struct Checked<F> {
+    file: F,
+    unsynced_bytes: AtomicUsize,
+}
 
 impl<F: StorageBackend> Checked<F> {
     /// Starts a table in an empty file.
     pub(crate) fn create(file: F) -> io::Result<Self> {
         file.set_len(PAGE_BYTES).and_then(|()| file.write(0, &FORMAT)).map_err(to_io)?;
-        Ok(Self(file))
+        Ok(Self { file, unsynced_bytes: AtomicUsize::new(0) })
     }
 
     /// Refuses a file without a header, which redb would take for a new database.
@@ -39,12 +43,12 @@ impl<F: StorageBackend> Checked<F> {
             let text = "the file is damaged, or is not a table of this version of blockraft-table-redb";
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
-        Ok(Self(file))
+        Ok(Self { file, unsynced_bytes: AtomicUsize::new(0) })
     }
 
     fn read_header(&self, out: &mut [u8]) -> Result<(), BackendError> {
         let mut sector = [0; HEADER_BYTES + CHECKSUM_BYTES];
-        self.0.read(page_offset(0), &mut sector)?;
+        self.file.read(page_offset(0), &mut sector)?;
         let (header, stored) = sector.split_at(HEADER_BYTES);
         if stored != checksum(0, header) {
             return Err(damaged(0));
@@ -56,7 +60,7 @@ impl<F: StorageBackend> Checked<F> {
 
 impl<F: StorageBackend> StorageBackend for Checked<F> {
     fn len(&self) -> Result<u64, BackendError> {
-        let length = self.0.len()?;
+        let length = self.file.len()?;
         Ok(length.saturating_sub(length.div_ceil(GROUP_BYTES) * PAGE_BYTES))
     }
 
@@ -68,7 +72,8 @@ impl<F: StorageBackend> StorageBackend for Checked<F> {
         for (first, pages) in runs(offset, out.len())? {
             let run = out.split_off_mut(..pages * PAGE_BYTES as usize).ok_or_else(unaligned)?;
             let stored = stored.get_mut(..pages * CHECKSUM_BYTES).ok_or_else(unaligned)?;
-            match self.0.read(page_offset(first), run).and_then(|()| self.0.read(checksum_offset(first), stored)) {
+            match self.file.read(page_offset(first), run).and_then(|()| self.file.read(checksum_offset(first), stored))
+            {
                 Err(BackendError::Io(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Err(damaged(first)),
                 result => result,
             }?;
@@ -84,29 +89,33 @@ impl<F: StorageBackend> StorageBackend for Checked<F> {
     }
 
     fn set_len(&self, length: u64) -> Result<(), BackendError> {
-        self.0.set_len(length + length.div_ceil(GROUP_PAGES * PAGE_BYTES).max(1) * PAGE_BYTES)
+        self.file.set_len(length + length.div_ceil(GROUP_PAGES * PAGE_BYTES).max(1) * PAGE_BYTES)
     }
 
     fn sync_data(&self) -> Result<(), BackendError> {
-        self.0.sync_data()
+        self.unsynced_bytes.store(0, Ordering::Relaxed);
+        self.file.sync_data()
     }
 
     fn write(&self, offset: u64, mut data: &[u8]) -> Result<(), BackendError> {
         if offset == 0 && data.len() == HEADER_BYTES {
-            return self.0.write(page_offset(0), &[data, &checksum(0, data)].concat());
+            return self.file.write(page_offset(0), &[data, &checksum(0, data)].concat());
         }
         for (first, pages) in runs(offset, data.len())? {
             let run = data.split_off(..pages * PAGE_BYTES as usize).ok_or_else(unaligned)?;
             let checksums =
                 (first..).zip(run.chunks(PAGE_BYTES as usize)).flat_map(|(page, bytes)| checksum(page, bytes));
-            self.0.write(page_offset(first), run)?;
-            self.0.write(checksum_offset(first), &checksums.collect::<Vec<u8>>())?;
+            self.file.write(page_offset(first), run)?;
+            self.file.write(checksum_offset(first), &checksums.collect::<Vec<u8>>())?;
+            if UNSYNCED_BYTES_MAX <= self.unsynced_bytes.fetch_add(run.len(), Ordering::Relaxed) {
+                self.sync_data()?;
+            }
         }
         Ok(())
     }
 
     fn close(&self) -> Result<(), BackendError> {
-        self.0.close()
+        self.file.close()
     }
 }
 
@@ -152,6 +161,8 @@ fn to_io(error: BackendError) -> io::Error {
     }
 }
 
+/// One sync for a large batch would hold up the syncs of other files on the disk, such as a Raft log.
+const UNSYNCED_BYTES_MAX: usize = 16 << 20;
 /// The first bytes of the file. The last one is the version.
 const FORMAT: [u8; CHECKSUM_BYTES] = *b"brtable1";
 const CHECKSUM_BYTES: usize = 8;

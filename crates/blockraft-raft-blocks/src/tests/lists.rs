@@ -13,6 +13,7 @@ use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::{Rng, SeedableRng};
 
 use crate::blocks::Blocks;
+use crate::flush::backpressure;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, pass, soon};
 use crate::tests::state::bytes;
@@ -154,4 +155,25 @@ pub(super) async fn a_failed_read_of_the_list_stops_the_member_instead_of_hiding
     assert_says(&soon(group[1].read(|blocks| blocks.has(&cid(0)))).await.unwrap_err(), "the block list failed");
     group.start(1).await;
     assert!(group[1].read(|blocks| blocks.has(&cid(0))).await.unwrap());
+}
+
+#[test]
+fn commands_slow_down_but_continue_while_the_table_lags() {
+    let table = CountingTable::default();
+    let mut blocks = Cids::on_disk(Store::default(), table.clone()).unwrap();
+    let replica = Arc::clone(&blocks.0);
+    replica.index.write().queue.has_threads = Some(true);
+    let running_flush = replica.flushing.lock();
+    for layer in 0..5 {
+        let start = std::time::Instant::now();
+        blocks.0.apply((100 * layer..100 * layer + 100).map(put)).unwrap();
+        assert!(backpressure(layer as usize, 100) <= start.elapsed());
+        drop(blocks.database().unwrap().background_sync());
+    }
+    assert!(
+        backpressure(1, 100).is_zero() && (1..5).all(|layers| backpressure(layers, 1) < backpressure(layers + 1, 1))
+    );
+    drop(running_flush);
+    replica.flush().unwrap();
+    assert_eq!(Cids::on_disk(Store::default(), table).unwrap().list(None).count(), 500);
 }

@@ -165,3 +165,13 @@ fn pages_and_checksums_have_golden_places_across_groups() {
     assert_eq!(bytes[511 * 8..][..8], xxh3_64_with_seed(&[1; 4096], 511).to_le_bytes());
     assert_eq!(bytes[513 * 4096..][..8], xxh3_64_with_seed(&[2; 4096], 512).to_le_bytes());
 }
+
+#[test]
+fn a_large_write_is_synced_in_parts() {
+    let disk = Disk::holding(&[]);
+    let file = Checked::create(disk.clone()).unwrap();
+    file.set_len(21 << 20).unwrap();
+    file.write(4096, &vec![1; 20 << 20]).unwrap();
+    let durable = &disk.file().durable;
+    assert_eq!((durable[16 << 20], durable[20 << 20]), (1, 0));
+}

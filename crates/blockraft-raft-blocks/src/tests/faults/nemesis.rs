@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use blockraft_raft::{Error, ErrorKind, NodeId};
 use blockraft_table::memory;
@@ -12,10 +13,13 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
+use crate::cid_blocks::CidBackend;
+use crate::index::Install;
+use crate::replica::Replica;
 use crate::tests::faults::checks::has_flushed;
 use crate::tests::faults::clients::Model;
 use crate::tests::group::{Group, assert_says, pass};
-use crate::tests::store::{Fate, data};
+use crate::tests::store::{Fate, Store, data};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
@@ -52,6 +56,8 @@ pub(super) struct Nemesis<'a> {
     /// The members whose stores may have untracked blocks, for a reason that `delete_untracked` documents.
     pub(super) untidy: BTreeSet<u64>,
     pub(super) next_adopted: u32,
+    /// The state of each member's latest process.
+    replicas: BTreeMap<u64, Arc<Replica<CidBackend<Store>>>>,
 }
 
 impl<'a> Nemesis<'a> {
@@ -59,9 +65,9 @@ impl<'a> Nemesis<'a> {
         let mut group = Group { tables: (seed % 2 == 1).then(BTreeMap::new), seed: seed << 32, ..Group::planned(3) };
         group.config = group.config.with_max_log_entries(16).with_request_timeout(Duration::from_secs(3));
         let (by_multihash, has_slow_work) = (*[0.0, 0.5, 1.0].choose(&mut chance).unwrap(), chance.random());
-        let (leaving, rotten, untidy, next_adopted) = Default::default();
+        let (leaving, rotten, untidy, next_adopted, replicas) = Default::default();
         let mut this =
-            Self { group, chance, model, by_multihash, has_slow_work, leaving, rotten, untidy, next_adopted };
+            Self { group, chance, model, by_multihash, has_slow_work, leaving, rotten, untidy, next_adopted, replicas };
         (1..=3).for_each(|id| this.equip(id));
         this.start_stopped().await;
         this.group.catch_up().await;
@@ -252,6 +258,12 @@ impl<'a> Nemesis<'a> {
             }
             while !self.group.nodes.contains_key(&id) && self.leaving != Some((id, true)) {
                 let blocks = self.group.app(id);
+                let earlier = self.replicas.insert(id, Arc::clone(&blocks.0));
+                // A list in memory is gone, and with it the deletes of an unfinished install.
+                if self.group.tables.is_none() && earlier.is_some_and(|it| it.index.read().install != Install::Finished)
+                {
+                    self.untidy.insert(id);
+                }
                 if let Err(error) = self.group.start_app(id, blocks).await {
                     self.handle_stop(id, &error);
                 }

@@ -4,6 +4,7 @@
 
 mod group;
 mod results;
+mod system;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,6 +19,7 @@ use xtask::workspace::Workspace;
 
 use crate::bench::compare::block_store::group::Group;
 use crate::bench::compare::block_store::results::{Results, Turn};
+use crate::bench::compare::block_store::system::System;
 use crate::bench::compare::contestant::{Contestant, Servers};
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::plan::Cell;
@@ -37,57 +39,6 @@ pub(crate) struct BlockStore {
     /// The block sizes, in KiB
     #[arg(long, value_delimiter = ',', default_value = "4,256", value_parser = clap::value_parser!(u64).range(1..=2_048))]
     store_kib: Vec<u64>,
-}
-
-/// A system of three processes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum System {
-    /// `CidBlocks` over `Flatfs`, with the redb log
-    Redb,
-    /// `CidBlocks` over `Flatfs`, with the RocksDB log
-    Rocksdb,
-    /// `Blocks` over the segment store, with the redb log
-    Segments,
-    /// etcd, which is fetched if missing
-    Etcd,
-    /// Three `Flatfs` stores without Raft
-    PlainFlatfs,
-    /// Three segment stores without Raft
-    PlainSegments,
-}
-
-impl System {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Redb => "CidBlocks, redb log",
-            Self::Rocksdb => "CidBlocks, RocksDB log",
-            Self::Segments => "Blocks, segment store",
-            Self::Etcd => "etcd",
-            Self::PlainFlatfs => "Flatfs without Raft",
-            Self::PlainSegments => "segments without Raft",
-        }
-    }
-
-    /// The store and the log engine of `block_member`; `None` for etcd.
-    const fn parts(self) -> Option<(&'static str, Option<&'static str>)> {
-        match self {
-            Self::Redb => Some(("flatfs", Some("redb"))),
-            Self::Rocksdb => Some(("flatfs", Some("rocksdb"))),
-            Self::Segments => Some(("segments", Some("redb"))),
-            Self::Etcd => None,
-            Self::PlainFlatfs => Some(("flatfs", None)),
-            Self::PlainSegments => Some(("segments", None)),
-        }
-    }
-
-    /// The same stores without Raft.
-    const fn baseline(self) -> Option<Self> {
-        match self {
-            Self::Redb | Self::Rocksdb => Some(Self::PlainFlatfs),
-            Self::Segments => Some(Self::PlainSegments),
-            Self::Etcd | Self::PlainFlatfs | Self::PlainSegments => None,
-        }
-    }
 }
 
 impl BlockStore {

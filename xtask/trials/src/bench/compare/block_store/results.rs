@@ -7,8 +7,8 @@ use anyhow::{Result, ensure};
 use clap::ValueEnum;
 use xtask::live::event::value_of;
 
-use crate::bench::compare::block_store::System;
 use crate::bench::compare::block_store::group::Stored;
+use crate::bench::compare::block_store::system::System;
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::score::Round;
 use crate::bench::kind::Kind;
