@@ -159,4 +159,4 @@ const UNFLUSHED_BLOCKS_MAX: usize = 8_192;
 /// Further commands wait for the table.
 const SEALED_LAYERS_MAX: usize = 5;
 /// For each command.
-const FIRST_PAUSE: Duration = Duration::from_micros(30);
+const FIRST_PAUSE: Duration = Duration::from_micros(50);

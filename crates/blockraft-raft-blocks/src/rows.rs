@@ -191,7 +191,7 @@ impl Rows {
     }
 
     pub(crate) fn recent_rows(&self) -> usize {
-        self.recent.sets.values().map(BTreeMap::len).sum::<usize>() + self.recent.records.len()
+        self.recent.rows()
     }
 
     /// Ends the recent layer, if there is a table for it.
@@ -244,22 +244,33 @@ impl Rows {
 
 /// One batch in key order, so that the table rewrites each page once for all layers.
 fn batch_of(layers: &[Arc<Layer>]) -> WriteBatch {
-    let mut rows = Vec::new();
-    for layer in layers {
-        for (set, keys) in &layer.sets {
-            rows.extend(keys.iter().map(|(key, is_present)| (set.row(key.as_bytes()), is_present.then(Vec::new))));
-        }
-        rows.extend(layer.records.clone());
-    }
-    // The sort is stable, so the newest change of a row comes last.
-    rows.sort_by(|(one, _), (other, _)| one.cmp(other));
-    let change = |(key, value)| match value {
+    let change = |key, value| match value {
         Some(value) => Change::Set { key, value },
         None => Change::Remove { key },
     };
+    let mut changes = Vec::with_capacity(layers.iter().map(|layer| layer.rows() + layer.dropped.len()).sum());
+    for layer in layers {
+        for (set, keys) in &layer.sets {
+            changes.extend(keys.iter().map(|(key, is_set)| change(set.row(key.as_bytes()), is_set.then(Vec::new))));
+        }
+        changes.extend(layer.records.iter().map(|(row, record)| change(row.clone(), record.clone())));
+    }
+    // The sort is stable, so the newest change of a row comes last.
+    changes.sort_by(|one, other| row_of(one).cmp(row_of(other)));
     let dropped = layers.iter().flat_map(|layer| &layer.dropped);
-    let dropped = dropped.map(|set| Change::RemoveRange { first: set.row(&[]), end: set.row(&BEYOND) });
-    WriteBatch { changes: rows.into_iter().map(change).chain(dropped).collect() }
+    changes.extend(dropped.map(|set| Change::RemoveRange { first: set.row(&[]), end: set.row(&BEYOND) }));
+    WriteBatch { changes }
+}
+
+fn row_of(change: &Change) -> &[u8] {
+    let (Change::Set { key, .. } | Change::Remove { key } | Change::RemoveRange { first: key, .. }) = change;
+    key
+}
+
+impl Layer {
+    fn rows(&self) -> usize {
+        self.sets.values().map(BTreeMap::len).sum::<usize>() + self.records.len()
+    }
 }
 
 const VERSION: u8 = 1;

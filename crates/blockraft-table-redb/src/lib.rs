@@ -32,7 +32,7 @@
 //!
 //! # Limits
 //!
-//! The cache takes at most 64 MiB. redb also keeps a few bits for each page of the file, and a few words for each page
+//! The cache takes at most 16 MiB. redb also keeps a few bits for each page of the file, and a few words for each page
 //! that changed since the last flush.
 //!
 //! A batch rewrites each page of 4 KiB that it changes, so random keys in a large table cost one to three pages each. The

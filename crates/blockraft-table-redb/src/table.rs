@@ -179,4 +179,4 @@ fn guarded<T>(call: impl FnOnce() -> Result<T, redb::Error>) -> io::Result<T> {
 }
 
 const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("table");
-const CACHE_BYTES: usize = 64 << 20;
+const CACHE_BYTES: usize = 16 << 20;
