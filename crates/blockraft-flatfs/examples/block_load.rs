@@ -177,6 +177,7 @@ async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<(
     thread::spawn(move || {
         while let Ok(bytes) = size(&watched) {
             measured.fetch_max(bytes, Relaxed);
+            #[expect(clippy::disallowed_methods, reason = "the size is sampled at intervals")]
             thread::sleep(Duration::from_millis(100));
         }
     });

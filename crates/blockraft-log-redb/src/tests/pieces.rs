@@ -17,6 +17,8 @@ use crate::error::OpenError;
 use crate::pieces::{PIECES, PieceKey, fill_pages};
 use crate::store::RedbLog;
 
+type PieceTable<'a> = Table<'a, PieceKey, &'static [u8]>;
+
 const GOLDEN_1: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/directory.v1");
 const GOLDEN_2: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/directory.v2");
 
@@ -98,7 +100,7 @@ fn truncation_compaction_and_reset_remove_all_pieces() {
 fn a_missing_wrong_or_surplus_piece_is_damage() {
     let changes: [fn(&mut Vec<u8>); 4] =
         [Vec::clear, |piece| piece.truncate(piece.len() - 1), |piece| piece.push(0), |piece| piece[0] ^= 1];
-    let open_after = |change: &dyn Fn(&mut Table<'_, PieceKey, &'static [u8]>)| {
+    let open_after = |change: &dyn Fn(&mut PieceTable<'_>)| {
         let directory = copy(GOLDEN_2);
         let database = Database::open(directory.path().join(DATABASE)).unwrap();
         let transaction = database.begin_write().unwrap();

@@ -27,7 +27,8 @@ pub(super) async fn a_member_that_missed_one_percent_receives_those_blocks_and_t
         group[1].put_many(blocks(990..1_000)).await.unwrap();
         group.catch_up().await;
         group.compact().await;
-        (received_bytes(&group), group.store(3).take_calls());
+        received_bytes(&group);
+        group.store(3).take_calls();
         group.start(3).await;
         group.until_missing(3, 0).await;
         let (received, list) = (received_bytes(&group), 1_000 * 41);
