@@ -112,7 +112,7 @@ fn replicate(source: &Path, out: &Path) -> Result<()> {
     let parent = std::path::absolute(out)?.parent().context("OUT_DIR has no parent")?.canonicalize();
     let parent = parent.context("can't find the parent directory of OUT_DIR")?;
     ensure!(!parent.starts_with(source.canonicalize()?), "OUT_DIR must be outside of BLOCKS_DIR");
-    fs::create_dir(out).with_context(|| format!("can't create {}", out.display()))?;
+    fs::create_dir(out).with_context(|| format!("can't create {}: OUT_DIR must be new", out.display()))?;
 
     let mut secret = [0; 16];
     fs::File::open("/dev/urandom")?.read_exact(&mut secret)?;

@@ -143,7 +143,7 @@ pub(crate) fn needs_restart(error: io::Error) -> io::Error {
 }
 
 pub(crate) fn damaged<B: Backend>(key: &Key) -> io::Error {
-    let advice = "read it at another member; only if none has it, put it again or delete it";
+    let advice = "start any member that is down; only if no member has it, put it again or delete it";
     let text = B::parse(key).map(|id| format!("block {id} is damaged or missing here: {advice}"));
     text.map_or_else(|error| error, |text| io::Error::new(io::ErrorKind::InvalidData, text))
 }
