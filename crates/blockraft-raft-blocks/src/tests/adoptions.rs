@@ -52,7 +52,11 @@ pub(super) async fn a_restart_does_not_repeat_an_earlier_delete_of_an_adopted_bl
         // The replay then has the delete and the adoption in different batches.
         group.put(1, 1..1_100).await;
         group.store(1).overwrite(&cid(0), Some(data(0)));
-        soon(group[1].adopt(cids(0..1))).await.unwrap();
+        // The member crashes before it has saved the adoption.
+        tokio::select! {
+            adopted = group[1].adopt(cids(0..1)) => panic!("{adopted:?}"),
+            listed = group[1].wait_for(|blocks| blocks.has(&cid(0)).then_some(())) => listed.unwrap(),
+        }
         group.crash(1).await;
         group.start(1).await;
         assert_eq!(group.get(1, 0).await.unwrap(), Some(data(0)));
