@@ -107,7 +107,7 @@ impl<F: StorageBackend> StorageBackend for Checked<F> {
                 (first..).zip(run.chunks(PAGE_BYTES as usize)).flat_map(|(page, bytes)| checksum(page, bytes));
             self.file.write(page_offset(first), run)?;
             self.file.write(checksum_offset(first), &checksums.collect::<Vec<u8>>())?;
-            if UNSYNCED_BYTES_MAX <= self.unsynced_bytes.fetch_add(run.len(), Ordering::Relaxed) {
+            if UNSYNCED_BYTES_MAX <= self.unsynced_bytes.fetch_add(run.len(), Ordering::Relaxed) + run.len() {
                 self.sync_data()?;
             }
         }
