@@ -80,8 +80,12 @@ async fn respond(node: &Node, store: &Flatfs, request: &str) -> Result<String> {
         }
         ["lead"] => node.transfer_leadership(FIRST).await.map(|()| "is the leader".to_owned())?,
         ["remove", id] => {
-            let start = Instant::now();
-            while let Err(error) = node.remove_member(NodeId(id.parse()?)).await {
+            // A dead member can't confirm that it lacks the damaged blocks too, so only force removes it then.
+            let has_lost_blocks = 0 < node.read_stale(CidBlocks::missing_blocks).await?.unwrap_or(0);
+            let (dead, start) = (NodeId(id.parse()?), Instant::now());
+            while let Err(error) =
+                if has_lost_blocks { node.force_remove_member(dead).await } else { node.remove_member(dead).await }
+            {
                 // The call may fail during the election.
                 ensure!(error.kind() == ErrorKind::Unavailable && start.elapsed().as_secs() < 60, error);
             }
