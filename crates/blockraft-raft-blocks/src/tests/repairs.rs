@@ -100,7 +100,7 @@ async fn a_block_that_is_lost_everywhere_can_be_put_again_or_deleted() {
         (1..=3).for_each(|id| group.store(id).damage(&cid(number)));
         let error = group.get(1, number).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
-        assert_says(&error, &format!("block {} is damaged or missing here: read it at another", cid(number)));
+        assert_says(&error, &format!("block {} is damaged or missing here: start any member", cid(number)));
     }
     pass(5_000).await;
     group.until_missing(1, 2).await;
