@@ -11,15 +11,16 @@ pub(crate) type PieceKey = (u32, u64, u32);
 /// Created with the first piece. It is a separate table, so that the short rows of adjacent entries share pages.
 pub(crate) const PIECES: TableDefinition<'_, PieceKey, &[u8]> = TableDefinition::new("pieces");
 
-/// Given the lengths of a sealed head and of its body, returns the lengths of the pieces. The row holds the rest.
-pub(crate) type Layout = fn(usize, usize) -> Vec<usize>;
+/// Given the lengths of a sealed head, of its body and of all bodies in the transaction, returns the lengths of the pieces.
+/// The row holds the rest.
+pub(crate) type Layout = fn(usize, usize, usize) -> Vec<usize>;
 
 /// The [`Layout`] of every log outside tests.
-pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize) -> Vec<usize> {
+pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes: usize) -> Vec<usize> {
     let leaf_bytes = |rest: usize| ROW_OVERHEAD_BYTES + head_bytes + rest;
     let (mut pieces, mut rest, mut pages_bytes) = (Vec::new(), body_bytes, 0);
     let whole = leaf_bytes(body_bytes);
-    if whole.next_power_of_two() - whole <= whole / WASTE_DIVISOR {
+    if transaction_bytes < TRANSACTION_BYTES_MIN || whole.next_power_of_two() - whole <= whole / WASTE_DIVISOR {
         return pieces;
     }
     while PAGE_BYTES < leaf_bytes(rest) && 0 < rest {
@@ -38,6 +39,9 @@ pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize) -> Vec<usize> {
 }
 
 const PAGE_BYTES: usize = 4096;
+
+/// A transaction with pieces also rewrites a path of their table, which would slow a smaller write down.
+const TRANSACTION_BYTES_MIN: usize = 16_000;
 
 /// With one size for nearly all pages, new entries of any length fit into the space of compacted ones.
 const PIECE_PAGE_BYTES_MAX: usize = 64 << 10;

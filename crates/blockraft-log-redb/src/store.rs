@@ -144,6 +144,7 @@ impl LogStore for RedbLog {
         if batches.is_empty() {
             return Ok(Vec::new());
         }
+        let bodies = batches.iter().flat_map(|batch| &batch.entries).map(|entry| entry.body.len()).sum();
         let (mut bytes, layout) = (0, self.layout);
         let written = self.write(self.admit(&batches)?, |writer| {
             for batch in &batches {
@@ -151,7 +152,7 @@ impl LogStore for RedbLog {
                     writer.remove(batch.group(), from.0..=u64::MAX)?;
                 }
                 for entry in &batch.entries {
-                    bytes += writer.insert(batch.group(), entry, layout)?;
+                    bytes += writer.insert(batch.group(), entry, |head, body| layout(head, body, bodies))?;
                 }
             }
             Ok(())

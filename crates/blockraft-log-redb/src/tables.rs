@@ -10,7 +10,7 @@ use redb::{
 };
 
 use crate::directory::Directory;
-use crate::pieces::{Layout, PIECES, PieceKey};
+use crate::pieces::{PIECES, PieceKey};
 use crate::record::{decode_head, seal, verify_body};
 
 /// By group and log index. A group's record is at [`RECORD`].
@@ -33,7 +33,12 @@ impl<'a> Writer<'a> {
     }
 
     /// Returns the number of bytes in the entry's row and pieces.
-    pub(crate) fn insert(&mut self, group: GroupId, entry: &Entry, layout: Layout) -> Result<u64, redb::Error> {
+    pub(crate) fn insert(
+        &mut self,
+        group: GroupId,
+        entry: &Entry,
+        layout: impl Fn(usize, usize) -> Vec<usize>,
+    ) -> Result<u64, redb::Error> {
         let index = entry.head.position.index.0;
         let mut row = seal(&entry.head, &[]);
         let bytes = row.len() + entry.body.len();

@@ -31,7 +31,7 @@ struct CuttingDisk(Disk);
 impl Directory for CuttingDisk {
     fn open(&self) -> Box<dyn LogStore> {
         let mut log = self.0.log().unwrap();
-        log.layout = |_, body| vec![body.div_ceil(4); body.min(3)];
+        log.layout = |_, body, _| vec![body.div_ceil(4); body.min(3)];
         Box::new(log)
     }
 

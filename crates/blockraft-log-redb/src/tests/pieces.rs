@@ -56,7 +56,7 @@ fn only_the_first_entry_with_pieces_raises_the_format() {
     append(&mut log, &[0, 4000, 8000, 250_000]);
     assert_eq!(format(disk.path()), "blockraft-log-redb 1\n");
     fs::write(disk.path().join("FORMAT.next"), "the remains of an interrupted attempt").unwrap();
-    append(&mut log, &[4156]);
+    append(&mut log, &[21_000]);
     assert_eq!(format(disk.path()), "blockraft-log-redb 2\n");
 }
 
@@ -65,7 +65,7 @@ fn no_piece_is_stored_unless_the_format_was_raised() {
     let disk = Disk::new();
     let mut log = after(STEPS, disk.log().unwrap());
     fs::create_dir(disk.path().join("FORMAT.next")).unwrap();
-    let batch = commands(log.load(GROUP).unwrap().unwrap().last, STEPS, &[4156]);
+    let batch = commands(log.load(GROUP).unwrap().unwrap().last, STEPS, &[21_000]);
     assert!(matches!(log.persist(vec![batch]), Err(PersistError::Failed { .. })));
     drop(log);
     assert_eq!(content(&disk.log().unwrap()).unwrap(), expected(STEPS));
@@ -76,7 +76,7 @@ fn no_piece_is_stored_unless_the_format_was_raised() {
 fn large_rows_of_format_1_stay_readable_beside_pieces() {
     let disk = Disk::new();
     let mut log = disk.log().unwrap();
-    log.layout = |_, _| Vec::new();
+    log.layout = |_, _, _| Vec::new();
     drop(after_large(LARGE_STEPS - 1, log));
     large_step(&mut disk.log().unwrap(), LARGE_STEPS - 1).unwrap();
     assert!(content(&disk.log().unwrap()).unwrap() == expected_large(LARGE_STEPS));
@@ -140,7 +140,7 @@ fn a_reader_reports_an_entry_without_its_pieces_as_damaged() {
 fn pieces_are_never_empty_and_never_exceed_the_body() {
     for head in [55, 75, 5000] {
         for body in (0..20_000).chain((0..5 << 20).step_by(4093)) {
-            let pieces = fill_pages(head, body);
+            let pieces = fill_pages(head, body, usize::MAX);
             assert!(!pieces.contains(&0) && pieces.iter().sum::<usize>() <= body, "{head} + {body}");
             assert!(pieces.is_empty() || 4076 < head + body, "{head} + {body}");
         }

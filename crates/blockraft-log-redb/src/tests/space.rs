@@ -60,3 +60,20 @@ fn an_append_waits_for_few_bytes_besides_its_own() {
         assert!(written <= body + (64 << 10) && syncs == 1, "{body}: {written} bytes, {syncs} syncs");
     }
 }
+
+#[test]
+fn a_small_append_writes_no_more_than_without_pieces() {
+    let written = |has_pieces: bool, body: usize| {
+        let disk = Disk::new();
+        let mut log = after(1, disk.fully_cached_log());
+        if !has_pieces {
+            log.layout = |_, _, _| Vec::new();
+        }
+        (0..200).for_each(|_| append(&mut log, &[body]));
+        disk.file().bytes_written
+    };
+    for body in [BODIES[0], 8192 + 60, 16_384 + 60] {
+        let (with, without) = (written(true, body), written(false, body));
+        assert!(with <= without, "{body}: {with} against {without}");
+    }
+}
