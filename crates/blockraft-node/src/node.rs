@@ -425,7 +425,7 @@ impl Node {
     /// Why this node can't connect to `peer`, as a short phrase. `None` while connected, and if the cause isn't known.
     #[must_use]
     pub fn connect_failure(&self, peer: NodeId) -> Option<String> {
-        self.shared.transport.connect_failure(peer)
+        self.shared.transport.connect_error(peer).map(|failure| failure.to_string())
     }
 
     /// The last moments of the certificates by which the other members know this node, if the transport has any.

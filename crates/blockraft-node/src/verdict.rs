@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_health::{ClockOffset, NoReport, Observation, Observations, ReadyFacts, Verdict};
 use blockraft_member::consistency::Consistency;
-use blockraft_transport::{AWAITS_ADMISSION, PeerStatus};
+use blockraft_transport::{ConnectFailure, PeerStatus};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{MemberReport, StoreHealth};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -142,9 +142,9 @@ impl Node {
         if is_older {
             return NoReport::OlderRelease { is_full: self.full_members().contains(&node) };
         }
-        match self.connect_failure(node) {
-            Some(cause) if cause == AWAITS_ADMISSION => NoReport::NotAdmitted,
-            cause => NoReport::Unreachable(cause),
+        match self.shared.transport.connect_error(node) {
+            Some(ConnectFailure::NotAdmitted) => NoReport::NotAdmitted,
+            cause => NoReport::Unreachable(cause.map(|cause| cause.to_string())),
         }
     }
 }

@@ -15,8 +15,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_transport::{
-    Bulk, BulkError, CertificateEnds, IdentityPolicy, IdentityRefusal, Incoming, Peer, PeerAddress, PeerStatus,
-    SendError, Transport,
+    Bulk, BulkError, CertificateEnds, ConnectFailure, IdentityPolicy, IdentityRefusal, Incoming, Peer, PeerAddress,
+    PeerStatus, SendError, Transport,
 };
 use blockraft_types::NodeId;
 use bytes::Bytes;
@@ -305,8 +305,12 @@ impl Transport for Guarded {
     }
 
     fn connect_failure(&self, peer: NodeId) -> Option<String> {
+        self.connect_error(peer).map(|failure| failure.to_string())
+    }
+
+    fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
         let link = self.links.lock().get(&peer).copied();
-        let Some(link) = link.filter(|_| !self.shows(peer)) else { return self.inner.connect_failure(peer) };
+        let Some(link) = link.filter(|_| !self.shows(peer)) else { return self.inner.connect_error(peer) };
         let cause = match link.heard {
             Some(OTHER_INCARNATION) => IdentityRefusal::OtherIncarnation.connect_failure(),
             Some(REMOVED) => IdentityRefusal::Removed.connect_failure(),
@@ -314,7 +318,7 @@ impl Transport for Guarded {
             Some(_) => "this node doesn't accept its process as that member",
             None => "it is connected, but sends no greeting",
         };
-        Some(cause.to_owned())
+        Some(ConnectFailure::Other(cause.to_owned()))
     }
 
     fn certificate_ends(&self) -> Option<CertificateEnds> {

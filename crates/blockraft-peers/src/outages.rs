@@ -50,7 +50,8 @@ impl Outages {
             if outage.next_warning <= elapsed {
                 let address =
                     transport.peers().into_iter().find(|link| link.node == node).and_then(|link| link.address);
-                let (address, cause) = (address.as_ref().map(PeerAddress::as_str), transport.connect_failure(node));
+                let address = address.as_ref().map(PeerAddress::as_str);
+                let cause = transport.connect_error(node).map(|failure| failure.to_string());
                 warn!(peer = node.0, address, cause, seconds = elapsed.as_secs(), "member_unreachable");
                 outage.next_warning = elapsed + WARNING_INTERVAL;
             }

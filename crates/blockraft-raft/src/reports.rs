@@ -70,7 +70,7 @@ impl<A: App> Running<A> {
             let snapshot_error = self.transfer_failures(id).first().map(|(at, failure)| failure.describe(*at));
             let link = links.iter().find(|link| link.node == id);
             let process = link.and_then(|link| link.connected);
-            let connect_failure = self.transport.connect_failure(id);
+            let connect_failure = self.transport.connect_error(id).map(|failure| failure.to_string());
             let table = self.health.table.lock();
             let contact = table.contacts.get(&id);
             let last_contact = contact.and_then(|contact| Some(contact.heard?.elapsed()));

@@ -10,7 +10,8 @@ use async_trait::async_trait;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::connections::Connections;
 use blockraft_transport::{
-    Bulk, BulkError, CertificateEnds, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport,
+    Bulk, BulkError, CertificateEnds, ConnectFailure, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError,
+    Transport,
 };
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
 use bytes::Bytes;
@@ -305,6 +306,10 @@ impl Transport for QuicTransport {
     }
 
     fn connect_failure(&self, peer: NodeId) -> Option<String> {
+        self.connect_error(peer).map(|failure| failure.to_string())
+    }
+
+    fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
         let cause = self.shared.failures.lock().get(&peer).cloned();
         cause.filter(|_| self.shared.connections.connected(peer).is_none())
     }
@@ -356,7 +361,7 @@ struct Shared {
     admissions: Admissions,
     refusals: Refusals,
     dialers: Mutex<BTreeMap<NodeId, AbortHandle>>,
-    failures: Mutex<BTreeMap<NodeId, String>>,
+    failures: Mutex<BTreeMap<NodeId, ConnectFailure>>,
     tasks: Tasks,
     /// Whether the endpoint has ended by itself.
     is_deaf: watch::Sender<bool>,

@@ -12,6 +12,7 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
+use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
 use crate::send::SendError;
 use crate::status::{CertificateEnds, PeerStatus};
@@ -133,6 +134,10 @@ impl Transport for Faulty {
 
     fn connect_failure(&self, peer: NodeId) -> Option<String> {
         self.inner.connect_failure(peer)
+    }
+
+    fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
+        self.inner.connect_error(peer)
     }
 
     fn certificate_ends(&self) -> Option<CertificateEnds> {

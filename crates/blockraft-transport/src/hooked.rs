@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
+use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
 use crate::send::SendError;
 use crate::status::PeerStatus;
@@ -89,6 +90,10 @@ impl<H: Hooks> Transport for Hooked<H> {
 
     fn connect_failure(&self, peer: NodeId) -> Option<String> {
         self.0.inner().connect_failure(peer)
+    }
+
+    fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
+        self.0.inner().connect_error(peer)
     }
 
     async fn close(&self) {

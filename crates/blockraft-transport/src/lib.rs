@@ -71,8 +71,11 @@ pub mod stream;
 pub mod suite;
 pub mod transport;
 
+mod connect_failure;
+
 pub use address::PeerAddress;
 pub use bulk::{Bulk, BulkError};
+pub use connect_failure::ConnectFailure;
 pub use faulty::{Faults, Faulty};
 pub use network::Network;
 pub use opener::{Binding, TransportOpener};

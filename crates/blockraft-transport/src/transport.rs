@@ -8,6 +8,8 @@ use bytes::Bytes;
 
 use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
+pub use crate::connect_failure::AWAITS_ADMISSION;
+use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
 use crate::send::SendError;
 use crate::status::{CertificateEnds, PeerStatus};
@@ -111,6 +113,14 @@ pub trait Transport: Send + Sync + Debug + 'static {
         None
     }
 
+    /// The typed form of [`connect_failure`](Self::connect_failure), and the one that nodes call.
+    ///
+    /// The default wraps the result of `connect_failure`. Implement this method if the transport can tell the
+    /// [causes](ConnectFailure) apart. A wrapper passes both calls through.
+    fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
+        self.connect_failure(peer).map(ConnectFailure::from_text)
+    }
+
     /// The last moments of the certificates by which peers know this node; `None` for a transport without certificates.
     fn certificate_ends(&self) -> Option<CertificateEnds> {
         None
@@ -138,6 +148,3 @@ pub enum Incoming {
     /// The peer is gone; frames on their way to it are lost.
     Disconnected(NodeId),
 }
-
-/// The [`Transport::connect_failure`] for a process that has no identity yet.
-pub const AWAITS_ADMISSION: &str = "it runs on an empty data directory, and waits for admission";

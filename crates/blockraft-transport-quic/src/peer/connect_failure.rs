@@ -1,21 +1,22 @@
 //! Describes a failed dial for an operator.
 
-use blockraft_transport::{AWAITS_ADMISSION, PeerAddress};
+use blockraft_transport::{ConnectFailure, PeerAddress};
 use quinn::ConnectionError;
 
 use crate::peer::handshake::DialError;
 use crate::refusal::Refusal;
 use crate::trust::{HandshakeFailure, Trust};
 
-/// The cause as a phrase in which "it" is the peer, or `None` if another connection took the dial's place.
-pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -> Option<String> {
+/// The cause, or `None` if another connection took the dial's place.
+pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -> Option<ConnectFailure> {
+    use ConnectFailure::{NotAdmitted, Other};
     use DialError::{RefusedByPeer, RefusedByUs};
     let cause = match error {
         DialError::Lookup(_) | DialError::NoHost => "its name doesn't resolve",
-        DialError::NotAdmitted => AWAITS_ADMISSION,
-        DialError::Connect(_) => return Some(format!("this node's socket can't send to {address}")),
+        DialError::NotAdmitted => return Some(NotAdmitted),
+        DialError::Connect(_) => return Some(Other(format!("this node's socket can't send to {address}"))),
         DialError::TimedOut | DialError::Connection(ConnectionError::TimedOut) => {
-            return Some(format!("no response over UDP at {address}"));
+            return Some(Other(format!("no response over UDP at {address}")));
         }
         DialError::Connection(error) => match (HandshakeFailure::of(error), trust) {
             (Some(HandshakeFailure::NotValidNow), _) => {
@@ -24,14 +25,14 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
             (Some(HandshakeFailure::Untrusted), Trust::SharedSecret) => "it has another secret",
             (Some(HandshakeFailure::Untrusted), Trust::Issued) => "it has another cluster's secret or CA",
             (Some(HandshakeFailure::Busy), _) => "it has too many handshakes in progress",
-            (None, _) => return Some(format!("the handshake failed: {error}")),
+            (None, _) => return Some(Other(format!("the handshake failed: {error}"))),
         },
         RefusedByPeer(refusal) | RefusedByUs(refusal) => match (refusal, matches!(error, RefusedByPeer(_))) {
             (Refusal::Settled | Refusal::Replaced, _) => return None,
             (Refusal::Closing, _) => "it is stopping",
             (Refusal::NoCommonVersion, _) => "its release has no protocol version in common with this node's",
             (Refusal::UnexpectedNode | Refusal::Ourselves, _) => {
-                return Some(format!("another node responds at {address}"));
+                return Some(Other(format!("another node responds at {address}")));
             }
             (Refusal::LostKey, true) => "it reports this node's key as revoked",
             (Refusal::LostKey, false) => "its key was revoked",
@@ -40,9 +41,9 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
             (Refusal::Superseded, false) => "it runs on a copy of the member's data directory",
             (refusal, _) => match refusal.identity() {
                 Some(reason) => reason.connect_failure(),
-                None => return Some(format!("the connection was refused: {refusal}")),
+                None => return Some(Other(format!("the connection was refused: {refusal}"))),
             },
         },
     };
-    Some(cause.to_owned())
+    Some(Other(cause.to_owned()))
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-use blockraft_transport::PeerAddress;
 use blockraft_transport::connections::{Connection, Connections};
+use blockraft_transport::{ConnectFailure, PeerAddress};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
@@ -34,7 +34,7 @@ pub(crate) struct Dialling<'a> {
     pub(crate) handshakes: &'a Handshakes,
     pub(crate) refusals: &'a Refusals,
     /// Why the last dial of each disconnected peer failed.
-    pub(crate) failures: &'a Mutex<BTreeMap<NodeId, String>>,
+    pub(crate) failures: &'a Mutex<BTreeMap<NodeId, ConnectFailure>>,
     pub(crate) limits: &'a QuicLimits,
     pub(crate) trust: Trust,
 }

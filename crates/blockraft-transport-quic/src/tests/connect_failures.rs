@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_transport::{AWAITS_ADMISSION, Incoming, Transport};
+use blockraft_transport::{ConnectFailure, Incoming, Transport};
 use blockraft_types::NodeId;
 use tokio::net::UdpSocket;
 
@@ -29,7 +29,7 @@ async fn a_wrong_peer_is_described_until_the_right_one_connects() {
     for (wrong, cause) in [
         (&foreign, "it has another cluster's secret or CA".to_owned()),
         (&newer, "its release has no protocol version in common with this node's".to_owned()),
-        (&empty, AWAITS_ADMISSION.to_owned()),
+        (&empty, ConnectFailure::NotAdmitted.to_string()),
         (&three, format!("another node responds at {}", three.address())),
     ] {
         one.dial(wrong, 2);
@@ -38,4 +38,13 @@ async fn a_wrong_peer_is_described_until_the_right_one_connects() {
     two.dial(&one, 1);
     one.expect(Incoming::Connected(peer(2, 1))).await;
     assert_eq!(one.transport.connect_failure(NodeId(2)), None);
+}
+
+#[tokio::test]
+async fn a_peer_without_an_identity_is_reported_as_not_admitted() {
+    let cluster = Cluster::new();
+    let (one, empty) = (cluster.start(peer(1, 1)), cluster.start(peer(0, 1)));
+    one.dial(&empty, 2);
+    failure(&one, 2).await;
+    assert_eq!(one.transport.connect_error(NodeId(2)), Some(ConnectFailure::NotAdmitted));
 }
