@@ -50,6 +50,7 @@
 pub mod block;
 pub mod cid;
 pub mod convert;
+pub mod error_kind;
 pub mod fault;
 pub mod hash;
 #[doc(hidden)]

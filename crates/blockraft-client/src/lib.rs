@@ -66,7 +66,8 @@
 //! # Errors
 //!
 //! Each operation has its own error enum, with the variants `Unavailable` (not applied; retry later), `Unknown`
-//! (possibly applied) and `Refused` (a retry would also fail).
+//! (possibly applied) and `Refused` (a retry would also fail). Its `kind()` is an [`ErrorKind`], which is the same type for
+//! all operations. For an error of `blockraft-files`, call [`error_kind`], which also inspects the causes.
 //!
 //! # Limits
 //!
@@ -101,6 +102,7 @@ pub mod import;
 mod inspection;
 mod key_list;
 mod key_set;
+mod kinds;
 mod leader_route;
 mod leadership;
 mod lifetimes;
@@ -134,6 +136,7 @@ pub mod unavailable;
 mod write;
 
 pub use access::ClientAccess;
+pub use blockraft_blocks::error_kind::ErrorKind;
 #[doc(hidden)]
 pub use blockraft_health::Observations;
 #[doc(inline)]
@@ -165,6 +168,7 @@ pub use import::Import;
 pub use inspection::InspectError;
 pub use key_list::{ClusterKey, KeyList, SELF_KEY};
 pub use key_set::{KeyChange, KeySet, RecordTimes};
+pub use kinds::error_kind;
 pub use leadership::TransferError;
 pub use list::{ListError, ListPage};
 pub use members::ChangeMembersError;

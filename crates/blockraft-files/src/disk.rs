@@ -21,11 +21,11 @@
 //! }
 //! ```
 
-mod add;
+pub(crate) mod add;
 mod cache;
 mod free_name;
 mod partial;
-mod restore;
+pub(crate) mod restore;
 mod scan;
 mod stamp;
 mod unfinished;

@@ -63,6 +63,7 @@ mod held_roots;
 pub mod import;
 pub mod inline_root;
 mod keeping;
+mod kinds;
 mod link_stack;
 pub mod list;
 mod memory_budget;
@@ -78,6 +79,7 @@ pub mod writing;
 
 pub use access::{AccessError, BlockAccess, HashOnly, StoreAccess};
 pub use add::{AddError, AddedFile, add, add_file, add_file_with};
+pub use blockraft_blocks::error_kind::ErrorKind;
 pub use cat::{CatError, cat};
 #[doc(hidden)]
 pub use cid_map::CidMap;
@@ -88,6 +90,8 @@ pub use fetch::{AbsentBlock, FetchError};
 pub use import::{ImportError, Imported, import};
 pub use inline_root::{InlineRootError, check_inline_root};
 pub use keeping::{Keeper, Keeping, keep};
+#[doc(hidden)]
+pub use kinds::known_kind;
 #[doc(hidden)]
 pub use link_stack::LinkStack;
 pub use list::{ListError, list};

@@ -27,11 +27,11 @@
 
 mod change;
 mod draft;
-mod error;
+pub(crate) mod error;
 mod file_writer;
 mod naming;
 mod overlay;
-mod path;
+pub(crate) mod path;
 mod stat;
 mod tree;
 

@@ -3,7 +3,7 @@
 mod added;
 mod builder;
 mod options;
-mod outline;
+pub(crate) mod outline;
 
 pub use added::{AddedEntry, AddedTree, EntryKind};
 pub use builder::TreeBuilder;

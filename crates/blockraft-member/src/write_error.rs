@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use blockraft_blocks::error_kind::ErrorKind;
 use blockraft_blocks::limits::BlockTooLarge;
 use blockraft_catalog::{ForeignOutcome, Outcome};
 use blockraft_types::NodeId;
@@ -52,6 +53,29 @@ pub enum WriteError {
     /// This node is stopping or has stopped. The write did not happen.
     #[error("this node is stopping; nothing was written")]
     Stopping,
+}
+
+impl WriteError {
+    /// The kind of the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Refused(_) | Self::TurnTaken { .. } => ErrorKind::Invalid,
+            Self::NotProposed { reason, .. } => match reason {
+                Obstacle::NoLeader | Obstacle::Overloaded | Obstacle::LeaderChanging | Obstacle::NoQuorum => {
+                    ErrorKind::TimedOut
+                }
+                Obstacle::DiskFull => ErrorKind::StorageFull,
+                Obstacle::StoreFailed => ErrorKind::Failed,
+                Obstacle::Invalid => ErrorKind::Unsupported,
+                Obstacle::Replaced | Obstacle::Superseded => ErrorKind::Stopped,
+            },
+            Self::Unknown { .. } => ErrorKind::Unknown,
+            Self::SessionExpired => ErrorKind::Expired,
+            Self::MemberTooOld { .. } => ErrorKind::Unsupported,
+            Self::Stopping => ErrorKind::Stopped,
+        }
+    }
 }
 
 impl From<ForeignOutcome> for WriteError {

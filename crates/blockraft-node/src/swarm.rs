@@ -18,7 +18,7 @@ pub(crate) mod janitor;
 mod marks;
 mod opener;
 mod pin_searches;
-mod seam;
+pub(crate) mod seam;
 mod silence;
 mod status;
 mod watch;

@@ -5,6 +5,7 @@ use core::fmt::Debug;
 use core::time::Duration;
 
 use async_trait::async_trait;
+use blockraft_blocks::error_kind::ErrorKind;
 use blockraft_blocks::{Block, Cid, Multihash};
 use thiserror::Error;
 
@@ -199,6 +200,8 @@ pub struct SwarmError {
     pub kind: SwarmErrorKind,
     /// The reason with all causes, for people.
     pub message: String,
+    /// The kind of the cause, of which only the text is kept otherwise.
+    pub(crate) cause: ErrorKind,
 }
 
 /// The kinds of a [`SwarmError`].
@@ -220,12 +223,6 @@ pub enum SwarmErrorKind {
 impl SwarmErrorKind {
     /// An error of this kind.
     pub fn because(self, message: impl Into<String>) -> SwarmError {
-        SwarmError { kind: self, message: message.into() }
-    }
-
-    /// An error of this kind, with the text of `error` and of its causes.
-    pub fn from_error(self, error: &(dyn core::error::Error + 'static)) -> SwarmError {
-        let causes = core::iter::successors(Some(error), |error| error.source()).map(ToString::to_string);
-        self.because(causes.filter(|cause| !cause.is_empty()).collect::<Vec<_>>().join(": "))
+        SwarmError { kind: self, message: message.into(), cause: ErrorKind::Failed }
     }
 }
