@@ -51,6 +51,7 @@ mod page;
 mod patience;
 mod pinning;
 mod position;
+mod quorum_failure;
 mod read_ahead;
 mod read_buffer;
 mod references;

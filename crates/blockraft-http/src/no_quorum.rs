@@ -3,16 +3,15 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::Request;
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::middleware::{Next, from_fn};
 use axum::response::Response;
 use blockraft_health::Verdict;
 use blockraft_node::Node;
-use serde_json::Value;
 
 use crate::caller::Caller;
+use crate::quorum_failure::QuorumFailure;
 use crate::served::Served;
 
 /// For routes behind the token check: the verdict names members, which is not for the public or for owners.
@@ -25,56 +24,39 @@ pub(crate) fn with_verdict(router: Router<Arc<Served>>, node: &Node) -> Router<A
     }))
 }
 
-async fn explain(response: Response, node: &Node, caller: Option<&Caller>) -> Response {
+async fn explain(mut response: Response, node: &Node, caller: Option<&Caller>) -> Response {
     let is_operator = caller.is_some_and(|caller| caller.owner().is_none());
-    // As in Kubo, the RPC reports all failures of the node with status 500.
-    let has_failed = matches!(response.status(), StatusCode::SERVICE_UNAVAILABLE | StatusCode::INTERNAL_SERVER_ERROR);
-    let is_short = response.body().size_hint().exact().is_some_and(|bytes| bytes <= ERROR_BYTES_MAX as u64);
-    if !is_operator || !has_failed || !is_short || node.current_leader().is_some() {
+    let Some(failure) = response.extensions_mut().remove::<QuorumFailure>() else { return response };
+    if !is_operator || node.current_leader().is_some() {
         return response;
     }
-    let (mut parts, body) = response.into_parts();
-    let mut error = to_bytes(body, ERROR_BYTES_MAX).await.unwrap_or_default();
-    let text = String::from_utf8_lossy(&error).into_owned();
-    // Clients match the exact texts of other errors, such as that of an absent block.
-    if CONSENSUS_WORDS.iter().any(|words| text.contains(words)) {
-        let verdict = Verdict::of(&node.cluster_health().await.observations.without_causes());
-        if verdict.explains_failed_writes() {
-            error = appended(&text, &verdict.to_string()).into();
-            parts.headers.remove(header::CONTENT_LENGTH);
-        }
+    let verdict = Verdict::of(&node.cluster_health().await.observations.without_causes());
+    if verdict.explains_failed_writes() {
+        *response.body_mut() = failure.explained(&verdict.to_string()).into_body();
+        response.headers_mut().remove(header::CONTENT_LENGTH);
     }
-    Response::from_parts(parts, Body::from(error))
+    response
 }
-
-/// Extends the message in an error of the RPC, of the Pinning Service API, or in plain text.
-fn appended(error: &str, verdict: &str) -> String {
-    let Ok(mut object) = serde_json::from_str::<Value>(error) else {
-        return format!("{}; {verdict}\n", error.trim_end());
-    };
-    for field in ["/Message", "/error/details"] {
-        if let Some(Value::String(message)) = object.pointer_mut(field) {
-            *message = format!("{message}; {verdict}");
-        }
-    }
-    format!("{object}\n")
-}
-
-/// Errors wrap each other transparently, which hides their types.
-const CONSENSUS_WORDS: [&str; 4] = ["leader", "quorum", "up-to-date", "outcome"];
-
-const ERROR_BYTES_MAX: usize = 16 << 10;
 
 #[cfg(test)]
 mod tests {
     use axum::body::to_bytes;
-    use axum::http::StatusCode;
-    use axum::response::IntoResponse;
+    use axum::response::{IntoResponse, Response};
+    use blockraft_node::WriteError;
 
-    use super::{ERROR_BYTES_MAX, appended, explain};
+    use super::explain;
     use crate::caller::Caller;
+    use crate::pinning::refusal::Refusal;
+    use crate::rpc::failure::Failure;
     use crate::tests::site::Site;
     use crate::{HttpConfig, Scope, Token, TokenName};
+
+    const UNKNOWN: WriteError = WriteError::Unknown { reason: "why" };
+
+    async fn has_verdict(error: Response, site: &Site, caller: Option<&Caller>) -> bool {
+        let body = explain(error, &site.access.node, caller).await.into_body();
+        String::from_utf8_lossy(&to_bytes(body, 16 << 10).await.unwrap()).contains("why; no quorum")
+    }
 
     #[tokio::test]
     async fn only_an_operator_gets_the_verdict() {
@@ -84,17 +66,16 @@ mod tests {
         for (caller, is_told) in
             [(Some(Caller::Local), true), (Some(Caller::Holder(name, token)), false), (None, false)]
         {
-            let error = (StatusCode::SERVICE_UNAVAILABLE, "no leader").into_response();
-            let body = explain(error, &site.access.node, caller.as_ref()).await.into_body();
-            let text = to_bytes(body, ERROR_BYTES_MAX).await.unwrap();
-            assert_eq!(text.starts_with(b"no leader; no quorum"), is_told, "{caller:?}: {text:?}");
+            for error in [Failure::from(UNKNOWN).into_response(), Refusal::from(UNKNOWN).into_response()] {
+                assert_eq!(has_verdict(error, &site, caller.as_ref()).await, is_told, "{caller:?}");
+            }
         }
     }
 
-    #[test]
-    fn the_verdict_joins_the_message_in_each_format() {
-        assert_eq!(appended("no leader\n", "V"), "no leader; V\n");
-        assert_eq!(appended(r#"{"Message":"no leader"}"#, "V"), "{\"Message\":\"no leader; V\"}\n");
-        assert_eq!(appended(r#"{"error":{"details":"a"}}"#, "V"), "{\"error\":{\"details\":\"a; V\"}}\n");
+    #[tokio::test]
+    async fn words_in_a_message_bring_no_verdict() {
+        let site = Site::of(3, HttpConfig::new("1.2.3")).await;
+        let error = Failure::new("/leader/quorum is not a directory: why").into_response();
+        assert!(!has_verdict(error, &site, Some(&Caller::Local)).await);
     }
 }

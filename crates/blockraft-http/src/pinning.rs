@@ -54,7 +54,7 @@ mod filter;
 mod listing;
 mod offer;
 mod order;
-mod refusal;
+pub(crate) mod refusal;
 mod rows;
 mod status;
 mod when;

@@ -12,6 +12,7 @@ use blockraft_node::{Consistency, Node};
 use blockraft_types::{LogIndex, Position, Term};
 use tokio::time::timeout;
 
+use crate::quorum_failure::marked;
 use crate::rpc::failure::Failure;
 use crate::rpc::guard::{command_in, scope_of};
 use crate::rpc::upload::drain_refused;
@@ -76,9 +77,10 @@ pub(crate) fn carried(router: Router<Arc<Served>>, served: &Arc<Served>) -> Rout
 async fn catch_up(node: &Node, at_least: Position) -> Result<(), Response> {
     let caught_up = node.count(Consistency::Confirmed { at_least }).await;
     caught_up.map(|_| ()).map_err(|error| {
-        let refusal =
-            format!("this node can't answer as of position {at_least} now: {}\n", Failure::from(error).message());
-        (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], refusal).into_response()
+        let failure = Failure::from(error).about(&format!("this node can't answer as of position {at_least} now"));
+        marked(failure.kind(), failure.message().to_owned(), |message| {
+            (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], format!("{message}\n")).into_response()
+        })
     })
 }
 

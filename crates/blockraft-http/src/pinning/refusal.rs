@@ -9,8 +9,10 @@ use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
+use blockraft_node::ErrorKind;
 use serde_json::json;
 
+use crate::quorum_failure::marked;
 use crate::rpc::failure::Failure;
 use crate::rpc::json::json as answer;
 
@@ -18,12 +20,13 @@ use crate::rpc::json::json as answer;
 #[derive(Debug)]
 pub(crate) struct Refusal {
     status: StatusCode,
+    kind: ErrorKind,
     details: String,
 }
 
 impl Refusal {
     pub(crate) fn new(status: StatusCode, details: impl Into<String>) -> Self {
-        Self { status, details: details.into() }
+        Self { status, kind: ErrorKind::Failed, details: details.into() }
     }
 
     pub(crate) fn bad_request(details: impl Into<String>) -> Self {
@@ -34,15 +37,19 @@ impl Refusal {
 /// The cluster can't answer now. Takes the text of any error with all causes.
 impl<E: Error + Send + Sync + 'static> From<E> for Refusal {
     fn from(error: E) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, Failure::from(error).message())
+        let failure = Failure::from(error);
+        Self { kind: failure.kind(), ..Self::new(StatusCode::SERVICE_UNAVAILABLE, failure.message()) }
     }
 }
 
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
         // Such as NOT_FOUND, as the specification writes reasons.
-        let reason = self.status.canonical_reason().unwrap_or("error").to_uppercase().replace([' ', '-'], "_");
-        answer(self.status, &json!({ "error": { "reason": reason, "details": self.details } }))
+        let status = self.status;
+        let reason = status.canonical_reason().unwrap_or("error").to_uppercase().replace([' ', '-'], "_");
+        marked(self.kind, self.details, move |details| {
+            answer(status, &json!({ "error": { "reason": reason, "details": details } }))
+        })
     }
 }
 

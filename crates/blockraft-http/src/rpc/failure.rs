@@ -2,17 +2,17 @@
 
 use std::any::Any;
 use std::error::Error;
-use std::sync::Arc;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinRoot;
-use blockraft_files::{AccessError, CatError, ExportError, FetchError, ListError, OpenError, ResolvePathError};
+use blockraft_files::{CatError, ExportError, FetchError, ListError, OpenError, ResolvePathError};
 use blockraft_node::swarm::{SwarmError, SwarmErrorKind};
-use blockraft_node::{ChargeError, Obstacle, PinError};
+use blockraft_node::{ErrorKind, PinError, error_kind};
 use serde_json::{Value, json};
 
+use crate::quorum_failure::marked;
 use crate::rpc::json::json as answer;
 use crate::rpc::pace::is_too_slow;
 
@@ -20,6 +20,7 @@ use crate::rpc::pace::is_too_slow;
 #[derive(Debug)]
 pub(crate) struct Failure {
     fault: Fault,
+    kind: ErrorKind,
     message: String,
 }
 
@@ -40,19 +41,19 @@ enum Fault {
 
 impl Failure {
     pub(crate) fn new(message: impl Into<String>) -> Self {
-        Self { fault: Fault::Answer, message: message.into() }
+        Self { fault: Fault::Answer, kind: ErrorKind::Failed, message: message.into() }
     }
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
-        Self { fault: Fault::Request, message: message.into() }
+        Self { fault: Fault::Request, kind: ErrorKind::Invalid, message: message.into() }
     }
 
     pub(crate) fn too_slow(message: impl Into<String>) -> Self {
-        Self { fault: Fault::Pace, message: message.into() }
+        Self { fault: Fault::Pace, kind: ErrorKind::Failed, message: message.into() }
     }
 
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
-        Self { fault: Fault::Scope, message: message.into() }
+        Self { fault: Fault::Scope, kind: ErrorKind::Forbidden, message: message.into() }
     }
 
     /// Names what the failure concerns.
@@ -67,7 +68,12 @@ impl Failure {
 
     /// An absent block. Clients look for the words of a Kubo that asks no network.
     pub(crate) fn absent(cid: &Cid) -> Self {
-        Self::new(format!("block was not found locally (offline): ipld: could not find {cid}"))
+        let message = format!("block was not found locally (offline): ipld: could not find {cid}");
+        Self { kind: ErrorKind::MissingBlock, ..Self::new(message) }
+    }
+
+    pub(crate) const fn kind(&self) -> ErrorKind {
+        self.kind
     }
 
     pub(crate) fn message(&self) -> &str {
@@ -107,11 +113,11 @@ impl<E: Error + Send + Sync + 'static> From<E> for Failure {
             }
             cause = error.source();
         }
-        // Many errors wrap a failed write transparently, which hides its type from the chain of causes.
-        if message.ends_with(&Obstacle::DiskFull.to_string()) {
+        let kind = error_kind(&error);
+        if matches!(kind, ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
             fault = Fault::Space;
         }
-        Self { fault, message }
+        Self { fault, kind, message }
     }
 }
 
@@ -126,7 +132,10 @@ impl IntoResponse for Failure {
             Fault::Pace => StatusCode::REQUEST_TIMEOUT,
             Fault::Scope => StatusCode::FORBIDDEN,
         };
-        answer(status, &self.to_json())
+        let Self { fault, kind, message } = self;
+        marked(kind, message, move |message| {
+            answer(status, &Self { fault, kind, message: message.to_owned() }.to_json())
+        })
     }
 }
 
@@ -138,15 +147,7 @@ fn fault_of(error: &(dyn Error + 'static)) -> Option<Fault> {
     if matches!(error.downcast_ref(), Some(PinError::NotAllowed | PinError::OwnerAbsent)) {
         return Some(Fault::Scope);
     }
-    if is_used_up(error) { Some(Fault::Space) } else { is_too_slow(error).then_some(Fault::Pace) }
-}
-
-/// Whether a quota is the cause. The source of an `AccessError`, or of an error that wraps one, is behind an `Arc`.
-fn is_used_up(error: &(dyn Error + 'static)) -> bool {
-    let cause = error.downcast_ref().map_or(error, |access: &AccessError| &*access.source);
-    let cause = cause.downcast_ref().map_or(cause, |shared: &Arc<dyn Error + Send + Sync>| &**shared);
-    cause.downcast_ref::<ChargeError>().is_some_and(ChargeError::is_refusal)
-        || matches!(cause.downcast_ref(), Some(PinError::OverQuota))
+    is_too_slow(error).then_some(Fault::Pace)
 }
 
 /// The absent block behind an error of `blockraft-files`.
@@ -178,6 +179,12 @@ mod tests {
     fn an_import_beyond_the_quota_gets_status_507() {
         let error = ImportError::from(AccessError::new("putting", ChargeError::OverQuota));
         assert_eq!(Failure::from(error).into_response().status(), 507);
+    }
+
+    #[test]
+    fn a_message_that_only_quotes_a_full_disk_gets_status_500() {
+        let error = std::io::Error::other(Obstacle::DiskFull.to_string());
+        assert_eq!(Failure::from(error).into_response().status(), 500);
     }
 
     #[test]

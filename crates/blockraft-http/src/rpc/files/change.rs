@@ -5,7 +5,7 @@ use blockraft_blocks::Cid;
 use blockraft_files::FetchError;
 use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
 use blockraft_graph::unixfs::UnixFsTime;
-use blockraft_node::{FoldersError, Obstacle, ReadError, WriteError};
+use blockraft_node::{ErrorKind, FoldersError, ReadError};
 use serde_json::json;
 use tokio::io::AsyncReadExt;
 
@@ -56,9 +56,9 @@ pub(crate) async fn mv(call: Call) -> Result<Response, Failure> {
     let moved = apply(&call, Change::Move { from: path_at(&call.query, 0)?, to: path_at(&call.query, 1)? }).await;
     // A mutable folder may be called `ipfs`, so the move is tried first.
     let is_content = call.query.bytes("arg").next().is_some_and(|from| from.starts_with(b"/ipfs/"));
-    moved.map_err(|failure| match failure.message() {
-        absent if is_content && absent == FolderError::Absent.to_string() => {
-            Failure::new(format!("{absent} in MFS; to bring in content from /ipfs/, use `files cp`"))
+    moved.map_err(|failure| match failure.kind() {
+        ErrorKind::NotFound if is_content => {
+            Failure::new(format!("{} in MFS; to bring in content from /ipfs/, use `files cp`", failure.message()))
         }
         _ => failure,
     })
@@ -114,16 +114,9 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
 /// A removal stores the changed folders, so even a removal fails on a full disk.
 fn unremoved(error: FoldersError) -> Failure {
     match &error {
-        FoldersError::Change(FolderError::Access(access))
-            if matches!(
-                access.source.downcast_ref(),
-                Some(WriteError::NotProposed { reason: Obstacle::DiskFull, .. })
-            ) =>
-        {
-            Failure::new(
-                "the disk is full, and a removal writes new directory blocks; free other blocks, or lower disk_reserve_bytes",
-            )
-        }
+        FoldersError::Change(FolderError::Access(_)) if error.kind() == ErrorKind::StorageFull => Failure::new(
+            "the disk is full, and a removal writes new directory blocks; free other blocks, or lower disk_reserve_bytes",
+        ),
         _ => failure(error),
     }
 }

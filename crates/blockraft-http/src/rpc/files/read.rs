@@ -4,7 +4,7 @@ use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::mutable::{Draft, FolderError, FolderPath, Stat};
 use blockraft_files::{CatError, CidMap, EntryKind, FetchError, LinkStack, cat};
-use blockraft_node::Node;
+use blockraft_node::{ErrorKind, Node};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -164,7 +164,7 @@ pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
         .boxed()
     });
     let (size, mut pieces) = opened.await.map_err(|failure| {
-        if failure.message() == FolderError::Absent.to_string() { failure.about(&path.to_string()) } else { failure }
+        if failure.kind() == ErrorKind::NotFound { failure.about(&path.to_string()) } else { failure }
     })?;
     let past_end = || Failure::new(format!("offset was past end of file ({offset} > {size})"));
     let bytes = size.checked_sub(offset).ok_or_else(past_end)?.min(count);

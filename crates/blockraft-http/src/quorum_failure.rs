@@ -1,0 +1,34 @@
+//! Marks the responses whose errors a missing quorum may have caused.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use blockraft_node::ErrorKind;
+
+/// An extension of such a response, which renders the response again with a longer message.
+#[derive(Clone)]
+pub(crate) struct QuorumFailure {
+    message: String,
+    render: Arc<dyn Fn(&str) -> Response + Send + Sync>,
+}
+
+impl QuorumFailure {
+    pub(crate) fn explained(&self, explanation: &str) -> Response {
+        (self.render)(&format!("{}; {explanation}", self.message))
+    }
+}
+
+/// Renders an error, and marks the response if a missing quorum can cause errors of this kind.
+///
+/// Clients match the exact texts of other errors, such as that of an absent block.
+pub(crate) fn marked(
+    kind: ErrorKind,
+    message: String,
+    render: impl Fn(&str) -> Response + Send + Sync + 'static,
+) -> Response {
+    let mut response = render(&message);
+    if matches!(kind, ErrorKind::TimedOut | ErrorKind::Unknown) {
+        response.extensions_mut().insert(QuorumFailure { message, render: Arc::new(render) });
+    }
+    response
+}
