@@ -58,7 +58,11 @@ impl Attempts {
     ///
     /// Nodes that lack room answer slowly, and an attempt that is cut off would turn a refusal into an unknown outcome.
     pub(crate) fn answer_deadline(&self) -> Instant {
-        if self.troubles.values().any(is_lack_of_room) { self.deadline + LAST_ANSWER_PATIENCE } else { self.deadline }
+        if self.troubles.values().any(Trouble::may_lack_space) {
+            self.deadline + LAST_ANSWER_PATIENCE
+        } else {
+            self.deadline
+        }
     }
 
     /// Lets the operation go on until `until`, but at most `delay_max` beyond its first deadline.
@@ -147,15 +151,6 @@ impl Attempts {
         });
         Unavailable { members: members.collect() }
     }
-}
-
-fn is_lack_of_room(trouble: &Trouble) -> bool {
-    matches!(
-        trouble,
-        Trouble::Refused(Refusal::RetryLater {
-            reason: RetryLaterReason::DiskFull | RetryLaterReason::NotEnoughCopies
-        })
-    )
 }
 
 /// Longer than a node slows a put down and waits for full peers.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::ConnectError;
 use blockraft_types::NodeId;
-use blockraft_wire::client::Refusal;
+use blockraft_wire::client::{Refusal, RetryLaterReason};
 use thiserror::Error;
 
 /// No member carried out the operation in the time allowed.
@@ -82,6 +82,15 @@ pub enum Trouble {
 }
 
 impl Trouble {
+    pub(crate) const fn may_lack_space(&self) -> bool {
+        matches!(
+            self,
+            Self::Refused(Refusal::RetryLater {
+                reason: RetryLaterReason::DiskFull | RetryLaterReason::NotEnoughCopies
+            })
+        )
+    }
+
     /// Whether a caller should hear of this failure although `later` came afterwards: what a member has said of itself
     /// or of a block stays true when the member falls silent.
     pub(crate) const fn outweighs(&self, later: &Self) -> bool {
@@ -140,14 +149,27 @@ impl Unavailable {
             | Trouble::Malformed => false,
         })
     }
+
+    /// Whether full disks may be the cause. A node that waits for copies can't tell why they are missing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn may_lack_space(&self) -> bool {
+        self.members.iter().any(|member| member.trouble.may_lack_space())
+    }
+
+    /// The message without the list of members.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn outline(&self) -> &'static str {
+        if self.is_unreachable() { "no member can be reached" } else { "no member did it in time" }
+    }
 }
 
 impl std::error::Error for Unavailable {}
 
 impl fmt::Display for Unavailable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let outline = if self.is_unreachable() { "no member can be reached" } else { "no member did it in time" };
-        f.write_str(outline)?;
+        f.write_str(self.outline())?;
         for (number, member) in self.members.iter().enumerate() {
             let separator = if number == 0 { " (" } else { "; " };
             write!(f, "{separator}node {} at {}: {}", member.node, member.address, member.trouble)?;

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use blockraft::certificates::CertificateError;
-use blockraft_client::{ConnectError, GraphError, LoadError, Unavailable};
+use blockraft_blocks::error_kind;
+use blockraft_client::{BucketError, ConnectError, ErrorKind, GraphError, LoadError, Unavailable};
 use blockraft_transport_quic::pki::authority::IssueError;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 
@@ -48,17 +49,28 @@ pub(crate) struct Failure {
     pub(crate) message: String,
     /// What the user can do next.
     pub(crate) hint: Option<String>,
+    /// The cause, if members were reached and none carried out the request in time.
+    pub(crate) timeout: Option<Unavailable>,
 }
 
 impl Failure {
+    pub(crate) fn new(exit: Exit, message: impl Into<String>) -> Self {
+        Self { exit, message: message.into(), hint: None, timeout: None }
+    }
+
+    /// Records the error that the message describes.
+    pub(crate) fn caused_by(self, error: &(dyn Error + 'static)) -> Self {
+        Self { timeout: timeout_behind(error).cloned(), ..self }
+    }
+
     /// A failed attempt, with all causes of the error.
     pub(crate) fn failed(attempt: impl fmt::Display, error: &(dyn Error + 'static)) -> Self {
-        Self { exit: Exit::Failed, message: format!("{attempt}: {}", causes(error)), hint: None }
+        Self::new(Exit::Failed, format!("{attempt}: {}", causes(error))).caused_by(error)
     }
 
     /// Contradictory arguments.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
-        Self { exit: Exit::Usage, message: message.into(), hint: None }
+        Self::new(Exit::Usage, message)
     }
 
     pub(crate) fn hint(self, hint: impl Into<String>) -> Self {
@@ -115,8 +127,15 @@ impl Failure {
     }
 }
 
-/// How the text of an [`Unavailable`] begins if members were reached. Errors wrap it transparently, which hides its type.
-pub(crate) const TIMED_OUT: &str = "no member did it in time";
+/// The cause of `error`, if members were reached and none carried out the request in time.
+pub(crate) fn timeout_behind<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a Unavailable> {
+    let unavailable = error_kind::causes(error).find_map(|cause| match cause.downcast_ref() {
+        // All other errors have it as their source.
+        Some(BucketError::Unavailable(unavailable)) => Some(unavailable),
+        _ => cause.downcast_ref(),
+    });
+    unavailable.filter(|unavailable| unavailable.kind() != ErrorKind::Unreachable)
+}
 
 /// The exit code for a request that the cluster didn't carry out in time.
 pub(crate) fn of_unavailable(unavailable: &Unavailable) -> Exit {

@@ -98,6 +98,7 @@ impl Keeping {
                 output.remark(expiry::told(root, deadline));
             }
             if let Some(Err(error)) = pinned {
+                output.note_cause(&error);
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
                 if let GraphError::Incomplete { .. } = error {
                     output.remark(
@@ -143,10 +144,10 @@ async fn publish(
         _ => {
             let reason = if pinned == Exit::Done { "it takes a single complete root" } else { "its root isn't pinned" };
             let message = format!("the reference {} wasn't changed: {reason}", escaped(name));
-            Failure { exit: Exit::Failed, message, hint: None }
+            Failure::new(Exit::Failed, message)
         }
     };
-    output.complain(&failure.message);
+    output.complain_of(&failure);
     failure.exit
 }
 

@@ -21,10 +21,9 @@ pub(crate) fn read(path: &Path) -> Result<PrivateKey, Failure> {
         false => File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)),
     };
     read.map_err(|error| Failure::failed(format_args!("reading {}", path.display()), &error))?;
-    PrivateKey::new(bytes).filter(|key| !key.expose().is_empty()).ok_or_else(|| Failure {
-        exit: Exit::Failed,
-        message: format!("{} holds no private key", path.display()),
-        hint: Some("use the file of `blockraft key export` or `ipfs key export`, or PEM".to_owned()),
+    PrivateKey::new(bytes).filter(|key| !key.expose().is_empty()).ok_or_else(|| {
+        Failure::new(Exit::Failed, format!("{} holds no private key", path.display()))
+            .hint("use the file of `blockraft key export` or `ipfs key export`, or PEM")
     })
 }
 

@@ -8,14 +8,14 @@ use blockraft_health::Verdict;
 use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, TIMED_OUT};
+use crate::exit::{Exit, Failure};
 use crate::output::Output;
 
 /// Passes on the end of a command. If the cluster accepts no writes, the last error says why, and what to do.
 pub(crate) async fn explain(ended: Result<Exit, Failure>, output: &Output) -> Result<Exit, Failure> {
     let (exit, has_timed_out) = match &ended {
         Ok(exit) => (*exit, output.has_reported_timeout()),
-        Err(failure) => (failure.exit, failure.message.contains(TIMED_OUT)),
+        Err(failure) => (failure.exit, failure.timeout.is_some()),
     };
     let is_unexplained = exit == Exit::Unknown || (exit == Exit::Failed && has_timed_out);
     let Some(config) = is_unexplained.then(ConnectionArguments::config_in_use).flatten() else { return ended };
@@ -34,15 +34,20 @@ async fn verdict(mut config: ClientConfig) -> Option<Verdict> {
 }
 
 fn explained(exit: Exit, failure: Option<Failure>, verdict: &Verdict) -> Failure {
-    let (message, hint) = failure.map_or((None, None), |failure| (Some(failure.message), failure.hint));
-    // The list that follows would blame the members that are up, since they are the ones that waited.
-    let attempt = message.map(|message| match message.split_once(TIMED_OUT) {
-        Some((attempt, _)) => format!("{attempt}{TIMED_OUT}; "),
-        None => format!("{message}; "),
-    });
+    let attempt = failure.as_ref().map(|failure| format!("{}; ", without_members(failure)));
+    let hint = failure.and_then(|failure| failure.hint);
     let message = format!("{}{}: {}", attempt.unwrap_or_default(), verdict.state.as_str(), verdict.summary());
     let hints: Vec<String> = hint.into_iter().chain(verdict.next_step.clone()).collect();
-    Failure { exit, message, hint: Some(hints.join(". ")) }
+    Failure::new(exit, message).hint(hints.join(". "))
+}
+
+/// The list of members would blame those that are up, since they are the ones that waited.
+fn without_members(failure: &Failure) -> String {
+    let Some(timeout) = &failure.timeout else { return failure.message.clone() };
+    match failure.message.split_once(&timeout.to_string()) {
+        Some((attempt, _)) => format!("{attempt}{}", timeout.outline()),
+        None => failure.message.clone(),
+    }
 }
 
 /// The user has already waited for the command's own timeout.
@@ -51,8 +56,9 @@ const VERDICT_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[cfg(test)]
 mod tests {
-    use blockraft_client::Unavailable;
     use blockraft_client::unavailable::{MemberTrouble, Trouble};
+    use blockraft_client::{BucketError, PutError, Unavailable};
+    use blockraft_files::{AccessError, AddError};
     use blockraft_health::{Observations, Verdict};
     use blockraft_types::NodeId;
 
@@ -68,5 +74,16 @@ mod tests {
         let failure = explained(Exit::Failed, Some(Failure::failed("adding x", &error)), &verdict);
         assert_eq!(failure.message, "adding x: no member did it in time; no quorum: no member responds");
         assert_eq!(failure.hint, verdict.next_step);
+    }
+
+    #[test]
+    fn a_timeout_is_known_by_its_type_and_not_by_its_words() {
+        let address = "127.0.0.1:4001".parse().unwrap();
+        let error =
+            Unavailable { members: vec![MemberTrouble { node: NodeId(1), address, trouble: Trouble::NoAnswer }] };
+        let added = AddError::from(AccessError::new("putting blocks", PutError::Unavailable(error.clone())));
+        assert!(Failure::failed("adding x", &added).timeout.is_some());
+        assert!(Failure::failed("attaching", &BucketError::Unavailable(error.clone())).timeout.is_some());
+        assert!(Failure::failed("adding x", &std::io::Error::other(error.to_string())).timeout.is_none());
     }
 }

@@ -1,5 +1,6 @@
 //! Writes results to standard output, and errors and remarks to standard error.
 
+use std::error::Error;
 use std::fmt::Display;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use blockraft_input::shown::{escaped, replace_hidden};
 use serde_json::Value;
 
-use crate::exit::{Exit, Failure, TIMED_OUT};
+use crate::exit::{Exit, Failure, timeout_behind};
 use crate::streams::Stream;
 
 /// The format of results.
@@ -60,9 +61,18 @@ impl Output {
 
     /// Reports the failure of one item among several to standard error.
     pub(crate) fn complain(&self, message: impl Display) {
-        let message = visible(message);
-        self.has_reported_timeout.fetch_or(message.contains(TIMED_OUT), Ordering::Relaxed);
-        let _nobody_reads = writeln!(Stream::Stderr, "error: {message}");
+        let _nobody_reads = writeln!(Stream::Stderr, "error: {}", visible(message));
+    }
+
+    /// Like [`complain`](Self::complain), and also notes the failure's cause. The hint isn't printed.
+    pub(crate) fn complain_of(&self, failure: &Failure) {
+        self.has_reported_timeout.fetch_or(failure.timeout.is_some(), Ordering::Relaxed);
+        self.complain(&failure.message);
+    }
+
+    /// Notes the cause of an item's failure, so that the command's last error can explain a timeout.
+    pub(crate) fn note_cause(&self, error: &(dyn Error + 'static)) {
+        self.has_reported_timeout.fetch_or(timeout_behind(error).is_some(), Ordering::Relaxed);
     }
 
     /// Whether an item has failed because no member carried out its request in time.
@@ -97,7 +107,7 @@ impl Output {
             return;
         }
         let _nobody_reads = self.stdout.flush();
-        self.complain(&failure.message);
+        self.complain_of(failure);
         if let Some(hint) = &failure.hint {
             let _nobody_reads = writeln!(Stream::Stderr, "hint: {}", visible(hint));
         }
@@ -121,7 +131,7 @@ fn visible(text: impl Display) -> String {
 
 fn unwritten(error: &io::Error) -> Failure {
     if error.kind() == io::ErrorKind::BrokenPipe {
-        return Failure { exit: Exit::ClosedPipe, message: "the output is closed".to_owned(), hint: None };
+        return Failure::new(Exit::ClosedPipe, "the output is closed");
     }
     Failure::failed("writing to standard output", error)
 }

@@ -19,7 +19,10 @@ pub(crate) fn swarm_failure(error: &SwarmError) -> Failure {
         }
         _ => None,
     };
-    Failure { exit: exit_of(error), message: escaped(causes(error)).to_string(), hint: hint.map(str::to_owned) }
+    Failure {
+        hint: hint.map(str::to_owned),
+        ..Failure::new(exit_of(error), escaped(causes(error)).to_string()).caused_by(error)
+    }
 }
 
 pub(crate) fn exit_of(error: &SwarmError) -> Exit {

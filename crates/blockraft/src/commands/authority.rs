@@ -98,7 +98,7 @@ fn check_client(folder: &AuthorityFolder, connection: &ConnectionArguments) -> R
     }
     let message = "this client's certificate was signed by the old authority (CA)".to_owned();
     let hint = "nothing was changed; give it a new one with `blockraft client renew --client DIR`".to_owned();
-    Err(Failure { exit: Exit::Failed, message, hint: Some(hint) })
+    Err(Failure::new(Exit::Failed, message).hint(hint))
 }
 
 /// Checks that every member can do without the old authority.
@@ -119,7 +119,7 @@ async fn check_members(folder: &AuthorityFolder, connection: &ConnectionArgument
     let message = format!("members need the old authority, or can't be reached: {}", failed.join("; "));
     let hint = "nothing was changed; `blockraft members renew` gives a member a certificate from the new CA, and \
         `blockraft members remove` removes a lost member";
-    Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) })
+    Err(Failure::new(Exit::Failed, message).hint(hint))
 }
 
 /// Checks that member and client accept each other without the old authority.

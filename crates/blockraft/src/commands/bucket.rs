@@ -207,7 +207,7 @@ async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Res
         Exit::Done | Exit::Absent => (Exit::Failed, "remove the pins of these blocks, then use `blockraft rm CID`"),
         exit => (exit, "repeat the command"),
     };
-    Err(Failure { exit, message: "the purge wasn't started".to_owned(), hint: Some(hint.to_owned()) })
+    Err(Failure::new(exit, "the purge wasn't started").hint(hint))
 }
 
 /// The address in one spelling, since the nodes compare addresses as texts.

@@ -58,7 +58,7 @@ async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid
         }
     }
     let message = "other clients keep changing MFS; stop them, and try again".to_owned();
-    Err(Failure { exit: Exit::Failed, message, hint: None })
+    Err(Failure::new(Exit::Failed, message))
 }
 
 const AFTER_HELP: &str = "\

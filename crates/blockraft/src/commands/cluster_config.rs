@@ -238,7 +238,7 @@ pub(crate) fn failure(error: ClusterSettingError) -> Failure {
     match error {
         ClusterSettingError::Cluster(error) => pin::failure(&error),
         ClusterSettingError::Invalid(problem) => Failure::usage(problem),
-        other => Failure { exit: Exit::Failed, message: other.to_string(), hint: None },
+        other => Failure::new(Exit::Failed, other.to_string()),
     }
 }
 

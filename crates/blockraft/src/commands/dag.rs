@@ -104,11 +104,9 @@ async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result
         let value = read(access, &root, attempt).await?;
         let steps: Vec<String> = names.iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect();
         let steps: Vec<&str> = steps.iter().map(String::as_str).collect();
-        let resolved = value.resolve(&steps).map_err(|error| Failure {
-            exit: Exit::Absent,
-            message: format!("{attempt}: {}", causes(&error)),
-            hint: None,
-        })?;
+        let resolved = value
+            .resolve(&steps)
+            .map_err(|error| Failure::new(Exit::Absent, format!("{attempt}: {}", causes(&error))))?;
         // A path that ends at a link means the linked block. The root itself is no link.
         match resolved.value.as_link() {
             Some(link) if !steps.is_empty() => {

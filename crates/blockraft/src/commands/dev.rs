@@ -80,7 +80,7 @@ async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -
             output.remark("To start the node again, press Ctrl-C and repeat this command.");
         }
     }
-    Err(Failure { exit: Exit::Failed, message: "all nodes have exited".to_owned(), hint: None })
+    Err(Failure::new(Exit::Failed, "all nodes have exited"))
 }
 
 async fn await_leader(client_dir: &Path) -> Result<(), Failure> {

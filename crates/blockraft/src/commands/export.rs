@@ -49,7 +49,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     progress.finish();
     let exported = exported.map_err(|error| match &error {
         ExportError::Write(cause) if cause.kind() == io::ErrorKind::BrokenPipe => {
-            Failure { exit: Exit::ClosedPipe, message: "the output is closed".to_owned(), hint: None }
+            Failure::new(Exit::ClosedPipe, "the output is closed")
         }
         ExportError::Record(_) => file_failure(&attempt, &error)
             .hint("the CAR output is incomplete; set TMPDIR to a directory with free space"),

@@ -87,7 +87,7 @@ fn print(entry: &Entry, content: Result<Content, OpenError>, output: &mut Output
         }
         Err(failed) => {
             let failure = file_failure(format_args!("looking at {}", escaped(&name)), &failed);
-            output.complain(&failure.message);
+            output.complain_of(&failure);
             (exit, error) = (failure.exit, Some(failure.message));
         }
     }

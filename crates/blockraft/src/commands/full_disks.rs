@@ -2,8 +2,8 @@
 //!
 //! A refusal doesn't tell whose disk is full, and a batch that fitted in part has an unknown outcome.
 
+use blockraft_client::Unavailable;
 use blockraft_health::{ProblemKind, Verdict};
-use blockraft_wire::client::RetryLaterReason;
 
 use crate::commands::status::asked::reports;
 use crate::connection::ConnectionArguments;
@@ -17,13 +17,10 @@ pub(crate) async fn explain(
     connection: &ConnectionArguments,
     output: &Output,
 ) -> Result<Exit, Failure> {
-    let is_about_room = |message: &str| {
-        let reasons = [RetryLaterReason::DiskFull, RetryLaterReason::NotEnoughCopies];
-        reasons.iter().any(|reason| message.contains(&reason.to_string()))
-    };
+    let may_lack_space = |failure: &Failure| failure.timeout.as_ref().is_some_and(Unavailable::may_lack_space);
     let exit = match &ended {
         Ok(exit @ (Exit::Failed | Exit::Unknown)) => *exit,
-        Err(failure) if failure.exit == Exit::Unknown || is_about_room(&failure.message) => failure.exit,
+        Err(failure) if failure.exit == Exit::Unknown || may_lack_space(failure) => failure.exit,
         Ok(_) | Err(_) => return ended,
     };
     let Ok(client) = connection.connect().await else { return ended };
@@ -36,7 +33,7 @@ pub(crate) async fn explain(
         return ended;
     }
     if let Err(failure) = ended {
-        output.complain(failure.message);
+        output.complain_of(&failure);
     }
     if let Some(bucket) = seen.bucket().filter(|bucket| 0 < bucket.backlog_bytes)
         && seen
@@ -52,5 +49,5 @@ pub(crate) async fn explain(
     }
     let hint = "enlarge the disk, or remove pins and run `blockraft gc --remove`, which deletes all unpinned blocks; \
         then repeat the command";
-    Err(Failure { exit, message, hint: Some(hint.to_owned()) })
+    Err(Failure::new(exit, message).hint(hint))
 }

@@ -259,7 +259,10 @@ async fn write_all(
                 continue;
             }
             Ok(None) => (Exit::Absent, "absent".to_owned()),
-            Err(GetError::Unavailable(unavailable)) => (of_unavailable(&unavailable), unavailable.to_string()),
+            Err(GetError::Unavailable(unavailable)) => {
+                output.note_cause(&unavailable);
+                (of_unavailable(&unavailable), unavailable.to_string())
+            }
             Err(error) => (Exit::Failed, causes(&error)),
         };
         reach.heard(ended);

@@ -253,7 +253,7 @@ async fn report(
         }
         Err(error) => {
             let failure = file_failure(format_args!("looking for missing blocks of {}", escaped(&source)), &error);
-            output.complain(&failure.message);
+            output.complain_of(&failure);
             (None, Some(failure.message), failure.exit)
         }
     };

@@ -98,7 +98,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     if !force && keys.iter().any(|(key, _)| *key == own) {
         let message = "this command itself uses that key, and would lock this client out".to_owned();
         let hint = "get a new key with `blockraft client renew` and try again; --force revokes the key anyway";
-        return Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) });
+        return Err(Failure::new(Exit::Failed, message).hint(hint));
     }
     let client = connection.connect().await?;
     if !force {
@@ -108,7 +108,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     if LOST_KEYS_MAX < listed.len() + keys.len() {
         let message = format!("the list has {} keys, and may have {LOST_KEYS_MAX}", listed.len());
         let hint = "use `blockraft lost-key rm` to remove keys whose certificates have expired".to_owned();
-        return Err(Failure { exit: Exit::Failed, message, hint: Some(hint) });
+        return Err(Failure::new(Exit::Failed, message).hint(hint));
     }
     let since = client.cluster_time().await.now() / 1_000;
     for (key, holder) in keys {
@@ -134,7 +134,7 @@ fn keys_of_client(ca: &Path, name: &ClientName, own: KeyFingerprint) -> Result<V
     if keys.is_empty() {
         let message = format!("{} knows no key of a client called {name}", ca.display());
         let hint = "see `blockraft client list`, or name the key's fingerprint or --certificate".to_owned();
-        return Err(Failure { exit: Exit::Failed, message, hint: Some(hint) });
+        return Err(Failure::new(Exit::Failed, message).hint(hint));
     }
     if 1 < keys.len() {
         keys.retain(|key| *key != own);
@@ -148,7 +148,7 @@ fn keys_in(file: &Path) -> Result<Vec<(KeyFingerprint, String)>, Failure> {
     // A certificate is followed by those of authorities.
     let Some(held) = held_certificates(&text).into_iter().next() else {
         let message = format!("{} has no certificate of a node or client", file.display());
-        return Err(Failure { exit: Exit::Failed, message, hint: None });
+        return Err(Failure::new(Exit::Failed, message));
     };
     Ok(vec![(held.key, holder(&held.subject))])
 }
@@ -170,7 +170,7 @@ async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Re
                 "give node {node} a new key with `blockraft members renew` and try again after 5 seconds, or \
                  remove a stolen node with `blockraft members remove {node}`; --force revokes the key anyway"
             );
-            return Err(Failure { exit: Exit::Failed, message, hint: Some(hint) });
+            return Err(Failure::new(Exit::Failed, message).hint(hint));
         }
     }
     Ok(())

@@ -57,7 +57,7 @@ fn failure(error: &ListError) -> Failure {
         _ => Exit::Failed,
     };
     let hint = Some("the printed list is incomplete".to_owned());
-    Failure { exit, message: causes(error), hint }
+    Failure { hint, ..Failure::new(exit, causes(error)).caused_by(error) }
 }
 
 const AFTER_HELP: &str = "\

@@ -214,7 +214,7 @@ async fn newest_status(client: &Client) -> Result<NodeStatus, Failure> {
 }
 
 fn nobody_says() -> Failure {
-    Failure { exit: Exit::Unreachable, message: "no node returned the member list".to_owned(), hint: None }
+    Failure::new(Exit::Unreachable, "no node returned the member list")
 }
 
 async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -296,7 +296,7 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
     let is_member = status.groups.iter().flat_map(|group| &group.members).any(|member| member.node == file.node);
     if status.cluster != file.cluster || !is_member {
         let message = format!("node {} of {} is no member of this cluster", file.node, data.display());
-        return Err(Failure { exit: Exit::Failed, message, hint: Some("nothing was changed".to_owned()) });
+        return Err(Failure::new(Exit::Failed, message).hint("nothing was changed"));
     }
     let outcome = ask(&client, connection, add(file.node, file.incarnation, address)).await?;
     let exit = told(&outcome, None, output)?;
@@ -478,7 +478,7 @@ async fn ask(
                     _ => Exit::Failed,
                 };
                 let message = format!("changing the members: {}", causes(&error));
-                return Err(Failure { exit, message, hint: Some("it is safe to run the command again".to_owned()) });
+                return Err(Failure::new(exit, message).caused_by(&error).hint("it is safe to run the command again"));
             }
         }
     }

@@ -290,7 +290,7 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
             }),
         };
         is_incomplete |= matches!(changed, Err(GraphError::Incomplete { .. }));
-        let ended = print_outcome(cid, extent, changed.map_err(|error| (of_graph(&error), causes(&error))), output)?;
+        let ended = print_outcome(cid, extent, changed.map_err(|error| failure(&error)), output)?;
         reach.heard(ended);
         exit = exit.max(ended);
     }
@@ -375,7 +375,7 @@ async fn require_owner(client: &Client, owner: Option<&Owner>) -> Result<(), Fai
     if let Some(owner) = owner
         && find_owner(client, owner).await.map_err(|error| failure(&error))?.is_none()
     {
-        let absent = Failure { exit: Exit::Absent, message: format!("there is no owner {owner}"), hint: None };
+        let absent = Failure::new(Exit::Absent, format!("there is no owner {owner}"));
         return Err(absent.hint("`blockraft owner ls` lists the owners"));
     }
     Ok(())
@@ -545,7 +545,7 @@ pub(crate) async fn open_import(client: &Client) -> Result<Keeping<PinSet>, Grap
 
 /// A failed request about pins that ends the command.
 pub(crate) fn failure(error: &GraphError) -> Failure {
-    Failure { exit: of_graph(error), message: causes(error), hint: None }
+    Failure::new(of_graph(error), causes(error)).caused_by(error)
 }
 
 /// The longest name of a pin or a reference, in bytes.

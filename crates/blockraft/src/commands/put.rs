@@ -179,6 +179,9 @@ impl Total {
 
     fn complain(&mut self, put: &Put, error: &NotPut, output: &Output) -> String {
         self.failed += 1;
+        if let NotPut::Unput(error) = error {
+            output.note_cause(error);
+        }
         let (exit, message) = match error {
             NotPut::Unread(error) => (Exit::Failed, causes(error)),
             NotPut::Unput(error @ PutError::Unknown { .. }) => {

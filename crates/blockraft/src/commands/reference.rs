@@ -408,7 +408,7 @@ async fn change(
         }
     }
     let message = format!("{}: too many concurrent changes of the reference; try again", escaped(name));
-    Err(Failure { exit: Exit::Failed, message, hint: None })
+    Err(Failure::new(Exit::Failed, message))
 }
 
 async fn current(client: &Client, name: &str) -> Result<Option<Cid>, Failure> {
@@ -421,7 +421,7 @@ async fn differs(client: &Client, name: &str) -> Result<Failure, Failure> {
         Some(cid) => format!("{} wasn't changed: its CID is {cid}", escaped(name)),
         None => format!("{} wasn't changed: it doesn't exist", escaped(name)),
     };
-    Ok(Failure { exit: Exit::Failed, message, hint: None })
+    Ok(Failure::new(Exit::Failed, message))
 }
 
 fn failed(name: &str, error: &GraphError) -> Failure {
@@ -431,7 +431,7 @@ fn failed(name: &str, error: &GraphError) -> Failure {
 }
 
 fn absent(name: &str) -> Failure {
-    Failure { exit: Exit::Absent, message: format!("there is no reference {}", escaped(name)), hint: None }
+    Failure::new(Exit::Absent, format!("there is no reference {}", escaped(name)))
 }
 
 fn object(name: &str, setting: &Setting) -> Value {

@@ -107,7 +107,7 @@ fn check(path: &Path, moved: &Whereabouts) -> Result<DataDir, Failure> {
             path.display(),
             known.join(", ")
         );
-        return Err(Failure { exit: Exit::Failed, message, hint: Some("leave that node out".to_owned()) });
+        return Err(Failure::new(Exit::Failed, message).hint("leave that node out"));
     }
     open()
 }

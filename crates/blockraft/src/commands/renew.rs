@@ -102,7 +102,7 @@ async fn ask_incarnation(
     let mut statuses = answers.into_iter().filter_map(|(_, status)| status.ok());
     let found = statuses.find(|status| status.node == node && status.cluster == folder.birth.cluster);
     let message = format!("node {node} doesn't answer, or is no member of the authority's cluster");
-    found.map(|status| status.incarnation).ok_or(Failure { exit: Exit::Failed, message, hint: None })
+    found.map(|status| status.incarnation).ok_or(Failure::new(Exit::Failed, message))
 }
 
 const AFTER_HELP: &str = "\

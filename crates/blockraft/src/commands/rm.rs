@@ -37,6 +37,7 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
             Ok(DeleteOutcome::Deleted) => (Exit::Done, "deleted", None),
             Ok(DeleteOutcome::Absent) => (Exit::Done, "absent", None),
             Err(error) => {
+                output.note_cause(&error);
                 let ended = match &error {
                     DeleteError::Unknown { .. } => Exit::Unknown,
                     DeleteError::Unavailable(unavailable) => of_unavailable(unavailable),

@@ -84,7 +84,7 @@ impl Start {
             // A second start with --new must not hide that the first directory is gone, so --new never serves an old one.
             Some(data_dir) if arguments.new && data_dir.symlink_metadata().is_ok() && !is_empty_folder(&data_dir) => {
                 let message = format!("{} exists already; nothing was changed", data_dir.display());
-                return Err(Failure { exit: Exit::Failed, message, hint: Some(SERVE_AGAIN.to_owned()) });
+                return Err(Failure::new(Exit::Failed, message).hint(SERVE_AGAIN));
             }
             Some(data_dir) if arguments.new => (data_dir, WhenMissing::FormLoneNode),
             Some(data_dir) => (data_dir, WhenMissing::Refuse),

@@ -63,6 +63,7 @@ pub(super) async fn look(
             Ok(Some(length)) => (Exit::Done, Some(length), None),
             Ok(None) => (Exit::Absent, None, None),
             Err(StatError::Unavailable(unavailable)) => {
+                output.note_cause(&unavailable);
                 (of_unavailable(&unavailable), None, Some(unavailable.to_string()))
             }
             Err(error) => (Exit::Failed, None, Some(causes(&error))),

@@ -176,7 +176,7 @@ async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Fai
 }
 
 fn failure(error: HttpTokenError) -> Failure {
-    let failed = Failure { exit: Exit::Failed, message: error.to_string(), hint: None };
+    let failed = Failure::new(Exit::Failed, error.to_string());
     match error {
         HttpTokenError::Cluster(error) => pin::failure(&error),
         HttpTokenError::Exists(name) => {

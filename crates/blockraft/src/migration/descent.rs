@@ -129,7 +129,7 @@ impl<'a> Descent<'a> {
                 Err(Miss::AllGone(reason)) => {
                     let message = format!("fetching block {cid}: {reason}");
                     let hint = "fix that, and repeat the command: it continues where it stopped";
-                    return Err(Failure { exit: Exit::Failed, message, hint: None }.hint(hint).into());
+                    return Err(Failure::new(Exit::Failed, message).hint(hint).into());
                 }
             }
         }

@@ -80,11 +80,7 @@ fn find(path: &Path) -> Result<PathBuf, Failure> {
     let told = escaped(path.display()).to_string();
     let folders = [path.to_owned(), path.join("blocks")];
     let Some(folder) = folders.into_iter().find(|folder| folder.join("SHARDING").is_file()) else {
-        let failure = Failure {
-            exit: Exit::Failed,
-            message: format!("{told} holds no blocks of Kubo: a file SHARDING is missing"),
-            hint: None,
-        };
+        let failure = Failure::new(Exit::Failed, format!("{told} holds no blocks of Kubo: a file SHARDING is missing"));
         return Err(failure.hint(
             "name Kubo's repository, such as ~/.ipfs, or the address of a running Kubo, such as http://127.0.0.1:5001; repositories in another format than flatfs need a running Kubo",
         ));
@@ -93,7 +89,7 @@ fn find(path: &Path) -> Result<PathBuf, Failure> {
         .map_err(|error| Failure::failed(format_args!("reading {told}/SHARDING"), &error))?;
     if !sharding.trim().starts_with("/repo/flatfs/shard/v1/") {
         let message = format!("{told} has blocks in an unknown format: {}", escaped(sharding.trim()));
-        return Err(Failure { exit: Exit::Failed, message, hint: None }
+        return Err(Failure::new(Exit::Failed, message)
             .hint("start Kubo with `ipfs daemon`, and import from its address: --from http://127.0.0.1:5001"));
     }
     Ok(folder)

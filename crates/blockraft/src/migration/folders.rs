@@ -10,7 +10,7 @@ use blockraft_files::{BlockAccess, EntryKind, list};
 use futures::TryStreamExt;
 
 use crate::commands::pin::failure;
-use crate::exit::{Failure, causes};
+use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{Carrier, Effect};
 
 /// The result of a merge.
@@ -19,7 +19,7 @@ pub(super) struct Merged {
     /// The entries that were brought in, each with all that is below.
     pub(super) added: u64,
     /// The entries that stayed behind, each with the reason.
-    pub(super) failed: Vec<(String, String)>,
+    pub(super) failed: Vec<(String, Failure)>,
     /// Why this client can't change the folders at all.
     pub(super) barred: Option<GraphError>,
 }
@@ -39,7 +39,7 @@ enum Taken {
     Present,
     /// The cluster has a folder at the path, and the entries are merged.
     ByEntries,
-    Failed(String),
+    Failed(Failure),
 }
 
 /// The caller has an import open, and `blocks` has all blocks below `theirs` that Kubo has. A dry run publishes nothing.
@@ -62,7 +62,9 @@ pub(super) async fn merge(carrier: &Carrier<'_>, blocks: &dyn BlockAccess, their
                 item.is_whole = false;
                 ahead.push(batch);
             }
-            (Err(error), [item], _) => merged.failed.push((item.path.to_string(), reason_of(&error))),
+            (Err(error), [item], _) => {
+                merged.failed.push((item.path.to_string(), Failure::new(Exit::Failed, reason_of(&error))));
+            }
             (Err(_), ..) => {
                 let second = batch.split_off(batch.len() / 2);
                 ahead.extend([second, batch]);
@@ -87,7 +89,7 @@ impl Merged {
                 });
                 match items.try_collect().await {
                     Ok(items) => return items,
-                    Err(error) => self.failed.push((path.to_string(), causes(&error))),
+                    Err(error) => self.failed.push((path.to_string(), failed(&error))),
                 }
             }
         }
@@ -108,7 +110,7 @@ async fn take(
         };
         let (mut draft, mut taken) = (Draft::new(blocks, before.clone()), Vec::new());
         for item in batch {
-            taken.push(place(blocks, &mut draft, item).await.unwrap_or_else(|error| Taken::Failed(causes(&error))));
+            taken.push(place(blocks, &mut draft, item).await.unwrap_or_else(|error| Taken::Failed(failed(&error))));
         }
         let stored = draft.store().await.map_err(|error| Failure::failed("storing the merged folders", &error))?;
         if carrier.effect == Effect::DryRun || before.as_ref() == Some(&stored.root) {
@@ -126,9 +128,9 @@ async fn place<'a>(blocks: &'a dyn BlockAccess, draft: &mut Draft<'a>, item: &It
     let (Item { path, cid, is_whole }, theirs) = (item, Stat::read(blocks, &item.cid).await?);
     match draft.stat(path).await {
         Ok(ours) if ours.cid == theirs.cid => Ok(Taken::Present),
-        Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => {
-            Ok(Taken::Failed("the cluster has other content there; move that away, and repeat".to_owned()))
-        }
+        Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => Ok(Taken::Failed(
+            Failure::new(Exit::Failed, "the cluster has other content there; move that away, and repeat"),
+        )),
         Ok(ours) if path.names().is_empty() && ours.links == 0 && *is_whole => {
             *draft = Draft::new(blocks, Some(cid.clone()));
             Ok(Taken::Added(EntryKind::Folder))
@@ -150,6 +152,11 @@ async fn place<'a>(blocks: &'a dyn BlockAccess, draft: &mut Draft<'a>, item: &It
         }
         Err(error) => Err(error),
     }
+}
+
+/// The failure of one entry.
+fn failed(error: &(dyn std::error::Error + 'static)) -> Failure {
+    Failure::new(Exit::Failed, causes(error)).caused_by(error)
 }
 
 /// The root in the text of an incomplete pin would mean nothing to the reader.

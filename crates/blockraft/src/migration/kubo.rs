@@ -283,8 +283,10 @@ impl Move<'_> {
             return Ok(Exit::Done);
         }
         self.carrier.progress.suspend(|| {
-            for (path, reason) in &failed {
-                output.complain(format_args!("{} of `ipfs files` {fate}: {}", escaped(path), escaped(reason)));
+            for (path, failure) in &failed {
+                let message = format!("{} of `ipfs files` {fate}: {}", escaped(path), escaped(&failure.message));
+                output
+                    .complain_of(&Failure { timeout: failure.timeout.clone(), ..Failure::new(failure.exit, message) });
             }
             if effect == Effect::Move {
                 let failed = failed.len();
@@ -316,7 +318,7 @@ impl Move<'_> {
         let mut merged = merge(self.carrier, &Preview { client, sources: &self.descent.sources }, root).await?;
         // Only real pins narrow missing blocks down to their paths.
         if let Some(Outcome::Failed(reason)) = fetched {
-            merged.failed.push(("a part".to_owned(), reason));
+            merged.failed.push(("a part".to_owned(), Failure::new(Exit::Failed, reason)));
         }
         Ok(merged)
     }

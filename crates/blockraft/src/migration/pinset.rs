@@ -71,7 +71,7 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
     if !has_pin {
         let cause = first_flaw.unwrap_or_else(|| "it contains no JSON object with a CID".to_owned());
         let message = format!("{attempt}: no pins could be read: {cause}");
-        let failure = Failure { exit: Exit::Failed, message, hint: None };
+        let failure = Failure::new(Exit::Failed, message);
         return Err(failure.hint("--pinset takes the output of `ipfs-cluster-service state export`, uncompressed"));
     }
     if let Some(line) = banner_end {

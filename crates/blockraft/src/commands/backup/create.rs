@@ -85,7 +85,7 @@ pub(super) async fn run(
     );
     let hint = "`blockraft scrub` lists their pins and how to repair them; `backup restore --accept-data-loss` restores \
         all other blocks";
-    Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) })
+    Err(Failure::new(Exit::Failed, message).hint(hint))
 }
 
 const AFTER_HELP: &str = "\

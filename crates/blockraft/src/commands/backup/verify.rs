@@ -66,7 +66,7 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
     };
     let is_of_cluster = repository.is_cluster_folder().await.map_err(|error| target.failure(&error))?;
     let hint = if is_of_cluster { OF_A_CLUSTER.to_owned() } else { hint };
-    Err(Failure { exit: Exit::Failed, message, hint: Some(hint) })
+    Err(Failure::new(Exit::Failed, message).hint(hint))
 }
 
 const OF_A_CLUSTER: &str = "\

@@ -36,7 +36,10 @@ pub(super) fn failure(attempt: &str, error: &BucketError) -> Failure {
         }
         _ => (Exit::Failed, None),
     };
-    Failure { exit, message: format!("{attempt}: {}", escaped(error)), hint: hint.map(str::to_owned) }
+    Failure {
+        hint: hint.map(str::to_owned),
+        ..Failure::new(exit, format!("{attempt}: {}", escaped(error))).caused_by(error)
+    }
 }
 
 pub(super) const LOST_BUCKET: &str = "only if the current bucket is permanently lost: `blockraft bucket move TARGET \

@@ -75,12 +75,12 @@ impl Work {
                 State::UnderWay => {}
                 State::Done if self == Self::Checkpoint && 0 < now.damaged_packs => {
                     let message = format!("the checkpoint is stored, but needs damaged packs: {}", now.damaged_packs);
-                    return Err(Failure { exit: Exit::Failed, message, hint: Some(DAMAGE_CURE.to_owned()) });
+                    return Err(Failure::new(Exit::Failed, message).hint(DAMAGE_CURE));
                 }
                 State::Done => return Ok(()),
                 State::Ended(why) => {
                     let hint = Some("see `blockraft bucket status`".to_owned());
-                    return Err(Failure { exit: Exit::Failed, message: format!("{attempt}: {why}"), hint });
+                    return Err(Failure { hint, ..Failure::new(Exit::Failed, format!("{attempt}: {why}")) });
                 }
             }
             let progress = self.progress(&now);

@@ -89,8 +89,8 @@ fn check_unchanged(dir: &Path, key: &str, port: u16) -> Result<(), Failure> {
     }
 }
 
-const fn refusal(message: String) -> Failure {
-    Failure { exit: Exit::Failed, message, hint: None }
+fn refusal(message: String) -> Failure {
+    Failure::new(Exit::Failed, message)
 }
 
 const NODES: usize = 3;

@@ -97,7 +97,7 @@ impl NodeProcess {
         let is_removed = self.child.wait().await.is_ok_and(|status| status.code() == Some(Exit::Removed.code().into()));
         let hint =
             format!("the node's HTTP ports and other settings are in {}/blockraft.toml", self.data_dir.display());
-        Failure { exit: if is_removed { Exit::Removed } else { Exit::Failed }, message, hint: Some(hint) }
+        Failure::new(if is_removed { Exit::Removed } else { Exit::Failed }, message).hint(hint)
     }
 
     /// The last lines that this process has logged, after a line break.

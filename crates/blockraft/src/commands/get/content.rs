@@ -57,7 +57,7 @@ pub(super) async fn write(
         if failure.exit == Exit::Unreachable || is_disk_unusable(&error) {
             return Err(error);
         }
-        progress.suspend(|| output.complain(&failure.message));
+        progress.suspend(|| output.complain_of(&failure));
         (skipped, exit, hint) = (skipped + 1, exit.max(failure.exit), hint.take().or(failure.hint));
         Ok(())
     };
@@ -81,9 +81,8 @@ pub(super) async fn write(
     if 0 < skipped {
         let noun = if skipped == 1 { "entry" } else { "entries" };
         return Err(Failure {
-            exit,
-            message: format!("{} is incomplete: {skipped} {noun} failed", escaped(&to)),
             hint,
+            ..Failure::new(exit, format!("{} is incomplete: {skipped} {noun} failed", escaped(&to)))
         });
     }
     match output.format() {

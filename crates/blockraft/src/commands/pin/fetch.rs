@@ -46,7 +46,7 @@ pub(super) async fn add(
             Ok(FetchOrder::Needless(outcome)) => Ok(word_of(outcome)),
             Err(error) => {
                 reach.heard(exit_of(&error));
-                Err((exit_of(&error), causes(&error)))
+                Err(Failure::new(exit_of(&error), causes(&error)).caused_by(&error))
             }
         };
         notice.unfinished.set(placed.len());
@@ -59,8 +59,10 @@ pub(super) async fn add(
     while let Some((cid, ended)) = ends.next().await {
         let is_lost = ended.as_ref().is_err_and(|error| exit_of(error) == Exit::Unreachable);
         let result = ended.map(|()| word_of(PinOutcome::Pinned)).map_err(|error| match error {
-            SwarmError::Unfetched { .. } => (exit_of(&error), causes(&error)),
-            error => (Exit::Unknown, format!("the fetch continues, but can't be followed: {}", causes(&error))),
+            SwarmError::Unfetched { .. } => Failure::new(exit_of(&error), causes(&error)),
+            error => {
+                Failure::new(Exit::Unknown, format!("the fetch continues, but can't be followed: {}", causes(&error)))
+            }
         });
         watch.notice.unfinished.set(watch.notice.unfinished.get().saturating_sub(1));
         let mut printed = Ok(Exit::Done);

@@ -12,19 +12,20 @@ use crate::output::{Format, Output};
 pub(super) fn print_outcome(
     cid: &Cid,
     extent: PinExtent,
-    result: Result<&str, (Exit, String)>,
+    result: Result<&str, Failure>,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let (word, exit, error) = match result {
         Ok(word) => (word, Exit::Done, None),
-        Err((exit, error)) => (if exit == Exit::Unknown { "unknown" } else { "failed" }, exit, Some(error)),
-    };
-    if let Some(error) = &error {
-        output.complain(format_args!("{cid}: {}", escaped(error)));
-        if output.format() == Format::Text {
-            return Ok(exit);
+        Err(failure) => {
+            let (exit, error) = (failure.exit, failure.message.clone());
+            output.complain_of(&Failure { message: format!("{cid}: {}", escaped(&error)), ..failure });
+            if output.format() == Format::Text {
+                return Ok(exit);
+            }
+            (if exit == Exit::Unknown { "unknown" } else { "failed" }, exit, Some(error))
         }
-    }
+    };
     output.line(
         format_args!("{cid}  {word}"),
         || json!({ "cid": cid.to_string(), "type": extent_name(extent), "outcome": word, "error": error }),

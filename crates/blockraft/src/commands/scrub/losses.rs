@@ -135,7 +135,7 @@ impl Losses {
             return Ok(());
         }
         let message = format!("the search ended after {STEPS_MAX} blocks, pins and references");
-        Err(Failure { exit: Exit::Failed, message, hint: None })
+        Err(Failure::new(Exit::Failed, message))
     }
 }
 
