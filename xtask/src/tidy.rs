@@ -2,6 +2,7 @@
 //!
 //! Every check is a pure function over the tree of files, with a test that shows a failure.
 
+mod absence;
 mod banned;
 mod determinism;
 mod finding;
@@ -46,7 +47,7 @@ impl Tidy {
 }
 
 fn findings(tree: &Tree) -> Vec<Finding> {
-    let checks: [fn(&Tree) -> Vec<Finding>; 14] = [
+    let checks: [fn(&Tree) -> Vec<Finding>; 15] = [
         manifests::check,
         publishing::check,
         guides::check,
@@ -54,6 +55,7 @@ fn findings(tree: &Tree) -> Vec<Finding> {
         shapes::check,
         words::check,
         proofs::check,
+        absence::check,
         banned::check,
         determinism::check,
         links::check,

@@ -27,7 +27,7 @@ pub(crate) struct Folder {
 
 impl Folder {
     pub(crate) fn create(root: &Path) -> Result<(), ObjectError> {
-        if root.exists() {
+        if root.try_exists().map_err(|error| Site::Folder(root.to_owned()).explain("create", "", &error))? {
             return Ok(());
         }
         create_private(root).map_err(|error| match error.kind() {

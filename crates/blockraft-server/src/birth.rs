@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::data_dir::{MemberEntry, hex};
+use crate::file_access::with_owner;
 
 /// A cluster at its formation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +57,8 @@ impl Birth {
     /// See [`BirthError`].
     pub fn read(dir: &Path) -> Result<Self, BirthError> {
         let path = dir.join("cluster.toml");
-        let text = fs::read_to_string(&path).map_err(|source| BirthError::Io { path: path.clone(), source })?;
+        let text = fs::read_to_string(&path)
+            .map_err(|source| BirthError::Io { path: path.clone(), source: with_owner(&path, source) })?;
         toml::from_str(&text).map_err(|source| BirthError::Malformed { path, source: Box::new(source) })
     }
 

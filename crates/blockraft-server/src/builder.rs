@@ -1,6 +1,7 @@
 //! The options of a server, and its start.
 
 use core::fmt;
+use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use crate::cluster_settings::reporter::Listeners;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::denylist_file::DenylistFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
+use crate::file_access::is_absent;
 use crate::formation::plan::ClusterPlan;
 use crate::formation::volume::Volume;
 use crate::formation::waiting;
@@ -250,7 +252,10 @@ impl ServerBuilder {
 
     /// Finds the data directory, unless the start is to create one, and reads the settings.
     fn load(&self) -> Result<(Option<PathBuf>, Loaded), ServerError> {
-        let found = location::find(&self.dir).or_kind(ErrorKind::Configuration)?;
+        let found = location::find(&self.dir).map_err(|error| {
+            let kind = if error.is::<io::Error>() { ErrorKind::Storage } else { ErrorKind::Configuration };
+            kind.because(error)
+        })?;
         let file = match &self.settings_file {
             Some(file) => Some(file.clone()),
             None => location::settings_file(found.as_ref().unwrap_or(&self.dir)).or_kind(ErrorKind::Configuration)?,
@@ -273,7 +278,7 @@ impl ServerBuilder {
         // Kubo uses this file without a setting, so its users expect a private network.
         let directories = [file.as_deref().and_then(Path::parent), found.as_deref(), Some(self.dir.as_path())];
         if loaded.beside.swarm.as_ref().is_some_and(SwarmSettings::is_public)
-            && let Some(key) = directories.iter().flatten().map(|dir| dir.join("swarm.key")).find(|key| key.exists())
+            && let Some(key) = directories.iter().flatten().map(|dir| dir.join("swarm.key")).find(|key| !is_absent(key))
         {
             let advice = "any peer can connect until you set swarm_key_file to this file";
             warn!(file = %key.display(), advice, "swarm_key_ignored");

@@ -19,7 +19,7 @@ use thiserror::Error;
 
 use crate::birth::{Birth, BirthError};
 use crate::data_dir::{DataDirError, NODE_CERTIFICATE, NODE_KEY, NodeFile};
-use crate::{durable_file, whereabouts};
+use crate::{durable_file, file_access, whereabouts};
 
 /// The folder that `init` made, with the authority's key.
 #[derive(Debug)]
@@ -360,7 +360,7 @@ impl AuthorityFolder {
                 text += &held.pem;
             }
         }
-        fs::create_dir_all(self.path.join(ISSUED))
+        file_access::create_subdirectory(&self.path, ISSUED)
             .and_then(|()| durable_file::replace(&path, text.as_bytes()))
             .map_err(|source| CertificateError::Io { attempt: "writing", path, source })
     }

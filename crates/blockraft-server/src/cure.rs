@@ -12,6 +12,7 @@ use blockraft_transport_quic::pki::files::ReadSecretError;
 
 use crate::data_dir::DataDirError;
 use crate::error::CatalogDamage;
+use crate::file_access::is_directory;
 
 /// The cure for the damage that stopped a server; `None` for other errors.
 #[doc(hidden)]
@@ -32,7 +33,7 @@ fn of_cause(cause: &(dyn Error + 'static)) -> Option<&'static str> {
     }
     let is_of_identity = match cause.downcast_ref() {
         Some(DataDirError::Malformed { .. } | DataDirError::Contradiction { .. }) => true,
-        Some(DataDirError::Missing { path }) => path.join("catalog").is_dir(),
+        Some(DataDirError::Missing { path }) => is_directory(&path.join("catalog")).unwrap_or(true),
         Some(DataDirError::Io { source, .. } | DataDirError::Secret(ReadSecretError::Io { source, .. })) => {
             matches!(source.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData)
         }

@@ -41,6 +41,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::durable_file;
+use crate::file_access::{check_owner, is_absent, with_owner};
 
 /// An opened data directory, locked until the value is dropped.
 #[derive(Debug)]
@@ -233,7 +234,11 @@ impl DataDir {
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
         let identity = read_identity(path)?;
         let lock_path = path.join("LOCK");
-        let failed = |source| DataDirError::Io { attempt: "locking", path: lock_path.clone(), source };
+        let failed = |source| DataDirError::Io {
+            attempt: "locking",
+            path: lock_path.clone(),
+            source: with_owner(&lock_path, source),
+        };
         // Network file systems lock only files that are open for writing.
         let lock = File::options().read(true).write(true).open(&lock_path).map_err(failed)?;
         lock.try_lock().map_err(|error| match error {
@@ -247,10 +252,17 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), identity, credentials, reset_key, lock })
     }
 
-    /// Whether a formatted directory is at `path`.
+    /// As [`open`](Self::open), for a command that opens the stores of a stopped node, which creates files.
+    pub(crate) fn open_as_owner(path: &Path) -> Result<Self, DataDirError> {
+        let directory = Self::open(path)?;
+        check_owner(path).map_err(|source| DataDirError::Io { attempt: "opening", path: path.to_owned(), source })?;
+        Ok(directory)
+    }
+
+    /// Whether a formatted directory is at `path`. One that can't be read counts, and [`open`](Self::open) says why.
     #[must_use]
     pub fn exists(path: &Path) -> bool {
-        path.join("node.toml").exists()
+        !is_absent(&path.join("node.toml"))
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -342,14 +354,15 @@ impl NodeFile {
 /// # Errors
 /// The folder has contents, or can't be made.
 pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
-    let failed = |source| DataDirError::Io { attempt: "making", path: path.to_owned(), source };
+    let failed =
+        |source| DataDirError::Io { attempt: "making", path: path.to_owned(), source: with_owner(path, source) };
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let changed = folders_with_new_names(path);
     fs::create_dir_all(parent).map_err(failed)?;
     match fs::DirBuilder::new().mode(0o700).create(path) {
         Ok(()) => {}
         Err(source) if source.kind() != io::ErrorKind::AlreadyExists => return Err(failed(source)),
-        Err(_) if is_empty_folder(path) => {
+        Err(_) if holds_only(path, &NO_CONTENTS).map_err(failed)? => {
             let mode = fs::metadata(path).map_err(failed)?.permissions().mode();
             // A mount point may belong to another user. The keys inside have permissions of their own.
             let _if_ours = fs::set_permissions(path, fs::Permissions::from_mode(mode & !0o077));
@@ -366,9 +379,24 @@ pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
 /// Whether `path` is a folder that holds nothing but `lost+found`, `blockraft.toml` and `bucket.env`.
 #[must_use]
 pub fn is_empty_folder(path: &Path) -> bool {
-    fs::read_dir(path).is_ok_and(|mut entries| {
-        entries.all(|entry| entry.is_ok_and(|entry| NO_CONTENTS.iter().any(|name| entry.file_name() == *name)))
-    })
+    holds_only(path, &NO_CONTENTS).unwrap_or(false)
+}
+
+/// Whether `path` is a directory without other entries than `names`.
+pub(crate) fn holds_only(path: &Path, names: &[&str]) -> io::Result<bool> {
+    let entries = match fs::read_dir(path) {
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+            return Ok(false);
+        }
+        entries => entries?,
+    };
+    for entry in entries {
+        let found = entry?.file_name();
+        if !names.iter().any(|name| found == *name) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// The folders that get a new name when `path` is made: its missing parents, and the nearest folder that exists.
@@ -377,7 +405,7 @@ fn folders_with_new_names(path: &Path) -> Vec<PathBuf> {
     for folder in path.ancestors().skip(1) {
         let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
         changed.push(folder.to_owned());
-        if folder.exists() {
+        if !is_absent(folder) {
             break;
         }
     }
@@ -391,7 +419,9 @@ fn read_identity(path: &Path) -> Result<NodeFile, DataDirError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return Err(DataDirError::Missing { path: path.to_owned() });
         }
-        Err(source) => return Err(DataDirError::Io { attempt: "reading", path: file, source }),
+        Err(source) => {
+            return Err(DataDirError::Io { attempt: "reading", source: with_owner(&file, source), path: file });
+        }
     };
     // The format version is checked first: this release may be unable to parse the other fields of a newer format.
     let version: Version =
@@ -462,7 +492,7 @@ pub(crate) mod hex {
 pub const FORMAT: u32 = 1;
 
 /// The folder that `mkfs` makes, and settings and keys for the first start.
-const NO_CONTENTS: [&str; 3] = ["lost+found", "blockraft.toml", "bucket.env"];
+pub(crate) const NO_CONTENTS: [&str; 3] = ["lost+found", "blockraft.toml", "bucket.env"];
 
 /// The node's certificate.
 pub(crate) const NODE_CERTIFICATE: &str = "node.pem";

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
 use crate::durable_file;
+use crate::file_access::{is_absent, is_present};
 
 const MARKER_FILE: &str = "had-denylist";
 
@@ -49,7 +50,7 @@ impl DenylistFile {
 
     /// Refuses a blank file if this node had a list before, so that a restart doesn't lift its denials.
     pub(crate) fn check_in(&self, data_dir: &Path) -> Result<(), anyhow::Error> {
-        ensure!(!(self.is_blank && data_dir.join(MARKER_FILE).exists()), self.blank_message());
+        ensure!(!(self.is_blank && is_present(&data_dir.join(MARKER_FILE))?), self.blank_message());
         Ok(())
     }
 
@@ -62,7 +63,7 @@ impl DenylistFile {
     }
 
     fn mark(&self) {
-        if let Some(marker) = self.marker.as_ref().filter(|marker| !self.is_blank && !marker.exists())
+        if let Some(marker) = self.marker.as_ref().filter(|marker| !self.is_blank && is_absent(marker))
             && let Err(error) = durable_file::replace(marker, b"")
         {
             debug!(%error, "denylist_marker_not_written");

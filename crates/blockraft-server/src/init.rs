@@ -17,6 +17,7 @@ use thiserror::Error;
 use crate::address::{ip_of, is_one_host, listening_for};
 use crate::birth::Birth;
 use crate::data_dir::{DataDir, DataDirError, FORMAT, MemberEntry, NodeFile, make_new};
+use crate::file_access::is_present;
 use crate::whereabouts::{self, Whereabouts};
 
 /// The options of `init`.
@@ -137,7 +138,8 @@ pub(crate) fn form_with(
         })
         .collect();
 
-    if 1 < members.len() && dir.join("blockraft.toml").exists() {
+    let unreadable = |source| DataDirError::Io { attempt: "reading", path: dir.clone(), source };
+    if 1 < members.len() && is_present(&dir.join("blockraft.toml")).map_err(unreadable)? {
         // Only a lone node reads the settings beside its data directory.
         return Err(DataDirError::Exists { path: dir.join("blockraft.toml") }.into());
     }

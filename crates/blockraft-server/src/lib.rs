@@ -78,6 +78,7 @@ mod denylist_file;
 mod durable_file;
 mod error;
 mod expiry_pause;
+mod file_access;
 mod folders;
 mod formation;
 mod http_server;

@@ -10,19 +10,22 @@ use rand::random_range;
 use tracing::info;
 
 use crate::data_dir::{DataDir, UNFINISHED_RESTORE, UNFORMED_RESTORE};
+use crate::file_access::{is_absent, is_present};
 use crate::init::{self, InitOptions, lone_data_dir};
 
 /// The data directory: `folder` itself, or the only one inside.
 pub(crate) fn find(folder: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
     let lone = lone_data_dir(folder);
-    if [folder.join(UNFORMED_RESTORE), folder.join(UNFINISHED_RESTORE), lone.join(UNFINISHED_RESTORE)]
-        .iter()
-        .any(|path| path.exists())
-    {
-        bail!("{} holds an unfinished restore; repeat `blockraft backup restore`", folder.display());
+    for marker in [folder.join(UNFORMED_RESTORE), folder.join(UNFINISHED_RESTORE), lone.join(UNFINISHED_RESTORE)] {
+        if is_present(&marker).with_context(|| format!("reading {}", folder.display()))? {
+            bail!("{} holds an unfinished restore; repeat `blockraft backup restore`", folder.display());
+        }
     }
     let found =
         [folder.to_owned(), lone.clone(), folder.join(ON_VOLUME)].into_iter().find(|path| DataDir::exists(path));
+    if let Some(found) = &found {
+        is_present(&found.join("node.toml")).with_context(|| format!("reading {}", found.display()))?;
+    }
     if found.as_ref() == Some(&lone) && !is_lone(&lone) {
         bail!("{} holds several members; name one with --data", folder.display());
     }
@@ -59,11 +62,11 @@ pub(crate) fn ignored_settings_files(dir: &Path, used: Option<&Path>) -> Vec<Pat
 
 /// The distinct files called `name` in `dir` and the folders around it, the innermost first.
 ///
-/// `dir` is the data directory, or else the named folder.
+/// `dir` is the data directory, or else the named folder. A file that can't be examined counts, so that reading it fails.
 pub(crate) fn files(dir: &Path, name: &str) -> Vec<PathBuf> {
     let files =
         successors(Some(dir.components().as_path().to_owned()), |dir| around(dir)).map(|folder| folder.join(name));
-    let mut files: Vec<_> = files.filter(|file| file.symlink_metadata().is_ok()).collect();
+    let mut files: Vec<_> = files.filter(|file| file.is_symlink() || !is_absent(file)).collect();
     files.dedup_by_key(|file| file.canonicalize().ok());
     files
 }
@@ -77,7 +80,7 @@ pub(crate) fn around(dir: &Path) -> Option<PathBuf> {
 
 /// Whether the directory was formed for a lone node.
 pub(crate) fn is_lone(path: &Path) -> bool {
-    path.parent().is_some_and(|folder| lone_data_dir(folder) == path && !folder.join("node-2").exists())
+    path.parent().is_some_and(|folder| lone_data_dir(folder) == path && is_absent(&folder.join("node-2")))
 }
 
 /// Returns `address`, with a free port in place of port 0.

@@ -26,6 +26,7 @@ use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Posit
 
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
+use crate::file_access::is_present;
 use crate::formation::volume::Volume;
 use crate::rebuild::kept;
 use crate::{durable_file, expiry_pause, location, rollback_verdict};
@@ -74,7 +75,7 @@ pub fn starts_with_secret(data_dir: &Path) -> bool {
 ///
 /// The path is no data directory, a process serves the directory, or the log or catalog can't be read.
 pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
-    let directory = DataDir::open(path)?;
+    let directory = DataDir::open_as_owner(path)?;
     let genesis = directory.identity.genesis();
     let Ok(Some((stopped, log))) = before_rebuild(&directory, &genesis) else {
         return survey_present(&directory, &genesis);
@@ -90,7 +91,7 @@ pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
 ///
 /// As for [`survey`], or the bucket can't be read with the node's keys.
 pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(Backup, String)>, anyhow::Error> {
-    let Some(folder) = bucket_folder(&DataDir::open(path)?)? else { return Ok(None) };
+    let Some(folder) = bucket_folder(&DataDir::open_as_owner(path)?)? else { return Ok(None) };
     let opener = DefaultOpener::new(path);
     let mut search = Search::default();
     search.beyond = Some(reach);
@@ -171,7 +172,7 @@ pub fn is_rolled_back(path: &Path) -> Result<bool, anyhow::Error> {
 ///
 /// As for [`survey`]. The recovery can also fail, or be refused, which leaves everything unchanged.
 pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, anyhow::Error> {
-    let directory = DataDir::open(path)?;
+    let directory = DataDir::open_as_owner(path)?;
     let verdict = directory.rollback_verdict();
     let kept = rollback_verdict::read(&verdict).with_context(|| format!("reading {}", verdict.display()))?;
     if let Some(by) = kept.and_then(|kept| kept.remembered_by).filter(|by| !lost.contains(by)) {
@@ -231,14 +232,14 @@ impl LogOfRecovery {
         may_go_on: &mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>,
     ) -> Result<Self, anyhow::Error> {
         let (place, recovered) = (directory.log(), recovered(directory));
-        let damaged = if place.exists() { place } else { recovered };
+        let damaged = if is_present(&place)? { place } else { recovered };
         let opened = RocksLog::open_although(&damaged, RocksLogConfig::default(), &mut *may_go_on);
         let error = match opened {
             Err(error) if error.is_damage() => error,
             opened => return Ok(Self { log: opened.context("opening the log")?, salvaged: None }),
         };
         let salvaged = Salvaged(directory.log().with_extension("salvaging"));
-        if salvaged.0.exists() {
+        if is_present(&salvaged.0)? {
             fs::remove_dir_all(&salvaged.0).with_context(|| format!("removing {}", salvaged.0.display()))?;
         }
         let applied = BTreeMap::from([(GROUP, stopped.applied()?)]);
@@ -254,14 +255,14 @@ impl LogOfRecovery {
         drop(log);
         let Some(salvaged) = salvaged else { return Ok(()) };
         let (place, recovered) = (directory.log(), recovered(directory));
-        if recovered.exists() {
+        if is_present(&recovered)? {
             // Left over from a recovery that ended before the damaged log was moved away.
             fs::remove_dir_all(&recovered).with_context(|| format!("removing {}", recovered.display()))?;
         }
         // After this rename the recovered log is complete, and the next attempt finds it if a later step fails.
         fs::rename(&salvaged.0, &recovered).context("keeping the recovered log")?;
         let mut numbered = (1_u32..).map(|number| place.with_extension(format!("damaged-{number}")));
-        let kept = numbered.find(|kept| !kept.exists()).context("keeping the damaged log")?;
+        let kept = numbered.find(|kept| !matches!(is_present(kept), Ok(true))).context("keeping the damaged log")?;
         fs::rename(&place, &kept).with_context(|| format!("keeping the damaged log as {}", kept.display()))?;
         put_in_place(directory)
     }
@@ -270,7 +271,7 @@ impl LogOfRecovery {
 /// Finishes a recovery after an interruption between the last two steps.
 pub(crate) fn put_in_place(directory: &DataDir) -> Result<(), anyhow::Error> {
     let (place, recovered) = (directory.log(), recovered(directory));
-    if place.exists() || !recovered.exists() {
+    if is_present(&place)? || !is_present(&recovered)? {
         return Ok(());
     }
     fs::rename(&recovered, &place).context("putting the recovered log in its place")?;

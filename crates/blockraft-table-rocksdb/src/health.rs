@@ -20,7 +20,9 @@ impl Health {
     /// The health of the database in the folder `path`, with the finding of an earlier process.
     #[must_use]
     pub fn of(path: &Path) -> Self {
-        Self { path: path.to_owned(), is_damaged: path.with_extension(MARKER).exists().into() }
+        // A directory that can't be read is no evidence of damage, and opening the database reports it.
+        let is_marked = matches!(path.with_extension(MARKER).try_exists(), Ok(true));
+        Self { path: path.to_owned(), is_damaged: is_marked.into() }
     }
 
     /// The folder of the database.

@@ -42,7 +42,8 @@ pub(crate) async fn run(
         let from = &*from.to_string_lossy();
         if from.contains("://") {
             rpcs.push(rpc::Rpc::new(from)?);
-        } else if let Some(failure) = other_address(from).filter(|_| !Path::new(from).exists()) {
+        } else if let Some(failure) = other_address(from).filter(|_| !matches!(Path::new(from).try_exists(), Ok(true)))
+        {
             return Err(failure);
         } else if sources.len() == 1 && pinset.is_none() {
             return flatfs::run(carrier, Path::new(from), keys, output).await;

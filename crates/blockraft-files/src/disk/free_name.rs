@@ -25,10 +25,11 @@ fn rename_portably(copy: &Path, target: &Path) -> io::Result<()> {
     if !fs::symlink_metadata(copy)?.is_dir() && fs::hard_link(copy, target).is_ok() {
         return fs::remove_file(copy);
     }
-    if fs::symlink_metadata(target).is_ok() {
-        return Err(io::ErrorKind::AlreadyExists.into());
+    match fs::symlink_metadata(target) {
+        Ok(_) => Err(io::ErrorKind::AlreadyExists.into()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => fs::rename(copy, target),
+        Err(error) => Err(error),
     }
-    fs::rename(copy, target)
 }
 
 #[cfg(test)]

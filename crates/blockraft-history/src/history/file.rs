@@ -95,7 +95,7 @@ impl Continuation {
     /// # Errors
     /// The file exists, but can't be read.
     pub fn behind(path: &Path) -> Result<Self> {
-        if path.exists() { Ok(Self::of(&read(path)?)) } else { Ok(Self::of(&[])) }
+        if path.try_exists()? { Ok(Self::of(&read(path)?)) } else { Ok(Self::of(&[])) }
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct History {
 impl History {
     /// Continues the history in the file, if there is a file.
     pub(crate) fn open(path: PathBuf, phase: Phase) -> Result<Self> {
-        let operations: Vec<Operation> = if path.exists() { read_lines(&path)? } else { Vec::new() };
+        let operations: Vec<Operation> = if path.try_exists()? { read_lines(&path)? } else { Vec::new() };
         let clock = Clock::continued(operations.last().map_or(0, |last| last.returned + 1));
         Ok(Self { path, clock, phase: Mutex::new(phase), operations: Mutex::new(operations) })
     }

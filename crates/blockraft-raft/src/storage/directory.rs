@@ -25,7 +25,7 @@ impl Directory {
     /// Creates the directory if necessary, locks it, and removes temporary files.
     pub(crate) fn open(path: &Path, in_use: oneshot::Sender<()>) -> io::Result<Self> {
         let path = path::absolute(path)?;
-        let missing = path.ancestors().take_while(|folder| !folder.exists()).count();
+        let missing = path.ancestors().take_while(|folder| matches!(folder.try_exists(), Ok(false))).count();
         fs::create_dir_all(&path)?;
         path.ancestors().skip(1).take(missing).try_for_each(|parent| File::open(parent)?.sync_all())?;
         let lock = File::options().append(true).create(true).open(path.join("lock"))?;

@@ -33,6 +33,7 @@ use crate::data_dir::{DataDirError, NodeFile, SWARM_FOLDER, UNFINISHED_RESTORE, 
 use crate::durable_file;
 use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::expiry_pause;
+use crate::file_access::{check_owner, is_directory, is_present};
 use crate::init::{form_with, lone_data_dir};
 use crate::location::{LONE_ADDRESS, free_port};
 use crate::open_files::OpenFiles;
@@ -188,7 +189,8 @@ async fn write_blocks(
 /// Forms the node, or finds the node of an unfinished restore. Returns the lock of a directory without log and catalog.
 fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File), anyhow::Error> {
     let dir = lone_data_dir(folder);
-    if !dir.join(UNFINISHED_RESTORE).exists() {
+    check_owner(folder)?;
+    if !is_present(&dir.join(UNFINISHED_RESTORE))? {
         let address = address.clone().unwrap_or_else(|| LONE_ADDRESS.into());
         let address = ip_of(&address).map(free_port).transpose()?.map_or(address, PeerAddress::from);
         form_with(folder.to_owned(), &[address], mark)?;
@@ -204,8 +206,10 @@ fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File)
         address.as_ref().map(listening_for).is_none_or(fits),
         "the folder holds an unfinished restore for the address {formed}: use that address, or remove the folder"
     );
-    for store in ["log", "catalog", SWARM_FOLDER].map(|name| dir.join(name)).iter().filter(|store| store.exists()) {
-        fs::remove_dir_all(store).with_context(|| format!("removing {}", store.display()))?;
+    for store in ["log", "catalog", SWARM_FOLDER].map(|name| dir.join(name)) {
+        if is_present(&store)? {
+            fs::remove_dir_all(&store).with_context(|| format!("removing {}", store.display()))?;
+        }
     }
     Ok((identity, lock))
 }
@@ -213,14 +217,15 @@ fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File)
 /// Makes and marks the folder, or removes the half-formed node from a marked one.
 fn mark(folder: &Path) -> Result<(), DataDirError> {
     let marker = folder.join(UNFORMED_RESTORE);
-    if !marker.exists() {
+    let failed = |source| DataDirError::Io { attempt: "preparing", path: folder.to_owned(), source };
+    if !is_present(&marker).map_err(failed)? {
         make_new(folder)?;
     }
     let formed =
         ["node-1", "client", "ca.pem", "ca.key", "cluster.toml", "addresses.toml"].map(|name| folder.join(name));
-    let remove = |path: &Path| if path.is_dir() { fs::remove_dir_all(path) } else { durable_file::remove(path) };
+    let remove = |path: &Path| if is_directory(path)? { fs::remove_dir_all(path) } else { durable_file::remove(path) };
     let marked = File::create(marker).and_then(|_| formed.iter().try_for_each(|path| remove(path)));
-    marked.map_err(|source| DataDirError::Io { attempt: "preparing", path: folder.to_owned(), source })
+    marked.map_err(failed)
 }
 
 async fn write_catalog(

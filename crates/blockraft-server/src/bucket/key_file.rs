@@ -10,6 +10,7 @@ use blockraft_input::text;
 use blockraft_objects::{ErrorKind, ObjectError};
 use blockraft_objects_s3::S3Settings;
 
+use crate::file_access::is_absent;
 use crate::location;
 
 /// The settings in a file of the form of `bucket.env`, or else in the environment. An open store rereads the file's keys.
@@ -49,7 +50,7 @@ impl KeyFile {
     pub(crate) fn find(data_dir: &Path) -> (PathBuf, Option<String>) {
         let mut files = location::files(data_dir, KEY_FILE).into_iter();
         // Errors advise this path, and a restore refuses a folder that has a data directory.
-        let outer = location::around(data_dir).filter(|_| !data_dir.exists());
+        let outer = location::around(data_dir).filter(|_| is_absent(data_dir));
         let used = files.next().unwrap_or_else(|| outer.as_deref().unwrap_or(data_dir).join(KEY_FILE));
         let warning = files.next().map(|outer| {
             format!("{} is ignored, because {} comes first: remove one of the files", outer.display(), used.display())

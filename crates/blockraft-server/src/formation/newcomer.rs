@@ -16,7 +16,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{debug, info};
 
-use crate::data_dir::{DataDir, DataDirError, NodeFile, is_empty_folder, make_new};
+use crate::data_dir::{DataDir, DataDirError, NO_CONTENTS, NodeFile, holds_only, make_new};
+use crate::file_access::{is_absent, is_present, with_owner};
 use crate::formation::secret::ClusterSecret;
 use crate::init::{draw_reset_key, first_validity};
 use crate::location::ON_VOLUME;
@@ -34,30 +35,35 @@ pub(crate) struct Unfinished {
 impl Unfinished {
     /// Opens or makes the folder on `volume`.
     pub(crate) fn open(volume: &Path) -> Result<Self, anyhow::Error> {
-        if !volume.exists() {
+        if !is_present(volume)? {
             make_new(volume)?;
         }
         let lock = File::options().create(true).append(true).open(volume.join("LOCK"));
-        let lock = lock.with_context(|| format!("writing to {}", volume.display()))?;
+        let lock = lock
+            .map_err(|error| with_owner(&volume.join("LOCK"), error))
+            .with_context(|| format!("writing to {}", volume.display()))?;
         match lock.try_lock() {
             Err(TryLockError::WouldBlock) => bail!(DataDirError::Locked { path: volume.to_owned() }),
             locked => locked.with_context(|| format!("locking {}", volume.display()))?,
         }
         let stores = [ON_VOLUME, "node-1", "log", "catalog", "blocks"].map(|name| volume.join(name));
-        if let Some(remains) = stores.iter().find(|path| path.exists() && !is_empty_folder(path)) {
-            bail!(
-                "{} is a part of a data directory without node.toml; to replace the member, empty {}",
-                remains.display(),
-                volume.display()
-            );
+        for store in &stores {
+            if has_more_than(store, &NO_CONTENTS)? {
+                bail!(
+                    "{} is a part of a data directory without node.toml; to replace the member, empty {} except for \
+                     your settings files",
+                    store.display(),
+                    volume.display()
+                );
+            }
         }
         let path = volume.join(ON_VOLUME).with_extension("new");
-        if !path.exists() {
+        if !is_present(&path)? {
             make_new(&path)?;
         }
         let file = path.join(FILE);
         // The folder is emptied later, and this file is the first that a member writes there.
-        if !file.exists() && !file.with_extension("new").exists() && !is_empty_folder(&path) {
+        if !is_present(&file)? && !is_present(&file.with_extension("new"))? && has_more_than(&path, &NO_CONTENTS)? {
             bail!("{} wasn't made by this member, which needs that name: move the folder away", path.display());
         }
         let kept = fs::read_to_string(&file).ok().and_then(|text| text.strip_prefix(FIRST_LINE)?.trim().parse().ok());
@@ -77,9 +83,10 @@ impl Unfinished {
     ) -> Result<PathBuf, anyhow::Error> {
         // An earlier attempt may have been interrupted.
         for entry in fs::read_dir(&self.path)? {
-            match entry?.path() {
+            let entry = entry?;
+            match entry.path() {
                 kept if kept.ends_with(FILE) => {}
-                folder if folder.is_dir() => fs::remove_dir_all(folder)?,
+                folder if entry.file_type()?.is_dir() => fs::remove_dir_all(folder)?,
                 file => fs::remove_file(file)?,
             }
         }
@@ -96,10 +103,16 @@ impl Unfinished {
     }
 }
 
+/// Whether something else is at `path` than a directory with some of `names`.
+fn has_more_than(path: &Path, names: &[&str]) -> Result<bool, anyhow::Error> {
+    let reading = || format!("reading {}", path.display());
+    Ok(is_present(path)? && !holds_only(path, names).map_err(|error| with_owner(path, error)).with_context(reading)?)
+}
+
 /// Lets an admitted member ask for its own promotion until it has caught up, however long that takes.
 pub(crate) async fn become_voter(node: Node, id: NodeId, data_dir: PathBuf) {
     let file = data_dir.join(FILE);
-    if !file.exists() {
+    if is_absent(&file) {
         return;
     }
     while let Err(error) = node.promote_member(id).await {

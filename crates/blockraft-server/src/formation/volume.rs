@@ -24,6 +24,7 @@ use crate::birth::Birth;
 use crate::certificates::{ADMIN_FOLDER, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, AuthorityFolder, BIRTH, leads_back};
 use crate::data_dir::{DataDir, FORMAT, NodeFile, read_credentials};
 use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::file_access::{is_present, with_owner};
 use crate::formation::plan::ClusterPlan;
 use crate::formation::secret::ClusterSecret;
 use crate::location::{self, ON_VOLUME};
@@ -81,7 +82,9 @@ impl Volume {
         let attempt = || format!("reading {}", path.display());
         match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            text => toml::from_str(&text.with_context(attempt)?).map(Some).with_context(attempt),
+            text => toml::from_str(&text.map_err(|error| with_owner(&path, error)).with_context(attempt)?)
+                .map(Some)
+                .with_context(attempt),
         }
     }
 
@@ -130,6 +133,13 @@ impl Volume {
     /// Writes the authority of `secret` unless the volume has a later one, and returns the volume's authority.
     fn take_authority(&self, file: &NodeFile, secret: &ClusterSecret) -> Result<ClusterSecret, anyhow::Error> {
         let birth = Birth { format: FORMAT, cluster: file.cluster, members: file.members.clone() };
+        // Missing or damaged files are replaced below. Unreadable ones may hold a later CA than the secret.
+        for path in [BIRTH, AUTHORITY_CERTIFICATE, AUTHORITY_KEY].map(|name| self.0.join(name)) {
+            if is_present(&path)? {
+                let read = fs::read(&path).map_err(|error| with_owner(&path, error));
+                read.with_context(|| format!("reading {}", path.display()))?;
+            }
+        }
         let kept = AuthorityFolder::open(&self.0).ok().filter(|kept| kept.birth.cluster == file.cluster);
         if kept.as_ref().is_none_or(|kept| kept.birth != birth) {
             durable_file::replace_toml(&self.0.join(BIRTH), &birth)?;
@@ -161,14 +171,14 @@ impl Volume {
 
     fn write_client(&self, secret: &ClusterSecret, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
         let path = self.0.join(ADMIN_FOLDER);
-        if path.exists() {
+        if is_present(&path)? {
             let is_ours = ClientConfig::load(&path)?.cluster == secret.cluster();
             ensure!(is_ours, "{} belongs to another cluster: remove the folder, and restart", path.display());
             return self.save_members(addresses);
         }
         // No name that an operator would give to a client's folder.
         let unfinished = path.with_extension("blockraft-part");
-        if unfinished.exists() {
+        if is_present(&unfinished)? {
             fs::remove_dir_all(&unfinished).with_context(|| format!("removing {}", unfinished.display()))?;
         }
         ClientConfig::new(secret.cluster(), members(addresses), secret.admin()?).save(&unfinished)?;

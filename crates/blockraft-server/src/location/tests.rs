@@ -27,3 +27,14 @@ fn both_names_of_a_node_lead_to_one_settings_file_and_two_files_are_refused() {
         assert!(files().into_iter().all(|file| file.unwrap().unwrap() == own), "a link is no second file");
     }
 }
+
+#[test]
+fn a_volume_that_cannot_be_read_is_not_taken_for_an_empty_one() {
+    for name in ["node", "node-1"] {
+        let volume = tempfile::tempdir().unwrap();
+        // A link to itself stops root too.
+        symlink(name, volume.path().join(name)).unwrap();
+        let said = format!("{:#}", find(volume.path()).unwrap_err());
+        assert!(said.contains(&format!("{name}/node.toml")), "{said}");
+    }
+}

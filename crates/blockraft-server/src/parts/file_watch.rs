@@ -20,6 +20,7 @@ use tokio::time::sleep;
 
 use crate::data_dir::DataDir;
 use crate::error::{ErrorKind, ServerError};
+use crate::file_access::is_absent;
 
 #[derive(Debug)]
 pub(crate) struct FileWatch {
@@ -41,7 +42,7 @@ impl FileWatch {
         let (log, catalog) = (directory.log().join("db/CURRENT"), directory.catalog().join("CURRENT"));
         let paths = [directory.path().to_owned(), log, catalog, directory.blocks()].into_iter();
         // Custom stores lack these paths.
-        let vital = paths.flat_map(path::absolute).filter(|path| path.exists()).collect();
+        let vital = paths.flat_map(path::absolute).filter(|path| !is_absent(path)).collect();
         let blocks = path::absolute(directory.blocks()).ok().filter(|_| 0 < segments.strong_count());
         let blocks = blocks.and_then(|path| inode(&path).map(|opened| (path, opened)));
         Self { vital, blocks, segments, lacks_segments: AtomicBool::new(false) }

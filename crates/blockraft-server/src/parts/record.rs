@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::data_dir::DataDir;
 use crate::durable_file;
 use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::file_access::is_absent;
 
 /// The contents of the file. Without custom stores there is no file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -39,7 +40,7 @@ impl Record {
         if !record.used {
             record.write(directory)?;
             // Without the unused default stores, earlier releases and `blockraft recover` refuse the directory too.
-            for unused in record.custom.iter().map(|name| directory.path().join(name)).filter(|path| path.exists()) {
+            for unused in record.custom.iter().map(|name| directory.path().join(name)).filter(|path| !is_absent(path)) {
                 let removed = fs::remove_dir_all(&unused).with_context(|| format!("removing {}", unused.display()));
                 removed.or_kind(ErrorKind::Storage)?;
             }

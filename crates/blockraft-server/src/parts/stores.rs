@@ -19,6 +19,7 @@ use tracing::warn;
 
 use crate::data_dir::{DataDir, is_empty_folder};
 use crate::error::{CatalogDamage, ErrorKind, OrKind, ServerError, blocking};
+use crate::file_access::{is_absent, is_directory, is_present};
 use crate::open_files::OpenFiles;
 use crate::parts::custom::{CustomStores, Opener, Rebuild, StoreContext};
 use crate::parts::file_watch::FileWatch;
@@ -136,7 +137,7 @@ fn open_or_rebuild(
     rebuild: Rebuild,
 ) -> Result<TableAndLog, anyhow::Error> {
     let open = || open_watched(directory, files, room, config, health);
-    if fs::read(health.marker()).is_ok_and(|marker| marker == replacement::POSTPONED) {
+    if is_present(&health.marker())? && fs::read(health.marker()).is_ok_and(|marker| marker == replacement::POSTPONED) {
         health.clear()?;
     }
     if !health.is_damaged() {
@@ -166,7 +167,7 @@ fn open_or_rebuild(
 }
 
 fn seems_unmounted(folder: &Path) -> bool {
-    is_empty_folder(folder) || (folder.is_symlink() && !folder.exists())
+    is_empty_folder(folder) || (folder.is_symlink() && is_absent(folder))
 }
 
 /// Opens the default table and log, and reports damage of the catalog to `health`.
@@ -234,7 +235,9 @@ fn open_blocks(
     let options = SegmentOptions { reserve_bytes: room.reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
     let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files) {
         // The index shows that the disk is mounted.
-        Err(BlocksError::Missing { path }) if directory.blocks().join("index").is_dir() && has_peers(directory) => {
+        Err(BlocksError::Missing { path })
+            if is_directory(&directory.blocks().join("index"))? && has_peers(directory) =>
+        {
             warn!(path, "all_segments_lost");
             SegmentStore::open_bounded(directory.blocks(), options, files)
         }

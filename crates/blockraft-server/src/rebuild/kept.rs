@@ -10,6 +10,7 @@ use blockraft_table_rocksdb::Health;
 
 use crate::data_dir::{DAMAGED_CATALOG, DataDir};
 use crate::durable_file;
+use crate::file_access::{is_directory, metadata};
 
 /// The folder with the old catalog, and with the old log in `log`. It exists for as long as the rebuild takes.
 pub(crate) fn aside(directory: &Path) -> PathBuf {
@@ -50,7 +51,7 @@ pub(crate) fn put_back(directory: &DataDir) -> io::Result<()> {
 pub(crate) fn finish_return(directory: &DataDir) -> io::Result<()> {
     let (catalog, log) = (directory.catalog(), directory.log());
     let (old, spent) = (catalog.join(RETURNING), catalog.join("returned"));
-    if old.is_dir() {
+    if is_directory(&old)? {
         for_files(&catalog, |name| fs::remove_file(catalog.join(name)))?;
         for_files(&old, |name| {
             fs::hard_link(old.join(name), catalog.join(name)).or_else(|_| copy(&old, &catalog, name))
@@ -77,7 +78,9 @@ fn copy(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
 }
 
 fn for_files(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
-    for_names(folder, |name| if folder.join(name).is_file() { act(name) } else { Ok(()) })
+    for_names(folder, |name| {
+        if metadata(&folder.join(name))?.is_some_and(|found| found.is_file()) { act(name) } else { Ok(()) }
+    })
 }
 
 fn for_folders(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
@@ -92,7 +95,7 @@ fn for_names(folder: &Path, act: impl Fn(&Path) -> io::Result<()>) -> io::Result
 }
 
 fn remove_folder(folder: &Path) -> io::Result<()> {
-    if folder.is_dir() { fs::remove_dir_all(folder) } else { Ok(()) }
+    if is_directory(folder)? { fs::remove_dir_all(folder) } else { Ok(()) }
 }
 
 fn sync(path: &Path) -> io::Result<()> {

@@ -20,6 +20,7 @@ use tracing::warn;
 
 use crate::data_dir::DataDir;
 use crate::error::CatalogDamage;
+use crate::file_access::{is_absent, is_present};
 use crate::open_files::OpenFiles;
 use crate::rebuild::kept::{self, aside};
 use crate::rebuild::membership_file;
@@ -49,9 +50,12 @@ impl Source {
 ///
 /// The node runs, is rebuilding already, or has no source for a new catalog.
 pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
-    let directory = DataDir::open(path)?;
+    let directory = DataDir::open_as_owner(path)?;
     // A second request would drop the log without waiting for the node's turn.
-    ensure!(!aside(path).exists(), "a rebuild is under way: start the node, and wait for `catalog_rebuilt` in its log");
+    ensure!(
+        !is_present(&aside(path))?,
+        "a rebuild is under way: start the node, and wait for `catalog_rebuilt` in its log"
+    );
     let remembered = membership_file::read(path).context("reading the file `membership`")?;
     let log = RocksLog::open(directory.log()).context("opening the log")?.load(recover::GROUP)?;
     let log = log.context("the node has never run")?;
@@ -62,7 +66,7 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
     );
     let marker = Health::of(&directory.catalog()).marker();
     // A start clears a postponed marker, and with it the request.
-    if !marker.exists() || fs::read(&marker).is_ok_and(|marker| marker == POSTPONED) {
+    if !is_present(&marker)? || fs::read(&marker).context("reading the last request")? == POSTPONED {
         durable_file::replace(&marker, REQUESTED).context("saving the request")?;
     }
     Ok(())
@@ -70,7 +74,7 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
 
 /// Whether the marker lets the node try its catalog first: no rebuild is due, or under way.
 pub(crate) fn may_wait(directory: &DataDir, health: &Health) -> bool {
-    !aside(directory.path()).exists() && !fs::read(health.marker()).is_ok_and(|marker| marker.trim_ascii() == DUE)
+    is_absent(&aside(directory.path())) && !fs::read(health.marker()).is_ok_and(|marker| marker.trim_ascii() == DUE)
 }
 
 /// Leaves a rebuild that would cost the log to the running node, which waits for its turn. Returns whether it did.

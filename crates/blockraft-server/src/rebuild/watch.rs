@@ -13,12 +13,13 @@ use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
 use crate::cure;
+use crate::file_access::is_absent;
 use crate::rebuild::{kept, membership_file, replacement, turn};
 
 /// Ends the rebuild, if there is one, and then keeps the file `membership`: a rebuild passes through old configurations.
 pub(crate) async fn follow(node: Node, directory: PathBuf) {
     let aside = kept::aside(&directory);
-    if aside.exists() {
+    if !is_absent(&aside) {
         while timeout(PATIENCE, caught_up(&node)).await.is_err() {
             if node.status().leader().is_none() {
                 warn!(advice = NO_LEADER, "catalog_rebuild_waits_for_leader");

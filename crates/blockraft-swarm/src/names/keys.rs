@@ -93,7 +93,7 @@ impl Keys {
     pub(crate) fn rename(&self, old: &str, new: &str) -> Result<Keypair, SwarmError> {
         let (from, to, mut cache) = (self.path(not_own(old)?)?, self.path(not_own(new)?)?, self.turn.lock());
         let key = self.get(old)?;
-        if old != new && to.exists() {
+        if old != new && to.try_exists().map_err(|error| failed(&to, &error))? {
             return Err(Invalid.because(format!("key with name '{new}' already exists")));
         }
         cache.retain(|name, _| name != old && name != new);
@@ -105,7 +105,8 @@ impl Keys {
 
     fn names(&self) -> Result<impl Iterator<Item = String>, SwarmError> {
         let entries = fs::read_dir(&self.folder).map_err(|error| failed(&self.folder, &error))?;
-        Ok(entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()))
+        let entries = entries.collect::<io::Result<Vec<_>>>().map_err(|error| failed(&self.folder, &error))?;
+        Ok(entries.into_iter().filter_map(|entry| entry.file_name().into_string().ok()))
     }
 
     fn store(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
@@ -135,7 +136,7 @@ impl Keys {
     /// Writes a key under a new name, beside `count` others.
     fn create(&self, name: &str, bytes: &[u8], count: usize) -> Result<(), SwarmError> {
         let path = self.path(name)?;
-        if path.exists() {
+        if path.try_exists().map_err(|error| failed(&path, &error))? {
             self.get(name)?;
             return Err(Invalid.because(format!("key with name '{name}' already exists")));
         }
@@ -157,7 +158,7 @@ impl Keys {
             self.folder
                 .ancestors()
                 .take(3)
-                .filter(|folder| folder.is_dir())
+                .filter(|folder| !folder.as_os_str().is_empty())
                 .try_for_each(|folder| File::open(folder)?.sync_all())
         };
         write().map_err(|error| failed(path, &error))

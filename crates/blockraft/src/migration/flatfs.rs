@@ -79,7 +79,12 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output:
 fn find(path: &Path) -> Result<PathBuf, Failure> {
     let told = escaped(path.display()).to_string();
     let folders = [path.to_owned(), path.join("blocks")];
-    let Some(folder) = folders.into_iter().find(|folder| folder.join("SHARDING").is_file()) else {
+    // A file that can't be examined counts, so that reading it reports the cause.
+    let has_sharding = |folder: &PathBuf| match fs::metadata(folder.join("SHARDING")) {
+        Ok(found) => found.is_file(),
+        Err(error) => !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),
+    };
+    let Some(folder) = folders.into_iter().find(has_sharding) else {
         let failure = Failure::new(Exit::Failed, format!("{told} holds no blocks of Kubo: a file SHARDING is missing"));
         return Err(failure.hint(
             "name Kubo's repository, such as ~/.ipfs, or the address of a running Kubo, such as http://127.0.0.1:5001; repositories in another format than flatfs need a running Kubo",

@@ -107,7 +107,7 @@ pub(crate) fn of_repository(repository: &Path, keys: Keys, output: &Output) -> b
         has_filestore = ["FilestoreEnabled", "UrlstoreEnabled"].iter().any(|key| config["Experimental"][key] == true);
         let mut names = vec!["self".to_owned()];
         let keystore = repository.join("keystore");
-        for file in keystore.exists().then(|| fs::read_dir(keystore)).transpose()?.into_iter().flatten() {
+        for file in keystore.try_exists()?.then(|| fs::read_dir(keystore)).transpose()?.into_iter().flatten() {
             let file = file?.file_name().to_string_lossy().into_owned();
             let name = file.strip_prefix("key_").and_then(|name| Base::Base32Lower.decode(name).ok());
             names.push(name.map_or(file, |name| String::from_utf8_lossy(&name).into_owned()));

@@ -46,7 +46,7 @@ pub(super) async fn write(
     let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     // A resumed download counts only the bytes that it writes, and their total is unknown.
-    let shows_total = Progress::is_visible(output.format()) && !(resumes && to.exists());
+    let shows_total = Progress::is_visible(output.format()) && !(resumes && to.try_exists().unwrap_or(true));
     let total = if shows_total { total_bytes(access, &root).await } else { None };
     let progress = Progress::new(total, output.format());
     let access = access.clone().reading_ahead();
