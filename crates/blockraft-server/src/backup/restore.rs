@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::io;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
@@ -79,8 +80,8 @@ pub struct Restored {
 
 /// Forms a cluster of one node in `folder`, with new keys and the state of `backup`.
 ///
-/// The folder must be empty or missing, or hold an unfinished restore, whose blocks and packs are then kept. The
-/// call blocks its thread at times.
+/// The folder must hold no files of a node, or else an unfinished restore, whose blocks and packs are then kept.
+/// Other files, such as settings, stay. The call blocks its thread at times.
 ///
 /// # Errors
 /// The folder can't be used, or the backup can't be read. [`find_cause`](ServerError::find_cause) finds a
@@ -204,7 +205,8 @@ fn begin(folder: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File)
     let fits = |asked: SocketAddr| asked.ip() == formed.ip() && [0, formed.port()].contains(&asked.port());
     ensure!(
         address.as_ref().map(listening_for).is_none_or(fits),
-        "the folder holds an unfinished restore for the address {formed}: use that address, or remove the folder"
+        "the folder holds an unfinished restore for the address {formed}: use that address, or empty the \
+         folder except for your own files"
     );
     for store in ["log", "catalog", SWARM_FOLDER].map(|name| dir.join(name)) {
         if is_present(&store)? {
@@ -219,13 +221,34 @@ fn mark(folder: &Path) -> Result<(), DataDirError> {
     let marker = folder.join(UNFORMED_RESTORE);
     let failed = |source| DataDirError::Io { attempt: "preparing", path: folder.to_owned(), source };
     if !is_present(&marker).map_err(failed)? {
-        make_new(folder)?;
+        match make_new(folder) {
+            // A directory with other files isn't ours alone, so it keeps its permissions.
+            Err(DataDirError::Exists { .. }) if is_directory(folder).map_err(failed)? => {
+                if let Some(path) = own_file(folder).map_err(failed)? {
+                    return Err(DataDirError::Exists { path });
+                }
+            }
+            made => made?,
+        }
     }
     let formed =
         ["node-1", "client", "ca.pem", "ca.key", "cluster.toml", "addresses.toml"].map(|name| folder.join(name));
     let remove = |path: &Path| if is_directory(path)? { fs::remove_dir_all(path) } else { durable_file::remove(path) };
     let marked = File::create(marker).and_then(|_| formed.iter().try_for_each(|path| remove(path)));
     marked.map_err(failed)
+}
+
+/// An entry of `folder` with a name that a volume or a data directory uses.
+fn own_file(folder: &Path) -> io::Result<Option<PathBuf>> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let is_numbered = name.strip_prefix("node-").is_some_and(|id| id.parse::<u64>().is_ok());
+        if is_numbered || OWN_NAMES.contains(&name.as_str()) {
+            return Ok(Some(entry.path()));
+        }
+    }
+    Ok(None)
 }
 
 async fn write_catalog(
@@ -270,3 +293,22 @@ fn rename(dir: &Path, from: &str, to: &str) -> Result<(), anyhow::Error> {
 }
 
 const GROUP: GroupId = GroupId(0);
+
+/// What a node keeps on its volume, and what marks a data directory or a backup target.
+const OWN_NAMES: &[&str] = &[
+    "node",
+    "node.new",
+    "client",
+    "issued",
+    "ca.pem",
+    "ca.key",
+    "cluster.toml",
+    "addresses.toml",
+    "plan.toml",
+    "node.toml",
+    UNFINISHED_RESTORE,
+    "log",
+    "catalog",
+    "blocks",
+    "manifests",
+];

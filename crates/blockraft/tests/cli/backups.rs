@@ -211,8 +211,14 @@ fn refusals_and_a_damaged_pack_name_their_cure() {
     fs::write(trio.folder().join("early/restore-begun"), "").unwrap();
     refused(&["serve", "--data", "early"], "unfinished restore");
     trio.done(&["backup", "restore", "safe", "--data", "early"]);
-    refused(&["backup", "restore", "safe", "--data", "early"], "name an empty or missing folder");
-    refused(&["backup", "restore", "safe", "--data", "blockraft-data"], "name an empty or missing folder");
+    refused(&["backup", "restore", "safe", "--data", "early"], "without the files of a node");
+    refused(&["backup", "restore", "safe", "--data", "blockraft-data"], "without the files of a node");
+    fs::create_dir_all(trio.folder().join("prepared/blocks")).unwrap();
+    fs::write(trio.folder().join("prepared/denied.txt"), "# takedowns").unwrap();
+    refused(&["backup", "restore", "safe", "--data", "prepared"], "prepared/blocks exists already");
+    fs::remove_dir(trio.folder().join("prepared/blocks")).unwrap();
+    trio.done(&["backup", "restore", "safe", "--data", "prepared"]);
+    assert_eq!(fs::read(trio.folder().join("prepared/denied.txt")).unwrap(), b"# takedowns");
     refused(&["backup", "prune", "safe", "--remove", "yesterday"], "backup ls");
 
     let pack = fs::read_dir(trio.folder().join("safe/packs")).unwrap().next().unwrap().unwrap();

@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     /// unless you give an offset)
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "id")]
     at: Option<u64>,
-    /// Create a new single-node cluster in this directory, which must be empty or not exist
+    /// Create a new single-node cluster in this directory, which must hold no files of a node
     #[arg(long, value_name = "DIR", group = "into", conflicts_with_all = ["node", "timeout"], value_parser = typed::path())]
     data: Option<PathBuf>,
     /// The address at which clients and future members reach the new node [default: 127.0.0.1:4001]
@@ -145,7 +145,7 @@ async fn new_node(
             }
             (Some(cause), _) => Failure { hint: target.failure(cause).hint, ..failure },
             (_, Some(InitError::Folder(DataDirError::Exists { .. }))) => {
-                failure.hint("a restore makes a new cluster: name an empty or missing folder")
+                failure.hint("a restore creates a new cluster: name a directory without the files of a node")
             }
             _ => failure,
         }
