@@ -16,11 +16,12 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{debug, info};
 
-use crate::data_dir::{DataDir, DataDirError, NO_CONTENTS, NodeFile, holds_only, make_new};
+use crate::bucket::key_file::KEY_FILE;
+use crate::data_dir::{DataDir, DataDirError, NO_CONTENTS, NodeFile, SWARM_FOLDER, holds_only, make_new};
 use crate::file_access::{is_absent, is_present, with_owner};
 use crate::formation::secret::ClusterSecret;
 use crate::init::{draw_reset_key, first_validity};
-use crate::location::ON_VOLUME;
+use crate::location::{ON_VOLUME, SETTINGS};
 use crate::whereabouts::Whereabouts;
 use crate::{durable_file, whereabouts};
 
@@ -48,7 +49,8 @@ impl Unfinished {
         }
         let stores = [ON_VOLUME, "node-1", "log", "catalog", "blocks"].map(|name| volume.join(name));
         for store in &stores {
-            if has_more_than(store, &NO_CONTENTS)? {
+            let allowed = if store.ends_with(ON_VOLUME) { PREPARED.as_slice() } else { NO_CONTENTS.as_slice() };
+            if has_more_than(store, allowed)? {
                 bail!(
                     "{} is a part of a data directory without node.toml; to replace the member, empty {} except for \
                      your settings files",
@@ -85,7 +87,7 @@ impl Unfinished {
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             match entry.path() {
-                kept if kept.ends_with(FILE) => {}
+                kept if kept.ends_with(FILE) || PREPARED.iter().any(|name| kept.ends_with(name)) => {}
                 folder if entry.file_type()?.is_dir() => fs::remove_dir_all(folder)?,
                 file => fs::remove_file(file)?,
             }
@@ -98,6 +100,16 @@ impl Unfinished {
         whereabouts::write(&self.path, addresses)?;
         DataDir::fill(&self.path, file, &credentials, &draw_reset_key())?;
         let finished = self.path.with_extension("");
+        // Last, so that an interrupted start most likely finds its settings in their place.
+        for name in PREPARED {
+            let from = finished.join(name);
+            if from.is_symlink() || is_present(&from)? {
+                let moved = durable_file::rename(&from, &self.path.join(name));
+                moved
+                    .map_err(|error| with_owner(&from, error))
+                    .with_context(|| format!("moving {}", from.display()))?;
+            }
+        }
         durable_file::rename(&self.path, &finished).with_context(|| format!("making {}", finished.display()))?;
         Ok(finished)
     }
@@ -122,6 +134,9 @@ pub(crate) async fn become_voter(node: Node, id: NodeId, data_dir: PathBuf) {
     info!(node = id.0, "became_voter");
     let _repeated_at_the_next_start = spawn_blocking(move || durable_file::remove(&file)).await;
 }
+
+/// What an operator may put into the data directory before the first start: a peer key to keep, and settings.
+const PREPARED: [&str; 3] = [SWARM_FOLDER, KEY_FILE, SETTINGS];
 
 const FILE: &str = "newcomer";
 const FIRST_LINE: &str = "# blockraft newcomer 1\n";

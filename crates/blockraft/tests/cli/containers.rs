@@ -260,3 +260,16 @@ fn an_empty_member_with_the_name_of_a_running_one_replaces_nobody() {
     let members = deployment.done(0, "members list");
     assert_eq!(members.iter().map(|member| member["node"].as_u64().unwrap()).collect::<Vec<_>>(), [1, 2, 3]);
 }
+
+#[test]
+fn a_new_member_keeps_the_peer_key_and_the_settings_in_its_data_directory() {
+    let mut deployment = Deployment::compose();
+    let files = ["swarm/keys/self", "blockraft.toml"].map(|name| deployment.volume(0).join("node").join(name));
+    fs::create_dir_all(files[0].parent().unwrap()).unwrap();
+    for file in &files {
+        fs::write(file, "# kept").unwrap();
+    }
+    (0..3).for_each(|number| deployment.start(number));
+    deployment.until_healthy();
+    assert_eq!(files.map(|file| fs::read_to_string(file).unwrap()), ["# kept"; 2]);
+}
