@@ -242,7 +242,7 @@ impl ServerBuilder {
         }
         // A node starts without these files, and reads them when it needs them.
         let (dir, warnings) = (found.as_ref().unwrap_or(&self.dir), &mut loaded.report.warnings);
-        let (key_file, second) = KeyFile::find(dir);
+        let (key_file, second) = KeyFile::find(dir, |name| std::env::var(name).ok());
         warnings.extend(second.into_iter().chain(KeyFile::read(&key_file).err()));
         if let Some(Err(error)) = loaded.beside.renew_from.as_deref().map(AuthorityFolder::open) {
             warnings.push(format!("renew_from can't be used: {:#}", anyhow!(error)));

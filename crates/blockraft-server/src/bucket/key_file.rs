@@ -6,7 +6,7 @@ use std::io;
 use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 
-use blockraft_input::text;
+use blockraft_input::{text, value};
 use blockraft_objects::{ErrorKind, ObjectError};
 use blockraft_objects_s3::S3Settings;
 
@@ -44,14 +44,20 @@ pub(crate) fn settings(
 pub(crate) struct KeyFile(BTreeMap<&'static str, String>);
 
 impl KeyFile {
-    /// The file of the data directory or else of the folder around it, and a warning if both have one.
+    /// The file that [`KEY_FILE_VARIABLE`] names, or else that of the data directory or of the folder around it, and a
+    /// warning if there are several.
     ///
     /// A refusal would cut a running node off from its evicted blocks.
-    pub(crate) fn find(data_dir: &Path) -> (PathBuf, Option<String>) {
-        let mut files = location::files(data_dir, KEY_FILE).into_iter();
+    pub(crate) fn find(data_dir: &Path, environment: impl Fn(&str) -> Option<String>) -> (PathBuf, Option<String>) {
+        let named = environment(KEY_FILE_VARIABLE).map(|text| PathBuf::from(value::clean(&text)));
+        let named = named.filter(|path| !path.as_os_str().is_empty());
+        let present = named.clone().filter(|path| path.is_symlink() || !is_absent(path));
+        let mut files: Vec<_> = present.into_iter().chain(location::files(data_dir, KEY_FILE)).collect();
+        files.dedup_by_key(|file| file.canonicalize().ok());
+        let mut files = files.into_iter();
         // Errors advise this path, and a restore refuses a folder that has a data directory.
         let outer = location::around(data_dir).filter(|_| is_absent(data_dir));
-        let used = files.next().unwrap_or_else(|| outer.as_deref().unwrap_or(data_dir).join(KEY_FILE));
+        let used = files.next().or(named).unwrap_or_else(|| outer.as_deref().unwrap_or(data_dir).join(KEY_FILE));
         let warning = files.next().map(|outer| {
             format!("{} is ignored, because {} comes first: remove one of the files", outer.display(), used.display())
         });
@@ -129,6 +135,9 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
 }
 
 pub(crate) const KEY_FILE: &str = "bucket.env";
+
+/// Names a file outside the volume.
+const KEY_FILE_VARIABLE: &str = "BLOCKRAFT_BUCKET_CREDENTIALS_FILE";
 
 const CA_BUNDLE: &str = "AWS_CA_BUNDLE";
 const IDENTITY_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";

@@ -66,7 +66,7 @@ impl DefaultOpener {
                 "write s3://bucket/prefix, or the absolute path of a folder that all members share".into(),
             ));
         }
-        let (path, warning) = KeyFile::find(&self.data_dir);
+        let (path, warning) = KeyFile::find(&self.data_dir, &environment);
         if let Some(advice) = warning {
             self.warned.call_once(|| warn!(advice, "bucket_key_file_ignored"));
         }

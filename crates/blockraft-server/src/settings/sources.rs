@@ -209,8 +209,17 @@ const PREFIX: &str = "BLOCKRAFT_";
 const FORCE_PRIVATE_NETWORK: &str = "LIBP2P_FORCE_PNET";
 
 /// The variables that the program `blockraft` reads for its arguments.
-const OF_THE_PROGRAM: [&str; 8] =
-    ["backup_key_file", "client", "config", "data", "members", "name", "secret_file", "threads"];
+const OF_THE_PROGRAM: [&str; 9] = [
+    "backup_key_file",
+    "bucket_credentials_file",
+    "client",
+    "config",
+    "data",
+    "members",
+    "name",
+    "secret_file",
+    "threads",
+];
 
 const SIMILARITY_MIN: f64 = 0.75;
 

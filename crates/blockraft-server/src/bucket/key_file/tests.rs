@@ -73,11 +73,23 @@ fn the_file_of_the_data_directory_comes_first_with_a_warning_and_is_the_base_of_
     fs::create_dir(&data_dir).unwrap();
     for folder in [named.path(), &data_dir] {
         fs::write(folder.join(KEY_FILE), "AWS_CA_BUNDLE=s3.pem").unwrap();
-        let (path, warning) = KeyFile::find(&data_dir);
+        let (path, warning) = KeyFile::find(&data_dir, |_| None);
         assert_eq!(warning.map(|said| said.matches(KEY_FILE).count()), (folder == data_dir).then_some(2));
         let file = KeyFile::read(&path).unwrap();
         assert_eq!(file.over("AWS_CA_BUNDLE", |_| None).as_deref(), folder.join("s3.pem").to_str());
     }
+}
+
+#[test]
+fn a_variable_names_a_file_outside_the_volume_which_comes_first_once_it_exists() {
+    let (volume, etc) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (inside, outside) = (volume.path().join(KEY_FILE), etc.path().join(KEY_FILE));
+    let find = || KeyFile::find(volume.path(), |_| Some(outside.display().to_string()));
+    assert_eq!(find(), (outside.clone(), None));
+    fs::write(&inside, "").unwrap();
+    assert_eq!(find(), (inside, None));
+    fs::write(&outside, "").unwrap();
+    assert!(matches!(find(), (used, Some(_)) if used == outside));
 }
 
 #[test]
