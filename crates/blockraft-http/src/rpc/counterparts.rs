@@ -34,7 +34,7 @@ pub(crate) const NO_SWARM: &str =
 
 /// The first line that has a command, or a command above, counts.
 const COUNTERPARTS: [(&[&str], &str); 15] = [
-    (&["config"], "settings are in blockraft.toml in the node's data directory, and take effect at the next start"),
+    (&["config"], "settings are in the node's blockraft.toml, and take effect at the next start"),
     (
         &["shutdown"],
         "send SIGTERM to `blockraft serve`; `blockraft members can-stop ID` tells whether the cluster can spare the node",

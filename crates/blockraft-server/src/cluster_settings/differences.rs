@@ -62,7 +62,7 @@ pub async fn token_bypass(client: &Client, nodes: &[Asked]) -> Result<Option<Str
 }
 
 const UNSERVED: &str = "no member can serve http_sites, because none has a gateway: set http_gateway in the \
-    blockraft.toml of a member's data directory, and restart that member";
+    blockraft.toml of a member, and restart that member";
 
 fn record<R: DeserializeOwned>(all: &[ListedReference], name: &str) -> Option<R> {
     Target(all.iter().find(|listed| listed.name == name)?.current.target.clone()).record().ok()

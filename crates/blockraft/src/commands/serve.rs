@@ -163,7 +163,7 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
 
 /// The advice for this kind of member: one that starts with a secret is replaced by an admission.
 fn fitted(cure: &str, has_plan: bool) -> String {
-    let admit = "empty the volume, start the member and run `blockraft members admit`";
+    let admit = "empty the volume except for your settings files, start the member and run `blockraft members admit`";
     if has_plan { cure.replace("use `blockraft members replace`", admit) } else { cure.to_owned() }
 }
 
@@ -243,12 +243,13 @@ const REBUILDS_MAX: u32 = 3;
 const DEFAULT_DIR: &str = "blockraft-data";
 
 const EMPTY_THE_VOLUME: &str = "\
-if `blockraft status` shows a leader among the other members, empty this volume and start again: the member then prints the \
-command that admits it; without a leader, see `blockraft recover --help`";
+if `blockraft status` shows a leader among the other members, empty this volume except for your settings files, and start \
+again: the member then prints the command that admits it; without a leader, see `blockraft recover --help`";
 
 const FORM: &str = "\
 `blockraft serve --data DIR --new` creates a single node in an empty or missing directory; `blockraft init` creates the \
-directories of a cluster's members";
+directories of a cluster's members; a member with a secret needs --name, --members and --secret-file, which the systemd unit \
+takes from /etc/blockraft/blockraft.env";
 
 const SERVE_AGAIN: &str = "without --new, `blockraft serve` serves the node in an existing directory";
 

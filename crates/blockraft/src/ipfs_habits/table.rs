@@ -186,4 +186,4 @@ const KEY_FORMAT: &str =
     "an import detects format and type, and an export has the default format; leave the option out";
 const KEY_LIST: &str = "the IPNS names are always printed; leave the option out";
 const PROGRESS: &str = "a terminal shows the progress of files and directories by default; leave the option out";
-const SETTINGS: &str = "edit blockraft.toml in the data directory; `blockraft config show` lists the settings";
+const SETTINGS: &str = "edit the node's blockraft.toml; `blockraft config show` lists the settings";

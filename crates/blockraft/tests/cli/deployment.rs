@@ -77,13 +77,14 @@ impl Deployment {
         Self::of((0..set["spec"]["replicas"].as_i64().unwrap()).map(container).collect())
     }
 
-    /// Three hosts with the manual's systemd override.
+    /// Three hosts with the systemd unit's command and the manual's configuration.
     pub(crate) fn hosts() -> Self {
         let page = include_str!("../../../../docs/setup/hosts.md");
-        let command = page.lines().find_map(|line| line.strip_prefix("ExecStart=blockraft ")).unwrap();
-        let assignments = page
-            .lines()
-            .filter_map(|line| line.strip_prefix("Environment=").or_else(|| line.strip_prefix("$ export ")));
+        let unit = include_str!("../../../../deploy/blockraft.service");
+        let command = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/local/bin/blockraft ")).unwrap();
+        let assignments = page.lines().filter_map(|line| {
+            line.starts_with("BLOCKRAFT_").then_some(line).or_else(|| line.strip_prefix("$ export "))
+        });
         let variables: Vec<_> = assignments.map(|line| line.split_once('=').unwrap()).collect();
         let host = |name: &'static str| {
             let own = [
@@ -105,7 +106,10 @@ impl Deployment {
                 probes: vec!["/ready".to_owned()],
             }
         };
-        Self::of(["db-1", "db-2", "db-3"].map(host).into())
+        let deployment = Self::of(["db-1", "db-2", "db-3"].map(host).into());
+        fs::create_dir(deployment.path("etc")).unwrap();
+        fs::write(deployment.path("etc/blockraft.toml"), "").unwrap();
+        deployment
     }
 
     pub(crate) fn compose_with_tls() -> Self {
@@ -175,6 +179,7 @@ impl Deployment {
         let http = if self.certificate.is_some() { "0.0.0.0:0" } else { "127.0.0.1:0" };
         for (name, value) in variables {
             let mut value = value.replace(secret, "secret").replace(volume, &format!("volume-{number}"));
+            value = value.replace("/etc/blockraft/", "etc/");
             for (container, address) in self.containers.iter().zip(&self.addresses) {
                 value = value.replace(&format!("{}:4001", container.host), address);
             }

@@ -151,6 +151,7 @@ const FIRST: &str = "db-1";
 /// The manual's example values, and those of the drill. The hosts' paths and addresses are replaced too.
 const EXAMPLES: &[(&str, &str)] = &[
     (" -o blockraft -g blockraft", ""),
+    ("editor /etc/blockraft/blockraft.env", "systemctl edit blockraft"),
     ("/etc/blockraft-backup.key", "installed.key"),
     ("/var/backups/blockraft", "\"$target\""),
     ("s3://bucket/prefix", "\"$PWD/bucket\""),
