@@ -28,7 +28,7 @@ use crate::cluster_settings::reporter::Listeners;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::denylist_file::DenylistFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
-use crate::file_access::is_absent;
+use crate::file_access::{check_owner, is_absent};
 use crate::formation::plan::ClusterPlan;
 use crate::formation::volume::Volume;
 use crate::formation::waiting;
@@ -440,6 +440,10 @@ fn disabled_kubo_addresses(beside: &Beside, address: SocketAddr) -> impl Iterato
 /// Locks a data directory that may be served, and brings the volume around it up to date with the plan.
 fn open(path: &Path, plan: Option<&ClusterPlan>) -> Result<(DataDir, Option<Volume>), ServerError> {
     let mut directory = DataDir::open(path).or_kind(ErrorKind::Storage)?;
+    // Only a warning: in a container, root may be the only user that ever runs the node.
+    if let Err(error) = check_owner(path) {
+        warn!(%error, "data_directory_of_another_user");
+    }
     let verdict = directory.rollback_verdict();
     let kept = rollback_verdict::read(&verdict).with_context(|| format!("reading {}", verdict.display()));
     if let Some(kept) = kept.or_kind(ErrorKind::Storage)? {
