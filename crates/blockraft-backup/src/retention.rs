@@ -27,8 +27,10 @@ impl Retention {
         Self { last: Some(count), ..self }
     }
 
-    /// Keeps the backups that are younger than `age`. Ages count from the newest backup, unless that is dated in the
-    /// future, so a clock that is ahead removes nothing early.
+    /// Keeps the backups that are younger than `age`, counted from the newest backup or from now, whichever is earlier.
+    ///
+    /// A gap between two backups counts as at most the gap before it, or a day if that is longer. So a clock that jumps
+    /// ahead removes no more than the next scheduled backup would.
     pub fn keep_within(self, age: Duration) -> Self {
         Self { within: Some(age), ..self }
     }
@@ -55,7 +57,7 @@ impl Retention {
             return Err(error);
         }
         backups.retain(|backup| !self.removed.contains(&backup.id));
-        let now = backups.iter().map(|backup| backup.time).max().map_or(now, |newest| newest.min(now));
+        let expired = self.within.map_or(Some(u64::MAX), |age| last_expired(&backups, now, age));
         let last = self.last.unwrap_or(if self.within.is_some() { 1 } else { usize::MAX }).max(1);
         for order in ORDERS {
             backups.sort_by(order);
@@ -65,10 +67,7 @@ impl Retention {
                 let count = counts.entry((&backup.cluster, backup.formation)).or_default();
                 *count += 1;
                 let is_last_whole = backup.lost_blocks == 0 && with_whole.insert((&backup.cluster, backup.formation));
-                if is_last_whole
-                    || *count <= last
-                    || self.within.is_some_and(|age| now.saturating_sub(backup.time) < age.as_secs())
-                {
+                if is_last_whole || *count <= last || expired.is_none_or(|time| time < backup.time.min(now)) {
                     ids.remove(&backup.id);
                 }
             }
@@ -77,3 +76,22 @@ impl Retention {
         Ok((backups, ids.into_iter().collect()))
     }
 }
+
+/// The time of the newest backup that has reached `limit`, by the rule of [`Retention::keep_within`].
+fn last_expired(backups: &[Backup], now: u64, limit: Duration) -> Option<u64> {
+    let times = BTreeSet::from_iter(backups.iter().map(|backup| backup.time.min(now)));
+    let (mut times, mut age) = (Vec::from_iter(times), 0);
+    while let Some(time) = times.pop() {
+        if limit.as_secs() <= age {
+            return Some(time);
+        }
+        age += match times[..] {
+            [] => 0,
+            [before] => (time - before).min(DAY_SECONDS),
+            [.., earlier, before] => (time - before).min(DAY_SECONDS.max(before - earlier)),
+        };
+    }
+    None
+}
+
+const DAY_SECONDS: u64 = 86_400;

@@ -11,4 +11,5 @@ mod interruptions;
 mod losses;
 mod mutated;
 mod requests;
+mod retention;
 mod runs;

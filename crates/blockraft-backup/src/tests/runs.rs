@@ -41,7 +41,7 @@ async fn a_lost_dump_or_a_vanished_block_leads_to_a_newer_state_without_second_c
 async fn backups_have_the_time_of_the_cluster_and_a_wrong_clock_prunes_none_early() {
     const DAY: u64 = 86_400;
     let (store, mut cluster, mut ids) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
-    for day in [100, 105, 108, 110] {
+    for day in [90, 100, 105, 108, 110] {
         cluster.time = Some(u64::from(day) * DAY);
         cluster.put([day]);
         let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
@@ -49,7 +49,7 @@ async fn backups_have_the_time_of_the_cluster_and_a_wrong_clock_prunes_none_earl
         ids.push(backup.id);
     }
     let week = Retention::default().keep_within(Duration::from_secs(7 * DAY));
-    for (today, expected) in [(110, &ids[..1]), (9_000, &ids[..1]), (1, &[])] {
+    for (today, expected) in [(110, &ids[..2]), (9_000, &ids[..2]), (1, &[])] {
         let (_, removed) = week.split(repository(&store).list().await.unwrap(), today * DAY).unwrap();
         assert_eq!(removed, expected, "on day {today}");
     }

@@ -96,8 +96,12 @@ cluster, and its newest backup without lost blocks, can only be deleted with
 separate cluster. You cannot create a backup while pruning is in progress.
 
 --keep-days counts back from the newest backup, or from the local time if that
-is earlier, so a wrong clock removes nothing early. Packs that are more than
-half unused are rewritten, which temporarily needs space. Unused blocks in other
-packs remain, so pruning does not guarantee that a block is erased.
+is earlier. A gap between two backups counts as at most the gap before it, or a
+day if that is longer. So a clock that jumps ahead removes no more than the next
+scheduled backup would.
+
+Packs that are more than half unused are rewritten, which temporarily needs
+space. Unused blocks in other packs remain, so pruning does not guarantee that a
+block is erased.
 
 JSON: {\"removed\": the ids, \"kept\", \"freed_bytes\": null with --dry-run}";
