@@ -1,9 +1,12 @@
 //! Makes a backup: the blocks that the repository lacks, then the catalog, then the manifest.
 
+use std::collections::BTreeMap;
+
 use blockraft_blocks::Multihash;
 use blockraft_catalog::CatalogState;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_packs::manifest::{self, Backup};
+use blockraft_types::Position;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::mpsc;
 
@@ -12,7 +15,6 @@ use crate::clock::now;
 use crate::dry_import::DryImport;
 use crate::entries::{Entries, Entry, Order, Sorter};
 use crate::error::BackupError;
-use crate::formation;
 use crate::inventory::{Access, Inventory};
 use crate::lock::{Lock, Purpose};
 use crate::pack_writer::{Check, PackWriter};
@@ -20,6 +22,7 @@ use crate::repository::Repository;
 use crate::restore::OnLack;
 use crate::source::{Source, SourcePage};
 use crate::swarm_keys::KeyStore;
+use crate::{formation, lineage};
 
 /// A new backup, and its cost.
 #[derive(Clone, Debug)]
@@ -39,6 +42,7 @@ pub struct Created {
 struct Dump {
     state: CatalogState,
     formation: Option<u64>,
+    ancestors: BTreeMap<String, Position>,
     spool: Spool,
     /// The blocks without a copy in the repository, in log order: the blocks of a file then share packs.
     lacking: Entries,
@@ -78,7 +82,8 @@ impl Repository {
         for _ in 0..PASSES_MAX {
             let inventory = Inventory::load(&self.store, Access::Write).await?;
             let time = source.time().await.unwrap_or_else(now);
-            let Some(Dump { state, formation, spool, lacking }) = read_dump(source, &inventory).await? else {
+            let Some(Dump { state, formation, ancestors, spool, lacking }) = read_dump(source, &inventory).await?
+            else {
                 continue;
             };
             let (missing, written) = self.copy(source, &lacking).await?;
@@ -96,6 +101,7 @@ impl Repository {
             let cluster = source.cluster().to_string();
             let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
             (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, formation, missed.count);
+            backup.ancestors = ancestors;
             if let Some(store) = KeyStore::of(self) {
                 written_bytes += store.save(source, &mut backup).await?;
             }
@@ -165,7 +171,7 @@ impl Repository {
 /// `None` if the dump was lost before its end.
 async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Option<Dump>, BackupError> {
     let (mut spool, mut lacking, mut copies) = (Spool::new()?, Sorter::new(Order::Place)?, inventory.copies.cursor());
-    let (mut state, mut formation, mut import) = (None, None, DryImport::new());
+    let (mut state, mut formation, mut ancestors, mut import) = (None, None, BTreeMap::new(), DryImport::new());
     for number in 0.. {
         let bytes = match source.page(number).await.map_err(BackupError::Source)? {
             SourcePage::Next(bytes) => bytes,
@@ -176,6 +182,7 @@ async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Opt
         import.put(&page).map_err(BackupError::InconsistentSource)?;
         state = state.or(page.state());
         formation = formation.or_else(|| formation::on_page(&page));
+        ancestors.extend(lineage::on_page(&page));
         for row in page.rows() {
             let (name, length) = (row.multihash, row.row.length);
             if copies.seek(&name)?.is_none() {
@@ -186,7 +193,7 @@ async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Opt
     }
     import.finish().map_err(BackupError::InconsistentSource)?;
     let state = state.ok_or_else(|| BackupError::InconsistentSource("the dump has no state".into()))?;
-    Ok(Some(Dump { state, formation, spool, lacking: lacking.finish()? }))
+    Ok(Some(Dump { state, formation, ancestors, spool, lacking: lacking.finish()? }))
 }
 
 /// The first blocks of `missed`, if an earlier state missed each with the same row. Such a block wasn't deleted: it is lost.

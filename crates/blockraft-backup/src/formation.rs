@@ -13,6 +13,8 @@ use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_packs::manifest::Backup;
 
+use crate::lineage;
+
 /// The formation, if this page has its reference.
 pub(crate) fn on_page(page: &DumpPage) -> Option<u64> {
     let (_, reference) = page.references().ok()?.into_iter().find(|(name, _)| name == FORMATION_REFERENCE)?;
@@ -20,10 +22,11 @@ pub(crate) fn on_page(page: &DumpPage) -> Option<u64> {
 }
 
 /// Whether `next` is of the same formation as `one`, or of a formation that was named after a backup since `one`. That
-/// backup may have gone to another target.
+/// backup may have gone to another target. A restored cluster continues its original too.
 pub(crate) fn continues(one: &Backup, next: &Backup) -> bool {
     let is_named_since = next.formation.is_some_and(|time| (one.time..=next.time).contains(&time));
-    one.cluster == next.cluster && (one.formation == next.formation || (one.formation.is_none() && is_named_since))
+    let is_same_formation = one.formation == next.formation || (one.formation.is_none() && is_named_since);
+    (one.cluster == next.cluster && is_same_formation) || lineage::descends(one, next)
 }
 
 /// The reference whose [record](blockraft_catalog::Target::record) becomes [`Backup::formation`].

@@ -62,6 +62,7 @@ mod formation;
 mod histories;
 mod intact;
 mod inventory;
+mod lineage;
 mod lock;
 mod named_blocks;
 mod pack_reader;
@@ -83,6 +84,8 @@ pub use error::{BackupError, Cause};
 pub use formation::FORMATION_REFERENCE;
 pub use histories::Histories;
 pub use intact::{Intact, Search};
+#[doc(hidden)]
+pub use lineage::ANCESTOR_REFERENCES;
 pub use patience::Patience;
 pub use prune::Pruned;
 pub use repository::{Listing, Repository};

@@ -6,6 +6,7 @@ use std::time::Duration;
 use blockraft_packs::manifest::Backup;
 
 use crate::error::BackupError;
+use crate::lineage;
 use crate::repository::{Listing, ORDERS};
 
 /// The rules of a prune. By default, all backups stay.
@@ -19,6 +20,7 @@ pub struct Retention {
     last: Option<usize>,
     within: Option<Duration>,
     removed: BTreeSet<String>,
+    crosses_restores: bool,
 }
 
 impl Retention {
@@ -33,6 +35,14 @@ impl Retention {
     /// ahead removes no more than the next scheduled backup would.
     pub fn keep_within(self, age: Duration) -> Self {
         Self { within: Some(age), ..self }
+    }
+
+    /// Counts a restored cluster and its [ancestors](Backup::ancestors) as one cluster, so that their backups expire too.
+    ///
+    /// They stay separate while their history has a fork: an original has a backup that is newer than the restored
+    /// state, or two clusters that were restored from it have backups.
+    pub fn across_restores(self) -> Self {
+        Self { crosses_restores: true, ..self }
     }
 
     /// Removes the backup `id`, sound or damaged, before the other rules apply.
@@ -59,21 +69,47 @@ impl Retention {
         backups.retain(|backup| !self.removed.contains(&backup.id));
         let expired = self.within.map_or(Some(u64::MAX), |age| last_expired(&backups, now, age));
         let last = self.last.unwrap_or(if self.within.is_some() { 1 } else { usize::MAX }).max(1);
-        for order in ORDERS {
-            backups.sort_by(order);
-            let mut counts: BTreeMap<(&str, Option<u64>), usize> = BTreeMap::new();
-            let mut with_whole = BTreeSet::new();
-            for backup in backups.iter().rev() {
-                let count = counts.entry((&backup.cluster, backup.formation)).or_default();
-                *count += 1;
-                let is_last_whole = backup.lost_blocks == 0 && with_whole.insert((&backup.cluster, backup.formation));
-                if is_last_whole || *count <= last || expired.is_none_or(|time| time < backup.time.min(now)) {
+        for history in self.histories(&backups) {
+            let last_whole = history.iter().position(|backup| backup.lost_blocks == 0);
+            for (place, backup) in history.iter().enumerate() {
+                if last_whole == Some(place) || place < last || expired.is_none_or(|time| time < backup.time.min(now)) {
                     ids.remove(&backup.id);
                 }
             }
         }
         backups.retain(|backup| !ids.contains(&backup.id));
         Ok((backups, ids.into_iter().collect()))
+    }
+
+    /// The backups of each cluster, newest first, once for each of the [`ORDERS`]. Leaves out those removed by name.
+    pub(crate) fn histories<'a>(&self, backups: &'a [Backup]) -> Vec<Vec<&'a Backup>> {
+        let backups = Vec::from_iter(backups.iter().filter(|backup| !self.removed.contains(&backup.id)));
+        let sorted = ORDERS.map(|order| {
+            let mut sorted = backups.clone();
+            sorted.sort_by(|one, other| order(one, other));
+            sorted
+        });
+        let mut forked = BTreeSet::new();
+        for backups in &sorted {
+            let mut latest = BTreeMap::new();
+            for &next in backups {
+                let before = latest.insert(next.formation, next);
+                if before.is_some_and(|one| one.cluster != next.cluster && !lineage::descends(one, next)) {
+                    forked.insert(next.formation);
+                }
+            }
+        }
+        let mut histories = BTreeMap::<_, Vec<&Backup>>::new();
+        for (order, backups) in sorted.iter().enumerate() {
+            for &backup in backups.iter().rev() {
+                let is_separate = !self.crosses_restores || forked.contains(&backup.formation);
+                histories
+                    .entry((order, backup.formation, is_separate.then_some(&backup.cluster)))
+                    .or_default()
+                    .push(backup);
+            }
+        }
+        histories.into_values().collect()
     }
 }
 

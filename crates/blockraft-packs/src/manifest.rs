@@ -24,6 +24,10 @@ pub struct Backup {
     /// backups of release 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub formation: Option<u64>,
+    /// The clusters from which this one was restored, directly or in several steps, each with the position of the
+    /// restored state. Checkpoints have none, and releases up to 0.5.0 neither write nor read them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ancestors: BTreeMap<String, Position>,
     /// The time of the state, in seconds since 1970.
     pub time: u64,
     /// The last log entry that the state reflects.
@@ -74,6 +78,7 @@ impl Backup {
             id,
             cluster,
             formation: None,
+            ancestors: BTreeMap::new(),
             time,
             position,
             blocks,

@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_packs::manifest;
 use blockraft_types::{LogIndex, Position, Term};
 
+use crate::tests::cluster::repository;
 use crate::{Backup, Listing, Retention};
 
 /// A backup whose id is its log index.
@@ -33,4 +36,43 @@ fn a_clock_that_jumps_ahead_counts_as_one_scheduled_backup() {
         let rule = Retention::default().keep_within(Duration::from_hours(24 * kept_days));
         assert_eq!(removed(&rule, &backups), ["0", "1", "2"][..expected], "{days:?}");
     }
+}
+
+#[tokio::test]
+async fn a_restored_cluster_continues_its_ancestors_unless_the_history_has_a_fork() {
+    let restored = |cluster, index, ancestors: &[(&str, u64)]| {
+        let mut restored = backup(cluster, index, index);
+        let position = |index| Position { term: Term(1), index: LogIndex(index) };
+        restored.ancestors = ancestors.iter().map(|&(cluster, index)| (cluster.to_owned(), position(index))).collect();
+        restored
+    };
+    let mut bootstrapped = restored("b", 5, &[("a", 2)]);
+    bootstrapped.formation = Some(2);
+    let cases = [
+        (vec![restored("b", 5, &[("a", 2)])], true),
+        // A takeover continues a state that is no backup.
+        (vec![restored("b", 5, &[("a", 3)])], true),
+        (vec![restored("c", 5, &[("a", 2), ("b", 4)])], true),
+        (vec![restored("b", 5, &[("a", 1)])], false),
+        (vec![restored("b", 5, &[])], false),
+        (vec![restored("b", 5, &[("a", 2)]), restored("c", 6, &[("a", 2)])], false),
+        (vec![bootstrapped], false),
+    ];
+    for (later, is_one_history) in cases {
+        let backups = [vec![backup("a", 1, 1), backup("a", 2, 2)], later].concat();
+        let rule = Retention::default().keep_last(1);
+        assert_eq!(removed(&rule, &backups), ["1"]);
+        let expected = if is_one_history { vec!["1", "2"] } else { vec!["1"] };
+        assert_eq!(removed(&rule.across_restores(), &backups), expected, "{backups:?}");
+
+        let store = MemoryObjects::new();
+        for mut backup in backups {
+            backup.id = manifest::id(backup.time, 0);
+            store.put(&manifest::key(&backup.id), backup.encode()).await.unwrap();
+        }
+        let newest = repository(&store).find(None).await.ok().map(|backup| backup.time);
+        assert_eq!(newest, is_one_history.then_some(5));
+    }
+    let outlived = [backup("a", 1, 1), restored("b", 2, &[("a", 1)]), backup("a", 3, 3)];
+    assert_eq!(removed(&Retention::default().keep_last(1).across_restores(), &outlived), ["1"]);
 }

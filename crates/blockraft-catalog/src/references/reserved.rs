@@ -76,7 +76,7 @@ pub enum OnRestore {
 }
 
 impl Reserved {
-    /// The prefix of all reserved names.
+    /// The prefix of all reserved names. `blockraft-backup` also has names here, below `ancestor/`, which a restore keeps.
     pub const NAMESPACE: &str = "blockraft/";
 
     /// The reference that marks a cluster as replaced in its bucket. A restore drops it. It isn't a variant, because

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use blockraft_backup::{Backup, Lack, OnLack, Repository};
+use blockraft_backup::{ANCESTOR_REFERENCES, Backup, FORMATION_REFERENCE, Lack, OnLack, Repository};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::dump::DumpImporter;
-use blockraft_catalog::{CatalogState, OnRestore, Table};
+use blockraft_catalog::{CatalogState, Label, OnRestore, ReferenceChange, Table, Target};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_files::StoreAccess;
 use blockraft_log::{Anchor, Batch, LogStore};
@@ -272,7 +272,20 @@ async fn write_catalog(
     expiry_pause::after_restore(&mut catalog).context("pausing pin expiry")?;
     denylists::replace(&mut catalog, &options.denylists).context("replacing the denylists")?;
     names::raise_sequences(&mut catalog, backup.time).context("raising the sequence numbers of IPNS names")?;
+    record_ancestor(&mut catalog, backup).context("recording the original cluster")?;
     Ok(catalog)
+}
+
+/// Lets the new cluster's backups continue those of the original. Without a formation, there are none to continue.
+fn record_ancestor(catalog: &mut RestoredCatalog, backup: &Backup) -> Result<(), anyhow::Error> {
+    if catalog.reader().reference(&Label::new(FORMATION_REFERENCE)?)?.value.is_none() {
+        return Ok(());
+    }
+    let name = Label::new(format!("{ANCESTOR_REFERENCES}{}", backup.cluster))?;
+    let change = ReferenceChange { name, expected: None, target: Some(Target::of_record(&backup.position)?) };
+    let CatalogState { position, chain, .. } = catalog.state();
+    catalog.apply_any(&[expiry_pause::reference_entry(Anchor { position, chain }, [change])?], |_| None)?;
+    Ok(())
 }
 
 /// Makes a log that is compacted up to `state`.

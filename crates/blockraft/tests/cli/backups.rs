@@ -271,3 +271,24 @@ fn a_prune_warns_of_backups_without_a_formation_until_they_are_removed() {
         );
     }
 }
+
+#[test]
+fn a_restored_cluster_continues_the_history_and_prunes_it_on_request() {
+    let mut trio = Trio::start();
+    let create = |trio: &Trio| trio.done(&["backup", "create", "safe"]).remove(0)["id"].clone();
+    let original = create(&trio);
+    replace(&mut trio, &[1, 2, 3], &[]);
+    let cid = trio.put(b"after the restore");
+    create(&trio);
+    replace(&mut trio, &[1], &[]);
+    assert_eq!(trio.run(&["has", &cid]).code, 0);
+
+    let prune = ["backup", "prune", "safe", "--keep-last", "1"];
+    let separate = trio.run(&prune);
+    assert!(
+        separate.text().starts_with("kept: 2") && separate.stderr.contains("--across-restores"),
+        "{}",
+        separate.stderr
+    );
+    assert_eq!(trio.done(&[&prune[..], &["--across-restores"]].concat())[0]["removed"], json!([original]));
+}

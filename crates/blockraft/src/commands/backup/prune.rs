@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use blockraft_backup::{Listing, Pruned, Repository, Retention};
+use blockraft_backup::{BackupError, Listing, Pruned, Repository, Retention};
 use clap::{ArgGroup, Args, value_parser};
 use serde_json::json;
 
@@ -27,6 +27,9 @@ pub(crate) struct Arguments {
     /// Remove this backup; may be repeated
     #[arg(long, value_name = "ID", group = "rule", value_parser = parse_id)]
     remove: Vec<String>,
+    /// Count a restored cluster and its original as one cluster, so that the backups from before the restore expire too
+    #[arg(long)]
+    across_restores: bool,
     /// Only list the backups that would be removed
     #[arg(long, conflicts_with = "break_locks")]
     dry_run: bool,
@@ -35,13 +38,16 @@ pub(crate) struct Arguments {
 }
 
 pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
-    let Arguments { target, keep_last, keep_days, remove, dry_run, locks } = arguments;
+    let Arguments { target, keep_last, keep_days, remove, across_restores, dry_run, locks } = arguments;
     let mut retention = remove.into_iter().fold(Retention::default(), Retention::remove);
     if let Some(count) = keep_last {
         retention = retention.keep_last(count as usize);
     }
     if let Some(days) = keep_days {
         retention = retention.keep_within(days * Duration::from_hours(24));
+    }
+    if across_restores {
+        retention = retention.across_restores();
     }
     let (repository, progress) = target.open(output).await?;
     let repository = locks.apply(repository);
@@ -79,6 +85,18 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
                  find them with `backup ls`, and remove them with --remove",
             );
         }
+        // A restore keeps the formation.
+        let clusters =
+            BTreeSet::from_iter(backups.iter().filter_map(|backup| Some((backup.formation?, &backup.cluster))));
+        let has_restore = clusters.iter().zip(clusters.iter().skip(1)).any(|(one, next)| one.0 == next.0);
+        if has_restore && matches!(repository.find(None).await, Err(BackupError::Ambiguous)) {
+            output.warn(
+                "the backups from before a restore aren't one history with the later ones, so the last of them never \
+                 expire; find them with `backup ls`, and remove them with --remove",
+            );
+        } else if has_restore && !across_restores {
+            output.warn("the last backups from before a restore expire only with --across-restores");
+        }
     }
     Ok(Exit::Done)
 }
@@ -94,6 +112,10 @@ A backup is kept if any --keep option selects it. The newest backup of each
 cluster, and its newest backup without lost blocks, can only be deleted with
 --remove. A cluster that was bootstrapped again on empty volumes counts as a
 separate cluster. You cannot create a backup while pruning is in progress.
+
+--across-restores has no effect while the history has a fork: the original has a
+backup that is newer than the restored state, or two clusters that were restored
+from it have backups. Remove the unwanted branch with --remove.
 
 --keep-days counts back from the newest backup, or from the local time if that
 is earlier. A gap between two backups counts as at most the gap before it, or a

@@ -267,7 +267,9 @@ From a cluster's prefix, --data restores the newest intact state, and warns if
 it skips damaged ones. With --accept-data-loss, only the catalog must be intact.
 --id restores exactly that state or fails. The restore also fails if the running
 cluster deletes the state meanwhile: run it again. --id is required if a target
-has backups of several clusters, or of several bootstraps of one cluster.
+has backups of several clusters, or of several bootstraps of one cluster. A
+restored cluster counts as its original, unless that has a newer backup than the
+state that was restored.
 
 JSON with --data: {\"backup\": as in `backup ls`, \"data_dir\", \"client_dir\",
   \"lost_blocks\", \"bucket_folder\", \"not_restored\": [\"ipns_keys\",

@@ -1,0 +1,28 @@
+//! Links the backups of a restored cluster to those of its original.
+//!
+//! A restore or a takeover stores the original's id and the restored position in a reference, which later restores keep.
+//! Each manifest copies these references from its dump, so the link survives when the backups in between are pruned. The
+//! formation is restored too, so all related clusters share it.
+
+use blockraft_catalog::dump::DumpPage;
+use blockraft_packs::manifest::Backup;
+use blockraft_types::Position;
+
+/// The ancestors whose references are on this page.
+pub(crate) fn on_page(page: &DumpPage) -> impl Iterator<Item = (String, Position)> + use<> {
+    page.references().unwrap_or_default().into_iter().filter_map(|(name, reference)| {
+        Some((name.strip_prefix(ANCESTOR_REFERENCES)?.to_owned(), reference.target.record().ok()?))
+    })
+}
+
+/// Whether the cluster of `next` was restored from `one`, or from a later state of that cluster.
+pub(crate) fn descends(one: &Backup, next: &Backup) -> bool {
+    one.formation.is_some()
+        && one.formation == next.formation
+        && next.ancestors.get(&one.cluster).is_some_and(|restored| one.position <= *restored)
+}
+
+/// The prefix of the references that become [`Backup::ancestors`]. The cluster's id follows, and the
+/// [record](blockraft_catalog::Target::record) is the position.
+#[doc(hidden)]
+pub const ANCESTOR_REFERENCES: &str = "blockraft/ancestor/";
