@@ -30,6 +30,8 @@ pub struct Pruned {
     pub kept: usize,
     /// By how many bytes the repository has shrunk.
     pub freed_bytes: u64,
+    /// The ids of the backups that stay only because they are the last with a peer or IPNS key.
+    pub kept_for_keys: Vec<String>,
 }
 
 /// The packs to remove. Packs in neither list stay.
@@ -55,10 +57,10 @@ impl Repository {
     /// See [`BackupError`].
     pub async fn preview_prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
         self.refuse_bucket().await?;
-        let (kept, removed) = retention.split(self.list().await?, now())?;
+        let (kept, pruned) = self.select(retention).await?;
         require_unlocked(&*self.store, self.lock_lifetime).await?;
         self.prepare_prune(&kept, Access::Read).await?;
-        Ok(Pruned { removed, kept: kept.len(), freed_bytes: 0 })
+        Ok(pruned)
     }
 
     /// Removes backups according to `retention`, and the leftovers of interrupted runs.
@@ -75,9 +77,9 @@ impl Repository {
     }
 
     async fn prune_locked(&self, retention: &Retention, lock: &Lock<'_>) -> Result<Pruned, BackupError> {
-        let (kept, removed) = retention.split(self.list().await?, now())?;
+        let (kept, pruned) = self.select(retention).await?;
         let (inventory, Plan { unused, rewritten, moved }) = self.prepare_prune(&kept, Access::Write).await?;
-        for id in &removed {
+        for id in &pruned.removed {
             self.delete(lock, &manifest::key(id)).await?;
         }
         let mut freed_bytes = self.delete_catalogs(lock, &kept).await?;
@@ -91,7 +93,25 @@ impl Repository {
         freed_bytes += self.delete_packs(lock, &unused).await?;
         let written = self.repack(&inventory, &moved).await?;
         freed_bytes += self.delete_packs(lock, &rewritten).await?;
-        Ok(Pruned { removed, kept: kept.len(), freed_bytes: freed_bytes.saturating_sub(written) })
+        Ok(Pruned { freed_bytes: freed_bytes.saturating_sub(written), ..pruned })
+    }
+
+    /// The backups that stay, and the result of a prune, without the number of bytes.
+    async fn select(&self, retention: &Retention) -> Result<(Vec<Backup>, Pruned), BackupError> {
+        let listing = self.list().await?;
+        let all = listing.backups.clone();
+        let (mut kept, mut removed) = retention.split(listing, now())?;
+        let mut kept_for_keys = Vec::new();
+        for history in retention.histories(&all) {
+            for (backup, _) in self.latest_keys(&history).await? {
+                if let Some(place) = removed.iter().position(|id| *id == backup.id) {
+                    kept_for_keys.push(removed.remove(place));
+                    kept.push(backup.clone());
+                }
+            }
+        }
+        let pruned = Pruned { removed, kept: kept.len(), freed_bytes: 0, kept_for_keys };
+        Ok((kept, pruned))
     }
 
     /// Checks the backups that stay, and decides what happens to each pack.

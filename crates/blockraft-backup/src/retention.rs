@@ -12,7 +12,8 @@ use crate::repository::{Listing, ORDERS};
 /// The rules of a prune. By default, all backups stay.
 ///
 /// A backup stays if any rule matches. The newest backup of each cluster goes only [by name](Self::remove), and so does
-/// the newest that has no [lost blocks](Backup::lost_blocks).
+/// the newest that has no [lost blocks](Backup::lost_blocks). The last backup with a peer or IPNS key stays until a later
+/// one has keys, and none [missing](Backup::missing_keys).
 /// Each [formation](Backup::formation) counts as a cluster, and so do the backups without one.
 #[derive(Clone, Debug, Default)]
 #[must_use]

@@ -56,6 +56,34 @@ impl Repository {
         };
         Ok(stored.into_iter().map(|(name, holder, secret)| SwarmKey::new(name, NodeId(holder), secret)).collect())
     }
+
+    /// The keys that a cluster may still need, each with the newest backup that has it. `history` is newest first.
+    ///
+    /// The search ends with the first backup that has all keys of its time, since any other key was deleted on purpose.
+    /// It skips damaged keys, so that they can be pruned.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    #[doc(hidden)]
+    pub async fn latest_keys<'a>(&self, history: &[&'a Backup]) -> Result<Vec<(&'a Backup, SwarmKey)>, BackupError> {
+        let mut latest: Vec<(&Backup, SwarmKey)> = Vec::new();
+        for &backup in history {
+            let keys = match self.swarm_keys(backup).await {
+                Err(BackupError::Damaged { .. }) => continue,
+                keys => keys?,
+            };
+            let is_complete = !keys.is_empty() && backup.missing_keys.is_empty();
+            for key in keys {
+                if latest.iter().all(|(_, known)| known.expose() != key.expose()) {
+                    latest.push((backup, key));
+                }
+            }
+            if is_complete {
+                break;
+            }
+        }
+        Ok(latest)
+    }
 }
 
 fn object_key(id: &str) -> String {

@@ -27,6 +27,8 @@ pub(super) struct Cluster {
     pub(super) doomed: Vec<u8>,
     pub(super) dumps_to_lose: usize,
     pub(super) time: Option<u64>,
+    /// The secrets of the keys, and the sentences about missing ones.
+    pub(super) keys: (Vec<Vec<u8>>, Vec<String>),
     /// Whether dumps end after their rows.
     pub(super) omits_records: bool,
     /// Runs in the middle of the next backup.
@@ -56,6 +58,7 @@ impl Cluster {
             doomed,
             dumps_to_lose: 0,
             time: None,
+            keys: (vec![SECRET.to_vec()], Vec::new()),
             omits_records: false,
             meanwhile,
         };
@@ -107,7 +110,8 @@ impl Source for Cluster {
     }
 
     async fn swarm_keys(&self) -> (Vec<SwarmKey>, Vec<String>) {
-        (vec![SwarmKey::new("site".to_owned(), NodeId(1), SECRET.to_vec())], Vec::new())
+        let (secrets, missing) = self.keys.clone();
+        (secrets.into_iter().map(|secret| SwarmKey::new("site".to_owned(), NodeId(1), secret)).collect(), missing)
     }
 
     async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {
@@ -156,5 +160,5 @@ pub(super) async fn copy_of(store: &MemoryObjects) -> MemoryObjects {
     copy
 }
 
-/// The IPNS key of every [`Cluster`].
+/// The IPNS key of a new [`Cluster`].
 pub(super) const SECRET: &[u8] = b"the private key of a name";

@@ -6,8 +6,8 @@ use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_packs::manifest;
 use blockraft_types::{LogIndex, Position, Term};
 
-use crate::tests::cluster::repository;
-use crate::{Backup, Listing, Retention};
+use crate::tests::cluster::{Cluster, repository};
+use crate::{Backup, EncryptionKey, Listing, Retention};
 
 /// A backup whose id is its log index.
 fn backup(cluster: &str, time: u64, index: u64) -> Backup {
@@ -75,4 +75,34 @@ async fn a_restored_cluster_continues_its_ancestors_unless_the_history_has_a_for
     }
     let outlived = [backup("a", 1, 1), restored("b", 2, &[("a", 1)]), backup("a", 3, 3)];
     assert_eq!(removed(&Retention::default().keep_last(1).across_restores(), &outlived), ["1"]);
+}
+
+#[tokio::test]
+async fn the_last_backup_with_a_key_stays_until_a_later_one_lacks_no_key() {
+    let (store, mut cluster, mut ids) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
+    let repository = repository(&store).with_key(Some(EncryptionKey::generate())).await.unwrap();
+    // The keys of each backup, whether it misses any, and the earlier backups that stay.
+    let steps: [(&[u8], bool, &[usize]); 7] = [
+        (&[1], false, &[]),
+        (&[1, 2], true, &[]),
+        (&[1], true, &[1]),
+        (&[1], true, &[1]),
+        // The swarm is off.
+        (&[], false, &[3, 1]),
+        (&[1, 2], true, &[]),
+        // The second key was deleted.
+        (&[1], false, &[]),
+    ];
+    for (number, (keys, misses_keys, stay)) in (10..).zip(steps) {
+        cluster.put([number]);
+        cluster.keys = (keys.iter().map(|key| vec![*key]).collect(), Vec::from_iter(misses_keys.then(String::new)));
+        ids.push(repository.create(&mut cluster).await.unwrap().backup.id);
+        let pruned = repository.prune(&Retention::default().keep_last(1)).await.unwrap();
+        assert_eq!(pruned.kept_for_keys, Vec::from_iter(stay.iter().map(|place| ids[*place].clone())), "{number}");
+        assert_eq!(repository.list().await.unwrap().backups.len(), 1 + stay.len());
+    }
+    cluster.put([20]);
+    cluster.keys.0.clear();
+    repository.create(&mut cluster).await.unwrap();
+    assert_eq!(repository.prune(&Retention::default().remove(&ids[6])).await.unwrap().kept, 1);
 }

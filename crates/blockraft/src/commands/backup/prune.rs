@@ -65,14 +65,20 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
             None => output.warn("backups may have been removed before the failure; check with `blockraft backup ls`"),
         }
     }
-    let Pruned { removed, kept, freed_bytes, .. } = pruned.map_err(|error| target.failure(&error))?;
+    let Pruned { removed, kept, freed_bytes, kept_for_keys, .. } = pruned.map_err(|error| target.failure(&error))?;
     let (verb, freed) = if dry_run { ("would be removed", None) } else { ("removed", Some(freed_bytes)) };
     let lines: String = removed.iter().map(|id| format!("{id}  {verb}\n")).collect();
     let space = freed.map(|bytes| format!("; freed: {}", size::human(bytes))).unwrap_or_default();
     output.line(
         format_args!("{lines}kept: {kept}{space}"),
-        || json!({ "removed": removed, "kept": kept, "freed_bytes": freed }),
+        || json!({ "removed": removed, "kept": kept, "freed_bytes": freed, "kept_for_keys": kept_for_keys }),
     )?;
+    for id in &kept_for_keys {
+        output.warn(format_args!(
+            "{id} is kept, because later backups lack one of its peer or IPNS keys: restore the key with \
+             `blockraft key import --backup TARGET`, or give it up with --remove {id}"
+        ));
+    }
     if dry_run {
         output.flush()?;
         output.remark("Not checked: write access to the target, and the blocks in packs that would be rewritten.");
@@ -113,6 +119,9 @@ cluster, and its newest backup without lost blocks, can only be deleted with
 --remove. A cluster that was bootstrapped again on empty volumes counts as a
 separate cluster. You cannot create a backup while pruning is in progress.
 
+The last backup with a peer or IPNS key is also kept, until a later backup has
+keys and reports none as missing.
+
 --across-restores has no effect while the history has a fork: the original has a
 backup that is newer than the restored state, or two clusters that were restored
 from it have backups. Remove the unwanted branch with --remove.
@@ -126,4 +135,5 @@ Packs that are more than half unused are rewritten, which temporarily needs
 space. Unused blocks in other packs remain, so pruning does not guarantee that a
 block is erased.
 
-JSON: {\"removed\": the ids, \"kept\", \"freed_bytes\": null with --dry-run}";
+JSON: {\"removed\": the ids, \"kept\", \"freed_bytes\": null with --dry-run,
+  \"kept_for_keys\": the ids that are kept only for a key}";
