@@ -18,6 +18,8 @@ pub(crate) use beside::Beside;
 pub(crate) use node::INLINE_BYTES_MAX;
 pub use node::{Settings, SettingsError};
 pub use report::{Report, Setting, Source};
+#[doc(hidden)]
+pub use sources::unknown_variables;
 
 /// Parses sizes such as `262144` and `256KiB`.
 ///

@@ -42,9 +42,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
 
+use blockraft_server::settings::unknown_variables;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Asked, Cli, Command};
+use crate::commands::config::ConfigCommand;
 use crate::exit::Failure;
 use crate::interrupt::interruptible;
 use crate::output::{Format, Output};
@@ -80,6 +82,10 @@ fn write_manual(folder: &Path) -> ExitCode {
 }
 
 fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
+    // These report unknown variables with the node's settings.
+    if !matches!(cli.command, Command::Serve(_) | Command::Config(ConfigCommand::Show(_) | ConfigCommand::Check(_))) {
+        unknown_variables().iter().for_each(|warning| output.warn(warning));
+    }
     let command = match cli.command {
         Command::Init(arguments) => return commands::init::run(&arguments, output),
         Command::Secret(arguments) => return commands::secret::run(&arguments, output),

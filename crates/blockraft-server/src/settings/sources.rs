@@ -69,8 +69,10 @@ impl Overrides {
             if Keys::names().contains(&key.as_str()) || key == PIN_EXPIRY_PAUSED {
                 self.values.entry(key).or_insert((Source::Variable(variable), text));
             } else if !is_service_link && !OF_THE_PROGRAM.contains(&key.as_str()) {
-                let advice =
-                    advice(nearest(&key, &OF_THE_PROGRAM).map(|key| format!("{PREFIX}{}", key.to_uppercase())));
+                // The variable of --encryption-key isn't named after the option.
+                let meant =
+                    if key.contains("encrypt") { Some("backup_key_file") } else { nearest(&key, &OF_THE_PROGRAM) };
+                let advice = advice(meant.map(|key| format!("{PREFIX}{}", key.to_uppercase())));
                 warn!(variable, advice, "variable_names_no_setting");
                 self.warnings.push(format!("{} names no setting; {advice}", variable.escape_debug()));
             }
@@ -130,6 +132,15 @@ impl Overrides {
         let report = Report { file: file.map(Path::to_owned), settings: all, warnings: self.warnings.clone() };
         Ok(Loaded { settings, beside, report })
     }
+}
+
+/// A warning for each `BLOCKRAFT_…` variable that nothing reads, for commands that don't load a node's settings.
+#[doc(hidden)]
+#[must_use]
+pub fn unknown_variables() -> Vec<String> {
+    let mut overrides = Overrides::default();
+    overrides.add_variables(std::env::vars_os());
+    overrides.warnings
 }
 
 fn read(path: &Path) -> Result<Entries, SettingsError> {

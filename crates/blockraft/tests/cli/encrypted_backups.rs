@@ -75,3 +75,28 @@ fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
     node.done(&["backup", "restore", "safe", "--root", &cid, "--encryption-key", "key"]);
     assert_eq!(node.run(&["cat", &cid]).text(), content);
 }
+
+#[test]
+fn backups_say_whether_they_are_encrypted_and_a_guessed_variable_is_named() {
+    let node = LoneNode::start();
+    node.done(&["backup", "keygen", "key"]);
+    let mut create = program(node.folder());
+    let guessed = create.args(["backup", "create", "clear"]).env("BLOCKRAFT_ENCRYPTION_KEY", "key").output().unwrap();
+    let said = String::from_utf8(guessed.stderr).unwrap();
+    assert!(guessed.status.success() && said.contains("warning: this new location is not encrypted"), "{said}");
+    assert!(
+        said.contains("BLOCKRAFT_ENCRYPTION_KEY names no setting; did you mean BLOCKRAFT_BACKUP_KEY_FILE?"),
+        "{said}"
+    );
+
+    let targets: [(&[&str], bool, &str); 2] =
+        [(&["clear"], false, "is not encrypted."), (&["safe", "--encryption-key", "key"], true, "is encrypted.")];
+    for command in ["create", "ls", "verify"] {
+        for (target, is_encrypted, remark) in targets {
+            let line = [&["backup", command][..], target].concat();
+            let said = node.run(&line).stderr;
+            assert!(said.contains(remark) && !said.contains("new location"), "{line:?}: {said}");
+            assert_eq!(node.done(&line)[0]["encrypted"], is_encrypted);
+        }
+    }
+}

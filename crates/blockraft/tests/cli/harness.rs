@@ -252,7 +252,9 @@ fn in_folder(mut command: Command, folder: &Path) -> Command {
             .unwrap();
     });
     command.current_dir(folder);
-    for variable in ["BLOCKRAFT_BACKUP_KEY_FILE", "BLOCKRAFT_CLIENT", "BLOCKRAFT_DATA", "RUST_LOG"] {
+    // The program warns of the variables that only tests read.
+    let inherited = std::env::vars_os().map(|(name, _)| name);
+    for variable in inherited.filter(|name| name == "RUST_LOG" || name.to_string_lossy().starts_with("BLOCKRAFT_")) {
         command.env_remove(variable);
     }
     command

@@ -36,7 +36,8 @@ pub(super) async fn run(
     target.create()?;
     let (repository, progress) = target.open(output).await?;
     let mut source = ClusterSource::new(client.clone(), connection.config()?.cluster);
-    let created = locks.apply(repository).create_with(&mut source, OnLack::GoOn).await;
+    let repository = locks.apply(repository);
+    let created = repository.create_with(&mut source, OnLack::GoOn).await;
     progress.finish();
     let nodes = client.status_all().await;
     let fault = catalog_fault(&reports(&client, &nodes).await);
@@ -66,14 +67,18 @@ pub(super) async fn run(
     client.close().await;
     let lost: Vec<String> = lost.into_iter().map(|name| Cid::v1(Codec::RAW, name).to_string()).collect();
     output.line(&backup.id, || {
-        let mut object = ls::object(&backup);
+        let mut object = ls::object(&backup, &repository);
         (object["new_blocks"], object["written_bytes"]) = (json!(new_blocks), json!(written_bytes));
         object["lost"] = json!(lost);
-        (object["has_keys"], object["missing_keys"]) = (json!(backup.swarm_keys.is_some()), json!(backup.missing_keys));
+        object["missing_keys"] = json!(backup.missing_keys);
         object
     })?;
     let (bytes, written) = (size::human(backup.bytes), size::human(written_bytes));
     output.remark(format_args!("{bytes} in {} blocks; {new_blocks} new, {written} written", backup.blocks));
+    output.remark(ls::encryption(&repository));
+    if !repository.is_encrypted() && repository.list().await.is_ok_and(|listing| listing.backups.len() == 1) {
+        output.warn("this new location is not encrypted; for encrypted backups, use another one with --encryption-key");
+    }
     if lost.is_empty() {
         return Ok(Exit::Done);
     }
@@ -99,4 +104,4 @@ are missing, for example because a member is down.
 Prints the backup id.
 JSON: {\"id\", \"cluster\", \"formation\", \"time\", \"index\", \"blocks\", \"bytes\",
   \"new_blocks\", \"written_bytes\", \"lost_blocks\", \"lost\": their CIDs, \"has_keys\",
-  \"missing_keys\"}";
+  \"missing_keys\", \"encrypted\"}";

@@ -81,6 +81,8 @@ pub(super) async fn run(
     let listing = repository.list().await.map_err(failed)?;
     if listing.backups.is_empty() && listing.unreadable.is_empty() {
         output.remark(BackupError::Empty);
+    } else {
+        output.remark(encryption(&repository));
     }
     for backup @ Backup { id, cluster, formation, blocks, bytes, .. } in &listing.backups {
         let bytes = size::human(*bytes);
@@ -89,7 +91,7 @@ pub(super) async fn run(
             formation.filter(|_| has_twin).map(|number| format!("  formation {number}")).unwrap_or_default();
         let lost = if backup.lost_blocks == 0 { String::new() } else { format!("  {} lost", backup.lost_blocks) };
         let text = format!("{id}  {bytes:>10}  {blocks:>9} blocks  cluster {cluster}{formation}{lost}");
-        line(output, id, &text, object(backup))?;
+        line(output, id, &text, object(backup, &repository))?;
     }
     ids.retain(|id| !histories.is_discarded(id));
     if let [oldest, .., newest] = &ids[..] {
@@ -99,10 +101,16 @@ pub(super) async fn run(
     Ok(if listing.unreadable.is_empty() { Exit::Done } else { Exit::Failed })
 }
 
+/// The remark that tells whether a location is encrypted.
+pub(super) const fn encryption(repository: &Repository) -> &'static str {
+    if repository.is_encrypted() { "This location is encrypted." } else { "This location is not encrypted." }
+}
+
 pub(super) fn object(
-    Backup { id, cluster, formation, time, position, blocks, bytes, lost_blocks, .. }: &Backup,
+    Backup { id, cluster, formation, time, position, blocks, bytes, lost_blocks, swarm_keys, .. }: &Backup,
+    repository: &Repository,
 ) -> Value {
-    json!({ "id": id, "cluster": cluster, "formation": formation, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes, "lost_blocks": lost_blocks })
+    json!({ "id": id, "cluster": cluster, "formation": formation, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes, "lost_blocks": lost_blocks, "encrypted": repository.is_encrypted(), "has_keys": swarm_keys.is_some() })
 }
 
 /// Finds the CIDs of pins. The catalog has only the stand-in of an identity CID.
@@ -156,6 +164,6 @@ Prints one line per backup, oldest first. Each id begins with the time in UTC.
 A state that `bucket adopt` gave up is marked `discarded`, or has \"discarded\":
 true in JSON. It is restored only with --id.
 JSON: {\"id\", \"cluster\", \"formation\", \"time\": Unix time in seconds, \"index\": the
-  last log entry, \"blocks\", \"bytes\", \"lost_blocks\"}
+  last log entry, \"blocks\", \"bytes\", \"lost_blocks\", \"encrypted\", \"has_keys\"}
 JSON with --points: {\"id\"}
 JSON with --id: {\"cid\", \"type\": recursive, direct or reference, \"name\"}; --long adds \"owner\"";

@@ -187,7 +187,7 @@ async fn new_node(
         output.warn(escaped(format_args!("the backup lacks {key}")));
     }
     output.line(text, || {
-        json!({ "backup": ls::object(&backup), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder, "not_restored": not_restored, "pin_expiry_paused": is_pin_expiry_paused })
+        json!({ "backup": ls::object(&backup, &repository), "data_dir": data_dir, "client_dir": client_dir, "lost_blocks": lack.blocks, "bucket_folder": bucket_folder, "not_restored": not_restored, "pin_expiry_paused": is_pin_expiry_paused })
     })?;
     if bucket_folder.is_some_and(|folder| folder.starts_with("s3:")) {
         let file = folder.join("bucket.env");

@@ -4,6 +4,7 @@ use blockraft_backup::{BackupError, Depth, Verified};
 use clap::Args;
 use serde_json::json;
 
+use crate::commands::backup::ls;
 use crate::commands::backup::target::TargetArgument;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -34,10 +35,11 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
     let Verified { backups, damaged, fallback, .. } = verified.map_err(|error| target.failure(&error))?;
     for (id, result) in &backups {
         let error = result.as_ref().err().map(ToString::to_string);
-        let object = || json!({ "id": id, "restorable": error.is_none(), "error": error });
+        let object = || json!({ "id": id, "restorable": error.is_none(), "error": error, "encrypted": repository.is_encrypted() });
         output.line(format_args!("{id}  {}", error.as_deref().unwrap_or("ok")), object)?;
     }
     output.flush()?;
+    output.remark(ls::encryption(&repository));
     if quick {
         output.remark("Not checked: the contents of blocks. Run without --quick to verify their hashes.");
     }
@@ -80,5 +82,5 @@ cluster's prefix, checks all checkpoints but only the newest restore point. Run
 --repair also after you replace a damaged pack with an intact copy.
 
 Prints `ID  ok` or an error for each backup.
-JSON: {\"id\", \"restorable\", \"error\"}
+JSON: {\"id\", \"restorable\", \"error\", \"encrypted\"}
 Exit code 1: damage was found.";
