@@ -20,7 +20,7 @@ pub struct EncryptionKey {
 
 /// The text is not a key file. The error never quotes the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("expected exactly one valid `AGE-SECRET-KEY-1…` line, without a passphrase")]
+#[error("expected one valid `AGE-SECRET-KEY-1…` line per key, without a passphrase")]
 #[non_exhaustive]
 pub struct InvalidKey;
 
@@ -35,6 +35,16 @@ impl EncryptionKey {
     #[must_use]
     pub fn to_key_file(&self) -> String {
         format!("# public key: {}\n{}\n", self.recipient, self.identity.to_string().expose_secret())
+    }
+
+    /// Reads a key file that has one or more keys, in their order.
+    ///
+    /// # Errors
+    /// There is no key, or a line is neither a key nor a comment.
+    pub fn parse_all(text: &str) -> Result<Vec<Self>, InvalidKey> {
+        let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let keys: Option<Vec<Self>> = lines.map(|line| line.parse().ok().map(Self::new)).collect();
+        keys.filter(|keys| !keys.is_empty()).ok_or(InvalidKey)
     }
 
     fn new(identity: x25519::Identity) -> Self {
@@ -53,11 +63,10 @@ impl EncryptionKey {
 impl FromStr for EncryptionKey {
     type Err = InvalidKey;
 
-    /// Reads a key file, such as one from `age-keygen`.
+    /// Reads a key file with exactly one key, such as one from `age-keygen`.
     fn from_str(text: &str) -> Result<Self, InvalidKey> {
-        let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-        match (lines.next(), lines.next()) {
-            (Some(line), None) => line.parse().map(Self::new).map_err(|_| InvalidKey),
+        match &Self::parse_all(text)?[..] {
+            [key] => Ok(key.clone()),
             _ => Err(InvalidKey),
         }
     }

@@ -12,8 +12,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
-use crate::durable_file;
 use crate::file_access::{is_absent, is_present};
+use crate::{durable_file, typed};
 
 const MARKER_FILE: &str = "had-denylist";
 
@@ -125,7 +125,7 @@ impl Version {
 fn read(path: &Path) -> Result<Option<Denylist>, anyhow::Error> {
     let text = fs::File::open(path).and_then(|file| text::read(file, BYTES_MAX));
     let text = text.with_context(|| format!("reading http_denylist, {}", path.display()))?;
-    let list = (!text.trim().is_empty()).then(|| text.parse::<Denylist>()).transpose();
+    let list = (!text.trim().is_empty()).then(|| typed::denylist(&text)).transpose();
     list.with_context(|| format!("http_denylist, {}, can't be used", path.display()))
 }
 

@@ -1,8 +1,10 @@
 //! The rules for paths and secrets that options, variables and settings share.
 
 use std::env;
+use std::error::Error;
 use std::path::{Path, PathBuf};
 
+use blockraft_http::Denylist;
 use blockraft_input::value;
 
 /// A path without stray spaces, quotes and line ends, unless it exists with them.
@@ -45,6 +47,16 @@ pub fn is_quotable(text: &str) -> bool {
     let has_credentials = text.split_once(':').is_some_and(|(_, rest)| rest.contains(['@', '?']));
     let is_suspect = has_credentials || text.trim().contains(['\r', '\n']) || text.contains("blockraft_");
     !is_suspect && refuse_secret(text).is_ok()
+}
+
+/// Parses a denylist. The error omits a line that isn't [quotable](is_quotable), since the file may be a key file.
+pub(crate) fn denylist(text: &str) -> Result<Denylist, impl Error + Send + Sync + use<>> {
+    text.parse::<Denylist>().map_err(|mut error| {
+        if !is_quotable(&error.text) {
+            "…".clone_into(&mut error.text);
+        }
+        error
+    })
 }
 
 /// The last two are `# The secret` and `-----BEGIN` in base64.

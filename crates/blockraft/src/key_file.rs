@@ -43,12 +43,17 @@ pub(crate) fn check_stdout(format: Format) -> Result<(), Failure> {
     Err(Failure::usage(reason).hint("name a new file with --output FILE"))
 }
 
-/// Writes a key to standard output. A file behind it is closed to other users first.
+/// Writes a key to standard output.
 pub(crate) fn print(key: &PrivateKey, output: &mut Output) -> Result<(), Failure> {
+    restrict_stdout()?;
+    output.bytes(key.expose())
+}
+
+/// Closes a file behind standard output to other users.
+pub(crate) fn restrict_stdout() -> Result<(), Failure> {
     let restrict = || {
         let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         if file.metadata()?.is_file() { file.set_permissions(Permissions::from_mode(0o600)) } else { Ok(()) }
     };
-    restrict().map_err(|error| Failure::failed("restricting the permissions of the output file", &error))?;
-    output.bytes(key.expose())
+    restrict().map_err(|error| Failure::failed("restricting the permissions of the output file", &error))
 }

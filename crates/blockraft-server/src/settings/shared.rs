@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use blockraft_catalog::settings_records::PIN_EXPIRY_PAUSED;
-use blockraft_http::{Denylist, Hosts};
+use blockraft_http::Hosts;
 use blockraft_input::value;
 use blockraft_node::swarm::Sharing;
 use blockraft_node::{ColdPolicy, CollectionPolicy};
@@ -15,6 +15,7 @@ use crate::settings::forms::Given;
 use crate::settings::keys::{Keys, Mistake};
 use crate::settings::sources::screen;
 use crate::settings::swarm::sharing;
+use crate::typed;
 
 /// The cluster's values by key, each in the form of a variable. The denylist is there as its text.
 pub(crate) type Values = BTreeMap<String, String>;
@@ -106,7 +107,7 @@ fn list_name(key: &str) -> Option<&str> {
 /// The text to store for a valid value.
 pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
     if is_denylist(key) {
-        return text.parse::<Denylist>().map(|_| text).map_err(|error| error.to_string());
+        return typed::denylist(text).map(|_| text).map_err(|error| error.to_string());
     }
     let (mut member, text) = (Shared { sharing: Some(Sharing::Off), ..Shared::default() }, value::clean(text));
     member.take(key, text).map(|()| text).map_err(sentence)

@@ -100,3 +100,34 @@ fn backups_say_whether_they_are_encrypted_and_a_guessed_variable_is_named() {
         }
     }
 }
+
+#[test]
+fn a_key_file_may_be_piped_or_have_several_keys_and_is_never_quoted() {
+    let node = LoneNode::start();
+    let [old, new] = [(); 2].map(|()| node.run(&["backup", "keygen", "-"]).text().to_owned());
+    assert!(!node.folder().join("-").exists());
+    let piped = |command: &str, target: &str, keys: &str| {
+        let run = node.run_with(&["backup", command, target, "--encryption-key", "/dev/stdin"], keys.as_bytes());
+        assert!(!run.stderr.contains("accessible by others"), "{}", run.stderr);
+        run.code
+    };
+    let both = format!("{old}{new}");
+    assert_eq!(
+        [piped("create", "first", &old), piped("create", "first", &both), piped("create", "second", &both)],
+        [0; 3]
+    );
+    assert_eq!(
+        [piped("verify", "first", &old), piped("verify", "second", &new), piped("ls", "second", &old)],
+        [0, 0, 1]
+    );
+
+    let file = node.folder().join("key");
+    fs::write(&file, &old).unwrap();
+    for (mode, warnings) in [(0o644, 1), (0o600, 0)] {
+        fs::set_permissions(&file, fs::Permissions::from_mode(mode)).unwrap();
+        let run = node.run(&["backup", "ls", "first", "--encryption-key", "key"]);
+        assert_eq!((run.code, run.stderr.matches("accessible by others").count()), (0, warnings), "{}", run.stderr);
+    }
+    let said = node.run(&["config", "set", "http_denylist", "key"]).stderr;
+    assert!(said.contains("line 2 of the denylist") && !said.contains("AGE-SECRET-KEY"), "{said}");
+}

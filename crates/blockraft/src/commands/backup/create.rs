@@ -33,7 +33,7 @@ pub(super) async fn run(
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
-    target.create()?;
+    target.create(output)?;
     let (repository, progress) = target.open(output).await?;
     let mut source = ClusterSource::new(client.clone(), connection.config()?.cluster);
     let repository = locks.apply(repository);

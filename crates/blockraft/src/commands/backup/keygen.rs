@@ -1,6 +1,6 @@
 //! `blockraft backup keygen`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use blockraft_backup::EncryptionKey;
 use blockraft_transport_quic::pki::files::write_secret;
@@ -9,21 +9,26 @@ use serde_json::json;
 
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::typed;
+use crate::{key_file, typed};
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct Arguments {
-    /// The key file to create. An existing file is never overwritten
+    /// The key file to create, or `-` for standard output. An existing file is never overwritten
     #[arg(value_parser = typed::path())]
     file: PathBuf,
 }
 
 pub(super) fn run(Arguments { file }: &Arguments, output: &mut Output) -> Result<Exit, Failure> {
-    let shown = file.display().to_string();
-    write_secret(file, EncryptionKey::generate().to_key_file().as_bytes())
-        .map_err(|error| Failure::failed(format_args!("creating the key file {shown}"), &error))?;
-    output.line(&shown, || json!({ "file": shown }))?;
+    let (shown, key) = (file.display().to_string(), EncryptionKey::generate().to_key_file());
+    if file == Path::new("-") {
+        key_file::restrict_stdout()?;
+        output.line(key.trim_end(), || json!({ "file": shown, "key": key }))?;
+    } else {
+        write_secret(file, key.as_bytes())
+            .map_err(|error| Failure::failed(format_args!("creating the key file {shown}"), &error))?;
+        output.line(&shown, || json!({ "file": shown }))?;
+    }
     output.remark("Keep a copy away from the cluster and the backups. Without this key, no backup can be restored.");
     Ok(Exit::Done)
 }
@@ -31,6 +36,8 @@ pub(super) fn run(Arguments { file }: &Arguments, output: &mut Output) -> Result
 const AFTER_HELP: &str = "\
 The file has the format of `age-keygen`, and only its owner can read it. Pass it
 to the other backup commands with --encryption-key or BLOCKRAFT_BACKUP_KEY_FILE.
+You can append several keys to one file: each location then uses the key that it
+was created with, and a new location gets the last one.
 
-Prints the path.
-JSON: {\"file\"}";
+Prints the path, or the key for `-`.
+JSON: {\"file\"}; `-` adds \"key\"";

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use blockraft_backup::{BackupError, EncryptionKey, Patience, Repository};
@@ -10,6 +10,7 @@ use blockraft_client::GraphError;
 use blockraft_input::value;
 use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_server::backup::s3_settings;
+use blockraft_transport_quic::pki::files::{ReadSecretError, read_secret};
 use blockraft_wire::client::GiveUpReason;
 use clap::Args;
 
@@ -40,7 +41,7 @@ pub(super) struct TargetArgument {
     settings: OnceLock<Box<S3Settings>>,
     /// Also read once.
     #[arg(skip)]
-    key: OnceLock<Box<EncryptionKey>>,
+    encryption_keys: OnceLock<Vec<EncryptionKey>>,
 }
 
 #[derive(Debug, Args)]
@@ -114,20 +115,24 @@ impl TargetArgument {
             let warn = || Output::new(format).warn(&text);
             bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
         });
-        let repository = Repository::new(store).with_patience(patience);
-        repository.with_key(self.key()?).await.map_err(|error| self.failure(&error))
+        let open = |key| Repository::new(Arc::clone(&store)).with_patience(patience.clone()).with_key(key);
+        // A new location accepts any key, and gets the last.
+        let mut keys = self.encryption_keys(output)?.to_vec();
+        loop {
+            match open(keys.pop()).await {
+                Err(BackupError::WrongKey) if !keys.is_empty() => {}
+                opened => return opened.map_err(|error| self.failure(&error)),
+            }
+        }
     }
 
-    fn key(&self) -> Result<Option<EncryptionKey>, Failure> {
-        let Some(file) = &self.encryption_key else { return Ok(None) };
-        let key = match self.key.get() {
-            Some(known) => known,
-            None => {
-                let key = read_key(file)?;
-                self.key.get_or_init(|| Box::new(key))
-            }
-        };
-        Ok(Some(key.as_ref().clone()))
+    fn encryption_keys(&self, output: &Output) -> Result<&[EncryptionKey], Failure> {
+        let Some(file) = &self.encryption_key else { return Ok(&[]) };
+        if let Some(known) = self.encryption_keys.get() {
+            return Ok(known);
+        }
+        let keys = read_keys(file, output)?;
+        Ok(self.encryption_keys.get_or_init(|| keys))
     }
 
     pub(super) fn settings(&self) -> Result<&S3Settings, Failure> {
@@ -169,9 +174,9 @@ impl TargetArgument {
     }
 
     /// Makes a missing folder.
-    pub(super) fn create(&self) -> Result<(), Failure> {
+    pub(super) fn create(&self, output: &Output) -> Result<(), Failure> {
         // A bad key file leaves no directory behind.
-        self.key()?;
+        self.encryption_keys(output)?;
         self.target.create(self.settings()?).map(drop).map_err(|error| self.failure(&error.into()))
     }
 
@@ -226,13 +231,20 @@ impl LockArgument {
     }
 }
 
-fn read_key(file: &Path) -> Result<EncryptionKey, Failure> {
+fn read_keys(file: &Path, output: &Output) -> Result<Vec<EncryptionKey>, Failure> {
     let failed = |error: &(dyn std::error::Error + 'static)| {
         Failure::failed(format_args!("reading the key file {}", file.display()), error)
             .hint("name the key file of these backups; for a new location, `blockraft backup keygen FILE` creates one")
     };
     let text = File::open(file).and_then(|file| blockraft_input::text::read(file, KEY_FILE_BYTES_MAX));
-    text.map_err(|error| failed(&error))?.parse::<EncryptionKey>().map_err(|error| failed(&error))
+    let keys = EncryptionKey::parse_all(&text.map_err(|error| failed(&error))?).map_err(|error| failed(&error))?;
+    // Earlier releases accepted any mode, so a refusal would stop scheduled backups. A pipe can be read only once.
+    if file.metadata().is_ok_and(|found| found.is_file())
+        && let Err(error @ ReadSecretError::Exposed { .. }) = read_secret(file)
+    {
+        output.warn(error);
+    }
+    Ok(keys)
 }
 
 /// A date as seconds since 1970.
