@@ -160,6 +160,12 @@ async fn store(target: &mut Target, name: &str, key: &Key) -> Outcome {
     }
 }
 
+/// Makes a key from elsewhere the peer key of `member`, by the same rules as Kubo's.
+pub(crate) async fn store_peer_key(set: KeySet, member: NodeId, id: String, private: PrivateKey) -> Result<(), String> {
+    let target = Target { set, effect: Effect::Move, permission: Ok(()), added: BTreeMap::new() };
+    store_own(&target, Some(member), &Key { id, private, file: PathBuf::new() }).await.map(drop)
+}
+
 /// Gives the key to `member`, once every other member is known to have another peer id.
 async fn store_own(target: &Target, member: Option<NodeId>, key: &Key) -> Outcome {
     let (set, list) = (&target.set, target.set.list());

@@ -7,7 +7,7 @@ mod prune;
 mod restore;
 mod restore_root;
 mod state;
-mod target;
+pub(crate) mod target;
 mod undo_takeover;
 mod verify;
 

@@ -1,18 +1,21 @@
 //! `blockraft key`.
 
+mod from_backup;
+
 use std::path::PathBuf;
 
-use blockraft_client::{ClusterKey, KeyChange, KeySet, NodeId, SwarmError, SwarmFault};
+use blockraft_client::{ClusterKey, KeyChange, KeySet, NodeId, SELF_KEY, SwarmError, SwarmFault};
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
+use crate::commands::key::from_backup::BackupArguments;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
-use crate::{key_file, typed};
+use crate::{key_file, kubo_keys, typed};
 
 /// Keys for IPNS names. Each member with a swarm keeps them as files; only encrypted backups include them.
 #[derive(Debug, Subcommand)]
@@ -20,8 +23,8 @@ use crate::{key_file, typed};
 pub(crate) enum KeyCommand {
     /// Generate a new key and store it on all members
     Gen(GenArguments),
-    /// Import a key from `ipfs key export` or a PEM file, and store it on all members
-    Import(ImportArguments),
+    /// Import a key from `ipfs key export` or a PEM file, or keys from a backup, and store them on all members
+    Import(Box<ImportArguments>),
     /// Write a private key to a file or a pipe
     Export(ExportArguments),
     /// List the keys, their references, and the members that lack them
@@ -45,13 +48,16 @@ pub(crate) struct GenArguments {
 }
 
 #[derive(Debug, Args)]
+#[command(after_help = IMPORT_HELP)]
 pub(crate) struct ImportArguments {
-    /// The name of the key
-    #[arg(value_parser = typed::name::<String>)]
-    name: String,
+    /// The name of the key. With --backup, it may be an IPNS name, and defaults to all keys
+    #[arg(value_parser = typed::name::<String>, required_unless_present = "backup")]
+    name: Option<String>,
     /// The private key file, or `-` for standard input
-    #[arg(value_parser = typed::path())]
-    file: PathBuf,
+    #[arg(value_parser = typed::path(), required_unless_present = "backup")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    saved: BackupArguments,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -123,11 +129,7 @@ pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit
             let made = with_keys(&connection, async |keys| keys.generate(&name).await.map_err(failure)).await?;
             report(&name, "stored", &made, "copy", output)
         }
-        KeyCommand::Import(ImportArguments { name, file, connection }) => {
-            let key = key_file::read(&file)?;
-            let stored = with_keys(&connection, async |keys| keys.import(&name, key).await.map_err(failure)).await?;
-            report(&name, "stored", &stored, "copy", output)
-        }
+        KeyCommand::Import(arguments) => Box::pin(import(*arguments, output)).await,
         KeyCommand::Export(arguments) => export(arguments, output).await,
         KeyCommand::List(connection) => with_keys(&connection, async |keys| list(&keys, output)).await,
         KeyCommand::Copy(CopyArguments { name, connection }) => {
@@ -152,6 +154,54 @@ async fn with_keys<T>(
     let done = work(client.key_set().await.map_err(|error| swarm_failure(&error))?).await;
     client.close().await;
     done
+}
+
+async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
+    let ImportArguments { name, file, saved, connection } = arguments;
+    if let (Some(name), Some(file)) = (&name, file) {
+        let key = key_file::read(&file)?;
+        let importing = async |keys: KeySet| keys.import(name, key).await.map_err(|error| swarm_failure(&error));
+        return report(name, "stored", &with_keys(&connection, importing).await?, "copy", output);
+    }
+    let found = saved.read(name.as_deref(), output).await?;
+    if let Some(member) = connection.id_if_given(saved.peer_id.as_ref()).await? {
+        let [key] = &found[..] else {
+            let ids = Vec::from_iter(found.iter().map(|key| key.id.as_str())).join(", ");
+            return Err(Failure::usage("several keys have this name").hint(format!("choose among {ids}")));
+        };
+        let storing = async |keys: KeySet| {
+            let stored = kubo_keys::store_peer_key(keys, member, key.id.clone(), key.private.clone()).await;
+            stored.map_err(|message| Failure { exit: Exit::Failed, message, hint: None })
+        };
+        with_keys(&connection, storing).await?;
+        output.line(
+            format_args!("{}  {SELF_KEY}  stored at node {member}", key.id),
+            || json!({ "name": SELF_KEY, "id": key.id, "nodes": [member.0], "left": [] }),
+        )?;
+        output.remark(format_args!(
+            "Node {member} takes this peer id when it starts. Its former holder must not be running."
+        ));
+        return Ok(Exit::Done);
+    }
+    let storing = async |keys: KeySet| {
+        let (mut exit, mut skipped) = (Exit::Done, Vec::new());
+        for key in &found {
+            if name.is_none() && !key.is_needed(keys.list()) {
+                skipped.push(key.name.as_str());
+                continue;
+            }
+            let name = key.name_in(keys.list());
+            exit = exit.max(match keys.import(name, key.private.clone()).await {
+                Ok(stored) => report(name, "stored", &stored, "copy", output)?,
+                Err(error) => output.skip(swarm_failure(&error))?,
+            });
+        }
+        if !skipped.is_empty() {
+            output.remark(format_args!("Peer keys that weren't imported: {}. See --peer-id.", skipped.join(", ")));
+        }
+        Ok(exit)
+    };
+    with_keys(&connection, storing).await
 }
 
 async fn export(arguments: ExportArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -256,6 +306,19 @@ pub(crate) fn shell_word(name: &str) -> String {
 fn ids(nodes: &[NodeId]) -> Vec<u64> {
     nodes.iter().map(|node| node.0).collect()
 }
+
+const IMPORT_HELP: &str = "\
+Examples:
+  blockraft key import site site.key
+  blockraft key import --backup /mnt/backups --encryption-key backup.key
+  blockraft key import former-node-1 --peer-id 2 --backup /mnt/backups --encryption-key backup.key
+
+--backup reads the newest backup, and earlier ones for keys that it is missing.
+It restores no blocks. Keys that you removed after the backup return too. If the
+cluster has another key of the same name, rename that one and repeat the command.
+
+The peer key of node N is called former-node-N. Unless you name it, it is only
+imported if a published name needs it.";
 
 const AFTER_HELP: &str = "\
 Examples:

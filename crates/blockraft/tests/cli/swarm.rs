@@ -149,6 +149,49 @@ fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_reque
     assert_eq!(node.done(&["name", "resolve", &id, "--client", "restored/client"])[0]["path"], format!("/ipfs/{cid}"));
 }
 
+#[test]
+fn keys_and_a_peer_id_are_imported_from_a_backup_into_a_running_cluster() {
+    let mut node = LoneNode::start_with_settings(FETCHING);
+    let run = |node: &LoneNode, line: &str| {
+        node.run(&line.split(' ').chain(["--json", "--encryption-key", "backup.key"]).collect::<Vec<_>>())
+    };
+    let listed = |node: &LoneNode, field: &str| -> Vec<_> {
+        node.done(&["key", "list", "--client", "restored/client"]).iter().map(|key| key[field].clone()).collect()
+    };
+    let peer = node.done(&["key", "list"])[0]["id"].clone();
+    let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].clone());
+    node.done(&["key", "gen", "spare"]);
+    node.done(&["ref", "set", "www", &cid]);
+    node.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
+    node.done(&["backup", "keygen", "backup.key"]);
+    assert_eq!(run(&node, "backup create safe").code, 0);
+    assert_eq!(run(&node, "backup restore safe --data restored --address 127.0.0.1:0").code, 0);
+    node.kill();
+    fs::write(node.folder().join("restored/blockraft.toml"), FETCHING).unwrap();
+    node.start_again_with(&["--data", "restored"]);
+
+    // The newest backup lacks the published key, so the one before stays.
+    assert_eq!(run(&node, "backup create safe --client restored/client").code, 0);
+    let pruned = run(&node, "backup prune safe --keep-last 1 --across-restores");
+    assert!(pruned.objects()[0]["kept"] == 2 && pruned.stderr.contains("key import --backup"), "{}", pruned.stderr);
+
+    let import = |more: &str| run(&node, &format!("key import --backup safe --client restored/client{more}"));
+    assert_eq!(import(" unknown").code, 3);
+    assert_eq!(import(" site").objects()[0]["id"], id);
+    node.done(&["key", "rename", "site", "renamed", "--client", "restored/client"]);
+    let all = import("");
+    assert_eq!(all.code, 0, "{}", all.stderr);
+    let mut names = listed(&node, "name");
+    names.sort_by_key(ToString::to_string);
+    assert_eq!(names, ["renamed", "self", "spare"]);
+    let resolved = node.done(&["name", "resolve", id.as_str().unwrap(), "--client", "restored/client"]);
+    assert_eq!(resolved[0]["path"], format!("/ipfs/{cid}"));
+
+    assert_eq!(import(" former-node-1 --peer-id 1").code, 2, "both clusters have a node 1");
+    let given = import(&format!(" {} --peer-id 1", peer.as_str().unwrap()));
+    assert!(given.code == 0 && listed(&node, "id").contains(&peer), "{}", given.stderr);
+}
+
 /// Kubo 0.40.1 has made the keys, for this test alone.
 #[test]
 fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {

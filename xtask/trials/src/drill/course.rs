@@ -119,7 +119,8 @@ impl Course {
         let Self { site, owners, disaster, control } = self;
         for command in commands {
             let mut line = command.clone();
-            if line.contains("bucket adopt") && !disaster.has_bucket() {
+            // This cluster publishes no IPNS name.
+            if line.contains("key import") || (line.contains("bucket adopt") && !disaster.has_bucket()) {
                 continue;
             }
             if line.contains("pin expire") {

@@ -223,10 +223,11 @@ const NOT_RESTORED: [(&str, &str); 2] = [
     ("certificates", "The old clients' certificates aren't valid for the new cluster; see `blockraft client --help`."),
 ];
 
-const NO_KEYS: &str = "IPNS keys and the peer id aren't restored: import your copies of the keys, and publish again.";
+const NO_KEYS: &str =
+    "IPNS keys and the peer id aren't restored: `blockraft key import` reads a key file or an encrypted backup.";
 
-const KEYS_NOT_ASKED_FOR: &str =
-    "The backup has peer and IPNS keys, which aren't restored: to get them, restore again with --with-keys.";
+const KEYS_NOT_ASKED_FOR: &str = "The backup has peer and IPNS keys, which aren't restored: use `blockraft key import --backup`, or \
+     restore again with --with-keys.";
 
 const LACKS_BLOCKS: &str =
     "`blockraft backup verify` shows which backups are intact; --accept-data-loss restores all other blocks";

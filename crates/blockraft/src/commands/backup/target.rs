@@ -21,11 +21,17 @@ use crate::progress::Progress;
 use crate::typed;
 
 #[derive(Clone, Debug, Args)]
-pub(super) struct TargetArgument {
+pub(crate) struct TargetArgument {
     /// The backup location: a directory or s3://bucket/prefix. Commands that only read also accept a cluster's attached
     /// bucket
     #[arg(value_parser = typed::target)]
     target: Target,
+    #[command(flatten)]
+    access: AccessArguments,
+}
+
+#[derive(Clone, Debug, Args)]
+pub(crate) struct AccessArguments {
     /// Read the S3 credentials (AWS_ variables) from this file, in the format of bucket.env. Changed credentials apply
     /// immediately
     #[arg(long, value_name = "FILE", value_parser = typed::path())]
@@ -53,6 +59,10 @@ pub(super) struct LockArgument {
 }
 
 impl TargetArgument {
+    pub(crate) const fn new(target: Target, access: AccessArguments) -> Self {
+        Self { target, access }
+    }
+
     /// As [`located`](Self::located), with a warning if the cluster has left that prefix.
     pub(super) async fn for_reading(self, output: &Output) -> Result<Self, Failure> {
         let found = self.located(output).await?;
@@ -101,7 +111,7 @@ impl TargetArgument {
     }
 
     /// Opens the repository, with a bar that shows its progress.
-    pub(super) async fn open(&self, output: &Output) -> Result<(Repository, Progress), Failure> {
+    pub(crate) async fn open(&self, output: &Output) -> Result<(Repository, Progress), Failure> {
         let progress = Progress::new(Some(0), output.format());
         let (repository, bar) = (self.repository(output, Some(progress.clone())).await?, progress.clone());
         Ok((repository.on_progress(move |done, total| bar.reach_of(done, total)), progress))
@@ -110,7 +120,7 @@ impl TargetArgument {
     async fn repository(&self, output: &Output, bar: Option<Progress>) -> Result<Repository, Failure> {
         let store = self.target.open(self.settings()?).map_err(|error| self.failure(&error.into()))?;
         let format = output.format();
-        let patience = Patience::new(Duration::from_secs(self.retry_for), move |error, left| {
+        let patience = Patience::new(Duration::from_secs(self.access.retry_for), move |error, left| {
             let text = format!("{error}. Trying again for up to {:.0} s (--retry-for)", left.as_secs_f64());
             let warn = || Output::new(format).warn(&text);
             bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
@@ -127,16 +137,16 @@ impl TargetArgument {
     }
 
     fn encryption_keys(&self, output: &Output) -> Result<&[EncryptionKey], Failure> {
-        let Some(file) = &self.encryption_key else { return Ok(&[]) };
-        if let Some(known) = self.encryption_keys.get() {
+        let Some(file) = &self.access.encryption_key else { return Ok(&[]) };
+        if let Some(known) = self.access.encryption_keys.get() {
             return Ok(known);
         }
         let keys = read_keys(file, output)?;
-        Ok(self.encryption_keys.get_or_init(|| keys))
+        Ok(self.access.encryption_keys.get_or_init(|| keys))
     }
 
     pub(super) fn settings(&self) -> Result<&S3Settings, Failure> {
-        let settings = match (self.settings.get(), &self.keys) {
+        let settings = match (self.access.settings.get(), &self.access.keys) {
             (Some(known), _) => return Ok(known),
             (None, None) => S3Settings::from_variables(|name| std::env::var(name).ok()),
             (None, Some(_)) if !self.target.is_bucket() => {
@@ -144,7 +154,7 @@ impl TargetArgument {
             }
             (None, Some(file)) => s3_settings(file).map_err(|error| self.failure(&error.into()))?,
         };
-        Ok(self.settings.get_or_init(|| Box::new(settings)))
+        Ok(self.access.settings.get_or_init(|| Box::new(settings)))
     }
 
     /// The id of the last backup or restore point up to `time`.
@@ -180,7 +190,7 @@ impl TargetArgument {
         self.target.create(self.settings()?).map(drop).map_err(|error| self.failure(&error.into()))
     }
 
-    pub(super) fn failure(&self, error: &BackupError) -> Failure {
+    pub(crate) fn failure(&self, error: &BackupError) -> Failure {
         let failure = Failure::failed(format_args!("backups in {}", self.target), error);
         match error {
             BackupError::Source(cause) => match cause.downcast_ref() {
@@ -193,7 +203,7 @@ impl TargetArgument {
                 ),
             },
             BackupError::Unknown { .. } | BackupError::Ambiguous => {
-                failure.hint("`blockraft backup ls` lists the ids; `restore` takes one with --id")
+                failure.hint("`blockraft backup ls` lists the ids; `restore` and `key import` take one with --id")
             }
             BackupError::Damaged { .. } | BackupError::Inconsistent { .. } => {
                 failure.hint("`blockraft backup verify` shows which states are intact, and what to do about the others")
@@ -254,7 +264,7 @@ pub(super) fn parse_time(text: &str) -> Result<u64, String> {
 }
 
 /// Takes off what lists and clipboards put around an id.
-pub(super) fn parse_id(text: &str) -> Result<String, String> {
+pub(crate) fn parse_id(text: &str) -> Result<String, String> {
     let id = value::clean(text);
     if id.is_empty() { Err("`blockraft backup ls` lists the ids".to_owned()) } else { Ok(id.to_owned()) }
 }

@@ -1,0 +1,113 @@
+//! Reads the keys of a backup, for `blockraft key import --backup`.
+
+use blockraft_backup::{Backup, BackupError, Repository, SwarmKey};
+use blockraft_client::{KeyList, NodeId, PrivateKey, SELF_KEY};
+use blockraft_input::shown::escaped;
+use blockraft_objects_s3::Target;
+use blockraft_swarm::ipns_name_of;
+use clap::Args;
+
+use crate::commands::backup::target::{AccessArguments, TargetArgument, parse_id};
+use crate::exit::{Exit, Failure};
+use crate::member_name::IdOrName;
+use crate::output::Output;
+use crate::typed;
+
+#[derive(Debug, Args)]
+pub(super) struct BackupArguments {
+    /// Read the keys from the encrypted backups in this directory or s3://bucket/prefix
+    #[arg(long, value_name = "TARGET", value_parser = typed::target, conflicts_with = "file")]
+    backup: Option<Target>,
+    /// With --backup: read only this backup
+    #[arg(long, value_parser = parse_id, requires = "backup", conflicts_with = "file")]
+    id: Option<String>,
+    /// With --backup: restore only the peer key that NAME selects, as the peer id of this member
+    #[arg(long, value_name = "MEMBER", requires_all = ["backup", "name"], conflicts_with = "file")]
+    pub(super) peer_id: Option<IdOrName>,
+    #[command(flatten)]
+    access: AccessArguments,
+}
+
+/// A key in a backup.
+pub(super) struct SavedKey {
+    /// The key's name, or `former-node-N` for a peer key, as after `backup restore --with-keys`.
+    pub(super) name: String,
+    /// The IPNS name.
+    pub(super) id: String,
+    pub(super) private: PrivateKey,
+    is_peer_key: bool,
+}
+
+impl BackupArguments {
+    /// The keys with the name or IPNS name `only`, or all keys. Those of newer backups come first.
+    pub(super) async fn read(&self, only: Option<&str>, output: &Output) -> Result<Vec<SavedKey>, Failure> {
+        let target = self.backup.clone().ok_or_else(|| Failure::usage("specify a key file or --backup"))?;
+        let target = TargetArgument::new(target, self.access.clone());
+        let (repository, _) = target.open(output).await?;
+        let (newest, keys) = self.keys_in(&repository).await.map_err(|error| target.failure(&error))?;
+        let mut keys = keys.iter().map(SavedKey::of).collect::<Result<Vec<_>, _>>()?;
+        if keys.is_empty() {
+            let message = format!("backup {} has no readable peer or IPNS keys", newest.id);
+            let hint = "only encrypted backups have keys; `blockraft backup ls TARGET --json` shows which, for --id";
+            return Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) });
+        }
+        let Some(only) = only else {
+            for key in &newest.missing_keys {
+                output.warn(escaped(format_args!("backup {} lacks {key}", newest.id)));
+            }
+            return Ok(keys);
+        };
+        let names = Vec::from_iter(keys.iter().map(|key| escaped(&key.name).to_string())).join(", ");
+        keys.retain(|key| key.name == only || key.id == only);
+        if keys.is_empty() {
+            let hint = format!("choose among {names}, or select an older backup with --id");
+            return Err(Failure {
+                exit: Exit::Absent,
+                message: format!("the backup has no key {only:?}"),
+                hint: Some(hint),
+            });
+        }
+        Ok(keys)
+    }
+
+    /// The chosen backup and its keys. Without --id, earlier backups supply the keys that the newest is missing.
+    async fn keys_in(&self, repository: &Repository) -> Result<(Backup, Vec<SwarmKey>), BackupError> {
+        // This fails unless the backups are one history.
+        let newest = repository.find(self.id.as_deref()).await?;
+        let mut keys = repository.swarm_keys(&newest).await?;
+        if self.id.is_none() {
+            let backups = repository.list().await?.backups;
+            let history = Vec::from_iter(backups.iter().rev());
+            keys = repository.latest_keys(&history).await?.into_iter().map(|(_, key)| key).collect();
+        }
+        Ok((newest, keys))
+    }
+}
+
+impl SavedKey {
+    fn of(key: &SwarmKey) -> Result<Self, Failure> {
+        let (is_peer_key, NodeId(holder)) = (key.name == SELF_KEY, key.holder);
+        let name = if is_peer_key { format!("former-node-{holder}") } else { key.name.clone() };
+        let parsed = ipns_name_of(key.expose()).ok().zip(PrivateKey::new(key.expose().to_vec()));
+        let Some((id, private)) = parsed else {
+            let hint = Some("use the release that made the backup".to_owned());
+            return Err(Failure {
+                exit: Exit::Failed,
+                message: format!("the key {name:?} has an unknown format"),
+                hint,
+            });
+        };
+        Ok(Self { name, id, private, is_peer_key })
+    }
+
+    /// Whether the key is restored although it wasn't named: a peer key only if it is published, and no member has it.
+    pub(super) fn is_needed(&self, list: &KeyList) -> bool {
+        !self.is_peer_key || list.keys.iter().any(|known| known.id == self.id && known.name.is_none())
+    }
+
+    /// The name to store the key under. A key that the cluster still has keeps its present name.
+    pub(super) fn name_in<'a>(&'a self, list: &'a KeyList) -> &'a str {
+        let mut names = list.keys.iter().filter(|known| known.id == self.id).filter_map(|known| known.name.as_deref());
+        names.find(|name| *name != SELF_KEY).unwrap_or(&self.name)
+    }
+}
