@@ -7,6 +7,7 @@ use blockraft_node::{Consistency, MembersError, MembersObstacle, Node, Obstacle,
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;
+use tokio::time::sleep;
 
 fn block(seed: u8) -> Block {
     Block::hash(HashCode::Blake3, vec![seed; 8_000])
@@ -29,7 +30,7 @@ async fn old_majority() -> (Cluster, NodeId, [Node; 2]) {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn an_old_majority_with_one_fenced_member_acknowledges_nothing_until_the_report_expires() {
+async fn an_old_majority_with_one_fenced_member_acknowledges_nothing_although_the_reports_stop() {
     for (fenced, other) in [(0, 1), (1, 0)] {
         let (cluster, by, nodes) = old_majority().await;
         let (fenced, other) = (&nodes[fenced], &nodes[other]);
@@ -54,11 +55,9 @@ async fn an_old_majority_with_one_fenced_member_acknowledges_nothing_until_the_r
         assert!(read.expect_err("no read index").to_string().contains("this node was removed"));
         assert!(others_put.is_err() && others_read.is_err(), "{others_put:?}, {others_read:?}");
 
-        fenced.removal_fence().until(false).await;
-        cluster.leader().await;
-        fenced.put(block(4)).await.expect("the majority has resumed");
-        let kept = fenced.get(*block(0).multihash(), Consistency::Linearizable).await;
-        assert_eq!(kept.expect("get").value, Some(block(0)));
+        sleep(Duration::from_secs(40)).await;
+        assert_eq!(fenced.superseded_by(), Some(by));
+        assert!(fenced.put(block(4)).await.is_err() && other.put(block(5)).await.is_err());
         cluster.stop().await;
     }
 }

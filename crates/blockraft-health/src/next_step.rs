@@ -28,7 +28,8 @@ pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Opt
             let removed = listed(&nodes_with(problems, |kind| matches!(kind, ProblemKind::Removed(_))));
             let undo = by.map(|by| {
                 format!(
-                    ". If a forced recovery on node {by} was a mistake, stop node {by} instead, and wait 30 seconds"
+                    ". If a forced recovery on node {by} was a mistake, stop node {by} instead, and run \
+                     `blockraft recover --data DIR --lift-fence` on each removed node while it is stopped"
                 )
             });
             format!("Stop {removed} permanently, then run `blockraft members save`{}", undo.unwrap_or_default())

@@ -15,8 +15,9 @@ use crate::runtime;
 use crate::simulation::Work;
 
 /// Where the driver's loop runs, outside of a simulation.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ConsensusLoop {
+pub enum ConsensusLoop {
     Thread,
     Task,
 }

@@ -35,16 +35,16 @@ impl Node {
         self.shared.driver.memberships()
     }
 
-    /// The voter that reports this node as removed, usually after a forced recovery.
+    /// The voter that has reported this node as removed, usually after a forced recovery.
     ///
-    /// While there is one, this node takes no part in consensus, and refuses writes and linearizable reads. It keeps its
-    /// data, and resumes 30 seconds after the last report.
+    /// Such a node is *fenced*: it takes no part in consensus, and refuses writes and linearizable reads. It keeps its
+    /// data, and stays fenced over restarts, until `blockraft recover --lift-fence` is run on its data directory.
     #[must_use]
     pub fn superseded_by(&self) -> Option<NodeId> {
         self.removal_fence().superseded_by()
     }
 
-    /// Takes the reports of this node's removal. Only for the server and the simulator.
+    /// Takes the reports of this node's removal. Only for tests.
     #[doc(hidden)]
     #[must_use]
     pub fn removal_fence(&self) -> &Arc<RemovalFence> {

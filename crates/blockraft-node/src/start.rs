@@ -22,7 +22,7 @@ use blockraft_member::start_error::StartError;
 use blockraft_member::write_batch;
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::{
-    GuardedOutbox, ReadIndexAsker, Requests, RollbackGuard, confirm_rounds, keep_addresses, log_outages,
+    GuardedOutbox, ReadIndexAsker, RemovalFence, Requests, RollbackGuard, confirm_rounds, keep_addresses, log_outages,
     report_condition, set_addresses,
 };
 use blockraft_transport::{Peer, Transport};
@@ -34,7 +34,9 @@ use crate::cold::bucket::Bucket;
 use crate::cold::fence::{Fence, replays_attachment};
 use crate::cold::host::ColdHost;
 use crate::cold::stop_notice::record_return;
-use crate::consensus_loop::{ConsensusLoop, start_log};
+#[doc(hidden)]
+pub use crate::consensus_loop::ConsensusLoop;
+use crate::consensus_loop::start_log;
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
 use crate::gc::collection::Collector;
@@ -94,7 +96,7 @@ use crate::write::writer::{Writer, batch_commands};
 /// # Panics
 /// Outside of a tokio runtime with time enabled.
 pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
-    start_with(config, parts, ConsensusLoop::Thread, SessionLimits::FORMAT, &|_| {}).await
+    start_with(config, parts, ConsensusLoop::Thread, SessionLimits::FORMAT, &|_| {}, &|_| {}).await
 }
 
 /// As [`start`], but the consensus loop is a task instead of a thread.
@@ -108,18 +110,30 @@ pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError>
 /// # Panics
 /// As [`start`].
 pub async fn start_with_loop_task(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
-    start_with(config, parts, ConsensusLoop::Task, SessionLimits::FORMAT, &|_| {}).await
+    start_with(config, parts, ConsensusLoop::Task, SessionLimits::FORMAT, &|_| {}, &|_| {}).await
 }
 
-/// As [`start`], for the simulator: `inspect` sees the state that the node has read from its disks.
+/// As [`start`], for the server: `restore_fence` gets the fence before the node takes part in anything.
 #[doc(hidden)]
-pub fn start_inspected(
+pub fn start_with_fence(
+    config: NodeConfig,
+    parts: Parts,
+    consensus: ConsensusLoop,
+    restore_fence: &(dyn Fn(&Arc<RemovalFence>) + Sync),
+) -> futures::future::BoxFuture<'_, Result<Node, StartError>> {
+    Box::pin(start_with(config, parts, consensus, SessionLimits::FORMAT, &|_| {}, restore_fence))
+}
+
+/// As [`start_with_fence`], for the simulator: `inspect` sees the state that the node has read from its disks.
+#[doc(hidden)]
+pub fn start_inspected<'a>(
     config: NodeConfig,
     parts: Parts,
     sessions: SessionLimits,
-    inspect: &(dyn Fn(&mut NodeAssembly) + Sync),
-) -> futures::future::BoxFuture<'_, Result<Node, StartError>> {
-    Box::pin(start_with(config, parts, ConsensusLoop::Task, sessions, inspect))
+    inspect: &'a (dyn Fn(&mut NodeAssembly) + Sync),
+    restore_fence: &'a (dyn Fn(&Arc<RemovalFence>) + Sync),
+) -> futures::future::BoxFuture<'a, Result<Node, StartError>> {
+    Box::pin(start_with(config, parts, ConsensusLoop::Task, sessions, inspect, restore_fence))
 }
 
 async fn start_with(
@@ -128,6 +142,7 @@ async fn start_with(
     consensus: ConsensusLoop,
     sessions: SessionLimits,
     inspect: &(dyn Fn(&mut NodeAssembly) + Sync),
+    restore_fence: &(dyn Fn(&Arc<RemovalFence>) + Sync),
 ) -> Result<Node, StartError> {
     check_identity(&config)?;
     let Parts { mut log, transport, blocks, table } = parts;
@@ -138,6 +153,7 @@ async fn start_with(
     inspect(&mut assembly);
     let NodeConfig { identity, group, genesis, seed, driver: driver_config, limits, witness, .. } = config;
     let rollback_guard = Arc::new(guard_against_rollback((identity, group), &assembly, &transport, witness));
+    restore_fence(rollback_guard.removal_fence());
     let patience = driver_config.tick * driver_config.replica.core.options().election_ticks_max;
     let connected = rollback_guard.ask_all(patience).await?;
 

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use crate::heard_starts::HeardStarts;
-use crate::removal_fence::{REPORT_LIFETIME, RemovalFence};
+use crate::removal_fence::RemovalFence;
 
 /// Judges peers by the membership in force and by the committed removals.
 ///
@@ -126,7 +126,9 @@ impl KnownMembers {
     pub fn report_removals_to(&self, fence: &Arc<RemovalFence>) {
         // A node is assembled once.
         let _first = self.fence.set(Arc::clone(fence));
-        removal_reporters(&self.judgements.borrow()).into_iter().for_each(|by| fence.report(by));
+        let judgements = self.judgements.borrow().clone();
+        let reports = judgements.into_keys().filter(|(_, why)| *why == IdentityRefusal::Removed);
+        reports.for_each(|(by, _)| fence.report(by));
     }
 
     /// From now on, refuses a process if a later process of the same node has taken part in consensus.
@@ -204,10 +206,10 @@ pub fn membership_at_start(own: NodeId, applied: (LogIndex, Membership), log: Lo
     alone.map_or(applied, |(_, alone)| alone)
 }
 
-/// The nodes whose report of this node's removal hasn't expired.
+/// The nodes that still report this node's removal.
 fn removal_reporters(judgements: &Judgements) -> BTreeSet<NodeId> {
     let reports = judgements.iter().filter(|((_, why), _)| *why == IdentityRefusal::Removed);
-    reports.filter(|(_, at)| at.elapsed() < REPORT_LIFETIME).map(|((by, _), _)| *by).collect()
+    reports.filter(|(_, at)| at.elapsed() < REPORT_IS_CURRENT).map(|((by, _), _)| *by).collect()
 }
 
 /// Whether the voters for which `counts` holds are a majority, in both halves of a joint configuration.
@@ -248,6 +250,11 @@ pub enum Disowned {
         by: NodeId,
     },
 }
+
+/// How long a report counts towards ending the process; the fence doesn't depend on it. Every dial repeats the report, so
+/// this must exceed the time between two dials. Over QUIC, that is a pause of up to 2 s, a name lookup that may wait 10 s
+/// for dead name servers, and a handshake of up to 5 s, which may have to be tried twice.
+const REPORT_IS_CURRENT: Duration = Duration::from_secs(30);
 
 /// How long a node waits for a leader, or for connections to a quorum, after a report of its removal.
 const LEADERLESS: Duration = Duration::from_secs(15);

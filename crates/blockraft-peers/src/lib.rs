@@ -4,8 +4,8 @@
 //!
 //! # The contract
 //!
-//! 1. Call [`set_addresses`] and [`RollbackGuard::ask_all`] before the driver starts, and give the driver a
-//!    [`GuardedOutbox`].
+//! 1. Call [`set_addresses`], [`RemovalFence::restore`] and [`RollbackGuard::ask_all`] before the driver starts, and give
+//!    the driver a [`GuardedOutbox`].
 //! 2. Pass everything from the transport's control lane to [`Requests::take`], and perform the returned [`Work`].
 //! 3. Run [`keep_addresses`], [`report_condition`] and [`RemovalFence::maintain`] alongside the driver, and
 //!    [`log_outages`] or your own loop around [`Outages`].
@@ -14,6 +14,7 @@
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
 
 pub mod durable_file;
+pub mod fence_file;
 pub mod founding;
 pub mod guarded;
 pub mod heard_starts;

@@ -1,30 +1,37 @@
-//! Fences a node while a voter of its own configuration reports it as removed.
+//! Fences a node once a voter of its own configuration has reported it as removed.
 //!
 //! After a forced recovery, the removed members may return as a majority, and only the survivor's refusals tell them
 //! that they are superseded. A fenced node exchanges no consensus messages, so it counts towards no quorum, and it
-//! acknowledges nothing. It keeps running, because the recovery may be a mistake: the fence is lifted once the reports
-//! stop.
+//! acknowledges nothing. The survivor's silence proves nothing, so the fence is [stored](crate::fence_file), and a running
+//! node never lifts it. To undo a mistaken recovery, the operator has the file deleted before a start.
 //!
-//! A healthy cluster makes no false report: a node reports only committed removals, and ids are never reused.
+//! A healthy cluster makes no false report, however far the reporter lags: a node reports only committed removals, and a
+//! new id is higher than all removed ones. Three kinds of reports are ignored, because they may come from a recovery
+//! that doesn't concern this node:
+//!
+//! - A report from another address than the voter's. A recovered node doesn't dial the removed ones, so an operator can
+//!   rehearse a forced recovery on a copy of a volume, and serve the copy at another address.
+//! - A report from a node that is no voter, such as a former member whose old disk was recovered.
+//! - A report to a new member whose log hasn't reached its own addition. The voters that it knows may have left long ago.
 //!
 //! If at least half of the voters that the node knows report the removal, `blockraft serve` exits with code 6. If fewer do,
-//! and for 15 seconds the node reaches no majority among the others, it exits with code 1. The fence isn't stored.
-//!
-//! A report counts only if it comes from the voter's configured address, and a recovered node doesn't dial the removed ones.
-//! An operator can therefore rehearse a forced recovery on a copy of a volume, and serve the copy at another address.
+//! and for 15 seconds the node reaches no majority among the others, it exits with code 1.
 
-use core::future::pending;
+use core::fmt;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::{Arc, Weak};
 
 use blockraft_driver::InForce;
 use blockraft_transport::Transport;
 use blockraft_types::{Membership, NodeId};
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep_until};
-use tracing::{info, warn};
+use tokio::sync::watch;
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::fence_file;
 
 /// Whether this node is superseded, according to the other voters.
 #[derive(Debug)]
@@ -34,16 +41,28 @@ pub struct RemovalFence {
     transport: Weak<dyn Transport>,
     state: Mutex<State>,
     superseded_by: watch::Sender<Option<NodeId>>,
-    reported: Notify,
+    /// The writer of the file, until it has succeeded.
+    unwritten: Mutex<Option<Unwritten>>,
 }
 
 #[derive(Debug)]
 struct State {
     in_force: Membership,
-    /// When each voter's latest report expires.
-    expiries: BTreeMap<NodeId, Instant>,
     /// When this node last refused each removed peer.
     refusals: BTreeMap<NodeId, Instant>,
+}
+
+struct Unwritten {
+    write: Box<WriteFile>,
+    has_failed: bool,
+}
+
+type WriteFile = dyn Fn(&[u8]) -> io::Result<()> + Send;
+
+impl fmt::Debug for Unwritten {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Unwritten").field("has_failed", &self.has_failed).finish_non_exhaustive()
+    }
 }
 
 impl RemovalFence {
@@ -51,19 +70,39 @@ impl RemovalFence {
         Self {
             own,
             transport: Arc::downgrade(transport),
-            state: Mutex::new(State { in_force, expiries: BTreeMap::new(), refusals: BTreeMap::new() }),
+            state: Mutex::new(State { in_force, refusals: BTreeMap::new() }),
             superseded_by: watch::Sender::new(None),
-            reported: Notify::new(),
+            unwritten: Mutex::default(),
+        }
+    }
+
+    /// Continues from the [`stored`](fence_file::decode) fence. Call this before the driver starts, and before any report.
+    ///
+    /// `write` replaces the file durably. It blocks the caller of [`report`](Self::report), since a node may exit right
+    /// after the report. It is never called again after a success.
+    pub fn restore(&self, stored: Option<NodeId>, write: impl Fn(&[u8]) -> io::Result<()> + Send + 'static) {
+        if let Some(by) = stored {
+            self.raise(by);
+            warn!(node = self.own.0, peer = by.0, "fenced_as_removed");
+        } else {
+            *self.unwritten.lock() = Some(Unwritten { write: Box::new(write), has_failed: false });
         }
     }
 
     /// Records that `by`, dialled at its configured address, has refused this node as removed.
     pub fn report(&self, by: NodeId) {
-        self.update(|state| _ = state.expiries.insert(by, Instant::now() + REPORT_LIFETIME));
-        self.reported.notify_one();
+        let counts = {
+            let in_force = &self.state.lock().in_force;
+            in_force.is_voter(by) && self.own < in_force.next_id()
+        };
+        let is_new = counts && self.raise(by);
+        self.store();
+        if is_new {
+            warn!(node = self.own.0, peer = by.0, "fenced_as_removed");
+        }
     }
 
-    /// The voter that reports this node as removed, or the lowest of several.
+    /// The first voter that has reported this node as removed.
     #[must_use]
     pub fn superseded_by(&self) -> Option<NodeId> {
         *self.superseded_by.borrow()
@@ -75,32 +114,20 @@ impl RemovalFence {
         self.superseded_by().is_some()
     }
 
-    /// Waits until the fence is up, or until it is down.
+    /// Waits until the fence is up, or until it is down. A fence that is up stays up.
     pub async fn until(&self, is_up: bool) {
         let mut changes = self.superseded_by.subscribe();
         // `self` owns the sender.
         let _never_closed = changes.wait_for(|by| by.is_some() == is_up).await.is_ok();
     }
 
-    /// Follows the configuration and expires reports, until the driver stops.
+    /// Follows the configuration, until the driver stops.
     pub async fn maintain(&self, mut memberships: watch::Receiver<InForce>) {
         loop {
             let in_force = memberships.borrow_and_update().membership.clone();
-            self.update(|state| state.in_force = in_force);
-            let first_expiry = self.state.lock().expiries.values().min().copied();
-            let expiry = async {
-                match first_expiry {
-                    Some(at) => sleep_until(at).await,
-                    None => pending().await,
-                }
-            };
-            tokio::select! {
-                biased;
-                changed = memberships.changed() => if changed.is_err() {
-                    return;
-                },
-                () = self.reported.notified() => {}
-                () = expiry => {}
+            self.state.lock().in_force = in_force;
+            if memberships.changed().await.is_err() {
+                return;
             }
         }
     }
@@ -124,27 +151,29 @@ impl RemovalFence {
         peers.iter().filter(|peer| peer.connected.is_some()).map(|peer| peer.node).chain([self.own]).collect()
     }
 
-    fn update(&self, change: impl FnOnce(&mut State)) {
-        let (mut state, now) = (self.state.lock(), Instant::now());
-        change(&mut state);
-        let State { in_force, expiries, .. } = &mut *state;
-        expiries.retain(|by, expiry| in_force.is_voter(*by) && now < *expiry);
-        let by = expiries.keys().next().copied();
+    /// Returns whether the fence was down.
+    fn raise(&self, by: NodeId) -> bool {
         self.superseded_by.send_if_modified(|known| {
-            match (*known, by) {
-                (None, Some(peer)) => warn!(node = self.own.0, peer = peer.0, "fenced_as_removed"),
-                (Some(peer), None) => info!(node = self.own.0, peer = peer.0, "removal_fence_lifted"),
-                _ => {}
+            let was_down = known.is_none();
+            *known = known.or(Some(by));
+            was_down
+        })
+    }
+
+    /// Writes a fence that is up and not yet stored. After a failure, every refused dial leads to another attempt.
+    fn store(&self) {
+        let mut unwritten = self.unwritten.lock();
+        let (Some(by), Some(file)) = (self.superseded_by(), unwritten.as_mut()) else { return };
+        match (file.write)(&fence_file::encode(by)) {
+            Ok(()) => *unwritten = None,
+            Err(_) if file.has_failed => {}
+            Err(error) => {
+                file.has_failed = true;
+                warn!(node = self.own.0, error = &error as &dyn std::error::Error, "fence_not_stored");
             }
-            core::mem::replace(known, by) != by
-        });
+        }
     }
 }
-
-/// How long a report counts unless it is repeated. Every dial repeats it, so this must exceed the time between two
-/// dials. Over QUIC, that is a pause of up to 2 s, a name lookup that may wait 10 s for dead name servers, and a
-/// handshake of up to 5 s, which may have to be tried twice.
-pub(crate) const REPORT_LIFETIME: Duration = Duration::from_secs(30);
 
 /// Several times the usual pause between two dials, but short, since the cluster counts as degraded for this long.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(8);

@@ -180,7 +180,7 @@ impl RollbackGuard {
         Arc::clone(&self.starts)
     }
 
-    /// The fence that keeps this node out of consensus while it is reported as removed.
+    /// The fence that keeps this node out of consensus once it was reported as removed.
     #[must_use]
     pub const fn removal_fence(&self) -> &Arc<RemovalFence> {
         &self.fence

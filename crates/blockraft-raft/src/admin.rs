@@ -25,10 +25,11 @@ impl<A: App> RaftNode<A> {
         self.if_running().map(|running| running.peers()).unwrap_or_default()
     }
 
-    /// The voter that reports this member as removed, usually after a [forced recovery](crate::Builder::force_recovery).
+    /// The voter that has reported this member as removed, usually after a [forced recovery](crate::Builder::force_recovery).
     ///
-    /// While there is one, this member takes no part in consensus, and commands and linearizable reads fail with
-    /// [`ErrorKind::Unavailable`]. The member keeps its data, and resumes 30 seconds after the last report.
+    /// Such a member is *fenced*: it takes no part in consensus, and commands and linearizable reads fail with
+    /// [`ErrorKind::Unavailable`]. It keeps its data, and stays fenced over restarts, until it starts with
+    /// [`lift_fence`](crate::Builder::lift_fence).
     #[must_use]
     #[doc(alias = "fenced")]
     pub fn superseded_by(&self) -> Option<NodeId> {

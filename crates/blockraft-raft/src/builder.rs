@@ -121,6 +121,17 @@ impl<A: App> Builder<A> {
         self
     }
 
+    /// Lets this member take part again, after the forced recovery of member `by` has [fenced](RaftNode::superseded_by) it.
+    ///
+    /// Use this option only if that recovery was a mistake, and stop `by` first. **Commands that the recovered group has
+    /// acknowledged are lost**, and if it still runs, there are two groups. The option does nothing unless the stored fence
+    /// names `by`. Remove it after this start, or it also undoes a later recovery of the same member.
+    #[doc(alias = "unfence")]
+    pub const fn lift_fence(mut self, by: NodeId) -> Self {
+        self.origin.lifts_fence_of = Some(by);
+        self
+    }
+
     /// Starts although a stored type has changed incompatibly. `id` comes from the error that refused the change.
     ///
     /// **Existing data is not converted: it is decoded as the new type.** Use this option only if no log entry, snapshot

@@ -98,8 +98,8 @@ pub(crate) fn unavailable() -> Error {
 pub(crate) fn superseded(kind: ErrorKind, by: NodeId) -> Error {
     let outcome = if kind == ErrorKind::Unknown { "the command may have taken effect, but " } else { "" };
     kind.saying(format_args!(
-        "{outcome}member {by} reports that this member was removed from the group: use member {by}, or stop it if it was \
-         recovered by mistake"
+        "{outcome}member {by} reports that this member was removed from the group: use member {by}. If it was \
+         recovered by mistake, stop it, and restart this member with `lift_fence`"
     ))
 }
 

@@ -112,12 +112,17 @@ pub mod request_ids {}
 ///
 /// The recovered group refuses old members that return. An old member that the survivor refuses at its configured address is *fenced*:
 /// it logs `fenced_as_removed`, `superseded_by()` names the survivor, and commands and linearizable reads fail with `Unavailable`.
-/// It keeps its data, and stops with `Removed` if it can't reach a majority of the old voters for 15 seconds.
+/// It keeps its data, and stops with `Removed` if the survivor keeps refusing it and it can't reach a majority of the old voters for
+/// 15 seconds. The fence is stored in the file `fenced`, so it outlasts restarts and the survivor's absence.
 ///
-/// **A majority of the old members that can't reach the survivor still acknowledges writes that the recovered group never gets.**
+/// **A majority of the old members that has never reached the survivor still acknowledges writes that the recovered group
+/// never gets.**
 ///
-/// If the recovery was a mistake, stop the survivor. The old majority resumes 30 seconds later, without a restart. Then replace
-/// the survivor by a member with a new id. To rehearse a recovery, run a copy of a data directory at another address: it fences nobody.
+/// If the recovery was a mistake, stop the survivor, and restart each fenced member once with `lift_fence(survivor)`. Then replace
+/// the survivor by a member with a new id. If the recovered group is lost too, `force_recovery` on a fenced member also lifts
+/// its fence.
+///
+/// To rehearse a recovery, run a copy of a data directory at another address: it fences nobody.
 ///
 /// # Inspect a survivor first
 ///

@@ -44,7 +44,7 @@ use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
 use crate::state::{Replica, State};
 use crate::storage::delays::{Work, WorkCounter};
-use crate::storage::files::{Files, ROLLED_BACK, WITNESS, with_files};
+use crate::storage::files::{FENCED, Files, ROLLED_BACK, WITNESS, with_files};
 use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
 use crate::transfer::gate::{Gate, Transfers};
@@ -90,7 +90,7 @@ impl<A: App> Member<A> {
             Some(genesis) => genesis,
             None => self.find_group(opened.app.app_version()).await?,
         };
-        let (first, observer) = (genesis.clone(), Arc::clone(&self.shared.observer));
+        let (first, observer, fenced_by) = (genesis.clone(), Arc::clone(&self.shared.observer), opened.fenced_by);
         let Joined { replica, log, log_state, in_force, marks } =
             self.blocking(move || opened.join(first, observer)).await??;
         if self.listed.len() == 1 && 1 < in_force.members().count() {
@@ -100,6 +100,11 @@ impl<A: App> Member<A> {
         let guard = RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &in_force, marks);
         let guard = Arc::new(guard.with_parts_since(PARTS_SINCE));
         self.known.judge_starts_by(guard.starts());
+        // Weak, because the fence outlives this task, and the files hold the directory's lock.
+        let files = Arc::downgrade(&self.files);
+        guard.removal_fence().restore(fenced_by, move |bytes| {
+            files.upgrade().ok_or_else(|| io::Error::other("the member has stopped"))?.replace(FENCED, bytes)
+        });
         self.known.report_removals_to(guard.removal_fence());
         let state = Arc::new(State::new(self.files.blocks()));
         let reason = self.take_part(replica, &state, log.clone(), guard, genesis).await;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{LogThread, reconcile};
 use blockraft_log::{LogState, LogStore};
+use blockraft_peers::fence_file;
 use blockraft_peers::known_members::membership_at_start;
 use blockraft_peers::witness_file::marks_of;
 use blockraft_types::{Membership, NodeId, Position};
@@ -20,7 +21,7 @@ use crate::observer::Observer;
 use crate::schema::Schema;
 use crate::state::Replica;
 use crate::storage::checked_file::unreadable;
-use crate::storage::files::{FROM_BACKUP, Files, RESTORING, SNAPSHOT, WITNESS, if_found};
+use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, SNAPSHOT, WITNESS, if_found};
 use crate::storage::identity::{GROUP, Identity};
 use crate::timed_log::TimedLog;
 use crate::{backup, recovery, versions};
@@ -33,6 +34,8 @@ pub(crate) struct Origin {
     pub(crate) backup: Option<PathBuf>,
     /// The members that a forced recovery removes.
     pub(crate) lost: Option<BTreeSet<NodeId>>,
+    /// The member whose report of a removal no longer counts.
+    pub(crate) lifts_fence_of: Option<NodeId>,
     pub(crate) lists_only_itself: bool,
 }
 
@@ -45,6 +48,8 @@ pub(crate) struct Opened<A> {
     schema: Arc<Schema>,
     /// A committed configuration; empty without a group.
     pub(crate) membership: Membership,
+    /// The member that the stored fence names.
+    pub(crate) fenced_by: Option<NodeId>,
     pub(crate) identity: Identity,
     pub(crate) files: Arc<dyn Files>,
 }
@@ -69,7 +74,8 @@ impl<A: App> Opened<A> {
         schema: Arc<Schema>,
     ) -> Result<Self, Error> {
         let (identity, membership) = (Identity::open(files.as_ref(), log.as_ref(), new)?, Membership::default());
-        let mut opened = Self { app, applied: None, log, imported: None, schema, membership, identity, files };
+        let mut opened =
+            Self { app, applied: None, log, imported: None, schema, membership, fenced_by: None, identity, files };
         opened.load()?;
         match opened.identity.genesis.clone() {
             Some(genesis) => opened.resume(genesis, origin)?,
@@ -142,9 +148,16 @@ impl<A: App> Opened<A> {
             warn!(node = node.0, option = "bootstrap_from", "start_option_already_applied");
         }
         let applied = self.applied.clone().unwrap_or_else(|| Applied::new(genesis));
+        self.fenced_by = fence_file::decode(files.read(FENCED)).map_err(|error| unreadable(files, error))?;
         if let Some(lost) = &origin.lost {
             let log_state = self.log_state()?;
             recovery::force(lost, &self.identity, &applied, (self.log.as_mut(), log_state), files)?;
+        }
+        // Both options name the reporter, so one that stays in a program doesn't lift a later fence of another member.
+        let is_lost = |by: &NodeId| origin.lost.as_ref().is_some_and(|lost| lost.contains(by));
+        if let Some(by) = self.fenced_by.take_if(|by| origin.lifts_fence_of == Some(*by) || is_lost(by)) {
+            files.remove(FENCED).map_err(self.unwritable())?;
+            info!(node = node.0, peer = by.0, "removal_fence_lifted");
         }
         self.membership = membership_at_start(node, (applied.membership_index, applied.membership), self.log_state()?);
         Ok(())

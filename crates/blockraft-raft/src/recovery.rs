@@ -4,7 +4,7 @@
 //! with the same flags can't become two groups.
 //!
 //! The survivor refuses the dials of removed members, which fences them (`removal_fence.rs` in `blockraft-peers`). They keep
-//! running, because the recovery may be a mistake. Only refusals of a member's own dials count, and a starting member dials no
+//! their data, because the recovery may be a mistake. Only refusals of a member's own dials count, and a starting member dials no
 //! removed member, so a recovered copy at another address meets nobody.
 //!
 //! A custom transport doesn't say which end dialled. So a member that was dialling a removed one first hangs up and stops

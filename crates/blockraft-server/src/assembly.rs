@@ -10,10 +10,11 @@ use blockraft_catalog::Catalog;
 use blockraft_catalog::table::Table;
 use blockraft_driver::RaftConfig;
 use blockraft_log::LogStore;
+use blockraft_node::start::{ConsensusLoop, start_with_fence};
 use blockraft_node::{BucketOpener, ColdPolicy, Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{KnownMembers, membership_at_start};
-use blockraft_peers::witness_file;
+use blockraft_peers::{RemovalFence, witness_file};
 use blockraft_table_rocksdb::Health;
 use blockraft_transport::{IdentityRefusal, Peer, Transport};
 use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
@@ -32,6 +33,7 @@ use crate::parts::stores::{Room, Stores};
 use crate::rebuild::watch::demand_rebuild;
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
+use crate::stored_fence::StoredFence;
 use crate::whereabouts::Whereabouts;
 use crate::{lost_keys, whereabouts};
 
@@ -68,6 +70,7 @@ pub(crate) async fn assemble(
     let file = &directory.identity;
     let config = node_config(directory, settings, raft)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
+    let stored_fence = StoredFence::read(directory).or_kind(ErrorKind::Storage)?;
     let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
     let opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
     let Stores { log, blocks, table, file_watch, record, damage, catalog_health } =
@@ -122,17 +125,20 @@ pub(crate) async fn assemble(
         }
         let parts =
             Parts { log, transport: Arc::clone(&transport), blocks: Arc::clone(&blocks), table: Arc::clone(&table) };
+        let restore_fence = |fence: &Arc<RemovalFence>| {
+            stored_fence.restore(fence);
+            policy.report_removals_to(fence);
+        };
         let started = tokio::select! {
             biased;
             // A copy must not take part, not even with a member that hasn't refused it.
             by = policy.refused_as(IdentityRefusal::Superseded) => return Err(refused_as_copy(node, by)),
-            started = start_node(config, parts) => started,
+            started = start_node(config, parts, &restore_fence) => started,
         };
         let node = started.inspect_err(|_| {
             // A node that can't run can't wait for its turn.
             catalog_health.iter().filter(|health| health.is_damaged()).for_each(|health| demand_rebuild(health));
         })?;
-        policy.report_removals_to(node.removal_fence());
         // At once, since the chores for a bucket have begun.
         node.set_cold_policy(cold);
         node.set_bucket_opener(opener);
@@ -216,17 +222,21 @@ pub(crate) fn refused_as_copy(node: NodeId, by: NodeId) -> ServerError {
 }
 
 /// Starts the node, with the form of the consensus loop that suits the runtime.
-async fn start_node(config: NodeConfig, parts: Parts) -> Result<Node, ServerError> {
+async fn start_node(
+    config: NodeConfig,
+    parts: Parts,
+    restore_fence: &(dyn Fn(&Arc<RemovalFence>) + Sync),
+) -> Result<Node, ServerError> {
     let runtime = Handle::current();
     let threads = runtime.metrics().num_workers();
-    let started = if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread {
+    let consensus = if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread {
         info!(threads, consensus = "task", "chose_threads");
-        blockraft_node::start_with_loop_task(config, parts).await
+        ConsensusLoop::Task
     } else {
         info!(threads, consensus = "thread", "chose_threads");
-        blockraft_node::start(config, parts).await
+        ConsensusLoop::Thread
     };
-    match started {
+    match start_with_fence(config, parts, consensus, restore_fence).await {
         Err(StartError::Removed { node, index }) => Err(ErrorKind::Removed.because(Removed::ByEntry { node, index })),
         started => started.context("starting the node").or_kind(ErrorKind::Failed),
     }

@@ -14,6 +14,7 @@
 //!   cluster-settings  the settings of the cluster, as the node last obeyed them; only if the cluster has any
 //!   lost-keys       the keys that the node refuses, as its catalog last listed them; mostly there is no such file
 //!   rolled-back     why the directory isn't served any more, if others know more of its past than it holds
+//!   fenced          the voter that reported this node as removed; the node acknowledges nothing while the file exists
 //!   custom-parts    the stores that an embedding program has replaced, each with a folder such as log.custom/
 //!   newcomer        the incarnation that a member drew on an empty volume, until the member votes
 //!   LOCK            held while a process serves the directory

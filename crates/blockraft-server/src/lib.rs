@@ -91,6 +91,7 @@ mod scrub_file;
 mod server;
 mod shown_certificate;
 mod side_threads;
+mod stored_fence;
 mod supervisor;
 mod swarm;
 mod tasks;

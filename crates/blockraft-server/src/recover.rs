@@ -29,6 +29,7 @@ use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;
 use crate::formation::volume::Volume;
 use crate::rebuild::kept;
+use crate::stored_fence::{self, StoredFence};
 use crate::{durable_file, expiry_pause, location, rollback_verdict};
 
 /// The part of a cluster's state that a data directory holds.
@@ -166,7 +167,8 @@ pub fn is_rolled_back(path: &Path) -> Result<bool, anyhow::Error> {
 /// Lets the node of a data directory go on alone, after an operator said that the nodes `lost` never come back.
 ///
 /// The recovery is durable when the function returns, and safe to repeat. If any pins expire, it also sets the cluster
-/// setting `pin_expiry_paused`, because the node may lack renewals.
+/// setting `pin_expiry_paused`, because the node may lack renewals. A fenced node is recovered only if `lost` has the
+/// node that fenced it, and the recovery then lifts the fence.
 ///
 /// # Errors
 ///
@@ -179,6 +181,9 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
         bail!(
             "node {by} has seen this node further ahead than its data directory is: recover node {by}, or name it as lost too"
         );
+    }
+    if let Some(by) = StoredFence::read(&directory)?.by.filter(|by| !lost.contains(by)) {
+        bail!("node {by} has reported this node as removed: use the cluster of node {by}, or name it as lost too");
     }
     let genesis = directory.identity.genesis();
     put_in_place(&directory)?;
@@ -207,7 +212,21 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
         kept::put_back(&directory).context("going back to the files from before the rebuild")?;
     }
     durable_file::remove(&verdict).context("clearing the data directory's rollback marker")?;
+    stored_fence::lift(&directory)?;
     Ok(Recovered { before, plan })
+}
+
+/// Lets a stopped node take part again after a mistaken forced recovery of another node has
+/// [fenced](blockraft_node::Node::superseded_by) it. Returns whether the node was fenced.
+///
+/// Stop the recovered node first. **The writes that it has acknowledged are lost**, and if it still runs, there are two
+/// clusters.
+///
+/// # Errors
+///
+/// The path is no data directory, a process serves the directory, or the file `fenced` can't be deleted.
+pub fn lift_fence(path: &Path) -> Result<bool, anyhow::Error> {
+    stored_fence::lift(&DataDir::open(path)?)
 }
 
 /// The log of a stopped node; for a damaged log, a new log beside it with the salvaged entries.

@@ -228,8 +228,9 @@ fn ended_by_others(node: NodeId, why: Disowned) -> ServerError {
         Disowned::Removed { by } => ErrorKind::Removed.because(Removed::AsPeerSays { node, by }),
         Disowned::PerhapsRemoved { by } => ErrorKind::Failed.because(anyhow!(
             "node {by} says that node {node} was removed from the cluster, and node {node} has heard no leader for 15 seconds. \
-             If `blockraft recover` was run by mistake while a majority was alive, start node {node} again. Before you delete \
-             its data directory, check that `blockraft members list` no longer names the node and that the cluster has your data"
+             If `blockraft recover` was run by mistake while a majority was alive, see `blockraft recover --help`. Before you \
+             delete its data directory, check that `blockraft members list` no longer names the node and that the \
+             cluster has your data"
         )),
         Disowned::Superseded { by } => refused_as_copy(node, by),
     }

@@ -98,7 +98,7 @@ pub enum Law {
     SettingsAreWhole,
     /// A request waits until the settings that its node has applied are in force.
     SettingsAreInForce,
-    /// A node that has heard of its removal acknowledges no new write.
+    /// A node that has heard of its removal acknowledges no new write, even after a restart, until its fence is lifted.
     RemovedAcknowledgesNothing,
     /// Stopping a member that `can-stop` allowed leaves every block readable and writes possible.
     AllowedStopIsSafe,

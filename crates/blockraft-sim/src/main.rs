@@ -411,7 +411,7 @@ fn runs_for(known: &Known, mut limits: Limits) -> Limits {
         "FateByIndexAlone" | "EarlierAnswersConfirmReads" => &NETWORK_AND_TIMING,
         "AckOwnLast" => &[Fault::Hunt, Fault::PowerCut],
         "RemovedLeaderCountsItself" => &[Fault::Members],
-        "FenceIgnored" => &[Fault::OldMajority],
+        "FenceIgnored" | "FenceNotStored" => &[Fault::OldMajority],
         "CloneAdmitted" => &[Fault::Clone],
         "StartSkipsSearch" => &[Fault::LostBlocks],
         "StopIgnoresMissingCopies" | "StopIgnoresQuorum" => &[Fault::LostBlocks, Fault::PowerCut],

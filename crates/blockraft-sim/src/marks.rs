@@ -267,8 +267,8 @@ marks! {
     StartedFromOldDisks = "all members started from old disks",
     /// A node refused a write after it had heard of its removal.
     RefusedAsRemoved = "a node refused a write after it had heard of its removal",
-    /// The old majority acknowledged writes again after the recovered node had stopped.
-    RecoveryUndone = "stopping the recovered node undid a recovery",
+    /// The old majority acknowledged writes again after its fences were lifted.
+    RecoveryUndone = "lifting the fences undid a recovery",
     /// A member was stopped after `can-stop` had allowed it.
     StopAllowed = "a member stopped after can-stop had allowed it",
     /// `can-stop` kept refusing to let a member stop.

@@ -58,6 +58,10 @@ pub struct Options {
     /// Continue without these permanently lost members. Acknowledged writes may be lost
     #[arg(long, group = "start", value_name = "IDS", value_delimiter = ',')]
     force_recovery: Vec<u64>,
+
+    /// Take part again after a mistaken --force-recovery on this other member. Stop that member first
+    #[arg(long, group = "start", value_name = "ID")]
+    lift_fence: Option<u64>,
 }
 
 /// Starts the Raft member. Fails if an option is wrong or its data can't be opened.
@@ -74,6 +78,8 @@ pub async fn start<A: App>(options: &Options, app: A) -> Result<RaftNode<A>> {
         builder = builder.bootstrap_from(backup);
     } else if !options.force_recovery.is_empty() {
         builder = builder.force_recovery(options.force_recovery.iter().copied().map(NodeId));
+    } else if let Some(by) = options.lift_fence {
+        builder = builder.lift_fence(NodeId(by));
     }
     Ok(builder.start().await?)
 }

@@ -1,21 +1,24 @@
 //! Tests of whose reports fence a node, and for how long.
 
 use core::time::Duration;
+use std::io;
 use std::sync::Arc;
 
 use blockraft_driver::{InForce, Standing};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId};
+use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-use super::{REPORT_LIFETIME, RemovalFence};
+use super::RemovalFence;
+use crate::fence_file;
 
 const INCARNATION: Incarnation = Incarnation::from_bytes([1; 16]);
 
-/// The fence of the third of three voters. Node 4 is a learner.
-fn third() -> (Arc<RemovalFence>, watch::Sender<InForce>) {
-    let own = Peer { node: NodeId(3), incarnation: INCARNATION, boot: BootNonce(1) };
+/// The fence of a node whose configuration has the voters 1 to 3, and the learner 4.
+fn fence_of(node: u64) -> (Arc<RemovalFence>, watch::Sender<InForce>) {
+    let own = Peer { node: NodeId(node), incarnation: INCARNATION, boot: BootNonce(1) };
     let transport: Arc<dyn Transport> = Arc::new(Network::new().endpoint(own));
     let mut membership = Membership::of_voters([1, 2, 3].map(|id| (NodeId(id), INCARNATION)));
     membership.learners.insert(NodeId(4), INCARNATION);
@@ -27,30 +30,60 @@ fn third() -> (Arc<RemovalFence>, watch::Sender<InForce>) {
     (fence, driver)
 }
 
+async fn configure(driver: &watch::Sender<InForce>, change: impl FnOnce(&mut Membership)) {
+    driver.send_modify(|in_force| change(&mut in_force.membership));
+    sleep(Duration::from_millis(1)).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn only_a_voter_of_the_configuration_in_force_fences() {
-    let (fence, driver) = third();
-    for learner_or_unknown in [4, 5] {
-        fence.report(NodeId(learner_or_unknown));
+    let (fence, driver) = fence_of(3);
+    configure(&driver, |membership| _ = membership.voters.remove(&NodeId(2))).await;
+    for former_learner_or_unknown in [2, 4, 5] {
+        fence.report(NodeId(former_learner_or_unknown));
     }
     assert_eq!(fence.superseded_by(), None);
     fence.report(NodeId(1));
     assert_eq!(fence.superseded_by(), Some(NodeId(1)));
-    driver.send_modify(|in_force| _ = in_force.membership.voters.remove(&NodeId(1)));
-    sleep(Duration::from_millis(1)).await;
-    assert_eq!(fence.superseded_by(), None);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_fence_stays_between_slow_repeats_and_is_lifted_after_the_last() {
-    let (fence, _driver) = third();
-    for _ in 0..5 {
-        fence.report(NodeId(1));
-        sleep(Duration::from_secs(22)).await;
-        assert!(fence.is_up());
-    }
+async fn a_new_member_is_fenced_only_once_its_configuration_names_it() {
+    let (fence, driver) = fence_of(5);
+    fence.report(NodeId(1));
+    configure(&driver, |membership| _ = membership.learners.insert(NodeId(5), INCARNATION)).await;
+    assert!(!fence.is_up());
+    fence.report(NodeId(1));
+    assert!(fence.is_up());
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_time_nor_a_configuration_lifts_the_fence() {
+    let (fence, driver) = fence_of(3);
     fence.report(NodeId(2));
-    let last = Instant::now();
-    fence.until(false).await;
-    assert_eq!(last.elapsed().as_secs(), REPORT_LIFETIME.as_secs());
+    fence.report(NodeId(1));
+    configure(&driver, |membership| membership.voters.retain(|node, _| *node == NodeId(3))).await;
+    sleep(Duration::from_secs(1_000_000)).await;
+    assert_eq!(fence.superseded_by(), Some(NodeId(2)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn reports_write_the_fence_until_it_is_stored_and_a_restart_restores_it() {
+    let ((fence, _driver), attempts) = (fence_of(3), Arc::new(Mutex::new(Vec::new())));
+    let written = Arc::clone(&attempts);
+    fence.restore(None, move |bytes| {
+        let mut written = written.lock();
+        written.push(bytes.to_vec());
+        if written.len() == 1 { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+    });
+    for (by, count) in [(4, 0), (1, 1), (2, 2), (1, 2)] {
+        fence.report(NodeId(by));
+        assert_eq!((attempts.lock().len(), fence.is_up()), (count, 0 < count));
+    }
+
+    let (restarted, _driver) = fence_of(3);
+    let stored = fence_file::decode(Ok(attempts.lock()[1].clone())).unwrap();
+    restarted.restore(stored, |_| panic!("the fence is stored already"));
+    assert_eq!(restarted.superseded_by(), Some(NodeId(1)));
+    restarted.report(NodeId(2));
 }

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use crate::schema::TYPES;
 use crate::schema::items::SNAPSHOT_TYPES;
-use crate::storage::files::{FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, WITNESS};
+use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, WITNESS};
 #[cfg(unix)]
 use crate::storage::volume;
 
@@ -90,12 +90,13 @@ impl Files for Directory {
     }
 }
 
-const OWN_NAMES: [&str; 12] = [
+const OWN_NAMES: [&str; 13] = [
     "committed",
     "group-version",
     "identity",
     "lock",
     "log",
+    FENCED,
     FROM_BACKUP,
     RESTORING,
     ROLLED_BACK,

@@ -94,6 +94,9 @@ pub(crate) const RESTORING: &str = "restoring";
 /// An empty file, which records that this member bootstrapped its group from a backup.
 pub(crate) const FROM_BACKUP: &str = "from-backup";
 
+/// Keeps this member fenced over restarts.
+pub(crate) const FENCED: &str = blockraft_peers::fence_file::NAME;
+
 /// The high-water marks of the peers.
 pub(crate) const WITNESS: &str = "witness";
 

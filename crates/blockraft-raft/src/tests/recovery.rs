@@ -149,15 +149,23 @@ async fn split() -> Group {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_old_majority_acknowledges_nothing_until_the_survivor_stops() {
+async fn an_old_majority_acknowledges_nothing_until_its_fences_are_lifted() {
     for reached in [&[2][..], &[3], &[2, 3]] {
         let mut group = split().await;
         group.write(3, 1).await;
         for id in reached {
             group.network.reconnect(NodeId(1), NodeId(*id));
         }
-        // Several times as long as a report counts.
-        for _ in 0..3 {
+        for round in 0..3 {
+            if round == 1 {
+                group.crash(1).await;
+                pass(60_000).await;
+            } else if round == 2 {
+                for id in [2, 3] {
+                    group.crash(id).await;
+                    group.start_with(id, |builder| builder.lift_fence(NodeId(4))).await.unwrap();
+                }
+            }
             for id in [2, 3] {
                 assert_eq!(group[id].superseded_by(), reached.contains(&id).then_some(NodeId(1)));
                 let errors = [
@@ -169,11 +177,36 @@ async fn an_old_majority_acknowledges_nothing_until_the_survivor_stops() {
                 errors.iter().for_each(|error| assert_error(error, ErrorKind::Unavailable, words));
             }
         }
-        group.crash(1).await;
-        until(|| group.nodes.values().all(|node| node.superseded_by().is_none())).await;
+        for &id in reached {
+            group.shut_down(id).await;
+            group.start_with(id, |builder| builder.lift_fence(NodeId(1))).await.unwrap();
+            group.crash(id).await;
+            group.start(id).await.unwrap();
+        }
         group.write(3, 1).await;
         group.check().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fenced_member_can_be_the_next_survivor() {
+    let mut group = split().await;
+    group.write(2, 1).await;
+    group.network.reconnect(NodeId(1), NodeId(2));
+    until(|| group[2].superseded_by().is_some()).await;
+    for id in 1..=3 {
+        group.crash(id).await;
+    }
+    recover(&mut group, 2, &[3]).await.unwrap_err();
+    let files = group.storages[&2].open().0;
+    let fence = files.read("fenced").unwrap();
+    files.replace("fenced", b"").unwrap();
+    assert_error(&group.start(2).await.unwrap_err(), ErrorKind::Failed, "`fenced` is damaged");
+    group.storages[&2].open().0.replace("fenced", &fence).unwrap();
+
+    recover(&mut group, 2, &[1, 3]).await.unwrap();
+    group.write(2, 1).await;
+    group.check().await;
 }
 
 #[tokio::test(start_paused = true)]

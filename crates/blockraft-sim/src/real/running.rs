@@ -102,7 +102,8 @@ impl Running {
         self.process.spawn(async move {
             let boot = &observer.boot;
             let serve = async {
-                let node = start_inspected(config, parts, sessions, &|assembly| observer.attach(assembly)).await?;
+                let node =
+                    start_inspected(config, parts, sessions, &|assembly| observer.attach(assembly), &|_| {}).await?;
                 let rows = observer.replica.get().expect("a start inspects its assembly").rows.clone();
                 process.spawn(Arc::clone(&observer).follow(node.clone()));
                 workloads::start(started.get_or_init(|| Host {

@@ -165,7 +165,7 @@ impl Cluster {
     }
 }
 
-/// Longer than the life of a report of a removal, and than a request's timeout on every member.
+/// Longer than a request's timeout on every member.
 const PATIENCE: Duration = Duration::from_secs(90);
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -124,7 +124,8 @@ pub(super) async fn start_clone(cluster: &Cluster) -> Option<()> {
             break;
         }
     }
-    let copy = Disks { log: disks.log.copy(), table: disks.table.copy(), blocks: Arc::new(blocks) };
+    let copy =
+        Disks { log: disks.log.copy(), table: disks.table.copy(), blocks: Arc::new(blocks), fence: Arc::default() };
     // The copy is current, or lacks the latest entries.
     sleep(SETTLING_TIME * u32::from(cluster.permille(500))).await;
     cluster.record.borrow_mut().strike(Fault::Clone, place);
@@ -179,9 +180,32 @@ pub(super) async fn return_old_majority(cluster: &mut Cluster) -> Option<()> {
     sleep(cluster.millis(2_000, 6_000)).await;
     goes_on(cluster).await?;
 
-    if cluster.permille(200) {
-        cluster.stop(survivor);
-        let what = "the old majority stays fenced after the recovered node has stopped";
+    if cluster.permille(500) {
+        outlast_survivor(cluster, survivor, &old).await?;
+    }
+    Some(())
+}
+
+/// The survivor stops, and the fenced members restart. Sometimes an operator then lifts their fences.
+async fn outlast_survivor(cluster: &mut Cluster, survivor: usize, old: &[usize]) -> Option<()> {
+    cluster.stop(survivor);
+    for place in old {
+        if cluster.permille(800) {
+            cluster.stop(*place);
+        }
+        cluster.start(*place);
+    }
+    // The clients keep writing, and every acknowledgement is a violation.
+    let longest = if cluster.permille(200) { 60_000 } else { 6_000 };
+    sleep(cluster.millis(3_000, longest)).await;
+
+    if cluster.permille(400) {
+        for place in old {
+            cluster.stop(*place);
+            cluster.disks[*place].fence = Arc::default();
+            cluster.start(*place);
+        }
+        let what = "the old majority acknowledges no write after its fences were lifted";
         cluster.expect(Law::Progress, what, async || cluster.is_writable().await).await?;
         cluster.record.borrow_mut().marks.push(Mark::RecoveryUndone);
     }

@@ -2,7 +2,9 @@
 
 use core::cell::{Cell, OnceCell, RefCell};
 use core::future::pending;
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
+use std::io;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
@@ -15,10 +17,11 @@ use blockraft_node::start::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, WIRE_VERSIONS};
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};
+use blockraft_peers::{RemovalFence, fence_file};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, Transport};
 use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::chance::Chance;
 use crate::law::Law;
@@ -32,6 +35,26 @@ pub(super) struct Disks {
     pub(super) log: MemoryDisk,
     pub(super) table: MemoryTable,
     pub(super) blocks: Arc<MemoryStore>,
+    pub(super) fence: Arc<FenceFile>,
+}
+
+/// The stored fence of a node, and what the checker knows about it.
+#[derive(Debug, Default)]
+pub(super) struct FenceFile {
+    contents: Mutex<Option<Vec<u8>>>,
+    /// Whether a peer has refused any process on these disks as removed.
+    has_heard: AtomicBool,
+}
+
+impl FenceFile {
+    fn restore(self: &Arc<Self>, fence: &RemovalFence) {
+        let contents = self.contents.lock().clone().ok_or_else(|| io::ErrorKind::NotFound.into());
+        let file = Arc::clone(self);
+        fence.restore(fence_file::decode(contents).expect("nothing damages the file"), move |bytes| {
+            *file.contents.lock() = Some(bytes.to_vec());
+            Ok(())
+        });
+    }
 }
 
 #[derive(Debug)]
@@ -59,7 +82,8 @@ impl Server {
     ) -> Rc<Self> {
         let identity = config.identity;
         let peer = Peer { node: identity.node, incarnation: identity.incarnation, boot: identity.boot };
-        let policy = WatchedPolicy { members: KnownMembers::new(config.genesis.clone()), removal: Mutex::default() };
+        let policy =
+            WatchedPolicy { members: KnownMembers::new(config.genesis.clone()), fence: Arc::clone(&disks.fence) };
         let server = Rc::new(Self {
             process: Process::new(config.seed),
             node: OnceCell::new(),
@@ -109,9 +133,9 @@ impl Server {
         node.shutdown().await;
     }
 
-    /// Whether a peer has lately refused the process as removed.
+    /// Whether a peer has refused this process, or an earlier one on its disks, as removed.
     pub(super) fn has_heard_of_removal(&self) -> bool {
-        self.policy.removal.lock().is_some_and(|at| at.elapsed() < REPORT_IS_RECENT)
+        self.policy.fence.has_heard.load(Ordering::Relaxed)
     }
 
     async fn supervise(self: Rc<Self>, config: NodeConfig, parts: Parts) {
@@ -127,12 +151,15 @@ impl Server {
     }
 
     async fn serve(self: Rc<Self>, config: NodeConfig, parts: Parts) -> Result<Disowned, (Law, String)> {
-        let (policy, rows) = (&self.policy.members, &self.rows);
+        let (policy, file, rows) = (&self.policy.members, &self.policy.fence, &self.rows);
         let starting = async move {
-            start_inspected(config, parts, SessionLimits::FORMAT, &|assembly| {
-                rows.get_or_init(|| assembly.rows.clone());
-            })
-            .await
+            let restore_fence = |fence: &Arc<RemovalFence>| {
+                file.restore(fence);
+                policy.report_removals_to(fence);
+            };
+            let sessions = SessionLimits::FORMAT;
+            start_inspected(config, parts, sessions, &|it| _ = rows.get_or_init(|| it.rows.clone()), &restore_fence)
+                .await
         };
         let node = tokio::select! {
             biased;
@@ -140,7 +167,6 @@ impl Server {
             started = Box::pin(starting) => started,
         };
         let node = node.map_err(|error| (Law::Starts, format!("doesn't start: {error:?}")))?;
-        policy.report_removals_to(node.removal_fence());
         policy.judge_starts_by(node.heard_starts());
         self.node.get_or_init(|| node.clone());
         simulation::spawn(Rc::clone(&self).keep_writing(node.clone()));
@@ -197,11 +223,11 @@ impl Server {
     }
 }
 
-/// The production policy, and the time at which it was last told of this node's removal.
+/// The production policy, which also tells the checker of this node's removal.
 #[derive(Debug)]
 struct WatchedPolicy {
     members: KnownMembers,
-    removal: Mutex<Option<Instant>>,
+    fence: Arc<FenceFile>,
 }
 
 impl IdentityPolicy for WatchedPolicy {
@@ -215,7 +241,7 @@ impl IdentityPolicy for WatchedPolicy {
 
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
         if reason == IdentityRefusal::Removed {
-            *self.removal.lock() = Some(Instant::now());
+            self.fence.has_heard.store(true, Ordering::Relaxed);
         }
         self.members.refused_by(node, reason);
     }
@@ -224,6 +250,3 @@ impl IdentityPolicy for WatchedPolicy {
         self.members.heeds_removal_by(node, incarnation)
     }
 }
-
-/// A report expires after 30 seconds, and a write that begins before may take 10.
-const REPORT_IS_RECENT: Duration = Duration::from_secs(20);

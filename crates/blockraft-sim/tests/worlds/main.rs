@@ -186,6 +186,7 @@ fn an_ignored_fence_a_wrong_permission_to_stop_or_an_admitted_clone_is_a_violati
 
     for (bug, law, text) in [
         ("FenceIgnored", Law::RemovedAcknowledgesNothing, "acknowledges a new write"),
+        ("FenceNotStored", Law::RemovedAcknowledgesNothing, "acknowledges a new write"),
         ("StopIgnoresMissingCopies", Law::AllowedStopIsSafe, "a block can't be read"),
         ("StopIgnoresQuorum", Law::AllowedStopIsSafe, "no write succeeds"),
         ("StartSkipsSearch", Law::NothingLost, "is called healthy"),

@@ -7,7 +7,7 @@ use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, 
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
 use blockraft_server::MemberNames;
 use blockraft_server::data_dir::NodeFile;
-use blockraft_server::recover::{data_dir_in, starts_with_secret};
+use blockraft_server::recover::{data_dir_in, lift_fence, starts_with_secret};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
@@ -35,13 +35,17 @@ pub(crate) struct RecoverArguments {
     /// Perform the recovery, and accept the loss of all data that only the lost nodes had
     #[arg(long)]
     accept_data_loss: bool,
+    /// Let a removed node take part again, after a mistaken recovery of another node
+    #[arg(long, conflicts_with_all = ["lost", "from_snapshot", "accept_data_loss"])]
+    lift_fence: bool,
 }
 
 pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let RecoverArguments { data, lost, from_snapshot, accept_data_loss } = arguments;
+    let RecoverArguments { data, lost, from_snapshot, accept_data_loss, lift_fence } = arguments;
     let data = data.iter().map(|path| data_dir_in(path).map_err(|error| unreadable(path, &error)));
     let data = data.collect::<Result<Vec<_>, _>>()?;
     match data.as_slice() {
+        directories if *lift_fence => lift_fences(directories, output),
         [survivor] if *accept_data_loss => go_on(survivor, lost, *from_snapshot, output).await,
         _ if *accept_data_loss => {
             Err(Failure::usage("give --data only once: after a recovery, one node goes on alone"))
@@ -208,6 +212,21 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
     Ok(Exit::Done)
 }
 
+fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure> {
+    for path in directories {
+        let failed = |error: anyhow::Error| {
+            Failure::failed(format_args!("lifting the fence of {}", path.display()), error.as_ref())
+        };
+        let outcome = if lift_fence(path).map_err(failed)? { "lifted" } else { "already so" };
+        output.line(
+            format_args!("{}  {outcome}", path.display()),
+            || json!({ "outcome": outcome, "data_dir": path.display().to_string() }),
+        )?;
+    }
+    output.remark("next: keep the recovered node stopped, start the others, and replace the recovered node's disk");
+    Ok(Exit::Done)
+}
+
 fn already_so(node: NodeId, output: &mut Output) -> Result<Exit, Failure> {
     output.line("already so", || json!({ "outcome": "already so", "node": node.0 }))?;
     Ok(Exit::Done)
@@ -270,11 +289,18 @@ Consequences:
 - Acknowledged writes that had not reached the recovered node are lost.
 - Its whole log is kept, including uncommitted entries, so a put or rm that
   appeared to fail may take effect.
-- All other members are removed permanently. They refuse writes while they can
-  reach the recovered node at its configured address.
-- Wipe the removed nodes' disks. A majority of the old voters that cannot reach
+- All other members are removed permanently. Once one has reached the recovered
+  node at its configured address, it is fenced: it refuses writes, even after
+  a restart and while the recovered node is down.
+- Wipe the removed nodes' disks. A majority of the old voters that never reaches
   it forms a separate cluster that accepts writes (split brain).
 - Restart running clients, which may be waiting for lost log entries.
+
+To undo a mistaken recovery, and lose the writes made since:
+  1. Stop the recovered node, and never start it on that disk again.
+  2. Stop each of the other nodes, lift its fence, and start it again:
+       blockraft recover --data node-2 --lift-fence
+  3. Replace the recovered node (see `blockraft members --help`).
 
 Damaged nodes:
 - A node cannot vote if the tail of its log is lost, or if `serve` exits with
@@ -294,5 +320,6 @@ The command refuses a running node. Repeating it is safe, and prints
 JSON of a comparison: {\"data_dir\", \"cluster\", \"node\", \"term\", \"last_index\",
   \"last_term\", \"committed\", \"lost_tail\", \"reach_index\", \"reach_term\",
   \"rolled_back\", \"voters\", \"outgoing\", \"learners\", \"furthest\"}
+JSON of --lift-fence: {\"data_dir\", \"outcome\": \"lifted\" | \"already so\"}
 JSON of a recovery: {\"outcome\": \"recovered\" | \"already so\", \"node\"}, and if
   recovered also \"index\", \"term\", \"removed\", \"committed\", \"lost_tail\"";

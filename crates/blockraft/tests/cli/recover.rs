@@ -242,6 +242,7 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
     for node in 1..=3 {
         let traces = trio.traces(node);
         assert!(!traces.contains("as_removed") && !traces.contains("Superseded"), "{traces}");
+        assert!(!trio.folder().join(format!("blockraft-data/node-{node}/fenced")).exists());
     }
 
     trio.stop(1);
@@ -251,10 +252,30 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
         trio.line_with(node, "fenced_as_removed");
         assert_eq!(trio.http(node).request("GET /ready", None).status, 503);
     }
-    // The fence outlasts the recovered node for a while, and the client can't turn to that node now.
+    // The fence outlasts the recovered node, and a restart.
     trio.stop(1);
+    for node in [2, 3] {
+        trio.kill(node);
+        trio.serve(node);
+        trio.line_with(node, " serving node=");
+    }
     let put = trio.run_with(&["put", "--node", "2", "--timeout", "1"], b"never acknowledged");
     assert_ne!(put.code, 0, "{}", put.stderr);
+    let status = trio.run(&["status"]);
+    let said = format!("{}{}", status.text(), status.stderr);
+    assert!(said.contains("--lift-fence") && !said.contains("members remove"), "{said}");
+
+    let lift = ["recover", "--lift-fence", "--data", "blockraft-data/node-2", "--data", "blockraft-data/node-3"];
+    assert!(trio.run(&lift).stderr.contains("is in use by another process"));
     // Both still run, and end without an error.
     (2..=3).for_each(|node| trio.stop(node));
+    let split = trio.run(&["recover", "--data", "blockraft-data/node-2", "--lost", "3", "--accept-data-loss"]);
+    assert!(split.stderr.contains("node 1 has reported this node as removed"), "{}", split.stderr);
+    for outcome in ["lifted", "already so"] {
+        let outcomes: Vec<_> = trio.done(&lift).iter().map(|line| line["outcome"].clone()).collect();
+        assert_eq!(outcomes, [json!(outcome), json!(outcome)]);
+    }
+    (2..=3).for_each(|node| trio.serve(node));
+    let put = trio.run_with(&["put", "--node", "2", "--timeout", "60"], b"after the undo");
+    assert_eq!(put.code, 0, "{}", put.stderr);
 }
