@@ -18,6 +18,11 @@ impl Room {
 
     pub(crate) fn refuse(&mut self, length: u32, now: u64) {
         self.full_until = now.saturating_add(self.full_ticks);
+        self.assume_full(length);
+    }
+
+    /// Begins a shortage that only a probe of `length` bytes ends.
+    pub(crate) fn assume_full(&mut self, length: u32) {
         self.is_short = true;
         self.refused = self.refused.max(Some(length));
     }

@@ -31,6 +31,23 @@ impl Node {
         health
     }
 
+    /// Reports the disk as full if no large block fits beside the store's reserve, until a probe finds space.
+    ///
+    /// Call this method at a start. Otherwise the node learns of a full disk only from the next write that fails.
+    #[doc(hidden)]
+    pub async fn check_free_space(&self, reserve_bytes: u64) {
+        let needed = reserve_bytes.saturating_add(LARGE_BLOCK_BYTES.into());
+        if self.free_bytes().await.is_none_or(|free| needed <= free) {
+            return;
+        }
+        let call = Inputs::Call(Box::new(|exchange| exchange.assume_full(LARGE_BLOCK_BYTES)));
+        let _stopped = self.shared.reader.driver.gate(call);
+        // The status is a few ticks old, and the first client must not be told that the disk works.
+        let mut status = self.shared.exchange.clone();
+        let is_reported = async { status.wait_for(|status| status.store != StoreStatus::Working).await.is_ok() };
+        let _has_space = timeout(DISK_PATIENCE, is_reported).await;
+    }
+
     /// From now on, the node isn't ready, and `can-stop` doesn't rely on it. It continues to work as a full member.
     #[doc(hidden)]
     pub fn announce_shutdown(&self) {
@@ -98,3 +115,6 @@ impl Node {
 }
 
 const DISK_PATIENCE: Duration = Duration::from_millis(500);
+
+/// The largest chunk that IPFS tools make of a file.
+const LARGE_BLOCK_BYTES: u32 = 1 << 20;

@@ -72,6 +72,7 @@ pub(crate) async fn assemble(
     let Identity { cluster, node, incarnation, boot } = config.identity;
     let stored_fence = StoredFence::read(directory).or_kind(ErrorKind::Storage)?;
     let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
+    let reserve_bytes = if custom.stores.blocks.is_some() { 0 } else { room.reserve_or_default() };
     let opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
     let Stores { log, blocks, table, file_watch, record, damage, catalog_health } =
         Stores::open(directory, custom.stores, &config, room).await?;
@@ -153,6 +154,7 @@ pub(crate) async fn assemble(
             policy.judge_starts_by(node.heard_starts());
             node.resume_scrub(checkpoint);
             node.set_file_check(Arc::<FileWatch>::clone(&file_watch));
+            node.check_free_space(reserve_bytes).await;
             Ok((
                 Assembled {
                     node,

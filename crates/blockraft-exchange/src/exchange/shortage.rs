@@ -28,6 +28,12 @@ impl<P: Payload> Exchange<P> {
         }
     }
 
+    /// Counts the store as full, without a failed write, until [a probe](Self::watch_room) of `length` bytes is stored.
+    #[doc(hidden)]
+    pub fn assume_full(&mut self, length: u32) {
+        self.ledger.assume_full(length);
+    }
+
     /// Whether a write failed for lack of space, and no probe has found room since.
     ///
     /// Without calls of [`watch_room`](Self::watch_room), the same as [`is_full`](Self::is_full).

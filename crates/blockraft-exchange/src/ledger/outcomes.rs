@@ -7,6 +7,10 @@ use crate::ledger::record::{Grace, State};
 use crate::payload::{Named, Payload};
 
 impl<P: Payload> Ledger<P> {
+    pub(crate) fn assume_full(&mut self, length: u32) {
+        self.room.assume_full(length);
+    }
+
     pub(super) fn note_write(&mut self, length: u32, space: Space, result: Result<(), StoreFailure>) {
         if result.is_ok() && space == Space::Common {
             self.room.accept();

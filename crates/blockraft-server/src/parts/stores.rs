@@ -50,6 +50,11 @@ pub(crate) struct Room {
 }
 
 impl Room {
+    /// The free space that the default block store leaves on its disk.
+    pub(crate) fn reserve_or_default(self) -> u64 {
+        self.reserve_bytes.unwrap_or_else(|| SegmentOptions::default().reserve_bytes)
+    }
+
     /// The catalog and the block index each get half of the cache.
     fn cache_bytes_each(self) -> usize {
         let half = |bytes: u64| usize::try_from(bytes / 2).unwrap_or(usize::MAX);
@@ -231,8 +236,7 @@ fn open_blocks(
     report: &OnceLock<(Weak<SegmentStore>, Option<String>)>,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
     let files = files.store().with_index_cache(room.cache_bytes_each());
-    let defaults = SegmentOptions::default();
-    let options = SegmentOptions { reserve_bytes: room.reserve_bytes.unwrap_or(defaults.reserve_bytes), ..defaults };
+    let options = SegmentOptions { reserve_bytes: room.reserve_or_default(), ..SegmentOptions::default() };
     let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files) {
         // The index shows that the disk is mounted.
         Err(BlocksError::Missing { path })

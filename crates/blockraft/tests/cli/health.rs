@@ -187,6 +187,12 @@ fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
 }
 
 #[test]
+fn a_start_finds_a_full_disk_without_an_upload() {
+    let node = LoneNode::start_with_settings(NO_ROOM);
+    wait_until("a full disk", PATIENCE, || node.done(&["status"])[0]["health"]["store"] == "full");
+}
+
+#[test]
 fn an_upload_to_a_full_disk_names_the_node() {
     let node = LoneNode::start_with_settings(NO_ROOM);
     for command in [&["put", "--timeout", "3"][..], &["add", "--no-pin", "--timeout", "3"]] {

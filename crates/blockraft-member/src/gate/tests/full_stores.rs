@@ -119,6 +119,20 @@ fn a_store_is_full_until_the_refused_block_would_fit() {
 }
 
 #[test]
+fn a_store_that_is_assumed_full_says_so_without_a_put_until_a_probe_fits() {
+    let mut members = IDS.map(Member::new);
+    members[0].room = 999;
+    members[0].gate.call(|exchange| exchange.assume_full(1_000));
+    assert_eq!(run(&mut members, 500, is_full), 500);
+    assert_eq!(members[1].gate.full_peers(), [IDS[0]]);
+
+    members[0].room = 1_000;
+    run(&mut members, 110, is_full);
+    assert_eq!(run(&mut members, 500, is_full), 0);
+    assert!(members[0].stored.is_empty(), "the probe is reclaimed");
+}
+
+#[test]
 fn a_write_to_the_reserve_is_no_sign_of_room() {
     let mut members = IDS.map(Member::new);
     members[0].gate.step(Input::InlineApplied { index: LogIndex(1), payload: payload(1) });
