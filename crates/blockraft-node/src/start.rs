@@ -550,14 +550,12 @@ impl Wiring {
             blocks: Arc::clone(&self.blocks),
             rows: self.rows.clone(),
             inline: Arc::clone(&self.inline),
+            scrub,
         };
         tasks.spawn("data plane", plane.run(effects));
         tasks.spawn("snapshot import", import_all(work_token.clone(), importer, import_jobs, driver.clone(), gauges));
         tasks.spawn("applied entries", tell);
-        tasks.spawn_finite("log repair", async move {
-            log_repair.run(named).await;
-            scrub.send_modify(|state| state.is_repairing_log = false);
-        });
+        tasks.spawn_finite("log repair", log_repair.run(named));
     }
 }
 

@@ -15,11 +15,13 @@ use blockraft_exchange::{Input, Named};
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::replay::{self, Spoken};
 use thiserror::Error;
+use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::{info, warn};
 
 use crate::driver::NodeDriver;
+use crate::scrub::state::{LISTED_MAX, State};
 
 /// Repairs blocks after a start.
 #[derive(Debug)]
@@ -29,6 +31,7 @@ pub(crate) struct LogRepair {
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     /// Blocks on their way into the store.
     pub(crate) inline: Arc<InlinePending>,
+    pub(crate) scrub: watch::Sender<State>,
 }
 
 /// Why no further blocks are repaired until the next start.
@@ -56,6 +59,7 @@ impl LogRepair {
             Err(RepairError::Stopped) => {}
             Err(error) => warn!(error = &error as &dyn std::error::Error, "mending_ended"),
         }
+        self.scrub.send_modify(|state| state.is_repairing_log = false);
     }
 
     /// Returns how many blocks had no copy.
@@ -81,6 +85,12 @@ impl LogRepair {
                 self.driver.gate(Input::Repair { name, length }.into()).map_err(|_| RepairError::Stopped)?;
                 asked.push(Asked { spoken, until: Instant::now() + ASKED_FOR });
             }
+            let lacking = lost.iter().chain(asked.iter().map(|asked| &asked.spoken)).map(|spoken| spoken.named.name);
+            self.scrub.send_if_modified(|state| {
+                state.log_lacks = (lost.len() + asked.len() <= LISTED_MAX).then(|| lacking.collect());
+                // Only reports read this, and no task waits for it.
+                false
+            });
             looks.tick().await;
             let missing = self.lost(asked.iter().map(|asked| asked.spoken).collect()).await?;
             let missing: Vec<Multihash> = missing.iter().map(|spoken| spoken.named.name).collect();

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use blockraft_blocks::Multihash;
+use blockraft_blocks::{HashCode, Multihash};
 use blockraft_wire::client::NodeHealth;
 use tracing::{info, warn};
 
@@ -71,6 +71,8 @@ pub(crate) struct State {
     search_after: Option<Multihash>,
     /// Whether the blocks that the log named at the start are still being checked or repaired.
     pub(crate) is_repairing_log: bool,
+    /// Those of the blocks that still have no copy; `None` until all are checked, and while they are too many to list.
+    pub(crate) log_lacks: Option<Vec<Multihash>>,
     pub(crate) files: Option<Arc<dyn FileCheck>>,
     pub(crate) checked: u64,
     damaged: u64,
@@ -107,6 +109,7 @@ impl State {
             is_searching: false,
             search_after: None,
             is_repairing_log: true,
+            log_lacks: None,
             files: None,
             checked: 0,
             damaged: 0,
@@ -133,11 +136,30 @@ impl State {
         let kept = &self.kept;
         (health.damaged, health.repaired) = (self.damaged, self.repaired);
         health.unrepairable = kept.unrepairable.len() as u64;
-        let is_searching = kept.has_overflowed || self.is_repairing_log || !self.has_searched();
-        health.lacks_copies = is_searching || !kept.queued.is_empty() || !kept.unrepairable.is_empty();
-        health.lacks_copies |= self.files.as_ref().is_some_and(|files| files.lacks_files());
+        let may_lack_others = self.may_lack_unlisted();
+        health.lacks_copies = may_lack_others || self.is_repairing_log || !kept.unrepairable.is_empty();
+        health.unrepairable_digest = (!may_lack_others && !kept.unrepairable.is_empty()).then(|| self.list_digest());
         health.last_scrub = kept.last.map(|(_, ended)| ended);
         health.scrub_blocks = kept.pass.map(|pass| pass.checked);
+    }
+
+    /// Whether the node may lack a block that isn't listed as unrepairable.
+    fn may_lack_unlisted(&self) -> bool {
+        let kept = &self.kept;
+        let are_listed = |names: &Vec<Multihash>| names.iter().all(|name| kept.unrepairable.contains(name));
+        kept.has_overflowed
+            || !self.has_searched()
+            || !kept.queued.is_empty()
+            || (self.is_repairing_log && !self.log_lacks.as_ref().is_some_and(are_listed))
+            || self.files.as_ref().is_some_and(|files| files.lacks_files())
+    }
+
+    /// Members of different releases compare this number, so its definition is part of the wire format.
+    fn list_digest(&self) -> u64 {
+        let mut names: Vec<&[u8]> = self.kept.unrepairable.iter().map(Multihash::as_bytes).collect();
+        names.sort_unstable();
+        let hash = Multihash::of(HashCode::Sha2_256, &names.concat());
+        hash.digest().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
     }
 
     /// Whether the search for missing blocks has ended, and no other is due.

@@ -13,6 +13,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_test_inputs::check_parser;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
+use blockraft_wire::client::NodeHealth;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -207,6 +208,32 @@ fn a_pass_is_due_after_the_period_or_when_the_clock_went_back() {
         let mut state = State::new();
         (state.policy.period, state.kept.last) = (period.map(Duration::from_secs), Some((100, 120)));
         assert_eq!(state.pass(now).is_some(), is_due, "{period:?} {now}");
+    }
+}
+
+#[test]
+fn the_digest_of_the_list_is_reported_only_if_no_other_block_may_be_missing() {
+    let digest = |lost: &[usize], change: fn(&mut State)| {
+        let (mut state, mut health) = (State::new(), NodeHealth::default());
+        (state.is_search_due, state.is_repairing_log) = (false, false);
+        state.kept.unrepairable = lost.iter().copied().map(name).collect();
+        change(&mut state);
+        state.report(&mut health);
+        health.unrepairable_digest
+    };
+    let listed = digest(&[1, 2], |_| {});
+    assert!(listed.is_some() && listed != digest(&[1, 3], |_| {}));
+    assert_eq!(digest(&[1, 2], |it| (it.is_repairing_log, it.log_lacks) = (true, Some(vec![name(2)]))), listed);
+    assert_eq!(digest(&[], |_| {}), None);
+    let doubts: [fn(&mut State); 5] = [
+        |it| it.is_search_due = true,
+        |it| it.kept.has_overflowed = true,
+        |it| it.found(name(3)),
+        |it| it.is_repairing_log = true,
+        |it| (it.is_repairing_log, it.log_lacks) = (true, Some(vec![name(3)])),
+    ];
+    for doubt in doubts {
+        assert_eq!(digest(&[1, 2], doubt), None);
     }
 }
 

@@ -30,6 +30,9 @@ pub struct NodeHealth {
     pub snapshot_blocks: Option<u64>,
     /// Whether the node is finishing its requests in order to stop.
     pub is_shutting_down: bool,
+    /// A digest of the unrepairable blocks' names; `None` without such blocks, or if the node may lack others too.
+    #[doc(hidden)]
+    pub unrepairable_digest: Option<u64>,
 }
 
 /// Whether a block store takes writes.
@@ -41,7 +44,7 @@ pub enum StoreHealth {
     Unknown = 0,
     /// The store takes writes.
     Working = 1,
-    /// A write found no room, and the store has found none since.
+    /// A write or the check at startup found no free space, and the store has found none since.
     Full = 2,
     /// No write has ended for a while.
     Stalled = 3,
@@ -79,7 +82,8 @@ impl From<NodeHealth> for Numbers {
             health.scrub_blocks,
             health.snapshot_blocks,
         ];
-        numbers.extend(health.is_shutting_down.then_some(Some(1)));
+        let later = [health.is_shutting_down.then_some(1), health.unrepairable_digest];
+        numbers.extend(later.iter().take(later.iter().rposition(Option::is_some).map_or(0, |last| last + 1)));
         Self(numbers)
     }
 }
@@ -99,6 +103,7 @@ impl From<Numbers> for NodeHealth {
             scrub_blocks: at(7),
             snapshot_blocks: at(8),
             is_shutting_down: at(9) == Some(1),
+            unrepairable_digest: at(10),
         }
     }
 }

@@ -21,6 +21,7 @@ fn repair_of(node: &Node) -> LogRepair {
         blocks: Arc::clone(&shared.blocks),
         rows: shared.rows.clone(),
         inline: Arc::clone(&shared.inline),
+        scrub: node.shared.reader.scrub.clone(),
     }
 }
 

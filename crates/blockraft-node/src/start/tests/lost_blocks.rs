@@ -50,6 +50,24 @@ async fn a_block_that_no_member_has_is_reported_until_it_is_deleted() {
     join_all(nodes.iter().map(Node::shutdown)).await;
 }
 
+#[tokio::test(crate = "virtual_time")]
+async fn members_that_lack_the_same_block_report_the_same_digest_although_their_logs_name_it() {
+    let pair = Pair { network: Network::new(), kept: [Kept::nothing(), Kept::nothing()], reads: Arc::default() };
+    let nodes = join_all([0, 1].map(|place| pair.start(place, 1))).await;
+    nodes[0].put(block(0)).await.expect("put");
+    until(async || nodes.iter().all(|node| node.status().catalog.blocks == 1)).await;
+    join_all(nodes.iter().map(Node::shutdown)).await;
+    for kept in &pair.kept {
+        kept.blocks.reopen();
+        kept.blocks.delete(*block(0).multihash()).await.expect("deleted");
+    }
+    let nodes = join_all([0, 1].map(|place| pair.start(place, 2))).await;
+    let digest = async |place: usize| nodes[place].health().await.unrepairable_digest;
+    assert_eq!(digest(0).await, None, "the search hasn't ended");
+    until(async || digest(0).await.is_some() && digest(0).await == digest(1).await).await;
+    join_all(nodes.iter().map(Node::shutdown)).await;
+}
+
 async fn missing_once_the_node_reports_none() -> usize {
     let pair = Pair::filled().await;
     let mut names: Vec<Multihash> = (0..BLOCKS).map(|number| *block(number).multihash()).collect();

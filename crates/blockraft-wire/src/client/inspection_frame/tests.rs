@@ -18,6 +18,7 @@ const HEALTH: NodeHealth = NodeHealth {
     scrub_blocks: None,
     snapshot_blocks: Some(8),
     is_shutting_down: false,
+    unrepairable_digest: None,
 };
 
 #[test]
@@ -41,6 +42,7 @@ fn inspections_and_answers_have_golden_bytes() {
     for (answer, golden) in [
         (InspectionAnswer::Health(HEALTH), &[0, 9, 1, 2, 1, 3, 1, 4, 1, 5, 1, 6, 1, 1, 1, 7, 0, 1, 8][..]),
         (InspectionAnswer::Health(NodeHealth { is_shutting_down: true, ..HEALTH }), &[1, 7, 0, 1, 8, 1, 1]),
+        (InspectionAnswer::Health(NodeHealth { unrepairable_digest: Some(9), ..HEALTH }), &[1, 7, 0, 1, 8, 0, 1, 9]),
         (InspectionAnswer::Scrubbed(page), &[1, 5, 4, 0, 1, 7, 8, 0]),
         (InspectionAnswer::failed("a"), &[2, 1, b'a']),
         (InspectionAnswer::failed(&"€".repeat(9_999)), &[]),
@@ -66,7 +68,7 @@ fn inspections_and_answers_have_golden_bytes() {
 
 #[test]
 fn the_health_of_a_later_release_is_read() {
-    let later = [11, 1, 99, 1, 3, 1, 4, 1, 5, 1, 6, 1, 1, 1, 7, 0, 1, 8, 0, 1, 42];
+    let later = [12, 1, 99, 1, 3, 1, 4, 1, 5, 1, 6, 1, 1, 1, 7, 0, 1, 8, 0, 0, 1, 42];
     let read: (NodeHealth, _) = postcard::take_from_bytes(&later).unwrap();
     assert_eq!((read.0, read.1.len()), (NodeHealth { store: StoreHealth::Unknown, ..HEALTH }, 0));
 }
