@@ -1,9 +1,9 @@
-//! Whether a cluster works without one of its members.
+//! Whether stopping a member makes anything worse.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use blockraft_health::{Observation, StopVerdict, can_stop, committed};
+use blockraft_health::{Observation, StopVerdict, Verdict, can_stop, committed};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
@@ -18,11 +18,16 @@ pub struct CanStop {
     pub verdict: StopVerdict,
     /// Other members that were judged by their logs alone, since their release reports neither disk nor copies.
     pub older: Vec<NodeId>,
+    /// The cluster's health according to the same reports.
+    #[doc(hidden)]
+    pub health: Verdict,
 }
 
 impl Client {
     /// Whether the other voters that answer, reach each other, have caught up, have a working disk and lack no copies are
     /// a majority. Waits up to `patience` for a yes.
+    ///
+    /// Problems that the stop can't make worse don't count, such as a block that all voters lack.
     ///
     /// The answer reserves nothing: stop one node at a time.
     pub async fn can_stop(&self, node: NodeId, patience: Duration) -> CanStop {
@@ -43,7 +48,7 @@ impl Client {
         let is_older =
             |it: &&Observation| it.incomplete.is_none() && it.report.as_ref().is_ok_and(|it| it.health.is_none());
         let older = seen.members.iter().filter(is_older).map(|other| other.node);
-        CanStop { verdict, older: older.filter(|other| *other != node).collect() }
+        CanStop { verdict, older: older.filter(|other| *other != node).collect(), health: Verdict::of(&seen) }
     }
 }
 

@@ -1,17 +1,18 @@
-//! Whether a cluster works without one of its members.
+//! Whether stopping a member makes anything worse.
 
 use blockraft_types::{LogIndex, NodeId, Role};
 use blockraft_wire::client::{GroupStatus, MemberKind};
 
-use crate::diagnosis::member_problems;
+use crate::diagnosis::{member_problems, misses_packed_blocks};
 use crate::observation::Observations;
+use crate::problem::{Problem, ProblemKind};
 use crate::quorum::{is_member, is_quorum, reaches, voters};
 
 /// Whether a member may stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StopVerdict {
-    /// The cluster works without the member.
+    /// Whatever works now also works without the member.
     Yes,
     /// The cluster needs the member now, for at least one reason.
     NotNow(Vec<String>),
@@ -29,6 +30,9 @@ pub fn committed(seen: &Observations) -> Option<LogIndex> {
 
 /// Whether the other voters that have no problem, have applied `committed` and reach each other are a majority.
 ///
+/// A problem doesn't count if the stop can't make it worse: blocks that all voters lack, and full disks if writes don't
+/// depend on `node`.
+///
 /// Under writes, no follower has the leader's commit index of the same moment, so pass an earlier result of
 /// [`committed`](fn@committed).
 #[must_use]
@@ -42,9 +46,22 @@ pub fn can_stop(seen: &Observations, node: NodeId, committed: LogIndex) -> StopV
         let changing = || StopVerdict::NotNow(vec!["a membership change is under way, and needs the node".to_owned()]);
         return if is_joint { changing() } else { StopVerdict::TooFewVoters };
     }
+    let (accepts_full, accepts_lost) = (!is_needed_for_space(seen, leader, node), all_lack_the_same(seen, leader));
+    let counts = |problem: &&Problem| {
+        let is_accepted = (accepts_full && matches!(problem.kind, ProblemKind::DiskFull(_)))
+            || (accepts_lost && matches!(problem.kind, ProblemKind::Unrepairable(_)));
+        !is_accepted
+    };
     let (mut fit, mut reasons) = (Vec::new(), Vec::new());
     for other in voters(leader).filter(|other| *other != node) {
-        let mut own: Vec<String> = member_problems(seen, other).iter().map(ToString::to_string).collect();
+        let mut own: Vec<String> =
+            member_problems(seen, other).iter().filter(counts).map(ToString::to_string).collect();
+        if misses_packed_blocks(seen, other) {
+            own.push(format!(
+                "node {other} can't use the bucket, and may need the local copies of node {node}; see \
+                 `blockraft bucket status`"
+            ));
+        }
         if seen.report(other).and_then(|report| report.health).is_some_and(|health| health.is_shutting_down) {
             own.push(format!("node {other} is shutting down"));
         }
@@ -66,6 +83,18 @@ pub fn can_stop(seen: &Observations, node: NodeId, committed: LogIndex) -> StopV
 
 fn leader(seen: &Observations) -> Option<&GroupStatus> {
     seen.view().filter(|view| view.role == Role::Leader)
+}
+
+/// Whether `node` is part of a majority whose disks aren't full.
+fn is_needed_for_space(seen: &Observations, leader: &GroupStatus, node: NodeId) -> bool {
+    let has_space = |voter| !member_problems(seen, voter).iter().any(|it| matches!(it.kind, ProblemKind::DiskFull(_)));
+    has_space(node) && is_quorum(leader, has_space)
+}
+
+/// Whether all voters lack the same blocks and no others. Equal counts don't show that: each may have another's block.
+fn all_lack_the_same(seen: &Observations, leader: &GroupStatus) -> bool {
+    let mut digests = voters(leader).map(|voter| seen.report(voter)?.health?.unrepairable_digest);
+    digests.next().flatten().is_some_and(|first| digests.all(|digest| digest == Some(first)))
 }
 
 /// A lag that is too small for a problem, but may include a write that only the stopping member shares with the leader.

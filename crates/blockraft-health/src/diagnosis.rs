@@ -166,6 +166,15 @@ fn alarm(seen: &Observations) -> Option<&CatalogAlarm> {
     seen.newest()?.audit.as_ref().or_else(latest)?.alarm.as_ref()
 }
 
+/// Whether the bucket fails for a member that isn't known to have a local copy of every block in it.
+pub(crate) fn misses_packed_blocks(seen: &Observations, node: NodeId) -> bool {
+    let fails = |kind: &ProblemKind| matches!(kind, ProblemKind::BucketFailing(nodes) if nodes.contains(&node));
+    let lacking_bytes = seen.report(node).and_then(|report| report.bucket.as_ref()?.lacking_bytes);
+    seen.bucket().is_some_and(|bucket| 0 < bucket.cold_blocks)
+        && lacking_bytes != Some(0)
+        && bucket_problems(seen).iter().any(fails)
+}
+
 fn bucket_problems(seen: &Observations) -> Vec<ProblemKind> {
     let Some(bucket) = seen.bucket() else { return Vec::new() };
     let is_replaced = |member: &BucketMember| {

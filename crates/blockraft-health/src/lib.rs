@@ -1,9 +1,9 @@
 //! The rules that turn the members' reports into one health verdict.
 //!
 //! A client or a node collects one [`Observation`] per member. From these, [`Verdict::of`] says whether the cluster is
-//! healthy, how many voter failures it tolerates, what is wrong and what to do next, and [`can_stop()`] says whether the
-//! cluster works without a member. [`ReadyFacts::check`] says whether one node should receive requests. Front ends only
-//! display the results.
+//! healthy, how many voter failures it tolerates, what is wrong and what to do next, and [`can_stop()`] says whether
+//! stopping a member makes anything worse. [`ReadyFacts::check`] says whether one node should receive requests. Front
+//! ends only display the results.
 //!
 //! # Dependencies
 //!

@@ -5,7 +5,7 @@ use core::fmt;
 use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::GroupStatus;
 
-use crate::diagnosis::problems;
+use crate::diagnosis::{misses_packed_blocks, problems};
 use crate::next_step::next_step;
 use crate::observation::Observations;
 use crate::problem::{Problem, ProblemKind, counted};
@@ -72,7 +72,7 @@ impl Verdict {
         };
         Self {
             state,
-            tolerates: view.filter(|_| leader.is_some()).map_or(0, |view| tolerated(view, &problems)),
+            tolerates: view.filter(|_| leader.is_some()).map_or(0, |view| tolerated(seen, view, &problems)),
             next_step: next_step(&problems, view),
             problems,
             leader,
@@ -141,10 +141,10 @@ fn lack_of_quorum(seen: &Observations, view: Option<&GroupStatus>) -> Option<Pro
     Some(if needs_silent_voters { ProblemKind::TooFewVoters } else { ProblemKind::NoLeader })
 }
 
-fn tolerated(view: &GroupStatus, problems: &[Problem]) -> u64 {
+fn tolerated(seen: &Observations, view: &GroupStatus, problems: &[Problem]) -> u64 {
     let affects = |problem: &Problem, node| {
         problem.kind == ProblemKind::Replaced || (problem.node == Some(node) && !problem.kind.is_harmless_to_quorum())
     };
-    let spare = spare_voters(view, |node| !problems.iter().any(|problem| affects(problem, node)));
-    spare.map_or(0, |spare| spare as u64)
+    let is_reliable = |node| !problems.iter().any(|it| affects(it, node)) && !misses_packed_blocks(seen, node);
+    spare_voters(view, is_reliable).map_or(0, |spare| spare as u64)
 }

@@ -4,8 +4,8 @@ use blockraft_types::{LogIndex, NodeId, Term};
 use blockraft_wire::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
 use blockraft_wire::client::StoreHealth;
 
-use crate::tests::cluster::{LAST, LOST_TAIL, cluster, disconnect, group, health, report, set_clock, stop};
-use crate::{Observations, StopVerdict, can_stop};
+use crate::tests::cluster::{LAST, LOST_TAIL, attach, cluster, disconnect, group, health, report, set_clock, stop};
+use crate::{Observations, StopVerdict, Verdict, can_stop};
 
 type Fault = fn(&mut Observations, usize);
 
@@ -55,4 +55,86 @@ fn the_others_must_be_enough_and_connected_but_may_be_older() {
     assert_eq!(can_stop(&cluster(&[Voter; 3]), NodeId(9), LAST.index), StopVerdict::NoMember);
     let apart = verdict(&[Voter; 3], |it, _| disconnect(it, 2, 3));
     assert!(format!("{apart:?}").contains("reach each other"), "{apart:?}");
+}
+
+/// The members that may stop.
+fn allowed(seen: &Observations) -> Vec<u64> {
+    let nodes = seen.members.iter().map(|member| member.node);
+    nodes.filter(|node| can_stop(seen, *node, LAST.index) == StopVerdict::Yes).map(|node| node.0).collect()
+}
+
+#[test]
+fn full_disks_forbid_only_a_stop_that_ends_the_writes() {
+    let rows: [(usize, &[usize], &[u64]); 5] = [
+        (3, &[3], &[3]),
+        (3, &[2, 3], &[1, 2, 3]),
+        (3, &[1, 2, 3], &[1, 2, 3]),
+        (5, &[4, 5], &[4, 5]),
+        (5, &[3, 4, 5], &[1, 2, 3, 4, 5]),
+    ];
+    for (voters, full, expected) in rows {
+        let mut seen = cluster(&vec![Voter; voters]);
+        for node in full {
+            health(&mut seen, *node).store = StoreHealth::Full;
+        }
+        assert_eq!(allowed(&seen), expected, "{full:?} of {voters}");
+    }
+}
+
+#[test]
+fn a_shared_problem_hides_no_other() {
+    let mut seen = cluster(&[Voter; 3]);
+    for node in 1..=3 {
+        let own = health(&mut seen, node);
+        (own.store, own.unrepairable, own.unrepairable_digest) = (StoreHealth::Full, 1, Some(7));
+    }
+    assert_eq!(allowed(&seen), [1, 2, 3]);
+    group(&mut seen, 3).last_applied.index = LogIndex(29);
+    assert_eq!(allowed(&seen), [3]);
+}
+
+#[test]
+fn lost_blocks_allow_a_stop_only_if_all_voters_lack_the_same() {
+    let rows: [([Option<u64>; 3], &[u64]); 4] = [
+        ([Some(7); 3], &[1, 2, 3]),
+        ([Some(8), Some(7), Some(7)], &[]),
+        // A member that is still searching, or runs an older release, reports no digest.
+        ([Some(7), Some(7), None], &[]),
+        ([None; 3], &[]),
+    ];
+    for (digests, expected) in rows {
+        let mut seen = cluster(&[Voter; 3]);
+        for (node, digest) in (1..).zip(digests) {
+            let own = health(&mut seen, node);
+            (own.unrepairable, own.lacks_copies, own.unrepairable_digest) = (1, true, digest);
+        }
+        assert_eq!(allowed(&seen), expected, "{digests:?}");
+    }
+}
+
+#[test]
+fn a_member_without_the_bucket_counts_only_with_local_copies_of_all_blocks() {
+    let failing = |change| {
+        let mut seen = cluster(&[Voter; 3]);
+        attach(&mut seen, Some("denied"), change);
+        (allowed(&seen), Verdict::of(&seen).tolerates)
+    };
+    assert_eq!(failing(|_| {}), (vec![1, 2, 3], 1));
+    assert_eq!(failing(|it| (it.cold_blocks, it.lacking_bytes) = (1, Some(0))), (vec![1, 2, 3], 1));
+    assert_eq!(failing(|it| (it.cold_blocks, it.lacking_bytes) = (1, Some(1))), (vec![2], 0));
+    assert_eq!(failing(|it| it.cold_blocks = 1), (vec![2], 0));
+}
+
+#[test]
+fn a_bucket_outage_forbids_every_stop_unless_the_cluster_was_replaced() {
+    let mut seen = cluster(&[Voter; 3]);
+    attach(&mut seen, None, |bucket| {
+        bucket.cold_blocks = 1;
+        for member in &mut bucket.members {
+            member.trouble = Some("timed out".to_owned());
+        }
+    });
+    assert!(allowed(&seen).is_empty());
+    report(&mut seen, 1).is_replaced = Some(true);
+    assert_eq!(allowed(&seen), [1, 2, 3]);
 }

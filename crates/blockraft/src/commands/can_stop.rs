@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use blockraft_client::{CanStop, StopVerdict};
+use blockraft_health::{Problem, ProblemKind};
 use clap::Args;
 use serde_json::json;
 
@@ -28,7 +29,7 @@ pub(crate) struct CanStopArguments {
 pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Result<Exit, Failure> {
     let node = arguments.connection.id_of(&arguments.member).await?;
     let client = arguments.connection.connect().await?;
-    let CanStop { verdict, older, .. } = client.can_stop(node, Duration::from_secs(arguments.wait)).await;
+    let CanStop { verdict, older, health, .. } = client.can_stop(node, Duration::from_secs(arguments.wait)).await;
     client.close().await;
     let reasons = match verdict {
         StopVerdict::Yes => Vec::new(),
@@ -41,9 +42,19 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
     for other in older {
         output.warn(format_args!("node {other} runs an older release: its disk and its copies are unknown"));
     }
+    let is_own = |problem: &Problem| problem.node == Some(node);
+    let is_down = health.problems.iter().any(|it| is_own(it) && matches!(it.kind, ProblemKind::Down(_)));
+    let is_impaired = health.tolerates == 0 && !health.problems.iter().all(is_own);
+    let lines = reasons.join("\n  ");
     let (exit, text) = match reasons.is_empty() {
+        true if is_impaired => {
+            (Exit::Done, format!("yes: stopping node {node} makes nothing worse, but {}", health.summary()))
+        }
         true => (Exit::Done, format!("yes: the cluster works without node {node}")),
-        false => (Exit::Failed, format!("no: keep node {node} running\n  {}", reasons.join("\n  "))),
+        false if is_down => {
+            (Exit::Failed, format!("no: node {node} does not respond, and the cluster may need it\n  {lines}"))
+        }
+        false => (Exit::Failed, format!("no: keep node {node} running\n  {lines}")),
     };
     output.line(text, || json!({ "node": node.0, "can_stop": reasons.is_empty(), "reasons": reasons }))?;
     Ok(exit)
@@ -57,6 +68,10 @@ A member can stop if the other healthy voters form a quorum. A voter is healthy
 if it responds, reaches the others, is up to date, has a working disk and is
 missing no blocks. During a membership change, both the old and the new voters
 need a quorum. The check takes no lock, so stop only one node at a time.
+
+Problems that the stop cannot make worse do not count: blocks that all voters
+lack, and full disks if this member's disk is full too or writes already fail.
+A voter that cannot use the bucket counts only if it has all blocks locally.
 
 Nodes of release 0.1.0 do not report their disk or missing blocks. Only their
 log is checked, and a warning is printed.

@@ -50,6 +50,7 @@ fn status_begins_with_a_verdict_that_sets_the_exit_code_only_with_check() {
         assert_eq!(trio.run(&["status"]).code, 0);
     }
     assert_eq!(trio.done(&["status"])[0]["verdict"], "no quorum");
+    assert_says(&trio.run(&["members", "can-stop", "3"]), 1, "no: node 3 does not respond");
     let refused = trio.run(&["ls", "--consistency", "linearizable", "--timeout", "3"]);
     assert_says(&refused, 1, "no quorum: too few voters respond");
     assert_says(&refused, 1, "blockraft recover");

@@ -128,9 +128,11 @@ pub(super) fn assert_consequences(cluster: &Cluster, verdict: &Verdict, unready:
         wait_until(&format!("status {status} from /ready of machine {machine}"), PATIENCE, is_right);
     }
 
-    // A replaced cluster tolerates nothing, but the advice is to stop it.
-    if 0 < verdict.tolerates || verdict.next_step.as_ref().is_some_and(|step| step.starts_with("Stop its members")) {
+    if 0 < verdict.tolerates {
         cluster.done("members can-stop 1 --wait 60");
+    } else if ["this cluster was replaced", "gets no good copy"].iter().any(|shared| verdict.detail.contains(shared)) {
+        let allowed = cluster.done("members can-stop 1 --wait 60");
+        assert!(allowed.text().contains("makes nothing worse"), "{}", allowed.text());
     } else {
         let refused = cluster.run("members can-stop 1 --wait 1 --timeout 3");
         assert!(refused.code == 1 && refused.text().starts_with("no: "), "{}{}", refused.text(), refused.stderr);
