@@ -30,6 +30,8 @@ mod verdict;
 
 pub use can_stop::{StopVerdict, can_stop, committed};
 pub use diagnosis::{catalog_fault, catch_up, member_problems};
+#[doc(hidden)]
+pub use next_step::NextStep;
 pub use observation::{ClockOffset, NoReport, Observation, Observations};
 pub use problem::{Problem, ProblemKind};
 pub use ready::ReadyFacts;

@@ -1,4 +1,6 @@
-//! The one step that an operator should take next.
+//! The one step that an operator should take next, and its wording.
+
+use core::fmt;
 
 use blockraft_types::NodeId;
 use blockraft_wire::client::{CatalogAlarm, GroupStatus};
@@ -6,110 +8,212 @@ use blockraft_wire::client::{CatalogAlarm, GroupStatus};
 use crate::problem::{Problem, ProblemKind, listed};
 use crate::quorum::{is_quorum, reaches, voters};
 
-/// The step that solves the first of the ranked `problems`.
-pub(crate) fn next_step(problems: &[Problem], view: Option<&GroupStatus>) -> Option<String> {
-    let (first, others) = problems.split_first()?;
-    let node = listed(first.node.as_slice());
-    Some(match &first.kind {
-        ProblemKind::NoMembers => "Start the nodes, or check the network".to_owned(),
-        ProblemKind::TooFewVoters => restore_quorum(others, view?),
-        ProblemKind::NoLeader => {
-            let prevents_election = |it: &&Problem| {
-                matches!(it.kind, ProblemKind::DiskFailed | ProblemKind::DiskStalled | ProblemKind::CutOff(..))
-            };
-            let causes: Vec<Problem> = others.iter().filter(prevents_election).cloned().collect();
-            next_step(&causes, view).unwrap_or_else(|| {
+/// What to do about a cluster's most urgent problem. It is displayed as sentences, without a final full stop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NextStep {
+    /// Start any member, since none responds.
+    StartCluster,
+    /// Start or reconnect these voters, which restores the quorum.
+    StartVoters(Vec<NodeId>),
+    /// Restart these voters with their original data, since a quorum needs some that run on empty volumes.
+    RestoreVolumes(Vec<NodeId>),
+    /// Wait for an election.
+    AwaitElection,
+    /// Stop removed nodes permanently.
+    StopRemoved {
+        /// The removed nodes.
+        nodes: Vec<NodeId>,
+        /// The voter that reports the removal, if known.
+        by: Option<NodeId>,
+    },
+    /// Stop all members, and use the cluster that replaced this one.
+    UseSuccessor,
+    /// Start a member, or replace it.
+    Start {
+        /// The member.
+        node: NodeId,
+        /// Whether the member is connected to the cluster, and so may run at a new address.
+        may_have_moved: bool,
+    },
+    /// Admit a process on an empty volume, or restart it with its volume.
+    Admit {
+        /// The member whose address the process has.
+        node: NodeId,
+        /// That address, if known.
+        address: Option<String>,
+    },
+    /// Check this member's disk, and restart the member.
+    CheckDisk(NodeId),
+    /// Free space on this member's disk.
+    FreeSpace(NodeId),
+    /// Check the network between a member and these others.
+    Connect(NodeId, Vec<NodeId>),
+    /// Check the network between this member and the leader.
+    ConnectToLeader(NodeId),
+    /// Rebuild this member's catalog.
+    RebuildCatalog(NodeId),
+    /// Export the pinned data, and accept the catalogs' counts.
+    AcceptCounts,
+    /// Compare the catalogs.
+    CompareCatalogs,
+    /// Fix the members' access to the bucket.
+    FixBucket,
+    /// Scrub, and add the lost content again.
+    AddLostContent,
+    /// Correct this member's clock.
+    SetClock(NodeId),
+    /// Wait until the cluster is healthy.
+    AwaitHealth,
+    /// Wait, and check again: another step will follow.
+    CheckAgain,
+    /// Check this member's log.
+    CheckLog(NodeId),
+    /// Adopt the bucket's old objects.
+    AdoptBucket,
+}
+
+impl NextStep {
+    /// The step that solves the first of the ranked `problems`.
+    pub(crate) fn of(problems: &[Problem], view: Option<&GroupStatus>) -> Option<Self> {
+        let (first, others) = problems.split_first()?;
+        let node = first.node;
+        Some(match &first.kind {
+            ProblemKind::NoMembers => Self::StartCluster,
+            ProblemKind::TooFewVoters => restore_quorum(others, view?),
+            ProblemKind::NoLeader => {
+                let prevents_election = |it: &&Problem| {
+                    matches!(it.kind, ProblemKind::DiskFailed | ProblemKind::DiskStalled | ProblemKind::CutOff(..))
+                };
+                let causes: Vec<Problem> = others.iter().filter(prevents_election).cloned().collect();
+                Self::of(&causes, view).unwrap_or(Self::AwaitElection)
+            }
+            ProblemKind::Removed(by) => {
+                let nodes = nodes_with(problems, |kind| matches!(kind, ProblemKind::Removed(_)));
+                Self::StopRemoved { nodes, by: *by }
+            }
+            ProblemKind::Replaced => Self::UseSuccessor,
+            // A node at a new address dials the other members, but clients don't find it.
+            ProblemKind::Down(_) => Self::Start { node: node?, may_have_moved: reaches(view?, node?) },
+            ProblemKind::NotAdmitted(address) => Self::Admit { node: node?, address: address.clone() },
+            ProblemKind::DiskFailed | ProblemKind::DiskStalled => Self::CheckDisk(node?),
+            ProblemKind::DiskFull(_) => Self::FreeSpace(node?),
+            ProblemKind::CutOff(peers, _) => Self::Connect(node?, peers.clone()),
+            ProblemKind::NotFollowing(_) => Self::ConnectToLeader(node?),
+            ProblemKind::Catalogs(Some(CatalogAlarm::Differs(nodes))) => {
+                nodes.first().copied().map_or(Self::CompareCatalogs, Self::RebuildCatalog)
+            }
+            ProblemKind::Catalogs(Some(CatalogAlarm::Miscounted)) => Self::AcceptCounts,
+            ProblemKind::Catalogs(_) => Self::CompareCatalogs,
+            ProblemKind::BucketFailing(_) => Self::FixBucket,
+            ProblemKind::DamagedPacks(_) | ProblemKind::Unrepairable(_) => Self::AddLostContent,
+            ProblemKind::Clock(_) => Self::SetClock(node?),
+            ProblemKind::LostLogEnd | ProblemKind::CatchingUp(_) | ProblemKind::LacksCopies => {
+                // Waiting for a healthy cluster would only time out.
+                match others.iter().any(|it| it.kind == ProblemKind::AwaitsAdoption) {
+                    true => Self::CheckAgain,
+                    false => Self::AwaitHealth,
+                }
+            }
+            ProblemKind::HealthUnknown(_) => Self::CheckLog(node?),
+            ProblemKind::AwaitsAdoption => Self::AdoptBucket,
+        })
+    }
+}
+
+impl fmt::Display for NextStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::StartCluster => f.write_str("Start the nodes, or check the network"),
+            Self::StartVoters(nodes) => write!(f, "Start or reconnect {}. {RECOVER}", listed(nodes)),
+            Self::RestoreVolumes(nodes) => write!(f, "Restart {} with the original data. {RECOVER}", listed(nodes)),
+            Self::AwaitElection => f.write_str(
                 "Wait a few seconds for the election. If this lasts, start the members that are down, and check the \
-                 nodes' logs and the network between them"
-                    .to_owned()
-            })
-        }
-        ProblemKind::Removed(by) => {
-            let removed = listed(&nodes_with(problems, |kind| matches!(kind, ProblemKind::Removed(_))));
-            let undo = by.map(|by| {
-                format!(
+                 nodes' logs and the network between them",
+            ),
+            Self::StopRemoved { nodes, by } => {
+                write!(f, "Stop {} permanently, then run `blockraft members save`", listed(nodes))?;
+                let Some(by) = by else { return Ok(()) };
+                write!(
+                    f,
                     ". If a forced recovery on node {by} was a mistake, stop node {by} instead, and run \
                      `blockraft recover --data DIR --lift-fence` on each removed node while it is stopped"
                 )
-            });
-            format!("Stop {removed} permanently, then run `blockraft members save`{}", undo.unwrap_or_default())
-        }
-        ProblemKind::Replaced => {
-            "Stop its members, keep their disks, and use the cluster that replaced it. To keep this cluster \
-             instead, see `blockraft bucket status`"
-                .to_owned()
-        }
-        ProblemKind::Down(_) => {
-            // A node at a new address dials the other members, but clients don't find it.
-            let moved = match reaches(view?, first.node?) {
-                true => format!(" If its address has changed, {MOVE}."),
-                false => String::new(),
-            };
-            format!(
-                "Start {node}, or check the network. If it hangs, restart it.{moved} If it is permanently lost, run \
-                 `blockraft members remove {}`, and add a new member as described in `blockraft members --help`",
-                first.node?
-            )
-        }
-        ProblemKind::NotAdmitted(address) => format!(
-            "If the volume of {node} is lost, run `blockraft members admit {}`; otherwise restart it with that volume",
-            address.as_deref().unwrap_or("HOST:PORT")
-        ),
-        ProblemKind::DiskFailed | ProblemKind::DiskStalled => {
-            format!("Check the disk of {node}, then restart the node. If the disk is failing, replace the member")
-        }
-        ProblemKind::DiskFull(_) => {
-            format!("Enlarge the disk of {node}, or remove pins and run `blockraft gc --remove`")
-        }
-        ProblemKind::CutOff(peers, _) => format!(
-            "Check that UDP passes between {node} and {}, at the addresses in `blockraft members list`. If an address \
-             has changed, {MOVE}",
-            listed(peers)
-        ),
-        ProblemKind::NotFollowing(_) => format!("If this lasts, check the network between {node} and the leader"),
-        ProblemKind::Catalogs(Some(CatalogAlarm::Differs(nodes))) if !nodes.is_empty() => format!(
-            "Stop node {}, run `blockraft rebuild-catalog --data DIR` on its data directory and start it, wait for \
-             `catalog_rebuilt` in its log, then run `blockraft scrub`",
-            nodes.first()?
-        ),
-        ProblemKind::Catalogs(Some(CatalogAlarm::Miscounted)) => {
-            "Save the pinned data with `blockraft export`, then run `blockraft scrub --accept-counts`".to_owned()
-        }
-        ProblemKind::Catalogs(_) => "Run `blockraft scrub --holds`".to_owned(),
-        ProblemKind::BucketFailing(_) => "Run `blockraft bucket status`, and fix the error that it shows".to_owned(),
-        ProblemKind::DamagedPacks(_) | ProblemKind::Unrepairable(_) => {
-            "Run `blockraft scrub`, and add the content that it lists as lost again".to_owned()
-        }
-        ProblemKind::Clock(_) => format!("Correct the clock of {node}, for example with NTP"),
-        ProblemKind::LostLogEnd | ProblemKind::CatchingUp(_) | ProblemKind::LacksCopies => {
-            // Waiting for a healthy cluster would only time out.
-            match others.iter().any(|it| it.kind == ProblemKind::AwaitsAdoption) {
-                true => "Keep all members running, and check again with `blockraft status`".to_owned(),
-                false => "Keep all members running, and wait with `blockraft status --check --wait 600`".to_owned(),
+            }
+            Self::UseSuccessor => f.write_str(
+                "Stop its members, keep their disks, and use the cluster that replaced it. To keep this cluster \
+                 instead, see `blockraft bucket status`",
+            ),
+            Self::Start { node, may_have_moved } => {
+                write!(f, "Start node {node}, or check the network. If it hangs, restart it.")?;
+                if *may_have_moved {
+                    write!(f, " If its address has changed, {MOVE}.")?;
+                }
+                write!(
+                    f,
+                    " If it is permanently lost, run `blockraft members remove {node}`, and add a new member as \
+                     described in `blockraft members --help`"
+                )
+            }
+            Self::Admit { node, address } => write!(
+                f,
+                "If the volume of node {node} is lost, run `blockraft members admit {}`; otherwise restart it with \
+                 that volume",
+                address.as_deref().unwrap_or("HOST:PORT")
+            ),
+            Self::CheckDisk(node) => write!(
+                f,
+                "Check the disk of node {node}, then restart the node. If the disk is failing, replace the member"
+            ),
+            Self::FreeSpace(node) => {
+                write!(f, "Enlarge the disk of node {node}, or remove pins and run `blockraft gc --remove`")
+            }
+            Self::Connect(node, peers) => write!(
+                f,
+                "Check that UDP passes between node {node} and {}, at the addresses in `blockraft members list`. If an \
+                 address has changed, {MOVE}",
+                listed(peers)
+            ),
+            Self::ConnectToLeader(node) => {
+                write!(f, "If this lasts, check the network between node {node} and the leader")
+            }
+            Self::RebuildCatalog(node) => write!(
+                f,
+                "Stop node {node}, run `blockraft rebuild-catalog --data DIR` on its data directory and start it, wait \
+                 for `catalog_rebuilt` in its log, then run `blockraft scrub`"
+            ),
+            Self::AcceptCounts => {
+                f.write_str("Save the pinned data with `blockraft export`, then run `blockraft scrub --accept-counts`")
+            }
+            Self::CompareCatalogs => f.write_str("Run `blockraft scrub --holds`"),
+            Self::FixBucket => f.write_str("Run `blockraft bucket status`, and fix the error that it shows"),
+            Self::AddLostContent => {
+                f.write_str("Run `blockraft scrub`, and add the content that it lists as lost again")
+            }
+            Self::SetClock(node) => write!(f, "Correct the clock of node {node}, for example with NTP"),
+            Self::AwaitHealth => {
+                f.write_str("Keep all members running, and wait with `blockraft status --check --wait 600`")
+            }
+            Self::CheckAgain => f.write_str("Keep all members running, and check again with `blockraft status`"),
+            Self::CheckLog(node) => write!(f, "Try again, then check the log of node {node}"),
+            Self::AdoptBucket => {
+                f.write_str("Once the old members can't return, run `blockraft bucket adopt --accept-data-loss`")
             }
         }
-        ProblemKind::HealthUnknown(_) => format!("Try again, then check the log of {node}"),
-        ProblemKind::AwaitsAdoption => {
-            "Once the old members can't return, run `blockraft bucket adopt --accept-data-loss`".to_owned()
-        }
-    })
+    }
 }
 
 /// Without a quorum, no member can be admitted, removed or replaced.
-fn restore_quorum(problems: &[Problem], view: &GroupStatus) -> String {
+fn restore_quorum(problems: &[Problem], view: &GroupStatus) -> NextStep {
     let voters_with = |has: fn(&ProblemKind) -> bool| -> Vec<NodeId> {
         nodes_with(problems, has).into_iter().filter(|node| voters(view).any(|voter| voter == *node)).collect()
     };
     let down = voters_with(|kind| matches!(kind, ProblemKind::Down(_)));
     let empty = voters_with(|kind| matches!(kind, ProblemKind::NotAdmitted(_)));
-    let step = match !down.is_empty() && is_quorum(view, |node| !empty.contains(&node)) {
-        true => format!("Start or reconnect {}", listed(&down)),
-        false => format!("Restart {} with the original data", listed(&[down, empty].concat())),
-    };
-    format!(
-        "{step}. If a majority is permanently lost, stop the remaining members and begin a forced recovery with \
-         `blockraft recover --data DIR`"
-    )
+    match !down.is_empty() && is_quorum(view, |node| !empty.contains(&node)) {
+        true => NextStep::StartVoters(down),
+        false => NextStep::RestoreVolumes([down, empty].concat()),
+    }
 }
 
 fn nodes_with(problems: &[Problem], has: fn(&ProblemKind) -> bool) -> Vec<NodeId> {
@@ -119,3 +223,6 @@ fn nodes_with(problems: &[Problem], has: fn(&ProblemKind) -> bool) -> Vec<NodeId
 /// Reports don't tell whether a cluster was created from a secret or by `init`.
 const MOVE: &str = "restart the members with the new member list; in a cluster created by `init`, run \
                     `blockraft members move --data DIR --address HOST:PORT`";
+
+const RECOVER: &str = "If a majority is permanently lost, stop the remaining members and begin a forced recovery with \
+                       `blockraft recover --data DIR`";

@@ -6,7 +6,7 @@ use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::GroupStatus;
 
 use crate::diagnosis::{misses_packed_blocks, problems};
-use crate::next_step::next_step;
+use crate::next_step::NextStep;
 use crate::observation::Observations;
 use crate::problem::{Problem, ProblemKind, counted};
 use crate::quorum::{follows, is_quorum, reaches, spare_voters, voters};
@@ -22,6 +22,7 @@ pub struct Verdict {
     pub problems: Vec<Problem>,
     /// What to do about the first problem, without a final full stop.
     pub next_step: Option<String>,
+    step: Option<NextStep>,
     leader: Option<NodeId>,
     members: usize,
 }
@@ -70,14 +71,23 @@ impl Verdict {
             Some(_) if problems.is_empty() => State::Healthy,
             Some(_) => State::Degraded,
         };
+        let step = NextStep::of(&problems, view);
         Self {
             state,
             tolerates: view.filter(|_| leader.is_some()).map_or(0, |view| tolerated(seen, view, &problems)),
-            next_step: next_step(&problems, view),
+            next_step: step.as_ref().map(ToString::to_string),
+            step,
             problems,
             leader,
             members: view.map_or(0, |view| view.members.len()),
         }
+    }
+
+    /// The value that [`next_step`](Self::next_step) puts into words.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn step(&self) -> Option<&NextStep> {
+        self.step.as_ref()
     }
 
     /// Whether the verdict explains why a write failed or timed out.

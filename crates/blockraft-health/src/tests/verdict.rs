@@ -4,6 +4,11 @@ use blockraft_types::{LogIndex, NodeId};
 use blockraft_wire::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
 use blockraft_wire::client::{CatalogAlarm, CatalogAudit, StoreHealth};
 
+use crate::NextStep::{
+    self, AddLostContent, Admit, AdoptBucket, AwaitElection, AwaitHealth, CheckAgain, CheckDisk, CheckLog,
+    CompareCatalogs, Connect, ConnectToLeader, FixBucket, FreeSpace, RebuildCatalog, RestoreVolumes, SetClock, Start,
+    StartCluster, StartVoters, StopRemoved, UseSuccessor,
+};
 use crate::State::{self, Degraded, Healthy, NoQuorum};
 use crate::tests::cluster::{
     LOST_TAIL, attach, cluster, disconnect, group, health, hide, lose, recover, report, set_clock, set_leader, stop,
@@ -18,15 +23,26 @@ fn verdict(kinds: &[MemberKind], fault: impl Fn(&mut Observations)) -> Verdict {
     Verdict::of(&seen)
 }
 
-/// Each row has a fault of three voters, the tolerated failures, the start of the summary and a part of the step.
+const THIRD: NodeId = NodeId(3);
+
+fn nodes<const COUNT: usize>(ids: [u64; COUNT]) -> Vec<NodeId> {
+    ids.map(NodeId).to_vec()
+}
+
+fn stop_removed(by: Option<NodeId>) -> NextStep {
+    StopRemoved { nodes: nodes([2, 3]), by }
+}
+
+/// Each row has a fault of three voters, the tolerated failures, the start of the summary and the step.
 #[track_caller]
-fn assert_rows(state: State, rows: &[(Fault, u64, &str, &str)]) {
+fn assert_rows(state: State, rows: &[(Fault, u64, &str, NextStep)]) {
     for (fault, tolerates, summary, step) in rows {
         let verdict = verdict(&[Voter; 3], fault);
         assert_eq!((verdict.state, verdict.tolerates), (state, *tolerates), "{summary}: {verdict}");
         assert!(verdict.summary().starts_with(summary), "{summary}: {verdict}");
+        assert_eq!(verdict.step(), Some(step), "{verdict}");
         let next_step = verdict.next_step.as_deref().unwrap();
-        assert!(next_step.contains(step), "{step}: {verdict}");
+        assert_eq!(next_step, step.to_string());
         let needs_quorum = ["replace", "members admit", "members remove"].iter().any(|it| next_step.contains(it));
         assert!(state != NoQuorum || !needs_quorum, "{verdict}");
     }
@@ -39,6 +55,8 @@ fn a_member_with_a_problem_is_not_relied_on() {
         disconnect(it, 2, 3);
         report(it, 3).peers[0].connect_failure = Some("no route".to_owned());
     };
+    let start = |may_have_moved| Start { node: THIRD, may_have_moved };
+    let admit = Admit { node: THIRD, address: Some("db-3:4001".to_owned()) };
     let behind: Fault = |it| {
         let leader = group(it, 1);
         (leader.commit_index, leader.last_applied.index) = (LogIndex(4_000), LogIndex(4_000));
@@ -46,22 +64,32 @@ fn a_member_with_a_problem_is_not_relied_on() {
     assert_rows(
         Degraded,
         &[
-            (|it| stop(it, 3), 0, "node 3 does not respond", "Start node 3"),
-            (|it| hide(it, 3, NoReport::Unreachable(None)), 0, "node 3 does not respond", "members move --data"),
-            (|it| lose(it, 3, NoReport::NotAdmitted), 0, "node 3 runs on an empty", "members admit db-3:4001`"),
-            (cut_off, 0, "node 3 is not connected to node 1 and node 2 (no route)", "UDP"),
-            (|it| disconnect(it, 2, 3), 0, "node 2 is not connected to node 3", "UDP"),
-            (|it| set_leader(it, 3, 5, None), 0, "node 3 does not follow", "network"),
-            (|it| health(it, 3).store = StoreHealth::Full, 0, "node 3 cannot write: its disk is full", "Enlarge"),
-            (|it| health(it, 3).store = StoreHealth::Stalled, 0, "node 3 cannot write: its disk has", "restart"),
-            (|it| health(it, 3).store = StoreHealth::Failed, 0, "node 3 cannot write: its block store", "restart"),
-            (|it| hide(it, 3, NoReport::OlderRelease { is_full: true }), 0, "node 3 cannot write", "Enlarge"),
-            (behind, 0, "node 2 is catching up (9 of 9 blocks); node 3", "--wait"),
-            (|it| group(it, 3).lost_tail = LOST_TAIL, 0, "node 3 lost the end of its log", "--wait"),
-            (|it| health(it, 3).lacks_copies = true, 0, "node 3 is not a full copy yet", "--wait"),
-            (|it| health(it, 3).unrepairable = 1, 0, "node 3 gets no good copy of 1 block", "blockraft scrub"),
-            (|it| it.members[2].incomplete = Some("busy".to_owned()), 0, "node 3 did not report", "Try again"),
-            (|it| set_clock(it, 3, 700, 0), 1, "node 3 has a clock that is 300 s behind", "clock of node 3"),
+            (|it| stop(it, 3), 0, "node 3 does not respond", start(false)),
+            (|it| hide(it, 3, NoReport::Unreachable(None)), 0, "node 3 does not respond", start(true)),
+            (|it| lose(it, 3, NoReport::NotAdmitted), 0, "node 3 runs on an empty", admit),
+            (cut_off, 0, "node 3 is not connected to node 1 and node 2 (no route)", Connect(THIRD, nodes([1, 2]))),
+            (|it| disconnect(it, 2, 3), 0, "node 2 is not connected to node 3", Connect(NodeId(2), nodes([3]))),
+            (|it| set_leader(it, 3, 5, None), 0, "node 3 does not follow", ConnectToLeader(THIRD)),
+            (
+                |it| health(it, 3).store = StoreHealth::Full,
+                0,
+                "node 3 cannot write: its disk is full",
+                FreeSpace(THIRD),
+            ),
+            (|it| health(it, 3).store = StoreHealth::Stalled, 0, "node 3 cannot write: its disk has", CheckDisk(THIRD)),
+            (
+                |it| health(it, 3).store = StoreHealth::Failed,
+                0,
+                "node 3 cannot write: its block store",
+                CheckDisk(THIRD),
+            ),
+            (|it| hide(it, 3, NoReport::OlderRelease { is_full: true }), 0, "node 3 cannot write", FreeSpace(THIRD)),
+            (behind, 0, "node 2 is catching up (9 of 9 blocks); node 3", AwaitHealth),
+            (|it| group(it, 3).lost_tail = LOST_TAIL, 0, "node 3 lost the end of its log", AwaitHealth),
+            (|it| health(it, 3).lacks_copies = true, 0, "node 3 is not a full copy yet", AwaitHealth),
+            (|it| health(it, 3).unrepairable = 1, 0, "node 3 gets no good copy of 1 block", AddLostContent),
+            (|it| it.members[2].incomplete = Some("busy".to_owned()), 0, "node 3 did not report", CheckLog(THIRD)),
+            (|it| set_clock(it, 3, 700, 0), 1, "node 3 has a clock that is 300 s behind", SetClock(THIRD)),
         ],
     );
 }
@@ -88,21 +116,21 @@ fn problems_of_the_whole_cluster_degrade_it() {
     assert_rows(
         Degraded,
         &[
-            (survivors_view, 0, "node 2 was removed", "Stop node 2 and node 3 permanently"),
-            (|it| group(it, 3).blocks = 8, 1, "the members' catalogs are inconsistent", "scrub --holds"),
+            (survivors_view, 0, "node 2 was removed", stop_removed(Some(NodeId(1)))),
+            (|it| group(it, 3).blocks = 8, 1, "the members' catalogs are inconsistent", CompareCatalogs),
+            (alarm, 1, "the members' catalogs are inconsistent: that of node 2", RebuildCatalog(NodeId(2))),
+            (replaced, 0, "this cluster was replaced", UseSuccessor),
+            (replaced_in_0_4, 0, "this cluster was replaced", UseSuccessor),
+            (|it| attach(it, Some("denied"), |_| {}), 1, "the bucket needs attention: it fails for node 2", FixBucket),
             (
-                alarm,
+                |it| attach(it, None, |it| it.damaged_packs = 2),
                 1,
-                "the members' catalogs are inconsistent: that of node 2",
-                "Stop node 2, run `blockraft rebuild-catalog",
+                "the bucket needs attention: it has 2",
+                AddLostContent,
             ),
-            (replaced, 0, "this cluster was replaced", "keep their disks"),
-            (replaced_in_0_4, 0, "this cluster was replaced", "keep their disks"),
-            (|it| attach(it, Some("denied"), |_| {}), 1, "the bucket needs attention: it fails for node 2", "status"),
-            (|it| attach(it, None, |it| it.damaged_packs = 2), 1, "the bucket needs attention: it has 2", "scrub"),
-            (|it| attach(it, None, |it| it.awaits_adoption = true), 1, "the bucket needs attention", "bucket adopt"),
-            (|it| recover(it, true), 0, "node 2 was removed", "Stop node 2 and node 3 permanently"),
-            (|it| recover(it, false), 0, "node 2 was removed", "Stop node 2 and node 3 permanently"),
+            (|it| attach(it, None, |it| it.awaits_adoption = true), 1, "the bucket needs attention", AdoptBucket),
+            (|it| recover(it, true), 0, "node 2 was removed", stop_removed(Some(NodeId(1)))),
+            (|it| recover(it, false), 0, "node 2 was removed", stop_removed(None)),
         ],
     );
 }
@@ -113,7 +141,7 @@ fn waiting_for_health_is_no_step_while_an_adoption_is_due() {
         health(it, 3).lacks_copies = true;
         attach(it, None, |it| it.awaits_adoption = true);
     });
-    assert!(verdict.next_step.unwrap().ends_with("check again with `blockraft status`"));
+    assert_eq!(verdict.step(), Some(&CheckAgain));
 }
 
 #[test]
@@ -138,14 +166,19 @@ fn without_a_quorum_the_step_needs_none() {
     assert_rows(
         NoQuorum,
         &[
-            (|it| (1..=3).for_each(|node| stop(it, node)), 0, "no member responds", "Start the nodes"),
-            (|it| (2..=3).for_each(|node| stop(it, node)), 0, "too few voters", "node 2 and node 3. If a majority"),
-            (|it| (2..=3).for_each(|node| lose(it, node, NoReport::NotAdmitted)), 0, "too few", "blockraft recover"),
-            (down_and_empty, 0, "too few voters", "Start or reconnect node 2."),
-            (down_and_lost_tail, 0, "too few voters", "Start or reconnect node 1."),
-            (|it| (1..=3).for_each(|node| set_leader(it, node, 6, None)), 0, "a majority of the voters", "election"),
-            (apart, 0, "a majority of the voters", "UDP"),
-            (old_members_view, 0, "node 2 was removed", "was a mistake, stop node 1 instead"),
+            (|it| (1..=3).for_each(|node| stop(it, node)), 0, "no member responds", StartCluster),
+            (|it| (2..=3).for_each(|node| stop(it, node)), 0, "too few voters", StartVoters(nodes([2, 3]))),
+            (
+                |it| (2..=3).for_each(|node| lose(it, node, NoReport::NotAdmitted)),
+                0,
+                "too few",
+                RestoreVolumes(nodes([2, 3])),
+            ),
+            (down_and_empty, 0, "too few voters", StartVoters(nodes([2]))),
+            (down_and_lost_tail, 0, "too few voters", StartVoters(nodes([1]))),
+            (|it| (1..=3).for_each(|node| set_leader(it, node, 6, None)), 0, "a majority of the voters", AwaitElection),
+            (apart, 0, "a majority of the voters", Connect(NodeId(1), nodes([2, 3]))),
+            (old_members_view, 0, "node 2 was removed", stop_removed(Some(NodeId(1)))),
         ],
     );
 }
@@ -218,4 +251,15 @@ fn the_members_supply_a_cause_that_can_be_hidden() {
     report(&mut seen, 2).peers[2].connect_failure = Some("its name doesn't resolve".to_owned());
     assert_eq!(Verdict::of(&seen).summary(), "node 3 does not respond (its name doesn't resolve)");
     assert_eq!(Verdict::of(&seen.without_causes()).summary(), "node 3 does not respond");
+}
+
+#[test]
+fn optional_sentences_of_a_step_appear_only_where_they_apply() {
+    let start = |may_have_moved| Start { node: THIRD, may_have_moved }.to_string();
+    assert!(start(false).contains("restart it. If it is permanently lost, run `blockraft members remove 3`"));
+    assert!(start(true).contains("restart it. If its address has changed, restart the members"));
+    assert_eq!(stop_removed(None).to_string(), "Stop node 2 and node 3 permanently, then run `blockraft members save`");
+    assert!(
+        stop_removed(Some(NodeId(1))).to_string().contains("`. If a forced recovery on node 1 was a mistake, stop")
+    );
 }
