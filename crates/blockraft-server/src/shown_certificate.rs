@@ -96,7 +96,7 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
 /// Whether the certificate seems to have been issued by a clock that was ahead.
 ///
 /// A clock that is before the beginning of the authority is wrong itself, and would replace a good certificate.
-fn is_from_the_future(shown: &Credentials) -> bool {
+pub(crate) fn is_from_the_future(shown: &Credentials) -> bool {
     matches!(shown.check_time(), Err(CredentialsError::Early))
         && shown.authority_validity().is_ok_and(|authority| authority.from <= SystemTime::now())
 }
@@ -141,4 +141,4 @@ pub(crate) const RENEWAL_DAYS: i64 = 2 * WARNING_DAYS;
 const CHECK_INTERVAL: Duration = Duration::from_secs(86_400);
 
 /// How often a node tries a renewal, or warns, while its certificate isn't valid.
-const INVALID_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const INVALID_CHECK_INTERVAL: Duration = Duration::from_secs(60);

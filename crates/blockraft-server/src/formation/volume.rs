@@ -17,7 +17,7 @@ use blockraft_client::{ClientConfig, Member};
 use blockraft_node::Node;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use crate::birth::Birth;
@@ -28,7 +28,7 @@ use crate::file_access::{is_present, with_owner};
 use crate::formation::plan::ClusterPlan;
 use crate::formation::secret::ClusterSecret;
 use crate::location::{self, ON_VOLUME};
-use crate::shown_certificate::RENEWAL_DAYS;
+use crate::shown_certificate::{INVALID_CHECK_INTERVAL, RENEWAL_DAYS, is_from_the_future};
 use crate::whereabouts::Whereabouts;
 use crate::{durable_file, whereabouts};
 
@@ -197,10 +197,23 @@ impl Volume {
     fn renew_client_if_due(&self) -> Result<(), anyhow::Error> {
         let (path, folder) = (self.0.join(ADMIN_FOLDER), AuthorityFolder::open(&self.0)?);
         let held = ClientConfig::load(&path)?.credentials;
-        if held.validity()?.days_left() < RENEWAL_DAYS || held.authority_pem != folder.authority().certificate_pem() {
+        let is_due = held.validity()?.days_left() < RENEWAL_DAYS || is_from_the_future(&held);
+        if is_due || held.authority_pem != folder.authority().certificate_pem() {
             folder.renew_client(&path)?;
         }
         Ok(())
+    }
+
+    /// Returns once the client's certificate isn't valid yet, as when the clock is set back while the node runs.
+    async fn until_client_is_from_the_future(&self) {
+        loop {
+            sleep(INVALID_CHECK_INTERVAL).await;
+            let path = self.0.join(ADMIN_FOLDER);
+            let check = move || ClientConfig::load(&path).is_ok_and(|client| is_from_the_future(&client.credentials));
+            if matches!(spawn_blocking(check).await, Ok(true)) {
+                return;
+            }
+        }
     }
 
     /// After the loss of all listed volumes, a new cluster would form beside the members that aren't listed.
@@ -233,8 +246,13 @@ impl Volume {
             if let Ok(Err(error)) = updating.await {
                 warn!(error = format!("{error:#}"), "client_folder_not_updated");
             }
-            if let Ok(Err(_stopped)) = timeout(RENEWAL_CHECK_INTERVAL, memberships.changed()).await {
-                return;
+            tokio::select! {
+                changed = timeout(RENEWAL_CHECK_INTERVAL, memberships.changed()) => {
+                    if let Ok(Err(_stopped)) = changed {
+                        return;
+                    }
+                }
+                () = self.until_client_is_from_the_future() => {}
             }
         }
     }
@@ -269,3 +287,41 @@ fn members(addresses: &Whereabouts) -> Vec<Member> {
 
 const PLAN: &str = "plan.toml";
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(86_400);
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::net::SocketAddr;
+    use std::time::{Duration, SystemTime};
+
+    use blockraft_client::ClientConfig;
+    use blockraft_transport_quic::pki::authority::Validity;
+
+    use super::Volume;
+    use crate::certificates::AuthorityFolder;
+    use crate::init::{self, InitOptions};
+
+    /// As after one start with a clock that was six years ahead.
+    #[tokio::test(start_paused = true)]
+    async fn a_client_certificate_from_the_future_is_replaced_once() {
+        let temporary = tempfile::tempdir().unwrap();
+        let (dir, addresses) = (temporary.path().join("volume"), vec![SocketAddr::from(([127, 0, 0, 1], 1))]);
+        let client = init::run(InitOptions { dir: dir.clone(), addresses }).unwrap().client_dir;
+        let held = || ClientConfig::load(&client).unwrap().credentials;
+        let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
+        let (folder, validity) =
+            (AuthorityFolder::open(&dir).unwrap(), Validity { from: in_days(2_200), until: in_days(4_000) });
+        let early = folder.authority().issue_for(&held().subject().unwrap(), validity).unwrap();
+        fs::write(client.join("client.pem"), &early.certificate_pem).unwrap();
+        fs::write(client.join("client.key"), &early.key_pem).unwrap();
+        assert!(held().check_time().is_err());
+
+        let volume = Volume::at(&dir);
+        volume.until_client_is_from_the_future().await;
+        volume.renew_client_if_due().unwrap();
+        let renewed = held();
+        renewed.check_time().unwrap();
+        volume.renew_client_if_due().unwrap();
+        assert_eq!(held().certificate_pem, renewed.certificate_pem);
+    }
+}
