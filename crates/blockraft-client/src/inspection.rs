@@ -99,6 +99,20 @@ impl Client {
         audit_in(self.inspect(node, Inspection::Audit(None), self.pool.options.connect_time_max).await?)
     }
 
+    /// Whether programs on the machine of a member that is up need no HTTP token. A member of an older release can't
+    /// tell, and counts as such a member.
+    #[doc(hidden)]
+    pub async fn may_trust_loopback(&self) -> bool {
+        for (member, _) in self.status_all().await.into_iter().filter(|(_, status)| status.is_ok()) {
+            let answer =
+                self.inspect(member.node, Inspection::TrustsLoopback, self.pool.options.connect_time_max).await;
+            if matches!(answer, Ok(InspectionAnswer::TrustsLoopback(true)) | Err(InspectError::OldRelease)) {
+                return true;
+            }
+        }
+        false
+    }
+
     pub(crate) async fn report_of(&self, node: NodeId) -> Result<MemberReport, InspectError> {
         match self.inspect(node, Inspection::Report, self.pool.options.connect_time_max).await? {
             InspectionAnswer::Report(report) => Ok(*report),

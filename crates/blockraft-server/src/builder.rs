@@ -406,6 +406,7 @@ impl ServerBuilder {
             let private_gateway = http.gateway.filter(|_| !beside.http_public_reads && !beside.http_public_shared);
             let trusts_loopback = !beside.http_tokens_on_loopback
                 && http.api.into_iter().chain(private_gateway).any(|address| address.ip().is_loopback());
+            supervisor.service.set_trusts_loopback(trusts_loopback);
             listeners.send_replace(Listeners { lacks_gateway: http.gateway.is_none(), trusts_loopback });
             Ok((http.api, http.gateway))
         };

@@ -34,7 +34,7 @@ use crate::{durable_file, lost_keys, rollback_verdict, shown_certificate, wherea
 /// The owner of a running node.
 pub(crate) struct Supervisor {
     assembled: Assembled,
-    service: Service,
+    pub(crate) service: Service,
     pub(crate) tasks: Tasks,
     pub(crate) http: Option<SideThreads>,
     pub(crate) http_drain: Drain,

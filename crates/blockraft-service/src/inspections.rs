@@ -1,5 +1,7 @@
 //! Requests that only this node can answer: about its storage, and for a leadership transfer.
 
+use std::sync::atomic::Ordering;
+
 use blockraft_node::{CatalogAudit, Node, ReadError, WriteError};
 use blockraft_transport_quic::ClientName;
 use blockraft_wire::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};
@@ -40,6 +42,9 @@ pub(crate) async fn perform(
             InspectionAnswer::bucket_failure(&served.read_failures.of_bucket(block).unwrap_or_default()).encode()
         }
         Inspection::Time => InspectionAnswer::Time(node.majority_time()).encode(),
+        Inspection::TrustsLoopback => {
+            InspectionAnswer::TrustsLoopback(served.trusts_loopback.load(Ordering::Relaxed)).encode()
+        }
         _ => refuse(GiveUpReason::Malformed),
     }
 }

@@ -38,6 +38,9 @@ pub enum Inspection {
     Report,
     /// Asks the leader to transfer leadership to this voter, or to the best one. For the administrator alone.
     TransferLeadership(Option<NodeId>),
+    /// Asks whether local programs get HTTP access without a token that remote clients wouldn't get.
+    #[doc(hidden)]
+    TrustsLoopback,
 }
 
 /// The answer to an [`Inspection`].
@@ -66,6 +69,9 @@ pub enum InspectionAnswer {
     Report(Box<MemberReport>),
     /// The result of a leadership transfer.
     Leadership(Result<LeaderTransfer, TransferRefusal>),
+    /// Whether local programs need no token.
+    #[doc(hidden)]
+    TrustsLoopback(bool),
 }
 
 impl InspectionAnswer {

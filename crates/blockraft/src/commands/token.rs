@@ -100,7 +100,9 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         match (before, quota) {
             (None, _) => {
                 remark_on_new(owner, quota, output);
-                output.warn(LOCAL_USERS);
+                if client.may_trust_loopback().await {
+                    output.warn(LOCAL_USERS);
+                }
             }
             (Some(before), Some(quota)) if before.quota != Some(quota) => output.warn(format_args!(
                 "the quota of {owner} changed from {} to {}, for all its tokens",

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use crate::harness::{LoneNode, PATIENCE, wait_until};
-use crate::http_client::HttpClient;
+use crate::http_client::{HTTP_API, HttpClient};
 
 #[test]
 fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
@@ -61,6 +61,14 @@ fn local_access_without_a_token_is_warned_of_while_there_are_tenants() {
     wait_until("the warning", PATIENCE, warns);
     node.done(&["token", "rm", "laptop"]);
     wait_until("the end of the warning", PATIENCE, || !warns());
+}
+
+#[test]
+fn a_new_tenant_causes_no_warning_if_local_users_need_a_token() {
+    for settings in [String::new(), format!("{HTTP_API}http_tokens_on_loopback = true\n")] {
+        let added = LoneNode::start_with_settings(&settings).run(&["token", "add", "laptop", "--owner", "alice"]);
+        assert!(added.code == 0 && !added.stderr.contains("loopback"), "{settings}: {}", added.stderr);
+    }
 }
 
 #[test]

@@ -33,6 +33,7 @@ fn inspections_and_answers_have_golden_bytes() {
         (Inspection::Report, &[14, 6]),
         (Inspection::TransferLeadership(None), &[14, 7, 0]),
         (Inspection::TransferLeadership(Some(NodeId(7))), &[14, 7, 1, 7]),
+        (Inspection::TrustsLoopback, &[14, 8]),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
@@ -59,6 +60,7 @@ fn inspections_and_answers_have_golden_bytes() {
         (InspectionAnswer::Leadership(Err(TransferRefusal::Behind(NodeId(7)))), &[12, 8, 1, 5, 7]),
         (InspectionAnswer::Leadership(Err(TransferRefusal::NoCandidate)), &[12, 8, 1, 6]),
         (InspectionAnswer::Leadership(Err(TransferRefusal::NotElected(NodeId(7)))), &[12, 8, 1, 7, 7]),
+        (InspectionAnswer::TrustsLoopback(true), &[12, 9, 1]),
     ] {
         let (head, tail) = answer.clone().encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
