@@ -21,6 +21,7 @@ use crate::references::history;
 use crate::rpc::failure::Failure;
 use crate::rpc::guard::distrust;
 use crate::rpc::json::json as answer;
+use crate::rpc::pins::explained;
 use crate::served::Served;
 use crate::site_check::redirects_warnings;
 use crate::token::Scope;
@@ -56,11 +57,12 @@ async fn deploy(
     };
     let refused =
         |status, failure: Failure| Ok(answer(status, &failure.about("the reference wasn't changed").to_json()));
-    let before = match Box::pin(caller.pins(node).deploy(&name, &cid, &expects)).await {
+    let pins = caller.pins(node);
+    let before = match Box::pin(pins.deploy(&name, &cid, &expects)).await {
         Err(error) if error.is_unfit() || matches!(error, PinError::Incomplete { .. }) => {
             return refused(StatusCode::CONFLICT, error.into());
         }
-        before => before?,
+        before => explained(&pins, before, Failure::from).await?,
     };
     if !expects(before.as_ref()) {
         let found = before.map_or_else(|| "it doesn't exist".to_owned(), |before| format!("its CID is {before}"));

@@ -40,6 +40,7 @@ const OWN: &[&str] = &[
     "pin/rm",
     "pin/update",
     "pin/verify",
+    "repo/gc",
     "repo/stat",
     "stats/repo",
 ];

@@ -64,7 +64,7 @@ pub(crate) use refusal::explained;
 use entry::{Entry, parse_id};
 use filter::Filter;
 use offer::Offer;
-use order::{Posted, refusal_of};
+use order::{Posted, placed};
 use refusal::Refusal;
 use status::Status;
 
@@ -121,7 +121,7 @@ async fn add(
 ) -> Result<Response, Refusal> {
     let Posted { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
     let pins = caller.pins(&served.node).expiring(expires);
-    let id = pins.place(order).await.map_err(|error| refusal_of(error, &cid))?;
+    let id = placed(&pins, pins.place(order).await, &cid).await?;
     answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
 }
 
@@ -145,7 +145,7 @@ async fn replace(
     let Entry { id: old, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned(), cid.to_string()]);
     record.affects(&pin.owner);
-    let id = pins.place_instead(old, order).await.map_err(|error| refusal_of(error, &cid))?;
+    let id = placed(&pins, pins.place_instead(old, order).await, &cid).await?;
     answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
 }
 

@@ -55,7 +55,7 @@ mod payer;
 mod pin;
 mod pin_adder;
 mod pin_name;
-mod pins;
+pub(crate) mod pins;
 pub(crate) mod query;
 mod refs;
 mod repeat_limit;

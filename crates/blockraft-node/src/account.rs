@@ -231,7 +231,8 @@ impl Account {
             && let Some(record) = answer.value
             && let Some(quota) = record.quota
         {
-            return Err(ChargeError::QuotaExceeded { quota, used: record.usage.bytes(), wanted });
+            let (used, unpinned) = (record.usage.bytes(), record.usage.uploaded_bytes);
+            return Err(ChargeError::QuotaExceeded { quota, used, unpinned, wanted });
         }
         written
     }
@@ -244,7 +245,7 @@ impl Account {
     pub async fn pay_for_roots(self: &Arc<Self>, roots: &[Cid]) -> Result<(), ChargeError> {
         let blocks: Vec<Block> = roots.iter().filter_map(StandIn::of).map(|stand_in| stand_in.block).collect();
         for blocks in blocks.chunks(STAND_INS_MAX) {
-            for written in self.put_many(blocks.to_vec()).await? {
+            for written in self.put_or_explain(blocks.to_vec()).await? {
                 written?;
             }
         }

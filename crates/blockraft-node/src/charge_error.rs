@@ -41,10 +41,7 @@ pub enum ChargeError {
     #[error("the node is stopping")]
     Stopping,
     /// The blocks exceed the owner's quota.
-    #[error(
-        "the owner's quota has no room for the blocks: remove pins, or ask the operator to raise the quota; \
-         `ipfs repo stat` shows the usage"
-    )]
+    #[error("the owner's quota has no room for the blocks: {QUOTA_ADVICE}; `ipfs repo stat` shows the usage")]
     OverQuota,
     /// The owner doesn't exist.
     #[error("the owner doesn't exist: make it with `blockraft owner set`")]
@@ -60,11 +57,10 @@ pub enum ChargeError {
     GarbageDelayed,
     /// As [`OverQuota`](Self::OverQuota), with the sizes.
     #[error(
-        "the owner's quota has no room for the blocks (the next ones need up to {}, and {} of {} are used, including \
-         this upload): remove pins, or ask the operator to raise the quota",
+        "the owner's quota has no room for the blocks (the next ones need up to {}, and {}; this upload is included): \
+         {QUOTA_ADVICE}",
         human(*.wanted),
-        human(*.used),
-        human(*.quota)
+        usage_in_words(*.used, *.unpinned, *.quota)
     )]
     #[non_exhaustive]
     QuotaExceeded {
@@ -72,6 +68,8 @@ pub enum ChargeError {
         quota: u64,
         /// The owner's usage.
         used: u64,
+        /// The part of the usage that is uploads without a pin.
+        unpinned: u64,
         /// The bytes that didn't fit.
         wanted: u64,
     },
@@ -92,3 +90,12 @@ impl ChargeError {
         )
     }
 }
+
+pub(crate) fn usage_in_words(used: u64, unpinned: u64, quota: u64) -> String {
+    let total = format!("{} of {} are used", human(used), human(quota));
+    if unpinned == 0 { total } else { format!("{total}, {} of that by unpinned uploads", human(unpinned)) }
+}
+
+/// How an owner gets quota back. With any other token, the command would delete all unpinned blocks of the cluster.
+pub(crate) const QUOTA_ADVICE: &str = "remove pins, delete unpinned uploads (`ipfs repo gc` with the owner's token), \
+    or ask the operator to raise the quota";

@@ -84,6 +84,13 @@ impl Upload {
         Self { pins, account, kind, first: Mutex::new(first), keeping: OnceCell::new() }
     }
 
+    /// The set that gets the upload's pins.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn pin_set(&self) -> &PinSet {
+        &self.pins
+    }
+
     /// Opens the import now, instead of with the first blocks.
     ///
     /// # Errors

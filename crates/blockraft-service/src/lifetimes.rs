@@ -1,12 +1,13 @@
 //! Requests that change pins in place, or the versions that references keep.
 
 use blockraft_blocks::Cid;
+use blockraft_node::PinError;
 use blockraft_types::Turn;
 use blockraft_wire::client::reference::KeptVersions;
 use blockraft_wire::client::{GraphAnswer, PinEdit, PinOptions, PinTerms};
 
 use crate::operations::unread;
-use crate::owners::pin_set;
+use crate::owners::{over_quota, pin_set};
 use crate::pinning::{Done, refused};
 use crate::references::label;
 use crate::served::Served;
@@ -39,6 +40,7 @@ pub(crate) async fn edit(
         async { served.node.edit_pin_in(Some(turn), pin_set(served, owner)?.owner(), root, options, edit).await };
     match Box::pin(editing).await {
         Ok(edited) => Ok((edited.position, GraphAnswer::ExpirySet { existed: edited.value })),
+        Err(PinError::OverQuota) => over_quota(served, edit.owner.as_ref().map_or(owner, Option::as_deref)).await,
         Err(error) => refused(served, error),
     }
 }

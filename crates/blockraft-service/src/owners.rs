@@ -25,7 +25,21 @@ pub(crate) async fn add_pin(served: &Served, turn: Turn, cid: &Cid, options: &Pi
         let root = pins.prepare_root(cid).await?;
         pins.add_in(Some(turn), root, options).await
     };
-    added(served, Box::pin(adding).await)
+    match Box::pin(adding).await {
+        Err(PinError::OverQuota) => over_quota(served, terms.owner.as_deref()).await,
+        pinning => added(served, pinning),
+    }
+}
+
+/// Refuses a pin that doesn't fit in the quota of `owner`, and gives the usage.
+pub(crate) async fn over_quota(served: &Served, owner: Option<&str>) -> Done {
+    if let Ok(pins) = pin_set(served, owner)
+        && let Some(usage) = Box::pin(pins.quota_usage()).await
+    {
+        let reason = format!("{} ({usage})", PinError::OverQuota);
+        return Ok((served.node.status().last_applied(), GraphAnswer::PinRefused { reason }));
+    }
+    refused(served, PinError::OverQuota)
 }
 
 pub(crate) async fn remove_pins(

@@ -191,6 +191,23 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: RowPage { rows, next: listed.next } })
     }
 
+    /// The unpinned uploads of an owner that nobody else has stored, among the next [`LIST_LIMIT_MAX`] charged blocks.
+    #[doc(hidden)]
+    pub fn sole_uploads(&self, owner: &Owner, after: Option<Multihash>) -> Result<AsOf<RowPage>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let after = after.map(|after| Charges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, Charges::decode)?;
+        let mut rows = Vec::new();
+        for (name, _) in charged.items.into_iter().filter(|(_, charges)| charges.payers.keys().eq([owner])) {
+            let origin: Option<Origin> = record_in(view.as_ref(), &Origin::key(keys, &name))?;
+            if origin.is_some_and(|origin| origin.owner == *owner) {
+                rows.extend(row_in(view.as_ref(), keys, &name)?.map(|row| (name, row)));
+            }
+        }
+        Ok(AsOf { position, value: RowPage { rows, next: charged.next } })
+    }
+
     /// For blocks that were found before this call, whether a put must go through the log all the same: the block could
     /// otherwise be deleted as an owner's garbage, or has just been.
     ///

@@ -8,7 +8,7 @@ use blockraft_catalog::Label;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_input::shown::escaped;
 use blockraft_node::swarm::FetchRequest;
-use blockraft_node::{Node, Order, OrderError, PinError};
+use blockraft_node::{Node, Order, OrderError, PinError, PinSet};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -66,8 +66,18 @@ impl Posted {
     }
 }
 
+/// The result of placing an order for `cid` in `pins`. A refusal for the quota gives the owner's usage.
+pub(crate) async fn placed<T>(pins: &PinSet, result: Result<T, OrderError>, cid: &Cid) -> Result<T, Refusal> {
+    if let Err(error @ OrderError::Pin(PinError::OverQuota)) = &result
+        && let Some(usage) = pins.quota_usage().await
+    {
+        return Err(Refusal::new(StatusCode::INSUFFICIENT_STORAGE, format!("{error} ({usage})")));
+    }
+    result.map_err(|error| refusal_of(error, cid))
+}
+
 /// Tells the failure of an order for `cid` in the terms of this API.
-pub(crate) fn refusal_of(error: OrderError, cid: &Cid) -> Refusal {
+fn refusal_of(error: OrderError, cid: &Cid) -> Refusal {
     match error {
         OrderError::NameTaken(_) | OrderError::KeyTaken | OrderError::TooMuchMeta => {
             Refusal::bad_request(escaped(&error.to_string()).to_string())

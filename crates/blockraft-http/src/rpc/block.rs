@@ -54,7 +54,7 @@ pub(crate) async fn store(payer: &Payer, block: Block, cid: &Cid, keep: bool) ->
         upload.put_blocks(vec![block]).await?;
         if keep {
             let options = pins::options(PinExtent::Recursive, None)?;
-            upload.pin(vec![cid.clone()], &options).await??;
+            pins::explained(&payer.pins, upload.pin(vec![cid.clone()], &options).await?, Failure::from).await?;
         }
         Ok::<_, Failure>(())
     };

@@ -91,7 +91,8 @@ impl Importing {
         let options = pins::options(PinExtent::Recursive, None)?;
         for root in roots.iter().filter(|_| self.pin_roots) {
             let pinned = if self.may_pin_any || own.contains(&root.to_bytes()) || uploaded.contains(root) {
-                access.pin(vec![root.clone()], &options).await?.map_err(|error| pins::failure(root, error))
+                let pinned = access.pin(vec![root.clone()], &options).await?;
+                pins::explained(access.pin_set(), pinned, |error| pins::failure(root, error)).await
             } else {
                 Err(Failure::new("pinning a root without its block in the upload needs a token with the scope pin"))
             };

@@ -33,6 +33,8 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Sc
         let refusal = format!("403 - Forbidden: {command} isn't allowed with an owner's token\n");
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
+    // An owner's GC deletes only its own uploads, which it could also give up by pinning and unpinning them.
+    let scope = if caller.owner().is_some() && command == "repo/gc" { Scope::Pin } else { scope };
     if !caller.may(scope) {
         let refusal = format!("403 - Forbidden: {command} needs a token with the scope {scope}\n");
         return Some((StatusCode::FORBIDDEN, refusal).into_response());

@@ -7,7 +7,6 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
 use blockraft_node::swarm::{FetchError, FetchRequest};
 use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState, UploadKind};
-use futures::TryFutureExt;
 use tokio::time::sleep;
 
 use crate::empty_folder;
@@ -16,7 +15,7 @@ use crate::rpc::call::Call;
 use crate::rpc::deadline::Deadline;
 use crate::rpc::failure::Failure;
 use crate::rpc::payer::Payer;
-use crate::rpc::pins::failure;
+use crate::rpc::pins::{explained, failure};
 
 /// Sets pins for one call.
 pub(crate) struct PinAdder {
@@ -47,20 +46,18 @@ impl PinAdder {
         }
         let mut added = self.set.add(root, options).await;
         if let (Err(PinError::Incomplete { .. }), Some(request)) = (&added, &self.request) {
-            let fetched = Box::pin(self.fetch(root, options, request.clone())).map_err(|error| match error {
-                FetchError::Pin(error) => failure(root, error),
-                error => Failure::from(error).about(&format!("fetching {root}")),
-            });
+            let fetched = async {
+                match Box::pin(self.fetch(root, options, request.clone())).await {
+                    Ok(()) => Ok(()),
+                    Err(FetchError::Pin(error)) => explained(&self.set, Err(error), |error| failure(root, error)).await,
+                    Err(error) => Err(Failure::from(error).about(&format!("fetching {root}"))),
+                }
+            };
             self.deadline.slightly_earlier().bound(fetched).await?;
             // Kubo's rules for the other pins of the root apply once the pin is complete.
             added = self.set.add(root, options).await;
         }
-        if matches!(added, Err(PinError::OverQuota))
-            && let Some(usage) = self.set.quota_usage().await
-        {
-            return Err(failure(root, PinError::OverQuota).noting(&usage));
-        }
-        added.map(drop).map_err(|error| failure(root, error))
+        explained(&self.set, added.map(drop), |error| failure(root, error)).await
     }
 
     async fn fetch(&self, root: &Cid, options: &PinOptions, request: FetchRequest) -> Result<(), FetchError> {

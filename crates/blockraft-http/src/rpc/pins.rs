@@ -33,6 +33,20 @@ pub(crate) fn failure(cid: &Cid, error: PinError) -> Failure {
     }
 }
 
+/// Converts the error of a pin in `set` with `failure`, and adds the owner's usage if its quota is the cause.
+pub(crate) async fn explained<T>(
+    set: &PinSet,
+    pinned: Result<T, PinError>,
+    failure: impl FnOnce(PinError) -> Failure,
+) -> Result<T, Failure> {
+    let error = match pinned {
+        Ok(value) => return Ok(value),
+        Err(error) => error,
+    };
+    let usage = if matches!(error, PinError::OverQuota) { Box::pin(set.quota_usage()).await } else { None };
+    Err(usage.iter().fold(failure(error), |failure, usage| failure.noting(usage)))
+}
+
 /// The root of a complete pin that covers the block, and that passes a test.
 pub(crate) async fn root_above(
     node: &Node,

@@ -28,19 +28,24 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
     })))
 }
 
-/// Removes all blocks without a pin, for the whole cluster.
+/// Removes all blocks without a pin, for the whole cluster. An owner removes only its own uploads.
 pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
     let (text, node, record) = (call.cid_text()?, call.node().clone(), call.record.clone());
-    let quiet = call.query.flag("silent", false)?;
+    let (quiet, owner) = (call.query.flag("silent", false)?, call.caller.owner().cloned());
     call.stream(Form::Lines, |output| async move {
         let (mut after, mut spared, mut blocks) = (None, 0, 0);
         loop {
-            let (sweep, removed) = match node.sweep(after, PAGE).await {
-                Err(error @ CollectError::Pinning) => {
+            let swept = match &owner {
+                Some(owner) => node.sweep_uploads_of(owner, after).await,
+                None => node.sweep(after, PAGE).await.map(|swept| swept.value),
+            };
+            let (sweep, removed) = match swept {
+                // The advice names the pin, which may belong to another owner.
+                Err(error @ CollectError::Pinning) if owner.is_none() => {
                     let advice = node.collection_pause().await.unwrap_or_else(|| "ask again".to_owned());
                     return Err(Failure::new(format!("{error}; {advice}")));
                 }
-                swept => swept?.value,
+                swept => swept?,
             };
             blocks += sweep.blocks;
             record.about(|| [format!("{blocks} blocks")]);

@@ -219,7 +219,7 @@ const COMMANDS: Statuses = &[
     ("add?to-files=/secret/a", 403),
     ("block/rm?arg=LEAF", 403),
     ("refs/local", 403),
-    ("repo/gc", 403),
+    ("repo/gc", 200),
     ("repo/verify", 403),
     ("files/ls", 403),
     ("files/flush", 403),

@@ -192,6 +192,54 @@ async fn garbage_behind_a_foreign_import_refuses_no_upload_and_a_refused_upload_
 }
 
 #[tokio::test]
+async fn each_refusal_for_the_quota_gives_the_usage_and_names_unpinned_uploads() {
+    let site = Site::new().await;
+    let mut update = quota(10);
+    update.grant.push(Label::new("www").unwrap());
+    let (alice, stored) = (User::new(&site, "alice", update).await, site.add_block(Codec::RAW, "five!").await);
+    read(&alice.call("block/put", b"sixsix").await, 200);
+    for refused in [
+        alice.call("block/put", b"other").await,
+        alice.call(&format!("pin/add?arg={stored}"), b"").await,
+        alice.send("PUT", &format!("/references/www?cid={stored}"), &Value::Null).await,
+    ] {
+        let text = read(&refused, 507).to_string();
+        assert!(text.contains("6 B of 10 B are used, 6 B of that by unpinned uploads"), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn the_gc_of_an_owner_deletes_only_the_unpinned_uploads_that_it_alone_has_stored() {
+    let site = Site::new().await;
+    let node = &site.access.node;
+    node.require_version(ClusterVersion::Hosting).await.unwrap();
+    let (alice, bob) = (User::new(&site, "alice", quota(20)).await, User::new(&site, "bob", quota(20)).await);
+    let texts = ["lost", "pins", "both", "ours", "bobs", "none"];
+    let blocks = texts.map(|text| Block::hash(HashCode::default(), Bytes::from(text)));
+    read(&alice.call("block/put?pin=true", b"pins").await, 200);
+    for (user, text) in [(&alice, b"lost"), (&alice, b"both"), (&alice, b"ours"), (&bob, b"both"), (&bob, b"bobs")] {
+        read(&user.call("block/put", text).await, 200);
+    }
+    node.put(blocks[3].clone()).await.unwrap();
+    node.put(blocks[5].clone()).await.unwrap();
+    read(&alice.call("block/put", b"too much").await, 507);
+
+    let name: TokenName = "writer".parse().unwrap();
+    let (token, text) = Token::issue_for("alice".parse().unwrap(), &name, [7; 32], Scope::Write, None);
+    let change = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
+    node.change_reference(change).await.unwrap();
+    assert_eq!(User::with(&site, &text).call("repo/gc", b"").await.status, 403);
+
+    let removed = alice.call("repo/gc", b"").await;
+    assert!(removed.status == 200 && removed.text().contains(&remote("lost").to_string()), "{}", removed.text());
+    let names = blocks.each_ref().map(|block| *block.multihash());
+    let present = node.has_many(&names, Consistency::Linearizable).await.unwrap().value;
+    assert_eq!(present, [false, true, true, true, true, true]);
+    assert_eq!([alice.used().await, bob.used().await], [12, 8]);
+    read(&alice.call("block/put", b"too much").await, 200);
+}
+
+#[tokio::test]
 async fn an_order_beyond_the_quota_fails_and_goes_on_when_there_is_room() {
     let site = Site::new().await;
     let alice = User::new(&site, "alice", quota(4)).await;

@@ -11,6 +11,7 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::{AsOf, CatalogReader, Owner, RowPage, Waste};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::LogIndex;
+use blockraft_wire::client::graph::Sweep;
 
 use crate::gc::sweep::{CollectError, Collected};
 use crate::node::Node;
@@ -49,9 +50,7 @@ impl Node {
     /// those, as after a failed pin or between removing a pin and adding its successor.
     pub(crate) async fn collect_garbage_of(&self, owner: &Owner) -> Result<(), CollectError> {
         let (reader, mut after) = (&self.shared.reader, None);
-        // After an empty GC command, a put protects its block from later ones. It also fails early if GC is stopped.
-        let position = reader.read_aside(CatalogReader::cluster_version).await?.position;
-        self.collect_page(None, AsOf { position, value: RowPage { rows: Vec::new(), next: None } }).await?;
+        self.collect_nothing().await?;
         // A lagging replica would overlook incomplete pins.
         reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
         let Some(through) = self.excess_through(owner).await? else { return Ok(()) };
@@ -73,6 +72,35 @@ impl Node {
                 return Ok(());
             }
         }
+    }
+
+    /// Like [`sweep`](Self::sweep), but deletes only the owner's unpinned uploads that nobody else has stored. That frees
+    /// their quota.
+    #[doc(hidden)]
+    pub async fn sweep_uploads_of(
+        &self,
+        owner: &Owner,
+        after: Option<Multihash>,
+    ) -> Result<(Sweep, Vec<Multihash>), CollectError> {
+        if after.is_none() {
+            let record = self.owner(owner, Consistency::Linearizable).await?.value;
+            if record.is_none_or(|record| record.usage.uploaded_blocks == 0) {
+                return Ok((Sweep::default(), Vec::new()));
+            }
+            self.collect_nothing().await?;
+        }
+        let owner = owner.clone();
+        let read = self.shared.reader.look_up(Consistency::Linearizable, move |rows| {
+            rows.sole_uploads(&owner, after).map(|page| AsOf { position: page.position, value: page })
+        });
+        let page = read.await?.value;
+        Ok(Box::pin(self.sweep_page(after, page)).await?.value)
+    }
+
+    /// After an empty GC command, a put protects its block from later ones. It also fails early if GC is stopped.
+    async fn collect_nothing(&self) -> Result<(), CollectError> {
+        let position = self.shared.reader.read_aside(CatalogReader::cluster_version).await?.position;
+        self.collect_page(None, AsOf { position, value: RowPage { rows: Vec::new(), next: None } }).await.map(drop)
     }
 
     async fn delete_garbage(

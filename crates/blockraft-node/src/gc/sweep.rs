@@ -79,7 +79,14 @@ impl Node {
         after: Option<Multihash>,
         limit: usize,
     ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
-        let page = self.page_to_collect(after, limit).await?;
+        self.sweep_page(after, self.page_to_collect(after, limit).await?).await
+    }
+
+    pub(super) async fn sweep_page(
+        &self,
+        after: Option<Multihash>,
+        page: AsOf<RowPage>,
+    ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
         let (unpinned, mut sweep, mut removed) = (page.value.rows.clone(), Sweep::default(), Vec::new());
         let collected = self.collect_page(after, page).await?;
         sweep.next = collected.next;

@@ -14,6 +14,7 @@ use blockraft_types::{NodeId, Position};
 use thiserror::Error;
 
 use crate::answer::{Answer, Written};
+use crate::charge_error::QUOTA_ADVICE;
 use crate::gc::import::ImportError;
 pub use crate::gc::sweep::{CollectError, Collected};
 use crate::node::Node;
@@ -123,7 +124,7 @@ pub enum PinError {
     #[error(transparent)]
     Import(#[from] ImportError),
     /// The pin's blocks, or one more pin, don't fit into the quota of the owner.
-    #[error("the owner's quota has no room for the pin: remove other pins, or have the quota raised")]
+    #[error("the owner's quota has no room for the pin: {QUOTA_ADVICE}")]
     OverQuota,
     /// The owner doesn't exist.
     #[error("the owner doesn't exist: make it with `blockraft owner set`")]

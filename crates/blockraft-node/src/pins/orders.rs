@@ -9,6 +9,7 @@ use blockraft_input::size::human;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 
+use crate::charge_error::{QUOTA_ADVICE, usage_in_words};
 use crate::pins::attempt::refusal;
 use crate::pins::gradual_pins::OpenedPin;
 use crate::pins::graph::PinError;
@@ -111,7 +112,13 @@ impl PinSet {
     #[doc(hidden)]
     pub async fn quota_usage(&self) -> Option<String> {
         let record = self.node.owner(self.owner.as_ref()?, Consistency::Linearizable).await.ok()?.value?;
-        Some(format!("{} of {} are used", human(record.usage.bytes()), human(record.quota?)))
+        let usage = usage_in_words(record.usage.bytes(), record.usage.uploaded_bytes, record.quota?);
+        Some(match record.pins_max().filter(|pins_max| *pins_max <= record.usage.pins) {
+            Some(pins_max) => {
+                format!("{usage}; the owner has {} pins, and its quota allows {pins_max}", record.usage.pins)
+            }
+            None => usage,
+        })
     }
 
     /// Explains [`PinState::OverQuota`], with the sizes.
@@ -122,12 +129,13 @@ impl PinSet {
             let Some(pin) = &pin else { return Ok(None) };
             let Some(owner) = &pin.owner else { return Ok(None) };
             let (needed, record) = (rows.least_pin_bytes(pin)?, rows.owner(owner)?.value);
-            Ok(record.and_then(|record| Some([needed, record.usage.bytes(), record.quota?].map(human))))
+            Ok(record.and_then(|record| {
+                Some((human(needed), usage_in_words(record.usage.bytes(), record.usage.uploaded_bytes, record.quota?)))
+            }))
         });
         Ok(match sizes.await? {
-            Some([needed, used, quota]) => format!(
-                "the owner's quota has no room for the pin (it needs at least {needed}, and {used} of {quota} are \
-                 used): remove other pins, or have the quota raised"
+            Some((needed, usage)) => format!(
+                "the owner's quota has no room for the pin (it needs at least {needed}, and {usage}): {QUOTA_ADVICE}"
             ),
             None => PinError::OverQuota.to_string(),
         })

@@ -17,7 +17,7 @@ fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
     assert!(!run("token add a --owner alice --quota 4 --ref site", 0, "blockraft_a_owned_").contains("no owner"));
     run("token add a --owner alice --quota 100", 1, "already");
     run("token ls", 0, "a  pin  owner alice  never ends");
-    run("pin add CID --owner alice", 1, "quota has no room");
+    assert!(run("pin add CID --owner alice", 1, "quota has no room").contains("(0 B of 4 B are used)"));
     run("pin add CID --owner bob", 1, "owner set");
     assert_eq!(run("owner set alice --quota 5", 0, ""), "alice  set\n");
     run("pin ls --owner alic", 3, "no owner alic");
