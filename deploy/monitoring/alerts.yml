@@ -327,7 +327,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} reports a problem with the IPFS network.
-          action: Open the node's web page to see the cause. Check `swarm_bootstrap`, `swarm_allow` and the firewall.
+          action: Open the node's console to see the cause. Check `swarm_bootstrap`, `swarm_allow` and the firewall.
 
       - alert: BlockraftSwarmFetchesFail
         expr: increase(blockraft_swarm_fetches_failed_total[1h]) > 0 and increase(blockraft_swarm_fetches_completed_total[1h]) == 0

@@ -72,7 +72,7 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run a local cluster of three nodes, with the web page, RPC and gateway
+    /// Run a local cluster of three nodes, with the console, RPC and gateway
     Dev(DevArguments),
     /// Create a cluster: a data directory for each member, and client credentials
     Init(InitArguments),

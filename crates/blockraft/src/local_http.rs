@@ -11,7 +11,7 @@ use crate::exit::Failure;
 /// The options that choose the HTTP ports.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct PortArguments {
-    /// The port of node 1 for the RPC and the web page; the other nodes use the following ports [default: 5001]
+    /// The port of node 1 for the RPC and the console; the other nodes use the following ports [default: 5001]
     #[arg(long, value_name = "PORT", value_parser = value_parser!(u16).range(1..))]
     pub(crate) api_port: Option<u16>,
     /// The port of node 1 for the gateway; the other nodes use the following ports [default: 8080]
@@ -57,7 +57,7 @@ fn settings(api: u16, gateway: u16) -> String {
         r#"# The settings of this node. Restart the node after a change.
 # `blockraft config show --data DIR` lists all settings, and `blockraft config check --data DIR` validates them.
 
-# Kubo's RPC, the Pinning Service API, the web page and metrics. Programs on this machine need no token.
+# Kubo's RPC, the Pinning Service API, the console and metrics. Programs on this machine need no token.
 http_api = "127.0.0.1:{api}"
 
 # The gateway, which serves /ipfs/CID and web sites.

@@ -8,7 +8,7 @@ impl Page {
     pub(super) fn swarm(&mut self, status: &SwarmStatus, fetches: &FetchCounts) {
         self.gauge("blockraft_swarm_peers", "Connected IPFS peers.", status.peers);
         self.gauge("blockraft_swarm_dht_peers", "Peers in the DHT routing table.", status.dht_peers);
-        let help = "Current IPFS network problems. The node's web page lists them.";
+        let help = "Current IPFS network problems. The node's console lists them.";
         self.gauge("blockraft_swarm_troubles", help, status.troubles.len());
         self.fetches(fetches);
         self.counter("blockraft_swarm_served_blocks_total", "Blocks sent to peers.", status.served_blocks);

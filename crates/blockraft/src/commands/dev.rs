@@ -94,7 +94,7 @@ async fn await_leader(client_dir: &Path) -> Result<(), Failure> {
 fn summary(dir: &Path, client_dir: &Path, nodes: &[Serving]) -> String {
     let mut lines = vec![
         format!("The cluster is running. Its data, settings and logs are in {}.\n", dir.display()),
-        format!("{:<6}{:<9}{:<25}GATEWAY", "NODE", "PID", "WEB PAGE AND RPC"),
+        format!("{:<6}{:<9}{:<25}GATEWAY", "NODE", "PID", "CONSOLE AND RPC"),
     ];
     for Serving { node, pid, http_api, http_gateway } in nodes {
         let [api, gateway] = [http_api, http_gateway].map(|at| at.map_or("off".into(), |at| format!("http://{at}")));

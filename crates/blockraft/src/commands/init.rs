@@ -35,7 +35,7 @@ pub(crate) struct InitArguments {
     /// The UDP port of node 1; the other nodes use the following ports
     #[arg(long, value_name = "PORT", default_value_t = 4001, value_parser = clap::value_parser!(u16).range(1..))]
     base_port: u16,
-    /// Write a blockraft.toml for each node that enables the web page, RPC and gateway on 127.0.0.1
+    /// Write a blockraft.toml for each node that enables the console, RPC and gateway on 127.0.0.1
     #[arg(long)]
     http: bool,
     #[command(flatten)]
@@ -108,7 +108,7 @@ name a new directory with --dir; `blockraft serve` without --data keeps its sing
 
 const AFTER_HELP: &str = "\
 Examples:
-  blockraft init --http      three nodes on this machine, each with the web page, RPC and gateway
+  blockraft init --http      three nodes on this machine, each with the console, RPC and gateway
   blockraft init --nodes 5 --base-port 7001
   blockraft init --address 10.0.0.1:4001 --address 10.0.0.2:4001 --address 10.0.0.3:4001
   blockraft init --address db-1:4001 --address db-2:4001 --address db-3:4001

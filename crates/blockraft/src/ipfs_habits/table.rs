@@ -73,6 +73,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ),
     ("p2p, pubsub", "there is no counterpart: nodes speak only Bitswap and the DHT with IPFS peers"),
     // Not from `ipfs`, but common guesses.
+    ("tenant, tenants", "commands call a tenant an owner: see `blockraft owner --help`"),
     ("unpin", "use `blockraft pin rm CID`"),
     ("token create, token new", "use `blockraft token add NAME --scope read`"),
     ("token revoke, token delete", "use `blockraft token rm NAME`"),

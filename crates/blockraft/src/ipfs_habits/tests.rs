@@ -41,6 +41,7 @@ fn a_habit_gets_its_counterpart_as_the_only_tip_and_exit_code_2() {
         ("pin ls --type=recursive", "leave the option out: `blockraft pin ls`"),
         ("unpin CID", "blockraft pin rm CID"),
         ("token create ci", "blockraft token add NAME"),
+        ("tenant add alice", "blockraft owner --help"),
         ("repo gc", "blockraft gc --remove"),
         ("add --pin=false a", "--no-pin"),
         ("add a -rp", "progress"),
