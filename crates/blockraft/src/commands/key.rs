@@ -171,7 +171,7 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
         };
         let storing = async |keys: KeySet| {
             let stored = kubo_keys::store_peer_key(keys, member, key.id.clone(), key.private.clone()).await;
-            stored.map_err(|message| Failure { exit: Exit::Failed, message, hint: None })
+            stored.map_err(|message| Failure::new(Exit::Failed, message))
         };
         with_keys(&connection, storing).await?;
         output.line(

@@ -49,7 +49,7 @@ impl BackupArguments {
         if keys.is_empty() {
             let message = format!("backup {} has no readable peer or IPNS keys", newest.id);
             let hint = "only encrypted backups have keys; `blockraft backup ls TARGET --json` shows which, for --id";
-            return Err(Failure { exit: Exit::Failed, message, hint: Some(hint.to_owned()) });
+            return Err(Failure::new(Exit::Failed, message).hint(hint));
         }
         let Some(only) = only else {
             for key in &newest.missing_keys {
@@ -61,11 +61,7 @@ impl BackupArguments {
         keys.retain(|key| key.name == only || key.id == only);
         if keys.is_empty() {
             let hint = format!("choose among {names}, or select an older backup with --id");
-            return Err(Failure {
-                exit: Exit::Absent,
-                message: format!("the backup has no key {only:?}"),
-                hint: Some(hint),
-            });
+            return Err(Failure::new(Exit::Absent, format!("the backup has no key {only:?}")).hint(hint));
         }
         Ok(keys)
     }
@@ -90,12 +86,8 @@ impl SavedKey {
         let name = if is_peer_key { format!("former-node-{holder}") } else { key.name.clone() };
         let parsed = ipns_name_of(key.expose()).ok().zip(PrivateKey::new(key.expose().to_vec()));
         let Some((id, private)) = parsed else {
-            let hint = Some("use the release that made the backup".to_owned());
-            return Err(Failure {
-                exit: Exit::Failed,
-                message: format!("the key {name:?} has an unknown format"),
-                hint,
-            });
+            let failure = Failure::new(Exit::Failed, format!("the key {name:?} has an unknown format"));
+            return Err(failure.hint("use the release that made the backup"));
         };
         Ok(Self { name, id, private, is_peer_key })
     }
