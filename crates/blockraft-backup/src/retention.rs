@@ -41,7 +41,8 @@ impl Retention {
     /// Counts a restored cluster and its [ancestors](Backup::ancestors) as one cluster, so that their backups expire too.
     ///
     /// They stay separate while their history has a fork: an original has a backup that is newer than the restored
-    /// state, or two clusters that were restored from it have backups.
+    /// state, or two clusters that were restored from it have backups. An ancestor's last backup stays while it has an
+    /// IPNS key that the restored cluster lacks.
     pub fn across_restores(self) -> Self {
         Self { crosses_restores: true, ..self }
     }

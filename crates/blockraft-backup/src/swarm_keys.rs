@@ -59,7 +59,8 @@ impl Repository {
 
     /// The keys that a cluster may still need, each with the newest backup that has it. `history` is newest first.
     ///
-    /// The search ends with the first backup that has all keys of its time, since any other key was deleted on purpose.
+    /// The search in a cluster ends with the first backup that has all keys of its time, since that cluster deleted any
+    /// other key on purpose. It goes on for the IPNS keys of the cluster's ancestors, which a restore may have left out.
     /// It skips damaged keys, so that they can be pruned.
     ///
     /// # Errors
@@ -67,19 +68,24 @@ impl Repository {
     #[doc(hidden)]
     pub async fn latest_keys<'a>(&self, history: &[&'a Backup]) -> Result<Vec<(&'a Backup, SwarmKey)>, BackupError> {
         let mut latest: Vec<(&Backup, SwarmKey)> = Vec::new();
+        let mut finished: Option<&str> = None;
         for &backup in history {
+            if finished == Some(backup.cluster.as_str()) {
+                continue;
+            }
             let keys = match self.swarm_keys(backup).await {
                 Err(BackupError::Damaged { .. }) => continue,
                 keys => keys?,
             };
             let is_complete = !keys.is_empty() && backup.missing_keys.is_empty();
             for key in keys {
-                if latest.iter().all(|(_, known)| known.expose() != key.expose()) {
+                let is_wanted = finished.is_none() || key.name != PEER_KEY;
+                if is_wanted && latest.iter().all(|(_, known)| known.expose() != key.expose()) {
                     latest.push((backup, key));
                 }
             }
             if is_complete {
-                break;
+                finished = Some(backup.cluster.as_str());
             }
         }
         Ok(latest)
@@ -92,5 +98,8 @@ fn object_key(id: &str) -> String {
 
 /// Stands in the place of a chunk's number, so that the keys are pruned with the catalog.
 pub(crate) const SUFFIX: &str = "keys";
+
+/// The name of a member's peer key.
+const PEER_KEY: &str = "self";
 
 const FORMAT: u8 = 1;

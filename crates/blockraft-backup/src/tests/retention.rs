@@ -106,3 +106,21 @@ async fn the_last_backup_with_a_key_stays_until_a_later_one_lacks_no_key() {
     repository.create(&mut cluster).await.unwrap();
     assert_eq!(repository.prune(&Retention::default().remove(&ids[6])).await.unwrap().kept, 1);
 }
+
+#[tokio::test]
+async fn a_key_that_a_restore_left_out_does_not_count_as_deleted() {
+    let (store, mut cluster, mut backups) = (MemoryObjects::new(), Cluster::with([]), Vec::new());
+    let repository = repository(&store).with_key(Some(EncryptionKey::generate())).await.unwrap();
+    let steps: [(&str, &[u8]); 4] = [("a", &[1, 2, 3]), ("a", &[1, 2]), ("b", &[1, 4]), ("b", &[1])];
+    for (number, (name, keys)) in (10..).zip(steps) {
+        cluster.put([number]);
+        cluster.keys.0 = keys.iter().map(|key| vec![*key]).collect();
+        let mut backup = repository.create(&mut cluster).await.unwrap().backup;
+        name.clone_into(&mut backup.cluster);
+        backups.push(backup);
+    }
+    let history = Vec::from_iter(backups.iter().rev());
+    let latest = repository.latest_keys(&history).await.unwrap();
+    let found = Vec::from_iter(latest.iter().map(|(backup, key)| (backup.id.as_str(), key.expose()[0])));
+    assert_eq!(found, [(backups[3].id.as_str(), 1), (backups[1].id.as_str(), 2)]);
+}

@@ -120,7 +120,8 @@ cluster, and its newest backup without lost blocks, can only be deleted with
 separate cluster. You cannot create a backup while pruning is in progress.
 
 The last backup with a peer or IPNS key is also kept, until a later backup has
-keys and reports none as missing.
+keys and reports none as missing. An original's last backup is kept while it has
+an IPNS key that the restored cluster lacks.
 
 --across-restores has no effect while the history has a fork: the original has a
 backup that is newer than the restored state, or two clusters that were restored
