@@ -242,7 +242,8 @@ fn mark(folder: &Path) -> Result<(), DataDirError> {
 fn own_file(folder: &Path) -> io::Result<Option<PathBuf>> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
+        // Some file systems ignore case, and there `mark` would remove a user's `Client` directory.
+        let name = entry.file_name().to_string_lossy().to_ascii_lowercase();
         let is_numbered = name.strip_prefix("node-").is_some_and(|id| id.parse::<u64>().is_ok());
         if is_numbered || OWN_NAMES.contains(&name.as_str()) {
             return Ok(Some(entry.path()));

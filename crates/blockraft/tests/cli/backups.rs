@@ -216,7 +216,9 @@ fn refusals_and_a_damaged_pack_name_their_cure() {
     fs::create_dir_all(trio.folder().join("prepared/blocks")).unwrap();
     fs::write(trio.folder().join("prepared/denied.txt"), "# takedowns").unwrap();
     refused(&["backup", "restore", "safe", "--data", "prepared"], "prepared/blocks exists already");
-    fs::remove_dir(trio.folder().join("prepared/blocks")).unwrap();
+    fs::rename(trio.folder().join("prepared/blocks"), trio.folder().join("prepared/Client")).unwrap();
+    refused(&["backup", "restore", "safe", "--data", "prepared"], "prepared/Client exists already");
+    fs::remove_dir(trio.folder().join("prepared/Client")).unwrap();
     trio.done(&["backup", "restore", "safe", "--data", "prepared"]);
     assert_eq!(fs::read(trio.folder().join("prepared/denied.txt")).unwrap(), b"# takedowns");
     refused(&["backup", "prune", "safe", "--remove", "yesterday"], "backup ls");
