@@ -216,6 +216,17 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     Ok(Recovered { before, plan })
 }
 
+/// The voter that has reported a stopped node as removed; `None` unless the node is fenced.
+///
+/// # Errors
+///
+/// The path is no data directory, a process serves the directory, or the file `fenced` can't be read.
+#[doc(hidden)]
+pub fn fenced_by(path: &Path) -> Result<Option<NodeId>, anyhow::Error> {
+    let directory = DataDir::open(path)?;
+    Ok(StoredFence::read(&directory)?.by)
+}
+
 /// Lets a stopped node take part again after a mistaken forced recovery of another node has
 /// [fenced](blockraft_node::Node::superseded_by) it. Returns whether the node was fenced.
 ///

@@ -7,7 +7,7 @@ use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, 
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
 use blockraft_server::MemberNames;
 use blockraft_server::data_dir::NodeFile;
-use blockraft_server::recover::{data_dir_in, lift_fence, starts_with_secret};
+use blockraft_server::recover::{data_dir_in, fenced_by, lift_fence, starts_with_secret};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
@@ -59,6 +59,13 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
     for path in directories {
         let surveyed = survey(path).map_err(|error| unreadable(path, &error))?;
         let rolled_back = is_rolled_back(path).map_err(|error| unreadable(path, &error))?;
+        if let Some(by) = fenced_by(path).map_err(|error| unreadable(path, &error))? {
+            output.warn(format_args!(
+                "node {} is fenced: node {by} has reported it as removed. Recovering it loses all writes that the \
+                 cluster of node {by} has accepted since, so use the members of that cluster if any are left",
+                surveyed.remnant.node
+            ));
+        }
         surveys.push((path, surveyed, rolled_back));
     }
     if surveys.iter().any(|(_, survey, _)| surveys.iter().any(|(_, other, _)| other.cluster != survey.cluster)) {

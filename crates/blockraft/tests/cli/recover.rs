@@ -269,6 +269,8 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
     assert!(trio.run(&lift).stderr.contains("is in use by another process"));
     // Both still run, and end without an error.
     (2..=3).for_each(|node| trio.stop(node));
+    let compared = trio.run(&["recover", "--data", "blockraft-data/node-2"]);
+    assert!(compared.code == 0 && compared.stderr.contains("node 2 is fenced: node 1 "), "{}", compared.stderr);
     let split = trio.run(&["recover", "--data", "blockraft-data/node-2", "--lost", "3", "--accept-data-loss"]);
     assert!(split.stderr.contains("node 1 has reported this node as removed"), "{}", split.stderr);
     for outcome in ["lifted", "already so"] {
