@@ -7,7 +7,7 @@ use blockraft_node::{Consistency, MembersError, MembersObstacle, Node, Obstacle,
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;
-use tokio::time::sleep;
+use tokio::time::timeout;
 
 fn block(seed: u8) -> Block {
     Block::hash(HashCode::Blake3, vec![seed; 8_000])
@@ -55,7 +55,8 @@ async fn an_old_majority_with_one_fenced_member_acknowledges_nothing_although_th
         assert!(read.expect_err("no read index").to_string().contains("this node was removed"));
         assert!(others_put.is_err() && others_read.is_err(), "{others_put:?}, {others_read:?}");
 
-        sleep(Duration::from_secs(40)).await;
+        let lifted = timeout(Duration::from_secs(40), fenced.removal_fence().until(false)).await;
+        assert!(lifted.is_err(), "the fence expired");
         assert_eq!(fenced.superseded_by(), Some(by));
         assert!(fenced.put(block(4)).await.is_err() && other.put(block(5)).await.is_err());
         cluster.stop().await;

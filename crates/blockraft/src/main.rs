@@ -23,6 +23,7 @@ mod panics;
 mod progress;
 mod reach;
 mod removals;
+mod shell;
 mod size;
 mod span;
 mod stage_times;

@@ -12,9 +12,9 @@ use blockraft_client::{Client, Consistency, NamedPin};
 use blockraft_input::shown::escaped;
 use blockraft_wire::client::PinSearch;
 
-use crate::commands::key::shell_word;
 use crate::commands::pin::outcome::extent_name;
 use crate::output::{Format, Output};
+use crate::shell::shell_word;
 
 /// The pins that a change may remove. Empty with `--json`, which prints no remarks.
 #[derive(Debug, Default)]

@@ -8,9 +8,9 @@ use blockraft_client::{Client, Consistency, GraphError, PinOptions, PinSet, Refe
 use blockraft_input::shown::escaped;
 use clap::builder::RangedI64ValueParser;
 
-use crate::commands::key::shell_word;
 use crate::output::Output;
 use crate::removals::{covering, is_same_root};
+use crate::shell::shell_word;
 
 /// A plain pin, or the pin that the move makes a version. That one expires if the move never comes.
 #[derive(Debug, Default)]

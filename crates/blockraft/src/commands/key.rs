@@ -14,6 +14,7 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::member_name::IdOrName;
 use crate::output::Output;
+use crate::shell::shell_word;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
 use crate::{key_file, kubo_keys, typed};
 
@@ -295,12 +296,6 @@ fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, later: &str
         }
     }
     exit
-}
-
-/// The name of a key within a suggested command.
-pub(crate) fn shell_word(name: &str) -> String {
-    let is_plain = name.chars().all(|letter| letter.is_alphanumeric() || "._-".contains(letter));
-    if is_plain { name.to_owned() } else { format!("'{}'", name.replace('\'', r"'\''")) }
 }
 
 fn ids(nodes: &[NodeId]) -> Vec<u64> {

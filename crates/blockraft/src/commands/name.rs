@@ -8,10 +8,11 @@ use blockraft_input::{duration, value};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::commands::key::{KeysArguments, shell_word};
+use crate::commands::key::KeysArguments;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
+use crate::shell::shell_word;
 use crate::swarm_failure::{nodes, swarm_failure};
 use crate::typed;
 

@@ -11,12 +11,12 @@ use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::commands::key::shell_word;
 use crate::commands::pin::{NAME_BYTES_MAX, failure, is_kept_whole, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::{Format, Output};
 use crate::removals::Removals;
+use crate::shell::shell_word;
 use crate::span::utc;
 use crate::tally::Tally;
 use crate::typed;

@@ -13,11 +13,11 @@ use blockraft_input::value;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 
-use crate::commands::key::shell_word;
 use crate::commands::pin::outcome::{print_outcome, word_of};
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
 use crate::reach::Reach;
+use crate::shell::shell_word;
 use crate::swarm_failure::exit_of;
 use crate::tally::Tally;
 
