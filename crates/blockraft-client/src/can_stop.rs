@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use blockraft_health::{Observation, StopVerdict, Verdict, can_stop, committed};
+use blockraft_health::{Names, Observation, StopVerdict, Verdict, can_stop_named, committed};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
@@ -31,6 +31,12 @@ impl Client {
     ///
     /// The answer reserves nothing: stop one node at a time.
     pub async fn can_stop(&self, node: NodeId, patience: Duration) -> CanStop {
+        self.can_stop_named(node, patience, &Names::default()).await
+    }
+
+    /// As [`can_stop`](Self::can_stop), with the members' names in the texts.
+    #[doc(hidden)]
+    pub async fn can_stop_named(&self, node: NodeId, patience: Duration, names: &Names) -> CanStop {
         let began = Instant::now();
         let mut commits = VecDeque::<(Instant, LogIndex)>::new();
         let (verdict, seen) = loop {
@@ -39,7 +45,7 @@ impl Client {
             let is_last = patience <= began.elapsed();
             let seen = reports(self, &self.status_all().await).await;
             commits.extend(committed(&seen).map(|index| (Instant::now(), index)));
-            match can_stop(&seen, node, commits.front().map_or(LogIndex::ZERO, |(_, index)| *index)) {
+            match can_stop_named(&seen, node, commits.front().map_or(LogIndex::ZERO, |(_, index)| *index), names) {
                 StopVerdict::NotNow(_) if !is_last => sleep(PAUSE).await,
                 verdict => break (verdict, seen),
             }
@@ -48,7 +54,8 @@ impl Client {
         let is_older =
             |it: &&Observation| it.incomplete.is_none() && it.report.as_ref().is_ok_and(|it| it.health.is_none());
         let older = seen.members.iter().filter(is_older).map(|other| other.node);
-        CanStop { verdict, older: older.filter(|other| *other != node).collect(), health: Verdict::of(&seen) }
+        let health = Verdict::of(&seen).with_names(names.clone());
+        CanStop { verdict, older: older.filter(|other| *other != node).collect(), health }
     }
 }
 

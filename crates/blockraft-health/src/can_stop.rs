@@ -4,6 +4,7 @@ use blockraft_types::{LogIndex, NodeId, Role};
 use blockraft_wire::client::{GroupStatus, MemberKind};
 
 use crate::diagnosis::{member_problems, misses_packed_blocks};
+use crate::names::Names;
 use crate::observation::Observations;
 use crate::problem::{Problem, ProblemKind};
 use crate::quorum::{is_member, is_quorum, reaches, voters};
@@ -37,6 +38,12 @@ pub fn committed(seen: &Observations) -> Option<LogIndex> {
 /// [`committed`](fn@committed).
 #[must_use]
 pub fn can_stop(seen: &Observations, node: NodeId, committed: LogIndex) -> StopVerdict {
+    can_stop_named(seen, node, committed, &Names::default())
+}
+
+/// As [`can_stop()`], with the members' names in the reasons.
+#[must_use]
+pub fn can_stop_named(seen: &Observations, node: NodeId, committed: LogIndex, names: &Names) -> StopVerdict {
     let Some(leader) = leader(seen) else { return StopVerdict::NotNow(vec!["no leader responds".to_owned()]) };
     if !is_member(leader, node) {
         return StopVerdict::NoMember;
@@ -54,19 +61,20 @@ pub fn can_stop(seen: &Observations, node: NodeId, committed: LogIndex) -> StopV
     };
     let (mut fit, mut reasons) = (Vec::new(), Vec::new());
     for other in voters(leader).filter(|other| *other != node) {
+        let label = names.label(other);
         let mut own: Vec<String> =
-            member_problems(seen, other).iter().filter(counts).map(ToString::to_string).collect();
+            member_problems(seen, other).iter().filter(counts).map(|it| it.describe(names)).collect();
         if misses_packed_blocks(seen, other) {
             own.push(format!(
-                "node {other} can't use the bucket, and may need the local copies of node {node}; see \
-                 `blockraft bucket status`"
+                "{label} can't use the bucket, and may need the local copies of {}; see `blockraft bucket status`",
+                names.label(node)
             ));
         }
         if seen.report(other).and_then(|report| report.health).is_some_and(|health| health.is_shutting_down) {
-            own.push(format!("node {other} is shutting down"));
+            own.push(format!("{label} is shutting down"));
         }
         if own.is_empty() {
-            own.extend(lag(seen.group(other), leader, committed).map(|lag| format!("node {other} {lag}")));
+            own.extend(lag(seen.group(other), leader, committed).map(|lag| format!("{label} {lag}")));
         }
         fit.extend(own.is_empty().then_some(other));
         reasons.extend(own);

@@ -21,6 +21,7 @@
 
 mod can_stop;
 mod diagnosis;
+mod names;
 mod next_step;
 mod observation;
 mod problem;
@@ -28,8 +29,12 @@ mod quorum;
 mod ready;
 mod verdict;
 
+#[doc(hidden)]
+pub use can_stop::can_stop_named;
 pub use can_stop::{StopVerdict, can_stop, committed};
 pub use diagnosis::{catalog_fault, catch_up, member_problems};
+#[doc(hidden)]
+pub use names::Names;
 #[doc(hidden)]
 pub use next_step::NextStep;
 pub use observation::{ClockOffset, NoReport, Observation, Observations};

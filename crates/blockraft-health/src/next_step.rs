@@ -5,7 +5,8 @@ use core::fmt;
 use blockraft_types::NodeId;
 use blockraft_wire::client::{CatalogAlarm, GroupStatus};
 
-use crate::problem::{Problem, ProblemKind, listed};
+use crate::names::Names;
+use crate::problem::{Problem, ProblemKind};
 use crate::quorum::{is_quorum, reaches, voters};
 
 /// What to do about a cluster's most urgent problem. It is displayed as sentences, without a final full stop.
@@ -123,6 +124,20 @@ impl NextStep {
 
 impl fmt::Display for NextStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write(f, &Names::default())
+    }
+}
+
+impl NextStep {
+    pub(crate) fn describe(&self, names: &Names) -> String {
+        let mut text = String::new();
+        self.write(&mut text, names).expect("memory takes all text");
+        text
+    }
+
+    /// Commands get ids, which are never ambiguous.
+    fn write(&self, f: &mut impl fmt::Write, names: &Names) -> fmt::Result {
+        let (label, listed) = (|node: &NodeId| names.label(*node), |nodes: &[NodeId]| names.list(nodes));
         match self {
             Self::StartCluster => f.write_str("Start the nodes, or check the network"),
             Self::StartVoters(nodes) => write!(f, "Start or reconnect {}. {RECOVER}", listed(nodes)),
@@ -133,10 +148,10 @@ impl fmt::Display for NextStep {
             ),
             Self::StopRemoved { nodes, by } => {
                 write!(f, "Stop {} permanently, then run `blockraft members save`", listed(nodes))?;
-                let Some(by) = by else { return Ok(()) };
+                let Some(by) = by.as_ref().map(label) else { return Ok(()) };
                 write!(
                     f,
-                    ". If a forced recovery on node {by} was a mistake, stop node {by} instead, and run \
+                    ". If a forced recovery on {by} was a mistake, stop {by} instead, and run \
                      `blockraft recover --data DIR --lift-fence` on each removed node while it is stopped"
                 )
             }
@@ -145,7 +160,7 @@ impl fmt::Display for NextStep {
                  instead, see `blockraft bucket status`",
             ),
             Self::Start { node, may_have_moved } => {
-                write!(f, "Start node {node}, or check the network. If it hangs, restart it.")?;
+                write!(f, "Start {}, or check the network. If it hangs, restart it.", label(node))?;
                 if *may_have_moved {
                     write!(f, " If its address has changed, {MOVE}.")?;
                 }
@@ -157,30 +172,34 @@ impl fmt::Display for NextStep {
             }
             Self::Admit { node, address } => write!(
                 f,
-                "If the volume of node {node} is lost, run `blockraft members admit {}`; otherwise restart it with \
+                "If the volume of {} is lost, run `blockraft members admit {}`; otherwise restart it with \
                  that volume",
+                label(node),
                 address.as_deref().unwrap_or("HOST:PORT")
             ),
             Self::CheckDisk(node) => write!(
                 f,
-                "Check the disk of node {node}, then restart the node. If the disk is failing, replace the member"
+                "Check the disk of {}, then restart the node. If the disk is failing, replace the member",
+                label(node)
             ),
             Self::FreeSpace(node) => {
-                write!(f, "Enlarge the disk of node {node}, or remove pins and run `blockraft gc --remove`")
+                write!(f, "Enlarge the disk of {}, or remove pins and run `blockraft gc --remove`", label(node))
             }
             Self::Connect(node, peers) => write!(
                 f,
-                "Check that UDP passes between node {node} and {}, at the addresses in `blockraft members list`. If an \
+                "Check that UDP passes between {} and {}, at the addresses in `blockraft members list`. If an \
                  address has changed, {MOVE}",
+                label(node),
                 listed(peers)
             ),
             Self::ConnectToLeader(node) => {
-                write!(f, "If this lasts, check the network between node {node} and the leader")
+                write!(f, "If this lasts, check the network between {} and the leader", label(node))
             }
             Self::RebuildCatalog(node) => write!(
                 f,
-                "Stop node {node}, run `blockraft rebuild-catalog --data DIR` on its data directory and start it, wait \
-                 for `catalog_rebuilt` in its log, then run `blockraft scrub`"
+                "Stop {}, run `blockraft rebuild-catalog --data DIR` on its data directory and start it, wait \
+                 for `catalog_rebuilt` in its log, then run `blockraft scrub`",
+                label(node)
             ),
             Self::AcceptCounts => {
                 f.write_str("Save the pinned data with `blockraft export`, then run `blockraft scrub --accept-counts`")
@@ -190,12 +209,12 @@ impl fmt::Display for NextStep {
             Self::AddLostContent => {
                 f.write_str("Run `blockraft scrub`, and add the content that it lists as lost again")
             }
-            Self::SetClock(node) => write!(f, "Correct the clock of node {node}, for example with NTP"),
+            Self::SetClock(node) => write!(f, "Correct the clock of {}, for example with NTP", label(node)),
             Self::AwaitHealth => {
                 f.write_str("Keep all members running, and wait with `blockraft status --check --wait 600`")
             }
             Self::CheckAgain => f.write_str("Keep all members running, and check again with `blockraft status`"),
-            Self::CheckLog(node) => write!(f, "Try again, then check the log of node {node}"),
+            Self::CheckLog(node) => write!(f, "Try again, then check the log of {}", label(node)),
             Self::AdoptBucket => {
                 f.write_str("Once the old members can't return, run `blockraft bucket adopt --accept-data-loss`")
             }

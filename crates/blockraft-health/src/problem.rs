@@ -6,6 +6,8 @@ use blockraft_input::size;
 use blockraft_types::NodeId;
 use blockraft_wire::client::CatalogAlarm;
 
+use crate::names::Names;
+
 /// Something that is wrong with a member or with the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
@@ -98,20 +100,37 @@ impl Problem {
     pub(crate) const fn of_cluster(kind: ProblemKind) -> Self {
         Self { node: None, is_learner: false, kind }
     }
+
+    /// The problem in words, with the members' names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn describe(&self, names: &Names) -> String {
+        let mut text = match self.node {
+            Some(node) if self.is_learner => names.learner(node) + " ",
+            Some(node) => names.label(node) + " ",
+            None => String::new(),
+        };
+        self.kind.write(&mut text, names).expect("memory takes all text");
+        text
+    }
 }
 
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(node) = self.node {
-            write!(f, "node {node}{} ", if self.is_learner { " (a learner)" } else { "" })?;
-        }
-        self.kind.fmt(f)
+        f.write_str(&self.describe(&Names::default()))
     }
 }
 
 /// For a node's problem, the text lacks its subject.
 impl fmt::Display for ProblemKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write(f, &Names::default())
+    }
+}
+
+impl ProblemKind {
+    fn write(&self, f: &mut impl fmt::Write, names: &Names) -> fmt::Result {
+        let listed = |nodes: &[NodeId]| names.list(nodes);
         let because = |cause: &Option<String>| cause.as_ref().map(|cause| format!(" ({cause})")).unwrap_or_default();
         match self {
             Self::NoMembers => f.write_str("no member responds"),
@@ -119,7 +138,7 @@ impl fmt::Display for ProblemKind {
             Self::NoLeader => f.write_str("a majority of the voters responds but has no leader, so writes fail"),
             Self::Removed(None) => f.write_str("was removed from the cluster, but still runs"),
             Self::Removed(Some(by)) => {
-                write!(f, "was removed from the cluster according to node {by}, and refuses writes")
+                write!(f, "was removed from the cluster according to {}, and refuses writes", names.label(*by))
             }
             Self::Replaced => f.write_str("this cluster was replaced, and accepts no writes"),
             Self::Down(cause) => write!(f, "does not respond{}", because(cause)),
@@ -157,15 +176,6 @@ impl fmt::Display for ProblemKind {
                 "the bucket needs attention: it keeps all objects from before a forced recovery or a takeover",
             ),
         }
-    }
-}
-
-/// "node 1, node 2 and node 3".
-pub(crate) fn listed(nodes: &[NodeId]) -> String {
-    let names: Vec<String> = nodes.iter().map(|node| format!("node {node}")).collect();
-    match names.split_last() {
-        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
-        _ => names.concat(),
     }
 }
 

@@ -2,5 +2,6 @@
 
 mod can_stop;
 mod cluster;
+mod names;
 mod ready;
 mod verdict;

@@ -6,6 +6,7 @@ use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::GroupStatus;
 
 use crate::diagnosis::{misses_packed_blocks, problems};
+use crate::names::Names;
 use crate::next_step::NextStep;
 use crate::observation::Observations;
 use crate::problem::{Problem, ProblemKind, counted};
@@ -25,6 +26,7 @@ pub struct Verdict {
     step: Option<NextStep>,
     leader: Option<NodeId>,
     members: usize,
+    names: Names,
 }
 
 /// The health of a cluster in a word.
@@ -80,7 +82,15 @@ impl Verdict {
             problems,
             leader,
             members: view.map_or(0, |view| view.members.len()),
+            names: Names::default(),
         }
+    }
+
+    /// Uses the members' names in the summary and the next step.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_names(self, names: Names) -> Self {
+        Self { next_step: self.step.as_ref().map(|step| step.describe(&names)), names, ..self }
     }
 
     /// The value that [`next_step`](Self::next_step) puts into words.
@@ -100,10 +110,11 @@ impl Verdict {
     /// The problems, or else the members and their leader, without a final full stop.
     #[must_use]
     pub fn summary(&self) -> String {
-        match (self.leader.filter(|_| self.problems.is_empty()), self.members) {
-            (Some(leader), 1) => format!("node {leader} is up, and is the only member"),
-            (Some(leader), members) => format!("all {members} members are up, and node {leader} is the leader"),
-            (None, _) => self.problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
+        let leader = self.leader.filter(|_| self.problems.is_empty()).map(|leader| self.names.label(leader));
+        match (leader, self.members) {
+            (Some(leader), 1) => format!("{leader} is up, and is the only member"),
+            (Some(leader), members) => format!("all {members} members are up, and {leader} is the leader"),
+            (None, _) => self.problems.iter().map(|it| it.describe(&self.names)).collect::<Vec<_>>().join("; "),
         }
     }
 

@@ -70,7 +70,7 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
         "insecure": served.config.insecure,
         "members": members(&served, &status, &seen),
     });
-    body["health"] = health::describe(&seen);
+    body["health"] = health::describe(&seen, &served.member_names.borrow().clone().into_iter().collect());
     body["pin_expiry_paused"] = json!(matches!(is_expiry_paused, Ok(Ok(true))));
     body["catalog_alarm"] = json!(catalog_fault(&seen));
     if let Some(bucket) = bucket::describe(&node.bucket_status(), &caller) {

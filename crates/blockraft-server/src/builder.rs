@@ -23,12 +23,14 @@ use crate::assembly::assemble;
 use crate::bucket::key_file::KeyFile;
 use crate::bucket::opener::DefaultOpener;
 use crate::certificates::{ADMIN_FOLDER, AuthorityFolder};
+use crate::client_records::replicate;
 use crate::cluster_settings::follower::{Follower, Known};
 use crate::cluster_settings::reporter::Listeners;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::denylist_file::DenylistFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
 use crate::file_access::{check_owner, is_absent};
+use crate::formation::name_records;
 use crate::formation::plan::ClusterPlan;
 use crate::formation::volume::Volume;
 use crate::formation::waiting;
@@ -384,6 +386,7 @@ impl ServerBuilder {
         supervisor.scan_catalog(beside.scrub.period);
         let is_lone = volume.is_none() && location::is_lone(&path);
         if let Some(volume) = volume {
+            supervisor.tasks.spawn("client records", replicate::run(node.clone(), volume.path().to_owned()));
             supervisor.tasks.spawn("client folder", volume.keep_client(node.clone(), path.clone(), file));
         }
         supervisor.tasks.spawn("cluster settings", follower.run());
@@ -400,9 +403,10 @@ impl ServerBuilder {
                 supervisor.swarm = Some(swarm.open(node.clone(), &path, denylist.clone()).await?);
             }
             supervisor.serve_clients(clients);
-            let http = http_server::start(&node, &path, &beside, denylist, hosts, is_default).await;
+            let http = http_server::start(&node, &beside, denylist, hosts, is_default).await;
             let http = http.or_kind(ErrorKind::Network)?;
             (supervisor.http, supervisor.http_drain) = (http.threads, http.drain);
+            supervisor.tasks.spawn("member names", name_records::keep(node.clone(), path.clone(), http.names));
             let private_gateway = http.gateway.filter(|_| !beside.http_public_reads && !beside.http_public_shared);
             let trusts_loopback = !beside.http_tokens_on_loopback
                 && http.api.into_iter().chain(private_gateway).any(|address| address.ip().is_loopback());

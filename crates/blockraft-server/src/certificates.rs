@@ -3,7 +3,7 @@
 //! Renewal needs the folder with the authority's key, but no running cluster, so expired certificates can be renewed
 //! too. A running node presents its new certificate within seconds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -18,6 +18,7 @@ use blockraft_types::{ClusterId, NodeId};
 use thiserror::Error;
 
 use crate::birth::{Birth, BirthError};
+use crate::client_records::record::{COPY, CopiedRecord, KeyRecord, decode_copy};
 use crate::data_dir::{DataDirError, NODE_CERTIFICATE, NODE_KEY, NodeFile};
 use crate::{durable_file, file_access, whereabouts};
 
@@ -150,6 +151,10 @@ impl AuthorityFolder {
         &self.authority
     }
 
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
     pub(crate) fn into_authority(self) -> Authority {
         self.authority
     }
@@ -201,7 +206,7 @@ impl AuthorityFolder {
             return Err(CertificateError::NoPredecessor);
         }
         let still = |client: &IssuedClient| client.signer == Signer::Predecessor && 0 <= client.validity.days_left();
-        let clients: Vec<_> = self.clients()?.into_iter().filter(still).map(|client| client.name).collect();
+        let clients: Vec<_> = self.unrevoked_clients()?.into_iter().filter(still).map(|client| client.name).collect();
         if clients.is_empty() { Ok(()) } else { Err(CertificateError::StillInUse { clients }) }
     }
 
@@ -261,7 +266,7 @@ impl AuthorityFolder {
     /// # Errors
     /// See [`CertificateError`].
     pub fn issue_client(&self, name: &ClientName, path: &Path) -> Result<IssuedClient, CertificateError> {
-        if self.clients()?.iter().any(|client| client.name == *name) {
+        if self.unrevoked_clients()?.iter().any(|client| client.name == *name) {
             return Err(CertificateError::NameTaken { name: name.clone() });
         }
         let cluster = self.birth.cluster;
@@ -287,10 +292,63 @@ impl AuthorityFolder {
 
     /// All clients with a certificate, sorted by name.
     ///
+    /// A member's volume also knows the clients that other members had issued when the member last ran.
+    ///
     /// # Errors
     /// The copies of the client certificates can't be read.
     pub fn clients(&self) -> Result<Vec<IssuedClient>, CertificateError> {
-        let mut newest: BTreeMap<ClientName, IssuedClient> = BTreeMap::new();
+        self.clients_by(self.copied_records()?.into_iter().map(|copied| copied.record), &BTreeSet::new())
+    }
+
+    /// The clients by their keys that aren't known to be revoked.
+    fn unrevoked_clients(&self) -> Result<Vec<IssuedClient>, CertificateError> {
+        let copied = self.copied_records()?;
+        let revoked = copied.iter().filter(|it| it.is_revoked).map(|it| it.record.key).collect();
+        self.clients_by(copied.into_iter().map(|copied| copied.record), &revoked)
+    }
+
+    /// The clients by the newest key, of this directory or of `copied`, that isn't `ignored`.
+    fn clients_by(
+        &self,
+        copied: impl Iterator<Item = KeyRecord>,
+        ignored: &BTreeSet<KeyFingerprint>,
+    ) -> Result<Vec<IssuedClient>, CertificateError> {
+        let mut records = Vec::new();
+        for path in self.certificate_files()? {
+            let Some(certificate_pem) = read_optional(&path)? else { continue };
+            let shown = Credentials { certificate_pem, key_pem: String::new(), authority_pem: String::new() };
+            // Reports a damaged file, which `records_in` would skip.
+            shown.subject()?;
+            records.extend(self.records_in(&shown.certificate_pem).map(|(_, record)| record).take(1));
+        }
+        let (mut newest, current) = (BTreeMap::<ClientName, IssuedClient>::new(), self.authority.key_fingerprint());
+        for KeyRecord { name, key, validity, issuer } in records.into_iter().chain(copied) {
+            let signer = if issuer == Some(current) { Signer::Authority } else { Signer::Predecessor };
+            let rank = |client: &IssuedClient| (client.validity.until, client.signer == Signer::Authority);
+            let found = IssuedClient { name: name.clone(), validity, signer };
+            if !ignored.contains(&key) && newest.get(&name).is_none_or(|kept| rank(kept) < rank(&found)) {
+                newest.insert(name, found);
+            }
+        }
+        Ok(newest.into_values().collect())
+    }
+
+    /// The keys that this directory has issued in its cluster, and the key of its `admin` credentials.
+    pub(crate) fn key_records(&self) -> Result<(Vec<KeyRecord>, Option<KeyFingerprint>), CertificateError> {
+        let (mut records, mut admin) = (Vec::new(), None);
+        for path in self.certificate_files()? {
+            let text = read_if_present(&path)?;
+            let ours = self.records_in(&text).filter(|(cluster, _)| *cluster == self.birth.cluster);
+            let ours: Vec<_> = ours.map(|(_, record)| record).collect();
+            // The last file is that of `admin`.
+            admin = ours.first().map(|record| record.key);
+            records.extend(ours);
+        }
+        Ok((records, admin))
+    }
+
+    /// The files in `issued/`, and then the certificate of `admin`.
+    fn certificate_files(&self) -> Result<impl Iterator<Item = PathBuf>, CertificateError> {
         let noted = self.path.join(ISSUED);
         let failed = |source| CertificateError::Io { attempt: "reading", path: noted.clone(), source };
         let files = match fs::read_dir(&noted) {
@@ -299,22 +357,22 @@ impl AuthorityFolder {
             Err(error) => return Err(failed(error)),
         };
         let certificates = files.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "pem"));
-        for path in certificates.chain([self.path.join(ADMIN_FOLDER).join(CLIENT_CERTIFICATE)]) {
-            let certificate_pem = match read_text(&path) {
-                Ok(text) => text,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                Err(source) => return Err(CertificateError::Io { attempt: "reading", path, source }),
-            };
-            let shown = Credentials { certificate_pem, key_pem: String::new(), authority_pem: String::new() };
-            let Subject::Client { name, .. } = shown.subject()? else { continue };
-            let signer = if self.authority.has_issued(&shown) { Signer::Authority } else { Signer::Predecessor };
-            let found = IssuedClient { name: name.clone(), validity: shown.validity()?, signer };
-            let kept = newest.entry(name).or_insert_with(|| found.clone());
-            if kept.validity.until < found.validity.until {
-                *kept = found;
-            }
-        }
-        Ok(newest.into_values().collect())
+        Ok(certificates.chain([self.path.join(ADMIN_FOLDER).join(CLIENT_CERTIFICATE)]))
+    }
+
+    /// The client certificates in a PEM text, each with its cluster.
+    fn records_in(&self, pem: &str) -> impl Iterator<Item = (ClusterId, KeyRecord)> {
+        held_certificates(pem).into_iter().filter_map(|held| {
+            let Subject::Client { cluster, name } = held.subject else { return None };
+            let shown = Credentials { certificate_pem: held.pem, key_pem: String::new(), authority_pem: String::new() };
+            let issuer = self.authority.has_issued(&shown).then(|| self.authority.key_fingerprint());
+            Some((cluster, KeyRecord { name, key: held.key, validity: held.validity, issuer }))
+        })
+    }
+
+    /// The records of all members, as the member of this volume last copied them.
+    pub(crate) fn copied_records(&self) -> Result<Vec<CopiedRecord>, CertificateError> {
+        Ok(decode_copy(&read_if_present(&self.path.join(ISSUED).join(COPY))?))
     }
 
     fn check_cluster(&self, path: &Path, found: ClusterId) -> Result<(), CertificateError> {
@@ -329,7 +387,7 @@ impl AuthorityFolder {
         self.path.join(ISSUED).join(format!("{name}.pem"))
     }
 
-    /// The keys of all certificates that a client got and that haven't ended, newest first.
+    /// The keys of all certificates that a client got from this directory and that haven't ended, newest first.
     ///
     /// Earlier releases kept a copy of the newest certificate only.
     ///
@@ -348,7 +406,7 @@ impl AuthorityFolder {
         Ok(keys)
     }
 
-    /// Keeps a copy of a client's certificate beside the authority's key, the only record of the issued certificates.
+    /// Keeps a copy of a client's certificate beside the authority's key, from where a member replicates its record.
     ///
     /// The newest certificate comes first. Older ones, among them `replaced`, stay until they end: somebody may have
     /// their keys.
@@ -380,9 +438,13 @@ fn read_text(path: &Path) -> io::Result<String> {
 
 /// Reads a text, which is empty without a file.
 fn read_if_present(path: &Path) -> Result<String, CertificateError> {
+    read_optional(path).map(Option::unwrap_or_default)
+}
+
+fn read_optional(path: &Path) -> Result<Option<String>, CertificateError> {
     match read_text(path) {
-        Ok(text) => Ok(text),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(source) => Err(CertificateError::Io { attempt: "reading", path: path.to_owned(), source }),
     }
 }
@@ -421,7 +483,7 @@ fn names(clients: &[ClientName]) -> String {
 pub const WARNING_DAYS: i64 = 90;
 
 /// The subfolder of the authority's folder with copies of the client certificates.
-const ISSUED: &str = "issued";
+pub(crate) const ISSUED: &str = "issued";
 
 /// The folder of the client that `init` makes.
 pub(crate) const ADMIN_FOLDER: &str = "client";

@@ -10,6 +10,7 @@
 pub(crate) mod admission;
 pub(crate) mod decision;
 pub(crate) mod inquiry;
+pub(crate) mod name_records;
 pub(crate) mod names;
 pub(crate) mod newcomer;
 pub(crate) mod plan;

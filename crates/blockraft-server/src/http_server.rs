@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
@@ -18,7 +18,6 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::formation::names::MemberNames;
 use crate::settings::Beside;
 use crate::side_threads::SideThreads;
 
@@ -28,12 +27,13 @@ pub(crate) struct Http {
     pub(crate) gateway: Option<SocketAddr>,
     pub(crate) threads: Option<SideThreads>,
     pub(crate) drain: Drain,
+    /// The members' names that the console shows.
+    pub(crate) names: watch::Sender<BTreeMap<NodeId, String>>,
 }
 
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
 pub(crate) async fn start(
     node: &Node,
-    data_dir: &Path,
     beside: &Beside,
     denylist: ActiveDenylist,
     hosts: watch::Receiver<Arc<Hosts>>,
@@ -50,28 +50,13 @@ pub(crate) async fn start(
     if api.or(gateway).is_none() {
         // The other members may still name a gateway of an earlier start. The server corrects that, and ends with the node.
         tokio::spawn(serving);
-        return Ok(Http { api, gateway, threads: None, drain });
+        return Ok(Http { api, gateway, threads: None, drain, names });
     }
     let threads = SideThreads::run(serving).context("starting the threads for HTTP")?;
-    threads.handle().spawn(name_members(node.clone(), data_dir.to_owned(), names));
     if let Some(certificate) = certificate {
         threads.handle().spawn(node.task_watch().endless("http certificate", certificate.keep()));
     }
-    Ok(Http { api, gateway, threads: Some(threads), drain })
-}
-
-/// Keeps the members' names up to date, since a replacement gives a name another id.
-async fn name_members(node: Node, data_dir: PathBuf, shown: watch::Sender<BTreeMap<NodeId, String>>) {
-    let mut memberships = node.memberships();
-    loop {
-        let (membership, data_dir) = (memberships.borrow_and_update().membership.clone(), data_dir.clone());
-        if let Ok(Ok(names)) = spawn_blocking(move || MemberNames::read(&data_dir, &membership)).await {
-            shown.send_replace(names.members().map(|(name, node)| (node, name.to_owned())).collect());
-        }
-        if memberships.changed().await.is_err() {
-            return;
-        }
-    }
+    Ok(Http { api, gateway, threads: Some(threads), drain, names })
 }
 
 /// Checks the settings for HTTP, and the files that they name.

@@ -57,6 +57,8 @@ pub mod address;
 pub mod backup;
 pub mod birth;
 pub mod certificates;
+#[doc(hidden)]
+pub mod client_records;
 pub mod cluster_settings;
 pub mod data_dir;
 pub mod http_tokens;
@@ -84,6 +86,7 @@ mod formation;
 mod http_server;
 mod location;
 mod open_files;
+mod own_references;
 mod parts;
 mod rebuild;
 mod rollback_verdict;
@@ -113,6 +116,8 @@ pub use cure::cure_for;
 pub use error::{ErrorKind, Removed, ServerError};
 pub use folders::AddError;
 pub use formation::admission::{AdmitError, Admitted, admit};
+#[doc(hidden)]
+pub use formation::name_records::recorded_names;
 #[doc(hidden)]
 pub use formation::names::MemberNames;
 pub use formation::plan::{ClusterPlan, PlanError};

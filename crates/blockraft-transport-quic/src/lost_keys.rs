@@ -45,8 +45,12 @@ impl KeyFingerprint {
     /// [`SubjectError::Malformed`]: the bytes are no certificate.
     pub fn of_certificate(shown: &CertificateDer<'_>) -> Result<Self, SubjectError> {
         let (_, parsed) = parse_x509_certificate(shown).map_err(|_| SubjectError::Malformed)?;
-        let hash = digest(&SHA256, parsed.tbs_certificate.subject_pki.raw);
-        Ok(Self(hash.as_ref().try_into().expect("SHA-256 has 32 bytes")))
+        Ok(Self::of_public_key(parsed.tbs_certificate.subject_pki.raw))
+    }
+
+    /// The fingerprint of a DER-encoded `SubjectPublicKeyInfo`.
+    pub(crate) fn of_public_key(der: &[u8]) -> Self {
+        Self(digest(&SHA256, der).as_ref().try_into().expect("SHA-256 has 32 bytes"))
     }
 }
 

@@ -7,10 +7,12 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
 use blockraft_client::reports::Asked;
+use blockraft_client::status::furthest;
 use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, Member};
 use blockraft_graph::path::{ContentPath, ParsePathError};
+use blockraft_health::Names;
 use blockraft_input::value;
-use blockraft_server::MemberNames;
+use blockraft_server::{MemberNames, recorded_names};
 use blockraft_transport_quic::Credentials;
 use blockraft_types::NodeId;
 use clap::{Args, ValueEnum};
@@ -116,15 +118,18 @@ impl ConnectionArguments {
     /// Asks all members for the names, also members that the client folder lacks.
     pub(crate) async fn names(&self) -> Result<MemberNames, Failure> {
         let client = self.connect_with(None).await?;
-        let nodes = client.status_all().await;
+        let (nodes, recorded) = tokio::join!(client.status_all(), recorded_names(&client));
         client.close().await;
-        self.names_from(&nodes).await
+        self.names_from(&nodes, &recorded).await
     }
 
-    /// Asks the members that have just answered for the names of all.
-    pub(crate) async fn names_from(&self, nodes: &[Asked]) -> Result<MemberNames, Failure> {
+    /// Asks the members that have just answered for the names of all, and fills the gaps from the `recorded` names.
+    pub(crate) async fn names_from(&self, nodes: &[Asked], recorded: &Names) -> Result<MemberNames, Failure> {
         let members = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.clone()).collect();
-        Ok(MemberNames::ask(&ClientConfig { members, ..self.config()? }).await)
+        let mut names = MemberNames::ask(&ClientConfig { members, ..self.config()? }).await;
+        let current = furthest(nodes).into_iter().flat_map(|status| &status.groups).flat_map(|group| &group.members);
+        names.complete(recorded, |node| current.clone().any(|member| member.node == node));
+        Ok(names)
     }
 
     /// Connects to `node`, or to another member if `node` doesn't answer.

@@ -98,10 +98,10 @@ impl Failure {
                 failure.hint("use --ca to name the directory that `blockraft init` created; it holds ca.key and cluster.toml")
             }
             CertificateError::NameTaken { name } => failure.hint(format!(
-                "`blockraft client renew` gives it a new certificate; if its credentials are lost, revoke its keys with `blockraft lost-key add {name}`, then remove issued/{name}.pem beside ca.key"
+                "`blockraft client renew` gives it a new certificate; if its credentials are lost, revoke its keys with `blockraft lost-key add {name}` and try again after 5 seconds; in a cluster created by `init`, also remove issued/{name}.pem beside ca.key"
             )),
             CertificateError::StillInUse { .. } => failure.hint(
-                "`blockraft client renew` gives each a new one; for unused clients, remove issued/NAME.pem beside ca.key",
+                "`blockraft client renew` gives each a new one; revoke unused clients with `blockraft lost-key add NAME` and try again after 5 seconds; in a cluster created by `init`, remove issued/NAME.pem beside ca.key instead",
             ),
             CertificateError::Issue(IssueError::Succeeding { .. }) => {
                 failure.hint("nothing was changed; see `blockraft authority retire --help`")

@@ -5,6 +5,7 @@ use std::time::Duration;
 use blockraft_client::reports::observe;
 use blockraft_client::{Client, ClientConfig};
 use blockraft_health::Verdict;
+use blockraft_server::recorded_names;
 use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
@@ -28,9 +29,10 @@ pub(crate) async fn explain(ended: Result<Exit, Failure>, output: &Output) -> Re
 async fn verdict(mut config: ClientConfig) -> Option<Verdict> {
     config.options.connect_time_max = config.options.connect_time_max.min(MEMBER_TIMEOUT);
     let client = Client::connect(config).await.ok()?;
-    let seen = observe(&client, &client.status_all().await).await;
+    let observing = async { observe(&client, &client.status_all().await).await };
+    let (seen, names) = tokio::join!(observing, recorded_names(&client));
     client.close().await;
-    Some(Verdict::of(&seen))
+    Some(Verdict::of(&seen).with_names(names))
 }
 
 fn explained(exit: Exit, failure: Option<Failure>, verdict: &Verdict) -> Failure {

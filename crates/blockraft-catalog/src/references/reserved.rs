@@ -84,6 +84,14 @@ impl Reserved {
     #[doc(hidden)]
     pub const REPLACED: &str = "blockraft/replaced";
 
+    /// The prefix of the records of issued client keys. A restore drops them, as it does revoked keys.
+    #[doc(hidden)]
+    pub const CLIENTS: &str = "blockraft/client/";
+
+    /// The prefix of the members' names. A restore drops them, because the new cluster assigns ids again.
+    #[doc(hidden)]
+    pub const MEMBER_NAMES: &str = "blockraft/member/";
+
     /// Whether a name is reserved, possibly for a kind of a later release.
     #[must_use]
     pub fn covers(name: &str) -> bool {
@@ -95,7 +103,8 @@ impl OnRestore {
     /// The prefixes of the kinds that are treated this way.
     pub fn prefixes(self) -> impl Iterator<Item = &'static str> {
         let kinds = Reserved::ALL.iter().filter(move |(_, on_restore)| *on_restore == self);
-        kinds.map(|(kind, _)| kind.prefix()).chain((self == Self::Dropped).then_some(Reserved::REPLACED))
+        let later = [Reserved::REPLACED, Reserved::CLIENTS, Reserved::MEMBER_NAMES];
+        kinds.map(|(kind, _)| kind.prefix()).chain(later.into_iter().filter(move |_| self == Self::Dropped))
     }
 }
 
@@ -108,7 +117,9 @@ mod tests {
         let all = || {
             [OnRestore::Kept, OnRestore::KeptWithTokens, OnRestore::Dropped].into_iter().flat_map(OnRestore::prefixes)
         };
-        assert!(OnRestore::Dropped.prefixes().any(|prefix| prefix == Reserved::REPLACED));
+        for dropped in [Reserved::REPLACED, Reserved::CLIENTS, Reserved::MEMBER_NAMES] {
+            assert!(OnRestore::Dropped.prefixes().any(|prefix| prefix == dropped));
+        }
         for prefix in OnRestore::Dropped.prefixes().chain(OnRestore::KeptWithTokens.prefixes()) {
             assert!(Reserved::covers(prefix));
             assert_eq!(all().filter(|other| other.starts_with(prefix)).count(), 1);

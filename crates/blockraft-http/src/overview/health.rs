@@ -1,14 +1,14 @@
 //! The cluster's health verdict and the members' reports, for the web page.
 
-use blockraft_health::{NoReport, Observations, Verdict, member_problems};
+use blockraft_health::{Names, NoReport, Observations, Verdict, member_problems};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{Connection, MemberReport};
 use serde_json::{Value, json};
 
-pub(super) fn describe(seen: &Observations) -> Value {
-    let verdict = Verdict::of(seen);
+pub(super) fn describe(seen: &Observations, names: &Names) -> Value {
+    let verdict = Verdict::of(seen).with_names(names.clone());
     let problems =
-        verdict.problems.iter().map(|it| json!({ "node": it.node.map(|node| node.0), "text": it.to_string() }));
+        verdict.problems.iter().map(|it| json!({ "node": it.node.map(|node| node.0), "text": it.describe(names) }));
     json!({
         "verdict": verdict.state.as_str(),
         "detail": verdict.detail(),

@@ -1,12 +1,13 @@
 //! The names of members that start with a secret.
 //!
 //! A member's list gives each name an address, and its configuration gives that address an id. So a name follows
-//! replacements, and one member can tell the names of all.
+//! replacements, and one member can tell the names of all. Replicated records name the members that the lists miss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use blockraft_client::ClientConfig;
+use blockraft_health::Names;
 use blockraft_transport::PeerAddress;
 use blockraft_types::{Membership, NodeId};
 use futures::future::join_all;
@@ -64,6 +65,21 @@ impl MemberNames {
         }
     }
 
+    /// Adds the `recorded` names of the members that no list names. The lists are newer, so their names keep their meaning.
+    pub fn complete(&mut self, recorded: &Names, is_member: impl Fn(NodeId) -> bool) {
+        let is_listed = |(node, name)| self.members().any(|listed| listed.0 == name || listed.1 == node);
+        let missing: Vec<_> = recorded.iter().filter(|it| is_member(it.0) && !is_listed(*it)).collect();
+        for (node, name) in missing {
+            self.0.entry(name.to_owned()).or_default().nodes.insert(node);
+        }
+    }
+
+    /// The members that have a name to themselves.
+    #[must_use]
+    pub fn unique(&self) -> Names {
+        self.members().filter_map(|(_, node)| Some((node, self.of(node)?.to_owned()))).collect()
+    }
+
     /// Each name with each member that it stands for.
     pub fn members(&self) -> impl Iterator<Item = (&str, NodeId)> {
         self.0.iter().flat_map(|(name, meanings)| meanings.nodes.iter().map(move |node| (name.as_str(), *node)))
@@ -80,5 +96,23 @@ impl MemberNames {
     pub fn addresses(&self, name: &str) -> Vec<PeerAddress> {
         let listed = self.0.get(name).into_iter().flat_map(|meanings| &meanings.addresses);
         listed.filter_map(|address| address.parse().ok()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use blockraft_types::NodeId;
+
+    use super::MemberNames;
+
+    #[test]
+    fn records_name_only_the_members_that_the_lists_miss() {
+        let mut names = MemberNames::default();
+        let listed = [("a".to_owned(), "a:1".to_owned()), ("b".to_owned(), "moved:1".to_owned())].into();
+        names.add(&listed, &[(NodeId(1), "a:1".parse().unwrap())].into());
+        let recorded = [(1, "renamed"), (2, "b"), (3, "a"), (4, "twice"), (5, "twice"), (6, "removed")];
+        let recorded = recorded.into_iter().map(|(node, name)| (NodeId(node), name.to_owned())).collect();
+        names.complete(&recorded, |node| node != NodeId(6));
+        assert_eq!(names.unique().iter().collect::<Vec<_>>(), [(NodeId(1), "a"), (NodeId(2), "b")]);
     }
 }

@@ -77,6 +77,11 @@ impl Volume {
         Ok(volume.last_plan()?.map(|plan| plan.members).unwrap_or_default())
     }
 
+    /// Whether a member has started on this volume with a member list.
+    pub(crate) fn has_plan(&self) -> bool {
+        !matches!(self.last_plan(), Ok(None))
+    }
+
     fn last_plan(&self) -> Result<Option<PlanFile>, anyhow::Error> {
         let path = self.0.join(PLAN);
         let attempt = || format!("reading {}", path.display());

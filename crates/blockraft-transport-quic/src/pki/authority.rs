@@ -10,12 +10,13 @@ use std::time::{Duration, UNIX_EPOCH};
 use blockraft_types::ClusterId;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, SanType,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, PublicKeyData, SanType,
 };
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use thiserror::Error;
 use x509_parser::parse_x509_certificate;
 
+use crate::lost_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::credentials::{Credentials, certificate, certificate_with_key};
 use crate::subject::Subject;
@@ -171,6 +172,13 @@ impl Authority {
     #[must_use]
     pub fn has_issued(&self, credentials: &Credentials) -> bool {
         self.has_signed(&credentials.certificate_pem)
+    }
+
+    /// The SHA-256 hash of the authority's public key, which tells it from its predecessors and successors.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn key_fingerprint(&self) -> KeyFingerprint {
+        KeyFingerprint::of_public_key(&self.key.subject_public_key_info())
     }
 
     /// Whether any certificate in [`certificate_pem`](Self::certificate_pem) belongs to the authority's key.

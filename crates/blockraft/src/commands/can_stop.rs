@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use blockraft_client::{CanStop, StopVerdict};
 use blockraft_health::{Problem, ProblemKind};
+use blockraft_server::recorded_names;
 use clap::Args;
 use serde_json::json;
 
@@ -29,7 +30,10 @@ pub(crate) struct CanStopArguments {
 pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Result<Exit, Failure> {
     let node = arguments.connection.id_of(&arguments.member).await?;
     let client = arguments.connection.connect().await?;
-    let CanStop { verdict, older, health, .. } = client.can_stop(node, Duration::from_secs(arguments.wait)).await;
+    let names = recorded_names(&client).await;
+    let label = names.label(node);
+    let CanStop { verdict, older, health, .. } =
+        client.can_stop_named(node, Duration::from_secs(arguments.wait), &names).await;
     client.close().await;
     let reasons = match verdict {
         StopVerdict::Yes => Vec::new(),
@@ -40,7 +44,8 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
         _ => vec!["the other voters are no majority; that takes three voters or more".to_owned()],
     };
     for other in older {
-        output.warn(format_args!("node {other} runs an older release: its disk and its copies are unknown"));
+        let other = names.label(other);
+        output.warn(format_args!("{other} runs an older release: its disk and its copies are unknown"));
     }
     let is_own = |problem: &Problem| problem.node == Some(node);
     let is_down = health.problems.iter().any(|it| is_own(it) && matches!(it.kind, ProblemKind::Down(_)));
@@ -48,13 +53,13 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
     let lines = reasons.join("\n  ");
     let (exit, text) = match reasons.is_empty() {
         true if is_impaired => {
-            (Exit::Done, format!("yes: stopping node {node} makes nothing worse, but {}", health.summary()))
+            (Exit::Done, format!("yes: stopping {label} makes nothing worse, but {}", health.summary()))
         }
-        true => (Exit::Done, format!("yes: the cluster works without node {node}")),
+        true => (Exit::Done, format!("yes: the cluster works without {label}")),
         false if is_down => {
-            (Exit::Failed, format!("no: node {node} does not respond, and the cluster may need it\n  {lines}"))
+            (Exit::Failed, format!("no: {label} does not respond, and the cluster may need it\n  {lines}"))
         }
-        false => (Exit::Failed, format!("no: keep node {node} running\n  {lines}")),
+        false => (Exit::Failed, format!("no: keep {label} running\n  {lines}")),
     };
     output.line(text, || json!({ "node": node.0, "can_stop": reasons.is_empty(), "reasons": reasons }))?;
     Ok(exit)

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use blockraft::certificates::{AuthorityFolder, IssuedClient, Signer};
+use blockraft_server::client_records::await_replication;
 use blockraft_transport_quic::ClientName;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -63,11 +64,12 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
     let (ClientCommand::Issue(IssueArguments { authority, .. })
     | ClientCommand::Renew(RenewArguments { authority, .. })
     | ClientCommand::List(ListArguments { authority })) = command;
-    let clients = AuthorityFolder::open(&authority.ca).and_then(|folder| match command {
-        ClientCommand::Issue(IssueArguments { name, out, .. }) => Ok(vec![folder.issue_client(name, out)?]),
-        ClientCommand::Renew(RenewArguments { dir, .. }) => Ok(vec![folder.renew_client(dir)?]),
+    let folder = AuthorityFolder::open(&authority.ca).map_err(|error| Failure::certificate(&error))?;
+    let clients = match command {
+        ClientCommand::Issue(IssueArguments { name, out, .. }) => folder.issue_client(name, out).map(|it| vec![it]),
+        ClientCommand::Renew(RenewArguments { dir, .. }) => folder.renew_client(dir).map(|it| vec![it]),
         ClientCommand::List(_) => folder.clients(),
-    });
+    };
     for IssuedClient { name, validity, signer } in clients.map_err(|error| Failure::certificate(&error))? {
         let days = validity.days_left();
         let (mark, signer) = match signer {
@@ -78,6 +80,12 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
             format_args!("{name}: {}{mark}", validity::in_words(days)),
             || json!({ "name": name.as_str(), "certificate_days": days, "signer": signer }),
         )?;
+        if !matches!(command, ClientCommand::List(_)) && !await_replication(&folder, &name) {
+            output.warn(
+                "only this volume has a record of the new key so far; its member replicates the record once it \
+                 runs this release and reaches a quorum",
+            );
+        }
     }
     Ok(Exit::Done)
 }
@@ -97,6 +105,10 @@ Anyone with client credentials can read, write and delete data. Only the client
 `admin`, which `init` creates, can change the membership. A running client keeps
 its old certificate until you restart it. To revoke stolen credentials, run
 `blockraft lost-key add NAME`.
+
+In a cluster created from a secret, running members share their records of
+clients within seconds, so any member's volume works for --ca. `issue` and
+`renew` wait up to 5 seconds for that, and warn if it is still pending.
 
 JSON: {\"name\", \"certificate_days\": days until the newest certificate expires
   (negative if expired), \"signer\": \"authority\", or \"predecessor\" if the previous

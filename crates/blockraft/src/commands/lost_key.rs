@@ -9,13 +9,14 @@ use blockraft::lost_keys::{LOST_KEYS, LOST_KEYS_MAX, LostKey, holder, key_of, re
 use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
 use blockraft_input::text;
+use blockraft_server::client_records::keys_to_revoke;
 use blockraft_transport_quic::{ClientName, KeyFingerprint, held_certificates};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
 use crate::typed;
 
@@ -39,7 +40,8 @@ pub(crate) struct AddArguments {
     /// Revoke the key of this certificate file, such as a node's node.pem
     #[arg(long, value_name = "FILE", conflicts_with = "whose", value_parser = typed::path())]
     certificate: Option<PathBuf>,
-    /// The CA directory that `init` created, which records the keys of each client
+    /// The CA directory that `init` created, or a member's volume. Its client keys are revoked with those that the
+    /// cluster has recorded
     #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
     ca: PathBuf,
     /// Revoke the key even if a member or this client is using it
@@ -89,9 +91,14 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     let AddArguments { whose, certificate, ca, force, connection } = arguments;
     let own = connection.credentials()?.key_fingerprint();
     let own = own.map_err(|error| Failure::failed("reading this client's certificate", &error))?;
+    let mut connected = None;
     let keys = match (whose, certificate) {
         (Some(Named::Key(key)), _) => vec![(key, String::new())],
-        (Some(Named::Client(name)), _) => keys_of_client(&ca, &name, own)?,
+        (Some(Named::Client(name)), _) => {
+            let client = connected.insert(connection.connect().await?);
+            let recorded = keys_to_revoke(client, &name).await.map_err(|error| failure(&error))?;
+            keys_of_client(&ca, &name, recorded, own, output)?
+        }
         (None, Some(file)) => keys_in(&file)?,
         (None, None) => return Err(Failure::usage("name a client, a fingerprint or a file")),
     };
@@ -100,7 +107,10 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         let hint = "get a new key with `blockraft client renew` and try again; --force revokes the key anyway";
         return Err(Failure::new(Exit::Failed, message).hint(hint));
     }
-    let client = connection.connect().await?;
+    let client = match connected {
+        Some(client) => client,
+        None => connection.connect().await?,
+    };
     if !force {
         check_members(&client, &keys).await?;
     }
@@ -127,16 +137,31 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-/// The keys that a client had, without the key of this command if the client has another one.
-fn keys_of_client(ca: &Path, name: &ClientName, own: KeyFingerprint) -> Result<Vec<(KeyFingerprint, String)>, Failure> {
-    let keys = AuthorityFolder::open(ca).and_then(|folder| folder.keys_of(name));
-    let mut keys = keys.map_err(|error| Failure::certificate(&error))?;
+/// A client's keys in `ca` and in the cluster, without the key of this command if the client has another one.
+fn keys_of_client(
+    ca: &Path,
+    name: &ClientName,
+    recorded: Vec<KeyFingerprint>,
+    own: KeyFingerprint,
+    output: &Output,
+) -> Result<Vec<(KeyFingerprint, String)>, Failure> {
+    let mut keys = match AuthorityFolder::open(ca).and_then(|folder| folder.keys_of(name)) {
+        Ok(keys) => keys,
+        Err(error) if recorded.is_empty() => return Err(Failure::certificate(&error)),
+        Err(error) => {
+            output.warn(format_args!("only the keys that the cluster has recorded are revoked: {}", causes(&error)));
+            Vec::new()
+        }
+    };
+    let others: Vec<_> = recorded.into_iter().filter(|key| !keys.contains(key)).collect();
+    keys.extend(others);
     if keys.is_empty() {
-        let message = format!("{} knows no key of a client called {name}", ca.display());
+        let message = format!("{} knows no key of a client called {name}, and neither does the cluster", ca.display());
         let hint = "see `blockraft client list`, or name the key's fingerprint or --certificate".to_owned();
         return Err(Failure::new(Exit::Failed, message).hint(hint));
     }
-    if 1 < keys.len() {
+    if 1 < keys.len() && keys.contains(&own) {
+        output.remark("the key that this command uses stays valid; to revoke it, first run `blockraft client renew`");
         keys.retain(|key| *key != own);
     }
     Ok(keys.into_iter().map(|key| (key, format!("client {name}"))).collect())
@@ -274,7 +299,8 @@ stays valid: issue a new key with `blockraft client renew` or
 
 Changing the revocation list requires the `admin` credentials. If those are
 compromised, renew them first, then run `lost-key add admin` to revoke the
-earlier keys. If the CA key (ca.key) is compromised, create a new cluster.
+earlier keys. Other members keep their current `admin` keys. If the CA key
+(ca.key) is compromised, create a new cluster.
 
 A fingerprint is the SHA-256 hash of the public key:
   openssl x509 -in node.pem -pubkey -noout | openssl pkey -pubin -outform DER | sha256sum

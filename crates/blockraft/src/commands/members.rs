@@ -15,6 +15,7 @@ use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, Member};
 use blockraft_health::member_problems;
 use blockraft_input::shown::escaped;
+use blockraft_server::recorded_names;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
@@ -219,12 +220,12 @@ fn nobody_says() -> Failure {
 
 async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
-    let nodes = client.status_all().await;
+    let (nodes, recorded) = tokio::join!(client.status_all(), recorded_names(&client));
     let status = furthest(&nodes).ok_or_else(nobody_says)?;
     // Only the leader knows the lag of each member.
     let lags = of_leader(&nodes).map_or(&[][..], |group| &group.members);
     let reached = addresses(&client, status);
-    let names = connection.names_from(&nodes).await?;
+    let names = connection.names_from(&nodes, &recorded).await?;
     for group in &status.groups {
         for member in &group.members {
             let kind = match member.kind {
@@ -239,12 +240,16 @@ async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<E
             let mark = if leads { "  leads" } else { "" };
             let lag = lags.iter().find(|lag| lag.node == member.node).and_then(|lag| lag.payload_lag_bytes);
             let lacks = lag.map_or_else(String::new, |bytes| format!("  lacks {}", size::human(bytes)));
+            let responds = nodes.iter().any(|(asked, status)| asked.node == member.node && status.is_ok());
+            // A member that is down lacks nothing until the next write.
+            let state = if responds { lacks.as_str() } else { "  unreachable" };
             let name = names.of(member.node);
             let named = name.map_or_else(String::new, |name| format!("  named {name}"));
-            output.line(format_args!("{}  {kind}  {shown}{lacks}{named}{mark}", member.node), || {
+            output.line(format_args!("{}  {kind}  {shown}{state}{named}{mark}", member.node), || {
                 let node = member.node.0;
                 let mut object =
                     json!({ "node": node, "kind": kind, "address": address, "leads": leads, "payload_lag_bytes": lag });
+                object["reachable"] = json!(responds);
                 if let Some(name) = name {
                     object["name"] = json!(name);
                 }
@@ -556,10 +561,12 @@ only for a host name). Use `save` to update other client directories.
 
 `list` shows how many bytes of blocks each member is missing, according to the
 leader. If a member needs log entries that the leader has compacted, all blocks
-count as missing, although it may have most of them.
+count as missing, although it may have most of them. A member that doesn't respond
+to this client is shown as `unreachable` instead.
 
 JSON of list: {\"node\", \"kind\": \"voter\" | \"learner\" | \"joining\" | \"leaving\",
-  \"address\", \"leads\", \"payload_lag_bytes\": null if unknown, \"name\": if any}
+  \"address\", \"leads\", \"reachable\", \"payload_lag_bytes\": null if unknown,
+  \"name\": if any}
 JSON of save: {\"node\", \"address\"}
 JSON of renew: {\"node\", \"certificate_days\": days until the certificate expires}
 JSON of transfer: {\"outcome\", \"leader\"}

@@ -10,8 +10,7 @@ use std::time::UNIX_EPOCH;
 use blockraft::certificates::WARNING_DAYS;
 use blockraft_client::unavailable::{MemberTrouble, Trouble};
 use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
-use blockraft_health::{Observations, State, Verdict, catalog_fault, catch_up};
-use blockraft_server::MemberNames;
+use blockraft_health::{Names, Observations, State, Verdict, catalog_fault, catch_up};
 use blockraft_types::{LogIndex, LostTail, NodeId};
 use blockraft_wire::client::{Connection, GroupStatus, Reserve};
 use clap::Args;
@@ -51,8 +50,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds), arguments.check).await?,
         None => (ask(&arguments.connection).await?, None),
     };
-    let Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused, bypass } = heard;
-    let mut verdict = Verdict::of(&seen);
+    let Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused, bypass, recorded } = heard;
+    let names = arguments.connection.names_from(&nodes, &recorded).await?.unique();
+    let mut verdict = Verdict::of(&seen).with_names(names.clone());
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
     if !reached && nodes.iter().any(refuses_key) {
         verdict.next_step = Some(RENEW_KEY.to_owned());
@@ -62,7 +62,6 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     }
     let commit_max = nodes.iter().filter_map(|(_, status)| Some(group(status.as_ref().ok()?)?.commit_index.0)).max();
     let commit_max = commit_max.unwrap_or(0);
-    let names = arguments.connection.names_from(&nodes).await?;
     let catalog_fault = catalog_fault(&seen);
     match output.format() {
         Format::Text => {
@@ -79,7 +78,7 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                 object["verdict_detail"] = json!(verdict.detail());
                 object["tolerates"] = json!(verdict.tolerates);
                 object["next_step"] = json!(verdict.next_step);
-                if let Some(name) = names.of(member.node) {
+                if let Some(name) = names.get(member.node) {
                     object["name"] = json!(name);
                 }
                 if let Some(days) = certificate_days.get(&member.node) {
@@ -108,7 +107,8 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         }
     }
     for (node, days) in certificate_days.iter().filter(|(_, days)| **days < WARNING_DAYS) {
-        output.remark(format_args!("node {node}: {}; see `blockraft members renew --help`", validity::in_words(*days)));
+        let node = names.label(*node);
+        output.remark(format_args!("{node}: {}; see `blockraft members renew --help`", validity::in_words(*days)));
     }
     if let Some(days) = arguments.connection.certificate_days().filter(|days| *days < WARNING_DAYS) {
         output.remark(format_args!("this client: {}; see `blockraft client renew --help`", validity::in_words(days)));
@@ -147,7 +147,7 @@ const fn refuses_key((_, status): &Asked) -> bool {
 
 fn print_table(
     nodes: &[Asked],
-    names: &MemberNames,
+    names: &Names,
     seen: &Observations,
     commit_max: u64,
     output: &mut Output,
@@ -158,7 +158,7 @@ fn print_table(
             if let Ok(other) = other
                 && other.release != status.release
             {
-                output.remark(format_args!("node {} runs another release: {}", member.node, other.release));
+                output.remark(format_args!("{} runs another release: {}", names.label(member.node), other.release));
             }
         }
     }
@@ -177,20 +177,20 @@ fn print_table(
             }
         }
     }
-    table.column("name", nodes.iter().map(|(member, _)| names.of(member.node)).collect());
+    table.column("name", nodes.iter().map(|(member, _)| names.get(member.node)).collect());
     for line in table.lines() {
         output.line(line, || Value::Null)?;
     }
     for (member, status) in nodes {
-        let node = member.node;
+        let node = names.label(member.node);
         match status {
             Err(StatusError::Unreachable(unreachable)) => {
-                output.remark(format_args!("node {node}: {}", unreachable.trouble));
+                output.remark(format_args!("{node}: {}", unreachable.trouble));
             }
             Err(_) => {}
             Ok(status) => {
-                for remark in group(status).into_iter().flat_map(remarks) {
-                    output.remark(format_args!("node {node}: {remark}"));
+                for remark in group(status).into_iter().flat_map(|group| remarks(group, names)) {
+                    output.remark(format_args!("{node}: {remark}"));
                 }
             }
         }
@@ -232,7 +232,7 @@ fn health_cells(health: Option<NodeHealth>) -> [String; 4] {
 }
 
 /// Remarks for the operator on a node, besides its row in the table.
-fn remarks(group: &GroupStatus) -> Vec<String> {
+fn remarks(group: &GroupStatus, names: &Names) -> Vec<String> {
     let lost = group.lost_tail.map(|LostTail { term, index }| {
         format!(
             "its log lost its end, which had reached entry {index} or further, in term {term} at the latest: it gives no \
@@ -242,7 +242,7 @@ fn remarks(group: &GroupStatus) -> Vec<String> {
     let short = match &group.reserve {
         Some(Reserve::Short { far }) => Some(format!(
             "writes will stall if another voter fails, because these members are down or behind: {}",
-            far.iter().map(|node| lacking(group, *node)).collect::<Vec<_>>().join(", ")
+            far.iter().map(|node| lacking(group, *node, names)).collect::<Vec<_>>().join(", ")
         )),
         Some(Reserve::Impossible | Reserve::Enough) | None => None,
     };
@@ -250,12 +250,13 @@ fn remarks(group: &GroupStatus) -> Vec<String> {
 }
 
 /// Describes how far a member is behind its leader.
-fn lacking(group: &GroupStatus, node: NodeId) -> String {
-    let Some(member) = group.members.iter().find(|member| member.node == node) else { return format!("node {node}") };
+fn lacking(group: &GroupStatus, node: NodeId, names: &Names) -> String {
+    let label = names.label(node);
+    let Some(member) = group.members.iter().find(|member| member.node == node) else { return label };
     let matched = member.match_index.unwrap_or(LogIndex::ZERO);
     let entries = group.log_last.index.0.saturating_sub(matched.0);
     let bytes = member.payload_lag_bytes.map_or("an unknown amount".to_owned(), size::human);
-    format!("node {node} (lacks {entries} entries, {bytes} at most)")
+    format!("{label} (lacks {entries} entries, {bytes} at most)")
 }
 
 /// The voters far behind the leader if too few others are close, or `None` if the node can't tell.

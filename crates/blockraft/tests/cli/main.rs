@@ -39,6 +39,7 @@ mod lifetimes;
 mod lost_keys;
 mod lost_objects;
 mod manual;
+mod member_records;
 mod members;
 mod migration;
 mod nodes;

@@ -6,8 +6,9 @@ use std::time::Duration;
 use blockraft_client::reports::observe;
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, BucketStatus, Client, GraphError, PutTimes};
-use blockraft_health::Observations;
+use blockraft_health::{Names, Observations};
 use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused, token_bypass};
+use blockraft_server::recorded_names;
 use blockraft_types::NodeId;
 use futures::future::join_all;
 use tokio::time::timeout;
@@ -34,6 +35,7 @@ pub(crate) struct Heard {
     pub(crate) is_expiry_paused: bool,
     /// The warning about members that require no token on loopback, although there are tenants.
     pub(crate) bypass: Option<String>,
+    pub(crate) recorded: Names,
 }
 
 pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failure> {
@@ -48,10 +50,11 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
     let seen = observe(&client, &nodes).await;
     update_statuses(&mut nodes, &seen);
-    let (compared, paused, bypass) = tokio::join!(
+    let (compared, paused, bypass, recorded) = tokio::join!(
         timeout(COMPARISON_TIME_MAX, differences(&client, &nodes)),
         timeout(COMPARISON_TIME_MAX, is_pin_expiry_paused(&client)),
-        timeout(COMPARISON_TIME_MAX, token_bypass(&client, &nodes))
+        timeout(COMPARISON_TIME_MAX, token_bypass(&client, &nodes)),
+        recorded_names(&client)
     );
     let bypass = bypass.ok().and_then(Result::ok).flatten();
     let is_expiry_paused = matches!(paused, Ok(Ok(true)));
@@ -62,7 +65,7 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
         Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
     };
     client.close().await;
-    Ok(Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused, bypass })
+    Ok(Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused, bypass, recorded })
 }
 
 /// Replaces each status with the later one in the node's report, so that the table agrees with the verdict.

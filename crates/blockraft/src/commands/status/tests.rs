@@ -1,4 +1,5 @@
 use blockraft_client::{Member, NodeStatus};
+use blockraft_health::Names;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
 use blockraft_wire::client::{Connection, GroupStatus, MemberKind, MemberStatus, Reserve};
 use serde_json::json;
@@ -31,9 +32,9 @@ fn node(group: GroupStatus) -> NodeStatus {
 #[test]
 fn a_node_that_lost_the_end_of_its_log_is_said_to_give_no_vote() {
     let well = follower();
-    assert_eq!(remarks(&well), [""; 0]);
+    assert_eq!(remarks(&well, &Names::default()), [""; 0]);
     let lost = GroupStatus { lost_tail: Some(LostTail { term: Term(4), index: LogIndex(37) }), ..follower() };
-    let said = remarks(&lost);
+    let said = remarks(&lost, &Names::default());
     assert!(said[0].contains("gives no vote") && said[0].contains("entry 37"), "{said:?}");
 
     let member = Member { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap() };
@@ -52,10 +53,10 @@ fn a_leader_with_too_few_voters_close_says_who_lacks_how_much() {
         payload_lag_bytes: Some(5 << 30),
     };
     let leader = |reserve| GroupStatus { reserve, members: vec![member], ..follower() };
-    let said = remarks(&leader(Some(Reserve::Short { far: vec![NodeId(3)] })));
+    let said = remarks(&leader(Some(Reserve::Short { far: vec![NodeId(3)] })), &Names::default());
     assert!(said[0].ends_with("node 3 (lacks 20 entries, 5.0 GiB at most)"), "{said:?}");
     for fine in [None, Some(Reserve::Enough), Some(Reserve::Impossible)] {
-        assert_eq!(remarks(&leader(fine)), [""; 0]);
+        assert_eq!(remarks(&leader(fine), &Names::default()), [""; 0]);
     }
 
     let node_1 = Member { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap() };

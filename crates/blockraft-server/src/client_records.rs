@@ -1,0 +1,69 @@
+//! Replicates the records of issued client keys, so that any member can list a client and revoke it by name.
+//!
+//! Commands write certificates to `issued/` on a volume, without the cluster. The volume's member creates a reference
+//! for each of their keys, and keeps a copy of all members' records in `issued/` for those commands.
+//!
+//! ```text
+//! blockraft/client/key/NAME/FINGERPRINT    the key's validity and issuer
+//! blockraft/client/member/ID               the fingerprint of the `admin` key that the member's volume holds now
+//! ```
+//!
+//! Older releases store these references without reading them. A restore drops them, since it creates a new CA.
+
+pub(crate) mod record;
+pub(crate) mod replicate;
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::Instant;
+
+use blockraft_client::{Client, Consistency, GraphError};
+use blockraft_transport_quic::{ClientName, KeyFingerprint};
+
+use crate::certificates::AuthorityFolder;
+use crate::client_records::record::{ADMIN, IN_USE, KEYS, KeyRecord};
+use crate::formation::volume::Volume;
+use crate::own_references::list_through;
+
+/// The unexpired keys that any member has issued under `name`, except the `admin` keys that members' volumes hold now.
+///
+/// # Errors
+/// The cluster has no quorum, or can't be reached.
+pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<KeyFingerprint>, GraphError> {
+    let listing = list_through(client, &format!("{KEYS}{name}/"), Consistency::Linearizable).await?;
+    // Read second: a member marks its key as in use before it records the key.
+    let in_use = list_through(client, IN_USE, Consistency::Linearizable).await?;
+    let in_use: BTreeSet<_> =
+        in_use.values().filter_map(|it| it.record().ok().map(KeyFingerprint::from_bytes)).collect();
+    let records = listing.iter().filter_map(|(key, target)| KeyRecord::of_reference(&format!("{name}/{key}"), target));
+    Ok(records.filter(|it| 0 <= it.validity.days_left() && !in_use.contains(&it.key)).map(|it| it.key).collect())
+}
+
+/// Blocks for a few seconds at most, until the cluster has recorded the newest key of a client of `folder`.
+///
+/// Returns false if that is still pending. There is nothing to wait for unless `folder` is a member's volume.
+#[must_use]
+pub fn await_replication(folder: &AuthorityFolder, name: &ClientName) -> bool {
+    if name.as_str() == ADMIN || !Volume::at(folder.path()).has_plan() {
+        return true;
+    }
+    let (newest, begun) = (folder.keys_of(name).ok().and_then(|keys| keys.first().copied()), Instant::now());
+    while !folder.copied_records().is_ok_and(|copied| copied.iter().any(|it| Some(it.record.key) == newest)) {
+        if REPLICATION_TIMEOUT <= begun.elapsed() {
+            return false;
+        }
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "another process writes the file, and the caller has no runtime"
+        )]
+        thread::sleep(POLL_INTERVAL);
+    }
+    true
+}
+
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+#[cfg(test)]
+mod tests;

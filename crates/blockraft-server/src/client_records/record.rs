@@ -1,0 +1,93 @@
+//! The record of one client key, as a reference and as a line of the copy on a volume.
+
+use core::fmt::Write;
+use core::time::Duration;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use blockraft_catalog::Target;
+use blockraft_catalog::settings_records::cid_of;
+use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::{ClientName, KeyFingerprint};
+
+/// A key that was issued to a client. It holds nothing secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct KeyRecord {
+    pub(crate) name: ClientName,
+    pub(crate) key: KeyFingerprint,
+    pub(crate) validity: Validity,
+    /// The key of the CA that signed the certificate; `None` for a CA that was already replaced when this was recorded.
+    pub(crate) issuer: Option<KeyFingerprint>,
+}
+
+/// A record in the copy on a volume.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CopiedRecord {
+    pub(crate) record: KeyRecord,
+    pub(crate) is_revoked: bool,
+}
+
+/// The start and the end of the validity in seconds since 1970, and the issuer.
+type Stored = (u64, u64, Option<[u8; 32]>);
+
+impl KeyRecord {
+    pub(crate) fn is_admin(&self) -> bool {
+        self.name.as_str() == ADMIN
+    }
+
+    /// The reference's name after [`KEYS`], and its target.
+    pub(crate) fn to_reference(&self) -> (String, Target) {
+        let Validity { from, until } = self.validity;
+        let stored: Stored = (seconds(from), seconds(until), self.issuer.map(|issuer| *issuer.as_bytes()));
+        (format!("{}/{}", self.name, self.key), Target(cid_of(&stored)))
+    }
+
+    pub(crate) fn of_reference(name: &str, target: &Target) -> Option<Self> {
+        let ((name, key), (from, until, issuer)) = (name.split_once('/')?, target.record::<Stored>().ok()?);
+        Self::parse(name, key, (from, until), issuer.map(KeyFingerprint::from_bytes))
+    }
+
+    fn parse(name: &str, key: &str, (from, until): (u64, u64), issuer: Option<KeyFingerprint>) -> Option<Self> {
+        let time = |seconds| UNIX_EPOCH.checked_add(Duration::from_secs(seconds));
+        let validity = Validity { from: time(from)?, until: time(until)? };
+        Some(Self { name: name.parse().ok()?, key: key.parse().ok()?, validity, issuer })
+    }
+}
+
+pub(crate) fn encode_copy(records: &[CopiedRecord]) -> String {
+    let mut text = format!("{FIRST_LINE}\n");
+    for CopiedRecord { record: KeyRecord { name, key, validity, issuer }, is_revoked } in records {
+        let (from, until) = (seconds(validity.from), seconds(validity.until));
+        let issuer = issuer.map_or_else(|| "-".to_owned(), |issuer| issuer.to_string());
+        let state = if *is_revoked { "revoked" } else { "accepted" };
+        writeln!(text, "{name} {key} {from} {until} {issuer} {state}").expect("memory takes all text");
+    }
+    text
+}
+
+/// Skips damaged lines, which the running member writes again.
+pub(crate) fn decode_copy(text: &str) -> Vec<CopiedRecord> {
+    let decode = |line: &str| {
+        let [name, key, from, until, issuer, state] = line.split(' ').collect::<Vec<_>>().try_into().ok()?;
+        let record = KeyRecord::parse(name, key, (from.parse().ok()?, until.parse().ok()?), issuer.parse().ok())?;
+        Some(CopiedRecord { record, is_revoked: state == "revoked" })
+    };
+    text.lines().filter_map(decode).collect()
+}
+
+fn seconds(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
+}
+
+/// The client of which each volume has its own credentials.
+pub(crate) const ADMIN: &str = "admin";
+
+/// `NAME/FINGERPRINT` follows.
+pub(crate) const KEYS: &str = "blockraft/client/key/";
+
+/// A member's id follows.
+pub(crate) const IN_USE: &str = "blockraft/client/member/";
+
+/// The copy's name in `issued/`. Older releases read only the `.pem` files there.
+pub(crate) const COPY: &str = "cluster.txt";
+
+const FIRST_LINE: &str = "# blockraft client keys 1";

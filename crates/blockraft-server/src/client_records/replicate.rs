@@ -1,0 +1,204 @@
+//! The background task that takes a volume's client records to the cluster, and the cluster's to the volume.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use anyhow::Context;
+use blockraft_catalog::Target;
+use blockraft_node::{Consistency, Node};
+use blockraft_transport_quic::KeyFingerprint;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+use tracing::{debug, warn};
+
+use crate::certificates::{ADMIN_FOLDER, AuthorityFolder, ISSUED};
+use crate::client_records::record::{COPY, CopiedRecord, IN_USE, KEYS, KeyRecord, encode_copy};
+use crate::lost_keys::LOST_KEYS;
+use crate::own_references::{self, Listing};
+use crate::{durable_file, file_access};
+
+/// Runs until the node stops. Writes nothing while the volume and the cluster agree.
+pub(crate) async fn run(node: Node, volume: PathBuf) {
+    let mut task = Task { node, volume, scan: None, copied: None, is_caught_up: false, warned: None };
+    loop {
+        let pause = match Box::pin(task.step()).await {
+            // A command may be waiting for its record to appear in the copy.
+            Ok(changes) if 0 < changes => INTERVAL / 10,
+            Ok(_) => INTERVAL,
+            Err(error) => {
+                debug!(%error, "client_records_postponed");
+                INTERVAL
+            }
+        };
+        sleep(pause).await;
+    }
+}
+
+struct Task {
+    node: Node,
+    volume: PathBuf,
+    scan: Option<Scan>,
+    /// The records in the volume's copy, if this task has checked it since the last scan.
+    copied: Option<Vec<CopiedRecord>>,
+    is_caught_up: bool,
+    warned: Option<Instant>,
+}
+
+/// What the volume held when it was last read.
+struct Scan {
+    at: Instant,
+    modified: [Option<SystemTime>; 2],
+    records: Vec<KeyRecord>,
+    admin: Option<KeyFingerprint>,
+}
+
+impl Task {
+    /// Returns the number of changed records.
+    async fn step(&mut self) -> Result<usize, anyhow::Error> {
+        if self.node.current_leader().is_none() {
+            return Ok(0);
+        }
+        // After a start, the catalog may be older than the volume's copy.
+        let consistency = if self.is_caught_up { Consistency::Local } else { Consistency::Linearizable };
+        let listing = own_references::list(&self.node, KEYS, consistency).await?;
+        self.is_caught_up = true;
+        let revoked = own_references::list(&self.node, LOST_KEYS, Consistency::Local).await?;
+        // Each direction works even if the other fails.
+        for result in [self.scan().await, self.copy(&listing, &revoked).await] {
+            if let Err(error) = result {
+                self.warn(&format!("{error:#}"));
+            }
+        }
+        self.publish(&listing).await
+    }
+
+    /// Reads the volume again if a file was replaced, which changes its directory.
+    async fn scan(&mut self) -> Result<(), anyhow::Error> {
+        // Some file systems have coarse times, and miss a second change.
+        let last = self.scan.as_ref().filter(|scan| scan.at.elapsed() < RESCAN_INTERVAL).map(|scan| scan.modified);
+        let volume = self.volume.clone();
+        let read = move || {
+            let modified = [ISSUED, ADMIN_FOLDER].map(|name| fs::metadata(volume.join(name)).ok()?.modified().ok());
+            if last == Some(modified) {
+                return Ok(None);
+            }
+            let (records, admin) = AuthorityFolder::open(&volume)?.key_records()?;
+            Ok::<_, anyhow::Error>(Some(Scan { at: Instant::now(), modified, records, admin }))
+        };
+        if let Some(scan) = spawn_blocking(read).await?? {
+            (self.scan, self.copied) = (Some(scan), None);
+        }
+        Ok(())
+    }
+
+    async fn copy(&mut self, listing: &Listing, revoked: &Listing) -> Result<(), anyhow::Error> {
+        let records = listing.iter().filter_map(|(name, target)| KeyRecord::of_reference(name, target));
+        // Each volume has its own `admin` credentials, which the others' must not hide in `client list`.
+        let records: Vec<_> = records
+            .filter(|record| !record.is_admin())
+            .map(|record| CopiedRecord { is_revoked: revoked.contains_key(&record.key.to_string()), record })
+            .collect();
+        if self.copied.as_ref() != Some(&records) {
+            let volume = self.volume.clone();
+            self.copied = Some(spawn_blocking(move || write_copy(&volume, &records).map(|()| records)).await??);
+        }
+        Ok(())
+    }
+
+    async fn publish(&mut self, listing: &Listing) -> Result<usize, anyhow::Error> {
+        let (node, Some(scan)) = (&self.node, &self.scan) else { return Ok(0) };
+        let in_use = own_references::list(node, IN_USE, Consistency::Local).await?;
+        let admin = scan.admin.map(|key| Target::of_record(key.as_bytes())).transpose()?;
+        own_references::set(node, IN_USE, &in_use, &node.status().node().to_string(), admin).await?;
+        own_references::delete_those_of_removed(node, IN_USE, &in_use).await?;
+
+        let now = UNIX_EPOCH + Duration::from_millis(node.cluster_time().now());
+        // A renewal writes `issued/` before the credentials, so a new `admin` key may not look in use yet.
+        let own = scan.records.iter().filter(|record| !record.is_admin() || INTERVAL <= scan.at.elapsed());
+        let Changes { changes, left_out } = changes(own, listing, now, RECORDS_MAX);
+        let count = changes.len();
+        for (name, target) in changes {
+            own_references::set(node, KEYS, listing, &name, target).await?;
+        }
+        if 0 < left_out {
+            self.warn(&format!("the cluster records {RECORDS_MAX} client keys, and has no space for {left_out} more"));
+        }
+        Ok(count)
+    }
+
+    fn warn(&mut self, error: &str) {
+        if self.warned.is_none_or(|warned| WARNING_INTERVAL <= warned.elapsed()) {
+            self.warned = Some(Instant::now());
+            warn!(error, "client_records_not_replicated");
+        }
+    }
+}
+
+/// The next changes of references, in order.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Changes {
+    pub(super) changes: Vec<(String, Option<Target>)>,
+    /// The keys for which the cluster has no space.
+    pub(super) left_out: usize,
+}
+
+/// Adds the unexpired records that the cluster lacks.
+///
+/// An expired record is deleted only to make space, so that a wrong clock can't empty the list.
+pub(super) fn changes<'a>(
+    own: impl IntoIterator<Item = &'a KeyRecord>,
+    listing: &Listing,
+    now: SystemTime,
+    records_max: usize,
+) -> Changes {
+    let mut expired = listing
+        .iter()
+        .filter(|(name, target)| KeyRecord::of_reference(name, target).is_some_and(|it| it.validity.until < now));
+    let unexpired = own.into_iter().filter(|record| now <= record.validity.until).map(KeyRecord::to_reference);
+    let (mut next, mut added) = (Changes::default(), BTreeSet::new());
+    for (name, target) in unexpired.filter(|(name, _)| !listing.contains_key(name)) {
+        if ADDITIONS_MAX <= added.len() {
+            break;
+        }
+        if added.contains(&name) {
+            continue;
+        }
+        if records_max <= listing.len() + added.len() {
+            let Some((old, _)) = expired.next() else {
+                next.left_out += 1;
+                continue;
+            };
+            next.changes.push((old.clone(), None));
+        }
+        added.insert(name.clone());
+        next.changes.push((name, Some(target)));
+    }
+    next
+}
+
+fn write_copy(volume: &Path, records: &[CopiedRecord]) -> Result<(), anyhow::Error> {
+    let (path, text) = (volume.join(ISSUED).join(COPY), encode_copy(records));
+    let is_current = match fs::read(&path) {
+        Ok(bytes) => bytes == text.as_bytes(),
+        Err(error) => error.kind() == std::io::ErrorKind::NotFound && records.is_empty(),
+    };
+    if is_current {
+        return Ok(());
+    }
+    file_access::create_subdirectory(volume, ISSUED)
+        .and_then(|()| durable_file::replace(&path, text.as_bytes()))
+        .with_context(|| format!("writing {}", path.display()))
+}
+
+/// The most client keys that a cluster records, which is also the most that it can revoke.
+const RECORDS_MAX: usize = crate::lost_keys::LOST_KEYS_MAX;
+
+/// The most records that a member adds before it counts again, and so the most by which it can exceed the limit.
+const ADDITIONS_MAX: usize = 100;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+const RESCAN_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_secs(600);

@@ -1,0 +1,77 @@
+//! Lists and changes the reserved references below one prefix, on a node or through a client.
+
+use std::collections::BTreeMap;
+
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_client::{Client, GraphError};
+use blockraft_node::{Consistency, Node, ReadError, ReferenceError};
+use blockraft_types::NodeId;
+
+/// The targets of references, by their names without the prefix.
+pub(crate) type Listing = BTreeMap<String, Target>;
+
+pub(crate) async fn list(node: &Node, prefix: &str, consistency: Consistency) -> Result<Listing, ReadError> {
+    let (mut listing, mut after) = (Listing::new(), None);
+    loop {
+        let page = node.references(prefix.to_owned(), after, usize::MAX, consistency).await?.value;
+        for (name, reference) in page.references {
+            listing.extend(name.as_str().strip_prefix(prefix).map(|key| (key.to_owned(), reference.target)));
+        }
+        after = page.next;
+        if after.is_none() || LISTED_MAX <= listing.len() {
+            return Ok(listing);
+        }
+    }
+}
+
+pub(crate) async fn list_through(
+    client: &Client,
+    prefix: &str,
+    consistency: blockraft_client::Consistency,
+) -> Result<Listing, GraphError> {
+    let (mut listing, mut after) = (Listing::new(), None);
+    loop {
+        let page = client.references(prefix, after.as_deref(), u32::MAX, consistency).await?;
+        for listed in page.references {
+            listing.extend(listed.name.strip_prefix(prefix).map(|key| (key.to_owned(), Target(listed.current.target))));
+        }
+        after = page.next;
+        if after.is_none() || LISTED_MAX <= listing.len() {
+            return Ok(listing);
+        }
+    }
+}
+
+/// Sets or deletes a reference, unless it already has that target or has changed since `listing` was read.
+pub(crate) async fn set(
+    node: &Node,
+    prefix: &str,
+    listing: &Listing,
+    key: &str,
+    target: Option<Target>,
+) -> Result<(), anyhow::Error> {
+    let expected = listing.get(key).cloned();
+    if expected == target {
+        return Ok(());
+    }
+    let name = Label::new(format!("{prefix}{key}"))?;
+    match node.change_reference(ReferenceChange { name, expected, target }).await {
+        Ok(_) | Err(ReferenceError::Differs { .. }) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// On the leader, deletes the references that are named after the id of a removed member.
+pub(crate) async fn delete_those_of_removed(node: &Node, prefix: &str, listing: &Listing) -> Result<(), anyhow::Error> {
+    let membership = node.memberships().borrow().membership.clone();
+    let is_removed = |id| membership.incarnation(id).is_none() && Some(id) <= membership.removed_through;
+    for key in listing.keys() {
+        if node.is_leader() && key.parse().is_ok_and(|id| is_removed(NodeId(id))) {
+            set(node, prefix, listing, key, None).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Twice the limit of the largest kind, which members that write at the same time can exceed slightly.
+const LISTED_MAX: usize = 20_000;
