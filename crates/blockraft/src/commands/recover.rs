@@ -129,6 +129,7 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
 }
 
 async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut Output) -> Result<Exit, Failure> {
+    let failed = |error: anyhow::Error| Failure::failed(format_args!("recovering {}", path.display()), error.as_ref());
     let mut names = MemberNames::default();
     if lost.iter().any(|member| matches!(member, IdOrName::Name(_))) {
         let Survey { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
@@ -141,11 +142,16 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
         };
         let is_alone = membership.members().map(|(node, _)| node).eq([remnant.node]);
         if is_alone && remnant.lost_tail.is_none() && lost.iter().all(is_gone) {
+            // An earlier run may have been interrupted before its last steps, such as lifting the fence.
+            let removed: BTreeSet<_> =
+                (1..membership.next_id().0).map(NodeId).filter(|it| membership.is_removed(*it)).collect();
+            if !removed.is_empty() {
+                recover(path, &removed).await.map_err(failed)?;
+            }
             return already_so(remnant.node, output);
         }
     }
     let mut lost = lost.iter().map(|member| member.among(&names)).collect::<Result<BTreeSet<_>, _>>()?;
-    let failed = |error: anyhow::Error| Failure::failed(format_args!("recovering {}", path.display()), error.as_ref());
     if is_snapshot {
         let Survey { remnant, .. } = survey(path).map_err(failed)?;
         if 1 < remnant.membership().members().count() {

@@ -183,7 +183,11 @@ fn a_name_follows_a_replacement_and_stands_for_a_member_that_is_down() {
     let refused = deployment.exec(0, &recover("node-2,node-4"));
     assert!(refused.code == 2 && refused.stderr.contains("node-2 is node 4"), "{}", refused.stderr);
     assert_eq!(deployment.done(0, &recover("node-2,3"))[0]["outcome"], "recovered");
+    // As if the recovery had been interrupted before its last step.
+    let fence = data_dir_in(&deployment.volume(0)).unwrap().join("fenced");
+    fs::write(&fence, "v1 reported by node 4\n").unwrap();
     assert_eq!(deployment.done(0, &recover("node-2,3"))[0]["outcome"], "already so");
+    assert!(!fence.exists());
     assert_ne!(deployment.exec(0, &recover("node-1")).code, 0);
 }
 
