@@ -74,7 +74,10 @@ impl KnownMembers {
             let verdict = if is_led { None } else { self.judge_removal(&removed_by) };
             stranded_since = verdict.map(|_| stranded_since.unwrap_or_else(Instant::now));
             let has_waited = stranded_since.is_some_and(|since| LEADERLESS <= since.elapsed());
-            if let Some(verdict) = verdict.filter(|verdict| has_waited || matches!(verdict, Disowned::Removed { .. })) {
+            // A supervisor may restart a node that stops, and the new process would know nothing of the fence.
+            let may_stop = !self.fence.get().is_some_and(|fence| fence.is_only_in_memory());
+            let is_due = |verdict: &Disowned| may_stop && (has_waited || matches!(verdict, Disowned::Removed { .. }));
+            if let Some(verdict) = verdict.filter(is_due) {
                 return verdict;
             }
             let next_check =

@@ -15,9 +15,11 @@
 //! - A report to a new member whose log hasn't reached its own addition. The voters that it knows may have left long ago.
 //!
 //! If at least half of the voters that the node knows report the removal, `blockraft serve` exits with code 6. If fewer do,
-//! and for 15 seconds the node reaches no majority among the others, it exits with code 1.
+//! and for 15 seconds the node reaches no majority among the others, it exits with code 1. It never exits before the fence is stored.
 
 use core::fmt;
+use core::future::pending;
+use core::pin::pin;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -28,7 +30,7 @@ use blockraft_transport::Transport;
 use blockraft_types::{Membership, NodeId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use crate::fence_file;
@@ -121,15 +123,33 @@ impl RemovalFence {
         let _never_closed = changes.wait_for(|by| by.is_some() == is_up).await.is_ok();
     }
 
-    /// Follows the configuration, until the driver stops.
+    /// Follows the configuration, and repeats a failed write of the fence, until the driver stops.
     pub async fn maintain(&self, mut memberships: watch::Receiver<InForce>) {
+        // The reporter may be down by the time that the disk works again.
+        let mut retries = pin!(async {
+            self.until(true).await;
+            while self.is_only_in_memory() {
+                sleep(RETRY_INTERVAL).await;
+                self.store();
+            }
+            pending::<()>().await;
+        });
         loop {
             let in_force = memberships.borrow_and_update().membership.clone();
             self.state.lock().in_force = in_force;
-            if memberships.changed().await.is_err() {
-                return;
+            tokio::select! {
+                biased;
+                changed = memberships.changed() => if changed.is_err() {
+                    return;
+                },
+                () = &mut retries => {}
             }
         }
+    }
+
+    /// Whether a restart would lift the fence, because no write has succeeded yet.
+    pub(crate) fn is_only_in_memory(&self) -> bool {
+        self.is_up() && self.unwritten.lock().is_some()
     }
 
     /// The removed nodes that still run: they keep dialling this node, which refuses them.
@@ -160,7 +180,7 @@ impl RemovalFence {
         })
     }
 
-    /// Writes a fence that is up and not yet stored. After a failure, every refused dial leads to another attempt.
+    /// Writes a fence that is up and not yet stored.
     fn store(&self) {
         let mut unwritten = self.unwritten.lock();
         let (Some(by), Some(file)) = (self.superseded_by(), unwritten.as_mut()) else { return };
@@ -174,6 +194,8 @@ impl RemovalFence {
         }
     }
 }
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Several times the usual pause between two dials, but short, since the cluster counts as degraded for this long.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(8);

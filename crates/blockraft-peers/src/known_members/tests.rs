@@ -170,6 +170,21 @@ async fn a_fenced_node_keeps_running_only_while_it_reaches_a_quorum() {
     assert_eq!(ended_by(&known, &roles, &refusers).await, Some((Disowned::PerhapsRemoved { by: NodeId(1) }, 15)));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_removed_node_keeps_running_until_its_fence_is_stored() {
+    let (known, roles) = third(None);
+    let transport: Arc<dyn Transport> = Arc::new(Network::new().endpoint(peer(3, 3)));
+    let fence = Arc::new(RemovalFence::new(NodeId(3), known.known.read().in_force.clone(), &transport));
+    let (has_space, disk) = watch::channel(false);
+    fence.restore(None, move |_| if *disk.borrow() { Ok(()) } else { Err(std::io::ErrorKind::StorageFull.into()) });
+    known.report_removals_to(&fence);
+
+    let refusers = [1, 2].map(|node| (node, IdentityRefusal::Removed));
+    assert_eq!(ended_by(&known, &roles, &refusers).await, None);
+    has_space.send_replace(true);
+    assert!(matches!(ended_by(&known, &roles, &refusers).await, Some((Disowned::Removed { .. }, _))));
+}
+
 #[test]
 fn another_data_directory_with_the_id_of_a_voter_reports_no_removal() {
     let (known, _) = third(None);

@@ -87,3 +87,19 @@ async fn reports_write_the_fence_until_it_is_stored_and_a_restart_restores_it() 
     assert_eq!(restarted.superseded_by(), Some(NodeId(1)));
     restarted.report(NodeId(2));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_write_is_repeated_without_another_report_until_it_succeeds() {
+    let ((fence, _driver), attempts) = (fence_of(3), Arc::new(Mutex::new(0)));
+    let counted = Arc::clone(&attempts);
+    fence.restore(None, move |_| {
+        *counted.lock() += 1;
+        if *counted.lock() < 5 { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+    });
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!((*attempts.lock(), fence.is_only_in_memory()), (0, false));
+    fence.report(NodeId(1));
+    assert!(fence.is_only_in_memory());
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!((*attempts.lock(), fence.is_only_in_memory()), (5, false));
+}
