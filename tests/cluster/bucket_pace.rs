@@ -11,6 +11,7 @@ use blockraft_wire::client::{DumpAnswer, DumpOperation};
 use tokio::time::timeout;
 
 use crate::bucket::cold;
+use crate::snapshots::forgetful;
 
 #[tokio::test(crate = "virtual_time")]
 async fn puts_at_a_follower_wait_for_a_slow_pack_until_it_arrives_or_fails() {
@@ -46,6 +47,27 @@ async fn a_member_without_a_bound_fetches_all_packs_that_it_can_read() {
     until(node, "all blocks are back", |status| status.lacking_bytes == Some(0)).await;
     cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
     read_all(node, 0..100).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_member_does_not_report_a_count_of_its_missing_copies_from_before_a_snapshot() {
+    let cluster = cold(Cluster::start_tuned(3, forgetful).await, 0).await;
+    cluster.bucket.tune(cluster.running(), |policy| policy.local_bytes = None);
+    let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let node = cluster.node(follower);
+    until(node, "the first count", |status| status.lacking_bytes == Some(0)).await;
+    cluster.isolate(follower);
+    cluster.bucket.set([follower], Some(Fault::ExpiredKey));
+    put_all(leader, 0..60).await;
+    until(leader, "all is packed", |status| status.cold_blocks == 60).await;
+
+    cluster.rejoin(follower);
+    let installed = until(node, "the snapshot is installed", |status| status.cold_blocks == 60).await;
+    assert_ne!(installed.lacking_bytes, Some(0));
+    until(node, "the next count", |status| Some(0) < status.lacking_bytes).await;
+    cluster.bucket.set([follower], None);
+    until(node, "the blocks are fetched", |status| status.lacking_bytes == Some(0)).await;
     cluster.stop().await;
 }
 

@@ -329,6 +329,13 @@ impl<T: Table> CatalogReader<T> {
         self.shared.underflows()
     }
 
+    /// How many snapshots were installed since the catalog was opened. It rises before [`state`](Self::state) shows one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn installed_snapshots(&self) -> u64 {
+        self.shared.installs()
+    }
+
     /// Sets the function that the apply calls right after an entry that begins an [audit](crate::audit), before
     /// [`state`](Self::state) shows the entry. An [export](Self::export) begun during the call is of that entry.
     ///

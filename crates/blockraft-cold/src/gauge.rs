@@ -26,6 +26,8 @@ pub struct Gauge {
     moved_at: AtomicU64,
     has_failed: AtomicBool,
     pub(crate) lacking_bytes: Mutex<Option<u64>>,
+    /// The catalog's installed snapshots when that count began. Set after the count.
+    pub(crate) counted_snapshots: AtomicU64,
     pub(crate) oldest_check: Mutex<Option<u64>>,
     pub(crate) heat: Mutex<Heat>,
     pub(crate) offers: Offers,
@@ -68,6 +70,15 @@ impl Gauge {
     #[must_use]
     pub fn lacking_bytes(&self) -> Option<u64> {
         *self.lacking_bytes.lock()
+    }
+
+    /// As [`lacking_bytes`](Self::lacking_bytes), but `None` from a snapshot until the next count. Only a snapshot adds
+    /// packed blocks to the catalog without their copies.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn current_lacking_bytes(&self, rows: &Rows) -> Option<u64> {
+        let is_current = self.counted_snapshots.load(Ordering::SeqCst) == rows.installed_snapshots();
+        self.lacking_bytes().filter(|_| is_current)
     }
 
     /// The oldest check of a pack in seconds since 1970, as this member last saw it while it led.

@@ -5,6 +5,7 @@
 //! If fetching would leave less free space than 1 GiB plus an eighth of the missing bytes, the member fetches nothing
 //! and reports the problem.
 
+use core::sync::atomic::Ordering;
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
@@ -31,7 +32,8 @@ impl Refiller {
     /// Fetches the blocks of one pack.
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         let is_due = self.counted.is_none_or(|(at, rest)| round.has_passed(Some(at), rest));
-        if is_due || self.adopted != round.tier.adopted.len() {
+        let is_outdated = round.work.gauge.current_lacking_bytes(round.host.rows()).is_none();
+        if is_due || is_outdated || self.adopted != round.tier.adopted.len() {
             self.count(round).await?;
         }
         if self.wanted == 0 {
@@ -72,6 +74,7 @@ impl Refiller {
             // A snapshot brings no packed block.
             round.member.catch_up().await?;
         }
+        let snapshots = round.host.rows().installed_snapshots();
         let (begun, mut after, mut all, mut wanted) = (round.host.now(), Stamp::ZERO, 0, 0);
         loop {
             let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
@@ -84,6 +87,7 @@ impl Refiller {
             }
         }
         *round.work.gauge.lacking_bytes.lock() = Some(all);
+        round.work.gauge.counted_snapshots.store(snapshots, Ordering::SeqCst);
         let now = round.host.now();
         // The upper bound is for a clock that jumps.
         let rest = (100 * now.saturating_sub(begun)).min(REST_MAX).max(round.policy.beat * RECOUNT_BEATS);

@@ -25,6 +25,8 @@ pub(crate) struct Shared<T> {
     collects_since: AtomicU64,
     pin_changes: Mutex<PinChanges>,
     underflows: AtomicU64,
+    /// The snapshots that were installed since the catalog was opened.
+    installs: AtomicU64,
     on_audit: Mutex<Option<Weak<dyn Fn() + Send + Sync>>>,
 }
 
@@ -56,6 +58,7 @@ impl<T: Table> Shared<T> {
             collects_since: AtomicU64::new(0),
             pin_changes: Mutex::new(PinChanges::default()),
             underflows: AtomicU64::new(0),
+            installs: AtomicU64::new(0),
             on_audit: Mutex::new(None),
         }
     }
@@ -148,7 +151,12 @@ impl<T: Table> Shared<T> {
     pub(crate) fn install(&self, applied: CatalogState, slot: Slot) {
         self.pin_changes.lock().forget();
         let progress = &mut *self.progress();
+        self.installs.fetch_add(1, Ordering::SeqCst);
         (progress.applied, progress.slot, progress.flushed) = (applied, slot, applied.position);
+    }
+
+    pub(crate) fn installs(&self) -> u64 {
+        self.installs.load(Ordering::SeqCst)
     }
 
     pub(crate) fn flushed(&self) -> Position {

@@ -25,7 +25,8 @@ impl Node {
         status.paces_puts = self.shared.reader.paces_puts();
         status.scrub_period = bucket.policy.lock().scrub_interval.map(|period| period.as_secs());
         if tier.phase == Phase::Attached {
-            status.lacking_bytes = bucket.gauge.lacking_bytes().map(|bytes| bytes.min(tier.packed.bytes));
+            let lacking_bytes = bucket.gauge.current_lacking_bytes(&self.shared.rows);
+            status.lacking_bytes = lacking_bytes.map(|bytes| bytes.min(tier.packed.bytes));
             let scrubs = status.scrub_period.is_some() && self.current_leader() == Some(self.shared.identity.node);
             let oldest = bucket.gauge.oldest_check().filter(|_| scrubs);
             status.scrub_age = oldest.map(|time| self.shared.reader.clock.now().as_secs().saturating_sub(time));
