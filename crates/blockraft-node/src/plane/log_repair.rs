@@ -21,7 +21,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::{info, warn};
 
 use crate::driver::NodeDriver;
-use crate::scrub::state::{LISTED_MAX, State};
+use crate::scrub::state::{COMPARED_MAX, State};
 
 /// Repairs blocks after a start.
 #[derive(Debug)]
@@ -87,7 +87,7 @@ impl LogRepair {
             }
             let lacking = lost.iter().chain(asked.iter().map(|asked| &asked.spoken)).map(|spoken| spoken.named.name);
             self.scrub.send_if_modified(|state| {
-                state.log_lacks = (lost.len() + asked.len() <= LISTED_MAX).then(|| lacking.collect());
+                state.log_lacks = (lost.len() + asked.len() <= COMPARED_MAX).then(|| lacking.collect());
                 // Only reports read this, and no task waits for it.
                 false
             });

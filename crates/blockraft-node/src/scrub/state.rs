@@ -2,6 +2,7 @@
 
 use core::num::NonZeroU64;
 use core::time::Duration;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -73,6 +74,8 @@ pub(crate) struct State {
     pub(crate) is_repairing_log: bool,
     /// Those of the blocks that still have no copy; `None` until all are checked, and while they are too many to list.
     pub(crate) log_lacks: Option<Vec<Multihash>>,
+    /// The unrepairable blocks that this process has found beyond the list; `None` if they exceed [`COMPARED_MAX`].
+    unlisted: Option<BTreeSet<Multihash>>,
     pub(crate) files: Option<Arc<dyn FileCheck>>,
     pub(crate) checked: u64,
     damaged: u64,
@@ -110,6 +113,7 @@ impl State {
             search_after: None,
             is_repairing_log: true,
             log_lacks: None,
+            unlisted: Some(BTreeSet::new()),
             files: None,
             checked: 0,
             damaged: 0,
@@ -136,28 +140,33 @@ impl State {
         let kept = &self.kept;
         (health.damaged, health.repaired) = (self.damaged, self.repaired);
         health.unrepairable = kept.unrepairable.len() as u64;
-        let may_lack_others = self.may_lack_unlisted();
-        health.lacks_copies = may_lack_others || self.is_repairing_log || !kept.unrepairable.is_empty();
+        let may_lack_others = self.may_lack_unknown();
+        health.lacks_copies =
+            may_lack_others || kept.has_overflowed || self.is_repairing_log || !kept.unrepairable.is_empty();
         health.unrepairable_digest = (!may_lack_others && !kept.unrepairable.is_empty()).then(|| self.list_digest());
         health.last_scrub = kept.last.map(|(_, ended)| ended);
         health.scrub_blocks = kept.pass.map(|pass| pass.checked);
     }
 
-    /// Whether the node may lack a block that isn't listed as unrepairable.
-    fn may_lack_unlisted(&self) -> bool {
-        let kept = &self.kept;
-        let are_listed = |names: &Vec<Multihash>| names.iter().all(|name| kept.unrepairable.contains(name));
-        kept.has_overflowed
+    /// Whether the node may lack a block that it doesn't know to be unrepairable.
+    fn may_lack_unknown(&self) -> bool {
+        let (kept, Some(unlisted)) = (&self.kept, &self.unlisted) else { return true };
+        let is_known = |name: &Multihash| kept.unrepairable.contains(name) || unlisted.contains(name);
+        let are_known = |names: &Vec<Multihash>| names.iter().all(is_known);
+        // After a restart, the search finds the missing copies again, but only a pass finds the damaged ones.
+        (kept.has_overflowed && unlisted.is_empty())
             || !self.has_searched()
             || !kept.queued.is_empty()
-            || (self.is_repairing_log && !self.log_lacks.as_ref().is_some_and(are_listed))
+            || (self.is_repairing_log && !self.log_lacks.as_ref().is_some_and(are_known))
             || self.files.as_ref().is_some_and(|files| files.lacks_files())
     }
 
     /// Members of different releases compare this number, so its definition is part of the wire format.
     fn list_digest(&self) -> u64 {
-        let mut names: Vec<&[u8]> = self.kept.unrepairable.iter().map(Multihash::as_bytes).collect();
+        let names = self.kept.unrepairable.iter().chain(self.unlisted.iter().flatten());
+        let mut names: Vec<&[u8]> = names.map(Multihash::as_bytes).collect();
         names.sort_unstable();
+        names.dedup();
         let hash = Multihash::of(HashCode::Sha2_256, &names.concat());
         hash.digest().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
     }
@@ -205,7 +214,7 @@ impl State {
         // postpones the search only until the list is empty.
         let listed_max = if kept.pass.as_ref().is_some_and(is_urgent) { 0 } else { LISTED_MAX - 1 };
         if kept.has_overflowed && kept.unrepairable.len() <= listed_max {
-            kept.has_overflowed = false;
+            (kept.has_overflowed, self.unlisted) = (false, Some(BTreeSet::new()));
             kept.note_damage();
             self.is_search_due = true;
         } else if kept.pass.is_none() && period.is_some_and(|period| period.as_secs().max(1) <= age) {
@@ -263,6 +272,9 @@ impl State {
     /// Notes the state of a copy after a repair.
     pub(crate) fn settle(&mut self, name: Multihash, verdict: Verdict) {
         let kept = &mut self.kept;
+        if let Some(unlisted) = self.unlisted.as_mut().filter(|_| verdict != Verdict::Bad) {
+            unlisted.remove(&name);
+        }
         if !kept.queued.remove(&name) && (verdict == Verdict::Bad || !kept.unrepairable.remove(&name)) {
             return;
         }
@@ -275,7 +287,13 @@ impl State {
                 }
                 kept.unrepairable.insert(name);
             }
-            Verdict::Bad => kept.has_overflowed = true,
+            Verdict::Bad => {
+                kept.has_overflowed = true;
+                if let Some(unlisted) = &mut self.unlisted {
+                    unlisted.insert(name);
+                }
+                self.unlisted.take_if(|unlisted| COMPARED_MAX < LISTED_MAX + unlisted.len());
+            }
         }
     }
 }
@@ -287,5 +305,8 @@ pub(crate) fn now() -> u64 {
 
 /// The most unrepairable blocks that are listed, and the length of the queue at which a pass waits.
 pub(crate) const LISTED_MAX: usize = 1_024;
+
+/// The most unrepairable blocks whose digest is reported. A snapshot with more lost blocks isn't installed either.
+pub(crate) const COMPARED_MAX: usize = 65_536;
 
 const WARNINGS_PER_MINUTE_MAX: u64 = 10;

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use crate::node::Node;
 use crate::parts::Parts;
 use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
-use crate::scrub::state::{LISTED_MAX, ScrubPolicy, State, Verdict, WarningLimit};
+use crate::scrub::state::{COMPARED_MAX, LISTED_MAX, ScrubPolicy, State, Verdict, WarningLimit};
 use crate::start::start;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
@@ -209,6 +209,35 @@ fn a_pass_is_due_after_the_period_or_when_the_clock_went_back() {
         (state.policy.period, state.kept.last) = (period.map(Duration::from_secs), Some((100, 120)));
         assert_eq!(state.pass(now).is_some(), is_due, "{period:?} {now}");
     }
+}
+
+#[test]
+fn the_digest_covers_the_lost_blocks_beyond_the_list_in_any_order() {
+    let name = |number: usize| Multihash::of(HashCode::Blake3, &number.to_le_bytes());
+    let losing = |numbers: &mut dyn Iterator<Item = usize>| {
+        let mut state = State::new();
+        (state.is_search_due, state.is_repairing_log) = (false, false);
+        for name in numbers.map(name) {
+            state.found(name);
+            state.settle(name, Verdict::Bad);
+        }
+        state
+    };
+    let digest = |state: &State| {
+        let mut health = NodeHealth::default();
+        state.report(&mut health);
+        assert!(health.lacks_copies);
+        health.unrepairable_digest
+    };
+    let count = 2 * LISTED_MAX;
+    let expected = digest(&losing(&mut (0..count)));
+    assert!(expected.is_some());
+    assert_eq!(digest(&losing(&mut (0..count).rev().chain(0..count))), expected);
+    let mut one_more = losing(&mut (0..=count));
+    assert_ne!(digest(&one_more), expected);
+    one_more.settle(name(count), Verdict::Whole);
+    assert_eq!(digest(&one_more), expected);
+    assert_eq!(digest(&losing(&mut (0..=COMPARED_MAX))), None);
 }
 
 #[test]
