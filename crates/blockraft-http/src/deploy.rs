@@ -11,7 +11,7 @@ use axum::{Extension, Router};
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, Reserved};
 use blockraft_input::shown::escaped;
-use blockraft_node::{Consistency, Node, PinError};
+use blockraft_node::{Consistency, Node, PinError, PinExtent};
 use serde_json::json;
 
 use crate::audit::Audited;
@@ -62,7 +62,7 @@ async fn deploy(
         Err(error) if error.is_unfit() || matches!(error, PinError::Incomplete { .. }) => {
             return refused(StatusCode::CONFLICT, error.into());
         }
-        before => explained(&pins, before, Failure::from).await?,
+        before => explained(&pins, Some((&cid, PinExtent::Recursive)), before, Failure::from).await?,
     };
     if !expects(before.as_ref()) {
         let found = before.map_or_else(|| "it doesn't exist".to_owned(), |before| format!("its CID is {before}"));

@@ -40,7 +40,9 @@ pub(crate) async fn edit(
         async { served.node.edit_pin_in(Some(turn), pin_set(served, owner)?.owner(), root, options, edit).await };
     match Box::pin(editing).await {
         Ok(edited) => Ok((edited.position, GraphAnswer::ExpirySet { existed: edited.value })),
-        Err(PinError::OverQuota) => over_quota(served, edit.owner.as_ref().map_or(owner, Option::as_deref)).await,
+        Err(PinError::OverQuota) => {
+            over_quota(served, edit.owner.as_ref().map_or(owner, Option::as_deref), root, options).await
+        }
         Err(error) => refused(served, error),
     }
 }

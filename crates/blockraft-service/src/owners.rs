@@ -26,15 +26,15 @@ pub(crate) async fn add_pin(served: &Served, turn: Turn, cid: &Cid, options: &Pi
         pins.add_in(Some(turn), root, options).await
     };
     match Box::pin(adding).await {
-        Err(PinError::OverQuota) => over_quota(served, terms.owner.as_deref()).await,
+        Err(PinError::OverQuota) => over_quota(served, terms.owner.as_deref(), cid, options).await,
         pinning => added(served, pinning),
     }
 }
 
 /// Refuses a pin that doesn't fit in the quota of `owner`, and gives the usage.
-pub(crate) async fn over_quota(served: &Served, owner: Option<&str>) -> Done {
+pub(crate) async fn over_quota(served: &Served, owner: Option<&str>, root: &Cid, options: &PinOptions) -> Done {
     if let Ok(pins) = pin_set(served, owner)
-        && let Some(usage) = Box::pin(pins.quota_usage()).await
+        && let Some(usage) = Box::pin(pins.quota_usage(Some((root, options.extent)))).await
     {
         let reason = format!("{} ({usage})", PinError::OverQuota);
         return Ok((served.node.status().last_applied(), GraphAnswer::PinRefused { reason }));

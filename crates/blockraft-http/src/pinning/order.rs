@@ -8,7 +8,7 @@ use blockraft_catalog::Label;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_input::shown::escaped;
 use blockraft_node::swarm::FetchRequest;
-use blockraft_node::{Node, Order, OrderError, PinError, PinSet};
+use blockraft_node::{Node, Order, OrderError, PinError, PinExtent, PinSet};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -69,7 +69,7 @@ impl Posted {
 /// The result of placing an order for `cid` in `pins`. A refusal for the quota gives the owner's usage.
 pub(crate) async fn placed<T>(pins: &PinSet, result: Result<T, OrderError>, cid: &Cid) -> Result<T, Refusal> {
     if let Err(error @ OrderError::Pin(PinError::OverQuota)) = &result
-        && let Some(usage) = pins.quota_usage().await
+        && let Some(usage) = pins.quota_usage(Some((cid, PinExtent::Recursive))).await
     {
         return Err(Refusal::new(StatusCode::INSUFFICIENT_STORAGE, format!("{error} ({usage})")));
     }

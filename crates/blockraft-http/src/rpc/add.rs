@@ -111,7 +111,7 @@ impl Adding {
             let access: &dyn BlockAccess = if self.only_hash { &hash_only } else { &blocks };
             let (added, roots) = write(access, &|_| {}, produce).await?.0?;
             if pins {
-                pins::explained(&payer.pins, blocks.pin(roots, &self.pin).await?, Failure::from).await?;
+                pins::explained(&payer.pins, None, blocks.pin(roots, &self.pin).await?, Failure::from).await?;
             }
             Ok::<_, Failure>(added)
         };

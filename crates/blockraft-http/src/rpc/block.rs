@@ -54,7 +54,13 @@ pub(crate) async fn store(payer: &Payer, block: Block, cid: &Cid, keep: bool) ->
         upload.put_blocks(vec![block]).await?;
         if keep {
             let options = pins::options(PinExtent::Recursive, None)?;
-            pins::explained(&payer.pins, upload.pin(vec![cid.clone()], &options).await?, Failure::from).await?;
+            pins::explained(
+                &payer.pins,
+                Some((cid, options.extent)),
+                upload.pin(vec![cid.clone()], &options).await?,
+                Failure::from,
+            )
+            .await?;
         }
         Ok::<_, Failure>(())
     };

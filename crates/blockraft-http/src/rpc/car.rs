@@ -92,7 +92,10 @@ impl Importing {
         for root in roots.iter().filter(|_| self.pin_roots) {
             let pinned = if self.may_pin_any || own.contains(&root.to_bytes()) || uploaded.contains(root) {
                 let pinned = access.pin(vec![root.clone()], &options).await?;
-                pins::explained(access.pin_set(), pinned, |error| pins::failure(root, error)).await
+                pins::explained(access.pin_set(), Some((root, options.extent)), pinned, |error| {
+                    pins::failure(root, error)
+                })
+                .await
             } else {
                 Err(Failure::new("pinning a root without its block in the upload needs a token with the scope pin"))
             };

@@ -44,12 +44,15 @@ impl PinAdder {
         if let Some(account) = &self.payer.account {
             account.pay_for_roots(std::slice::from_ref(root)).await?;
         }
+        let pin = Some((root, options.extent));
         let mut added = self.set.add(root, options).await;
         if let (Err(PinError::Incomplete { .. }), Some(request)) = (&added, &self.request) {
             let fetched = async {
                 match Box::pin(self.fetch(root, options, request.clone())).await {
                     Ok(()) => Ok(()),
-                    Err(FetchError::Pin(error)) => explained(&self.set, Err(error), |error| failure(root, error)).await,
+                    Err(FetchError::Pin(error)) => {
+                        explained(&self.set, pin, Err(error), |error| failure(root, error)).await
+                    }
                     Err(error) => Err(Failure::from(error).about(&format!("fetching {root}"))),
                 }
             };
@@ -57,7 +60,7 @@ impl PinAdder {
             // Kubo's rules for the other pins of the root apply once the pin is complete.
             added = self.set.add(root, options).await;
         }
-        explained(&self.set, added.map(drop), |error| failure(root, error)).await
+        explained(&self.set, pin, added.map(drop), |error| failure(root, error)).await
     }
 
     async fn fetch(&self, root: &Cid, options: &PinOptions, request: FetchRequest) -> Result<(), FetchError> {

@@ -33,9 +33,11 @@ pub(crate) fn failure(cid: &Cid, error: PinError) -> Failure {
     }
 }
 
-/// Converts the error of a pin in `set` with `failure`, and adds the owner's usage if its quota is the cause.
+/// Converts the error of a pin in `set` with `failure`, and adds the owner's usage and the size of `pin` if the quota is the
+/// cause.
 pub(crate) async fn explained<T>(
     set: &PinSet,
+    pin: Option<(&Cid, PinExtent)>,
     pinned: Result<T, PinError>,
     failure: impl FnOnce(PinError) -> Failure,
 ) -> Result<T, Failure> {
@@ -43,7 +45,7 @@ pub(crate) async fn explained<T>(
         Ok(value) => return Ok(value),
         Err(error) => error,
     };
-    let usage = if matches!(error, PinError::OverQuota) { Box::pin(set.quota_usage()).await } else { None };
+    let usage = if matches!(error, PinError::OverQuota) { Box::pin(set.quota_usage(pin)).await } else { None };
     Err(usage.iter().fold(failure(error), |failure, usage| failure.noting(usage)))
 }
 

@@ -204,8 +204,20 @@ async fn each_refusal_for_the_quota_gives_the_usage_and_names_unpinned_uploads()
         alice.send("PUT", &format!("/references/www?cid={stored}"), &Value::Null).await,
     ] {
         let text = read(&refused, 507).to_string();
-        assert!(text.contains("6 B of 10 B are used, 6 B of that by unpinned uploads"), "{text}");
+        assert!(text.contains("5 B, and 6 B of 10 B are used, 6 B of that by unpinned uploads"), "{text}");
     }
+}
+
+#[tokio::test]
+async fn a_refused_pin_gives_the_size_of_its_dag() {
+    let site = Site::new().await;
+    let leaf = site.add_block(Codec::RAW, "x".repeat(100)).await;
+    // A DAG-CBOR link: tag 42, and the CID after a zero byte.
+    let link = [&[0xd8, 42, 0x58, 37, 0][..], &leaf.to_bytes()].concat();
+    let root = site.add_block(Codec::DAG_CBOR, link).await;
+    let alice = User::new(&site, "alice", quota(50)).await;
+    let text = read(&alice.call(&format!("pin/add?arg={root}"), b"").await, 507).to_string();
+    assert!(text.contains("(it needs at least 141 B, and "), "{text}");
 }
 
 #[tokio::test]

@@ -1,13 +1,16 @@
 //! Orders: pins that wait for their blocks, and that clients know by an id.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
+use blockraft_blocks::Cid;
 use blockraft_catalog::{
     GraphCommand, GraphOutcome, Label, Lack, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
 };
 use blockraft_input::size::human;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
+use blockraft_wire::client::graph::PinExtent;
 
 use crate::charge_error::{QUOTA_ADVICE, usage_in_words};
 use crate::pins::attempt::refusal;
@@ -108,17 +111,38 @@ impl PinSet {
         Ok(pin)
     }
 
-    /// The usage and the quota of this set's owner in words, to explain [`PinError::OverQuota`].
+    /// The usage and the quota of this set's owner in words, to explain [`PinError::OverQuota`]. They begin with the size
+    /// of the refused `pin` if its known part exceeds the free quota.
     #[doc(hidden)]
-    pub async fn quota_usage(&self) -> Option<String> {
+    pub async fn quota_usage(&self, pin: Option<(&Cid, PinExtent)>) -> Option<String> {
         let record = self.node.owner(self.owner.as_ref()?, Consistency::Linearizable).await.ok()?.value?;
-        let usage = usage_in_words(record.usage.bytes(), record.usage.uploaded_bytes, record.quota?);
+        let (used, quota) = (record.usage.bytes(), record.quota?);
+        let mut usage = usage_in_words(used, record.usage.uploaded_bytes, quota);
+        if let Some((root, extent)) = pin
+            && let Some(needed) = self.known_bytes(root, extent).await
+            && quota.saturating_sub(used) < needed
+        {
+            usage = format!("it needs at least {}, and {usage}", human(needed));
+        }
         Some(match record.pins_max().filter(|pins_max| *pins_max <= record.usage.pins) {
             Some(pins_max) => {
                 format!("{usage}; the owner has {} pins, and its quota allows {pins_max}", record.usage.pins)
             }
             None => usage,
         })
+    }
+
+    /// The bytes of a pin's blocks, as far as a limited walk along the recorded links finds them.
+    async fn known_bytes(&self, root: &Cid, extent: PinExtent) -> Option<u64> {
+        let root = Vertex::of(root)?;
+        let sum = self.node.shared.reader.read_aside(move |rows| {
+            let mut names = BTreeSet::from([root.multihash]);
+            if extent == PinExtent::Recursive {
+                names.extend(rows.reach_blocks(root, 1)?.value.1);
+            }
+            names.iter().map(|name| Ok(rows.visible(name)?.value.map_or(0, |row| u64::from(row.length)))).sum()
+        });
+        sum.await.ok()
     }
 
     /// Explains [`PinState::OverQuota`], with the sizes.

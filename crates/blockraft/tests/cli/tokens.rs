@@ -17,7 +17,10 @@ fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
     assert!(!run("token add a --owner alice --quota 4 --ref site", 0, "blockraft_a_owned_").contains("no owner"));
     run("token add a --owner alice --quota 100", 1, "already");
     run("token ls", 0, "a  pin  owner alice  never ends");
-    assert!(run("pin add CID --owner alice", 1, "quota has no room").contains("(0 B of 4 B are used)"));
+    assert!(
+        run("pin add CID --owner alice", 1, "quota has no room")
+            .contains("(it needs at least 5 B, and 0 B of 4 B are used)")
+    );
     run("pin add CID --owner bob", 1, "owner set");
     assert_eq!(run("owner set alice --quota 5", 0, ""), "alice  set\n");
     run("pin ls --owner alic", 3, "no owner alic");
@@ -45,7 +48,11 @@ fn an_owner_is_listed_with_its_garbage_and_a_refused_pin_with_the_usage() {
     let alice = HttpClient::at(http.address).with_token(token.text().trim());
     alice.upload("block/put?pin=true", b"five!").done();
     let refused = alice.rpc(&format!("pin/add?arg={}", node.put(b"four")));
-    assert!(refused.status == 507 && refused.text().contains("(5 B of 8 B are used)"), "{}", refused.text());
+    assert!(
+        refused.status == 507 && refused.text().contains("(it needs at least 4 B, and 5 B of 8 B are used)"),
+        "{}",
+        refused.text()
+    );
     let pinned = node.run(&["pin", "ls", "--quiet", "--owner", "alice"]);
     node.done(&["pin", "rm", "--owner", "alice", pinned.text().trim()]);
     wait_until("the garbage", PATIENCE, || node.done(&["owner", "ls"])[0]["garbage_bytes"] == 5);
