@@ -92,7 +92,7 @@ pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
 ///
 /// As for [`survey`], or the bucket can't be read with the node's keys.
 pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(Backup, String)>, anyhow::Error> {
-    let Some(folder) = bucket_folder(&DataDir::open_as_owner(path)?)? else { return Ok(None) };
+    let Some(folder) = bucket_prefix(path)? else { return Ok(None) };
     let opener = DefaultOpener::new(path);
     let mut search = Search::default();
     search.beyond = Some(reach);
@@ -100,6 +100,16 @@ pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(
     let found = finding.await;
     opener.stop().await;
     Ok(found?.state.map(|backup| (backup, folder)))
+}
+
+/// The address of a stopped node's prefix in its bucket, if it has one.
+///
+/// # Errors
+///
+/// As for [`survey`].
+#[doc(hidden)]
+pub fn bucket_prefix(path: &Path) -> Result<Option<String>, anyhow::Error> {
+    bucket_folder(&DataDir::open_as_owner(path)?)
 }
 
 fn bucket_folder(directory: &DataDir) -> Result<Option<String>, anyhow::Error> {

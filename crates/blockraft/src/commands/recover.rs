@@ -7,7 +7,7 @@ use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, 
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
 use blockraft_server::MemberNames;
 use blockraft_server::data_dir::NodeFile;
-use blockraft_server::recover::{data_dir_in, fenced_by, lift_fence, starts_with_secret};
+use blockraft_server::recover::{bucket_prefix, data_dir_in, fenced_by, lift_fence, starts_with_secret};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
@@ -210,6 +210,13 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
         ));
     }
     name_later_state(path, remnant.reach(), output).await;
+    // That search has reported a catalog that can't be read.
+    if let Ok(Some(prefix)) = bucket_prefix(path) {
+        output.warn(format_args!(
+            "once started, this node writes to {prefix}. If this is a rehearsal on a copy, first replace its bucket \
+             credentials with read-only ones"
+        ));
+    }
     if starts_with_secret(path) {
         output.remark(
             "next: start this member with its usual command. Start the others on empty volumes, and add each with \

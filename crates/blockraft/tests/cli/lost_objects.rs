@@ -125,6 +125,7 @@ fn a_recovery_and_its_adoption_name_a_later_restore_point() {
 
     let told = trio.run(&["recover", "--data", "blockraft-data/node-3", "--lost", "1,2", "--accept-data-loss"]);
     assert!(told.code == 0 && told.stderr.contains(&hint), "{}", told.stderr);
+    assert!(told.stderr.contains("If this is a rehearsal on a copy"), "{}", told.stderr);
     assert!(told.stderr.contains("members invite") && !told.stderr.contains("admit"), "{}", told.stderr);
     trio.serve(3);
     trio.run(&["status", "--wait", "60"]);
