@@ -1,5 +1,6 @@
 //! The promises of a whole cluster, over in-memory parts.
 
+mod advice;
 mod bucket;
 mod bucket_guard;
 mod bucket_pace;

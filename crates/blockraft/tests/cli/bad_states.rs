@@ -1,4 +1,6 @@
 //! Clusters in bad states: all front ends give the same verdict, and the printed advice leads to a healthy cluster.
+//!
+//! Each row is here for a printed command. `tests/cluster/advice.rs` tests the choice of the step, in virtual time.
 
 #![expect(clippy::panic, reason = "advice that can't be followed fails the test")]
 
@@ -26,8 +28,6 @@ macro_rules! bad_states {
 
 bad_states! {
     a_follower_is_down: by_init, kill_follower => "degraded", 0, "node 3 does not respond", [];
-    the_leader_is_down: by_init, kill_leader => "degraded", 0, "node 3 does not respond", [];
-    a_learner_is_down: by_init, kill_learner => "degraded", 1, "node 4 (a learner) does not respond", [];
     a_member_hangs: by_init, pause_member => "degraded", 0, "node 3 does not respond", [];
     a_member_is_lost: by_init, lose_member => "degraded", 0, "node 3 does not respond", [];
     a_majority_is_down: by_init, kill_majority => "no quorum", 0, "too few voters respond", [1];

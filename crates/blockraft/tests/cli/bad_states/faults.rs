@@ -17,19 +17,6 @@ pub(super) fn kill_follower(cluster: &mut Cluster) {
     cluster.kill(3);
 }
 
-pub(super) fn kill_leader(cluster: &mut Cluster) {
-    cluster.done("members transfer 3");
-    cluster.kill(3);
-}
-
-pub(super) fn kill_learner(cluster: &mut Cluster) {
-    let (node, token) = cluster.trio().invite();
-    cluster.done(&format!("join --token {token} --data {}", cluster.data(node)));
-    cluster.start(node);
-    cluster.done("status --check --wait 60");
-    cluster.kill(node);
-}
-
 pub(super) fn pause_member(cluster: &mut Cluster) {
     cluster.pause(3);
 }

@@ -1,0 +1,157 @@
+//! The verdict's next step names what is wrong, and following it leads to a healthy cluster.
+
+use core::time::Duration;
+
+use blockraft_health::{NextStep, State};
+use blockraft_node::simulation::Process;
+use blockraft_node::{BucketOperation, Consistency, Node};
+use blockraft_objects::ObjectStore;
+use blockraft_tests::bucket::{Fault, block, put_all};
+use blockraft_tests::tuning::{calm, impatient};
+use blockraft_tests::{Cluster, Trouble, virtual_time};
+use blockraft_types::NodeId;
+use tokio::time::{interval, timeout};
+
+use crate::bucket::cold;
+use crate::bucket_space::checkpoint;
+
+/// Waits until the node's verdict has this step. Without a step, the cluster must be healthy.
+async fn advises(node: &Node, step: Option<NextStep>) {
+    let (mut polls, mut said) = (interval(Duration::from_millis(200)), String::new());
+    let waiting = async {
+        loop {
+            polls.tick().await;
+            let health = node.fresh_cluster_health().await;
+            if health.verdict.step() == step.as_ref() {
+                return health.verdict.state;
+            }
+            said = health.verdict.to_string();
+        }
+    };
+    let state = timeout(Duration::from_secs(120), waiting).await;
+    assert_eq!(state.ok().map(|state| state == State::Healthy), Some(step.is_none()), "{step:?}: {said}");
+}
+
+async fn all_advise(cluster: &Cluster, step: Option<NextStep>) {
+    for node in cluster.running() {
+        advises(node, step.clone()).await;
+    }
+}
+
+async fn ends_healthy(cluster: Cluster) {
+    all_advise(&cluster, None).await;
+    cluster.stop().await;
+}
+
+const fn start(node: NodeId) -> NextStep {
+    NextStep::Start { node, may_have_moved: false }
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_follower_a_leader_or_a_learner_that_is_down_is_started() {
+    let mut cluster = Cluster::start(3).await;
+    let (follower, leader) = (cluster.follower().await, cluster.leader().await);
+    let learner = cluster.join().await;
+    cluster.node(leader).add_member(cluster.newcomer(learner)).await.expect("all members are up");
+    for id in [follower, leader, learner] {
+        all_advise(&cluster, None).await;
+        cluster.crash(id).await;
+        all_advise(&cluster, Some(start(id))).await;
+        cluster.restart(id).await;
+    }
+    ends_healthy(cluster).await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_member_that_is_permanently_lost_is_removed() {
+    let mut cluster = Cluster::start(3).await;
+    let (leader, lost) = (cluster.leader().await, cluster.follower().await);
+    cluster.crash(lost).await;
+    all_advise(&cluster, Some(start(lost))).await;
+    cluster.node(leader).remove_member(lost).await.expect("a majority is up");
+    ends_healthy(cluster).await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_majority_that_is_down_is_started_one_voter_after_the_other() {
+    let (mut cluster, down) = (Cluster::start_tuned(3, impatient).await, [2, 3].map(NodeId));
+    for id in down {
+        cluster.crash(id).await;
+    }
+    all_advise(&cluster, Some(NextStep::StartVoters(down.to_vec()))).await;
+    cluster.restart(down[0]).await;
+    all_advise(&cluster, Some(start(down[1]))).await;
+    cluster.restart(down[1]).await;
+    ends_healthy(cluster).await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_full_disk_gets_space_and_a_stalled_one_is_checked() {
+    for trouble in [Trouble::Full, Trouble::Stalled] {
+        let cluster = Cluster::start_tuned(3, calm).await;
+        let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
+        all_advise(&cluster, None).await;
+        cluster.member(follower).store.set(trouble);
+        put_all(leader, [0]).await;
+        let step = if trouble == Trouble::Full { NextStep::FreeSpace } else { NextStep::CheckDisk };
+        all_advise(&cluster, Some(step(follower))).await;
+        cluster.member(follower).store.set(Trouble::None);
+        ends_healthy(cluster).await;
+    }
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_lost_block_is_added_again() {
+    let cluster = Cluster::start(3).await;
+    let (node, name) = (cluster.node(cluster.leader().await), *block(0).multihash());
+    put_all(node, [0]).await;
+    cluster.level().await;
+    assert!(cluster.ids().all(|id| cluster.member(id).blocks.damage(&name)));
+    node.get(name, Consistency::Local).await.expect_err("no copy is intact");
+    all_advise(&cluster, Some(NextStep::AddLostContent)).await;
+    put_all(node, [0]).await;
+    ends_healthy(cluster).await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_wrong_clock_is_corrected() {
+    let cluster = Cluster::start(3).await;
+    let (leader, wrong) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let true_time = || Process::current().expect("time is virtual").wall_clock();
+    cluster.member(wrong).set_wall_clock(true_time() + Duration::from_hours(1));
+    advises(leader, Some(NextStep::SetClock(wrong))).await;
+    cluster.member(wrong).set_wall_clock(true_time());
+    ends_healthy(cluster).await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_failing_bucket_is_fixed_and_a_replaced_cluster_is_given_up() {
+    let cluster = cold(Cluster::start(3).await, 8).await;
+    cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
+    all_advise(&cluster, Some(NextStep::FixBucket)).await;
+    cluster.bucket.set(cluster.ids(), None);
+    all_advise(&cluster, None).await;
+
+    let marker = cluster.bucket.objects_in("/cluster").into_keys().next().expect("the prefix has a marker");
+    cluster.bucket.objects.put(&marker.replace("/cluster", "/holders/other"), "bytes".into()).await.unwrap();
+    cluster.bucket.objects.delete(&marker).await.unwrap();
+    all_advise(&cluster, Some(NextStep::UseSuccessor)).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_lost_majority_is_recovered_and_the_bucket_adopted() {
+    let (mut cluster, survivor) = (cold(Cluster::start(3).await, 8).await, NodeId(1));
+    let lost = [2, 3].map(NodeId);
+    for id in lost {
+        cluster.crash(id).await;
+    }
+    all_advise(&cluster, Some(NextStep::StartVoters(lost.to_vec()))).await;
+    cluster.crash(survivor).await;
+    cluster.recover_alone(survivor).await;
+    cluster.restart(survivor).await;
+    checkpoint(cluster.node(survivor)).await;
+    all_advise(&cluster, Some(NextStep::AdoptBucket)).await;
+    cluster.node(survivor).bucket(BucketOperation::Adopt).await.expect("the survivor leads");
+    ends_healthy(cluster).await;
+}
