@@ -74,10 +74,9 @@ impl KnownMembers {
             let verdict = if is_led { None } else { self.judge_removal(&removed_by) };
             stranded_since = verdict.map(|_| stranded_since.unwrap_or_else(Instant::now));
             let has_waited = stranded_since.is_some_and(|since| LEADERLESS <= since.elapsed());
-            // A supervisor may restart a node that stops, and the new process would know nothing of the fence.
-            let may_stop = !self.fence.get().is_some_and(|fence| fence.is_only_in_memory());
-            let is_due = |verdict: &Disowned| may_stop && (has_waited || matches!(verdict, Disowned::Removed { .. }));
-            if let Some(verdict) = verdict.filter(is_due) {
+            if let Some(verdict) = verdict.filter(|verdict| has_waited || matches!(verdict, Disowned::Removed { .. }))
+                && self.store_fence(&removed_by)
+            {
                 return verdict;
             }
             let next_check =
@@ -93,6 +92,16 @@ impl KnownMembers {
                 () = next_check => {}
             }
         }
+    }
+
+    /// Returns whether the node may stop. A service manager may restart it, so a fence must be stored first.
+    fn store_fence(&self, removed_by: &BTreeSet<NodeId>) -> bool {
+        let Some(fence) = self.fence.get() else { return true };
+        // The thread that got the refusal may not have reached the fence yet.
+        for by in removed_by {
+            fence.report(*by);
+        }
+        !fence.is_only_in_memory()
     }
 
     /// Waits until a peer has refused this node as [`IdentityRefusal::OtherIncarnation`], and returns that peer.
