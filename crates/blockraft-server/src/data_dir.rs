@@ -19,9 +19,11 @@
 //!   newcomer        the incarnation that a member drew on an empty volume, until the member votes
 //!   LOCK            held while a process serves the directory
 //!   log/ catalog/ blocks/
-//!   swarm/          private keys and remembered peers for the IPFS network; no backup holds them
+//!   swarm/          private keys and remembered peers for the IPFS network; encrypted backups hold the keys
 //!   log.damaged-1/ a damaged log that `blockraft recover` replaced; it can be deleted
 //! ```
+//!
+//! `docs/design/storage.md` says for each file why the cluster survives its loss. Add new files there too.
 //!
 //! A directory is formatted once, under a new incarnation. Serving never formats a directory: a node whose directory
 //! was wiped is a stranger to its cluster, and must not vote after losing the record of its earlier votes.
