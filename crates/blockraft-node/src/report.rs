@@ -32,6 +32,7 @@ impl Node {
         report.clock = Some(since_1970().as_secs());
         report.superseded_by = self.superseded_by();
         report.is_replaced = is_replaced.ok();
+        report.set_keys(self.shared.swarm.key_mail.report().as_ref());
         let membership = self.memberships().borrow().membership.clone();
         let peer = |node| {
             PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))

@@ -350,6 +350,7 @@ impl Wiring {
         let (report_mail, report_requests) = ReportMail::new();
         let report_mail = Arc::new(report_mail);
         let inbox = self.inbox(&reader, config, Arc::clone(&proposer), Arc::clone(&report_mail));
+        let swarm = Attachment { key_mail: Arc::clone(&inbox.key_mail), ..Attachment::default() };
         (0..BULK_TASKS).for_each(|_| tasks.spawn("bulk inbox", inbox.clone().run_bulk()));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
         let leases = Arc::new(Leases::new(limits.import_lease));
@@ -428,7 +429,7 @@ impl Wiring {
             folders_inbox: crate::folders::inbox::Inbox::default(),
             folders_turn: Arc::default(),
             charging: Default::default(),
-            swarm: Attachment::default(),
+            swarm,
             is_shutting_down: false.into(),
             settings: Default::default(),
             report_mail,
@@ -498,6 +499,7 @@ impl Wiring {
             decoded: Arc::clone(&self.decoded),
             verifier: self.verifier.clone(),
             report_mail,
+            key_mail: Arc::default(),
             keeps_checksums: self.blocks.vouched().is_some(),
             input_bytes_min: config.message_bytes_max / config.messages_max.max(1),
         }

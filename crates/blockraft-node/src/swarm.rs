@@ -15,6 +15,8 @@ pub(crate) mod fetch_orders;
 mod fetch_records;
 mod fetches;
 pub(crate) mod janitor;
+mod key_exchange;
+pub(crate) mod key_mail;
 mod marks;
 mod opener;
 mod pin_searches;
@@ -23,8 +25,14 @@ mod silence;
 mod status;
 mod watch;
 
+#[doc(hidden)]
+pub use blockraft_wire::client::swarm::PrivateKey;
+#[doc(hidden)]
+pub use blockraft_wire::client::{KeyReport, LackingKey};
 pub use config::{SHARED_PREFIX, Sharing, SwarmConfig};
 pub use fetch_orders::{FetchError, FetchRequest, FetchState};
+#[doc(hidden)]
+pub use key_mail::{KeyCaller, KeyRequest, KeyResponse};
 pub use opener::SwarmOpener;
 pub use seam::{BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmError, SwarmErrorKind};
 pub use status::{FetchCounts, SwarmKey, SwarmPeer, SwarmStatus};

@@ -22,6 +22,7 @@ mod graph_frame;
 mod health;
 mod inspection;
 mod inspection_frame;
+mod key_report;
 mod leadership;
 mod limits;
 mod open_import;
@@ -54,6 +55,8 @@ pub use graph_change::GraphChange;
 pub use graph_frame::{GraphRequest, GraphResponse};
 pub use health::{NodeHealth, StoreHealth};
 pub use inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage};
+#[doc(hidden)]
+pub use key_report::{KeyReport, LackingKey};
 pub use leadership::{LeaderTransfer, TransferRefusal};
 pub use limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
 pub use open_import::OpenImport;

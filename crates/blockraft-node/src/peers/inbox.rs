@@ -23,9 +23,10 @@ use crate::driver::NodeDriver;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::proposer::Proposer;
 use crate::peers::reports::ReportMail;
-use crate::plane::exchange_frame::{self, Delivery, Packed, Transfer, VOUCHED_ENTRIES_SINCE};
+use crate::plane::exchange_frame::{self, Delivery, KEY_MARK, Packed, Transfer, VOUCHED_ENTRIES_SINCE};
 use crate::plane::group_gate::Inputs;
 use crate::runtime;
+use crate::swarm::key_mail::KeyMail;
 use crate::write::verifier::Verifier;
 
 /// Dispatches messages and bulk transfers from peers.
@@ -38,6 +39,7 @@ pub(crate) struct Inbox {
     pub(crate) decoded: Arc<DecodedBodies>,
     pub(crate) verifier: Verifier,
     pub(crate) report_mail: Arc<ReportMail>,
+    pub(crate) key_mail: Arc<KeyMail>,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
     pub(crate) keeps_checksums: bool,
     /// The bytes that each input of a group counts at least. The loop's queue takes a group for one message, so its limit
@@ -84,6 +86,9 @@ impl Inbox {
         }
         if ReportMail::is_report_frame(&bytes) {
             return self.report_mail.receive(from, bytes);
+        }
+        if exchange_frame::has_mark(&bytes, KEY_MARK) {
+            return self.key_mail.receive(&*self.transport, from, bytes);
         }
         let frame_bytes = bytes.len();
         let messages = exchange_frame::decode_messages(bytes)?;

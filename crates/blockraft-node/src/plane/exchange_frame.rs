@@ -170,7 +170,7 @@ pub(crate) fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, Decode
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=DENYLISTS_SINCE;
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=KEYS_SINCE;
 
 /// Since this version, a block's header may carry a checksum.
 pub(crate) const CHECKSUMS_SINCE: u16 = 2;
@@ -214,6 +214,9 @@ pub(crate) const REPORTS_SINCE: u16 = 12;
 /// Since this version, a member knows [`ClusterVersion::Denylists`](blockraft_catalog::ClusterVersion::Denylists).
 pub(crate) const DENYLISTS_SINCE: u16 = 13;
 
+/// Since this version, a member responds to requests for IPNS keys.
+pub(crate) const KEYS_SINCE: u16 = 14;
+
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;
 
@@ -228,6 +231,9 @@ const CLOCK_MARK: u8 = 0xfd;
 
 /// As [`GROUP_MARK`], for health reports and the requests for them.
 pub(crate) const REPORT_MARK: u8 = 0xfc;
+
+/// As [`GROUP_MARK`], for requests for IPNS keys and their responses.
+pub(crate) const KEY_MARK: u8 = 0xfb;
 
 #[cfg(test)]
 mod tests;

@@ -1,13 +1,14 @@
 //! The place of a swarm in its node.
 
 use std::collections::BTreeSet;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 
 use blockraft_catalog::PinId;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::swarm::config::SwarmConfig;
+use crate::swarm::key_mail::KeyMail;
 use crate::swarm::pin_searches::PinSearches;
 use crate::swarm::seam::Swarm;
 use crate::swarm::status::FetchCounts;
@@ -23,4 +24,5 @@ pub(crate) struct Attachment {
     pub(crate) ended: Notify,
     pub(crate) counts: Mutex<FetchCounts>,
     pub(crate) searches: PinSearches,
+    pub(crate) key_mail: Arc<KeyMail>,
 }

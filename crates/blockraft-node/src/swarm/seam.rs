@@ -43,6 +43,7 @@ pub trait Swarm: Debug + Send + Sync + 'static {
 
     /// Stores a private key in the form of `ipfs key export` at this node, or a new Ed25519 key for `None`.
     ///
+    /// `blockraft-swarm` replicates keys, and their removals and renames, to all members that have a swarm.
     /// Storing the same key under the same name again succeeds.
     async fn add_key(&self, name: &str, key: Option<Vec<u8>>) -> Result<SwarmKey, SwarmError>;
 

@@ -1,7 +1,7 @@
 //! Everything that a member tells for the cluster's health verdict.
 //!
-//! The order of the fields is part of the wire format. A later release encodes its new fields into `extension`, which
-//! this release skips.
+//! The order of the fields is part of the wire format. Newer fields follow each other in `extension`, and a release
+//! skips those that it doesn't know. The first is an optional `KeyReport`.
 
 use blockraft_frames::bounded;
 use blockraft_types::NodeId;
@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::audit::CatalogAudit;
 use crate::client::bucket::BucketStatus;
 use crate::client::health::NodeHealth;
+use crate::client::key_report::KeyReport;
 use crate::client::limits::STATUS_ROWS_MAX;
 use crate::client::status::{GroupStatus, NodeStatus};
 
@@ -73,6 +74,20 @@ impl MemberReport {
     pub fn group(&self) -> Option<&GroupStatus> {
         self.status.groups.first()
     }
+
+    /// The member's IPNS keys; `None` if its release doesn't tell them, or if it hasn't read them yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn keys(&self) -> Option<KeyReport> {
+        postcard::from_bytes(&self.extension).ok()?
+    }
+
+    /// Sets what [`keys`](Self::keys) returns.
+    #[doc(hidden)]
+    pub fn set_keys(&mut self, keys: Option<&KeyReport>) {
+        let bytes = postcard::to_extend(&keys, Vec::new()).ok();
+        self.extension = bytes.filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX).unwrap_or_default();
+    }
 }
 
 impl PeerReport {
@@ -108,6 +123,7 @@ mod tests {
     use blockraft_types::{ClusterId, Incarnation, NodeId};
 
     use super::{MemberReport, PeerReport};
+    use crate::client::key_report::{KeyReport, LackingKey};
     use crate::client::status::NodeStatus;
 
     fn sample() -> MemberReport {
@@ -131,6 +147,24 @@ mod tests {
         bytes.extend([2, 8, 9]);
         let (later, rest): (MemberReport, _) = postcard::take_from_bytes(&bytes).unwrap();
         assert_eq!((later, rest.len()), (MemberReport { extension: vec![8, 9], ..sample() }, 0));
+    }
+
+    #[test]
+    fn the_keys_of_a_report_have_golden_bytes_and_later_fields_may_follow() {
+        let (mut report, lacking) = (sample(), KeyReport::Lacks(vec![LackingKey::new("k".to_owned(), true)]));
+        assert_eq!(report.keys(), None);
+        for (keys, golden) in [(KeyReport::NoSwarm, &[1, 0][..]), (lacking, &[1, 1, 1, 1, b'k', 1])] {
+            report.set_keys(Some(&keys));
+            assert_eq!(report.extension, golden);
+            report.extension.push(9);
+            assert_eq!(report.keys(), Some(keys));
+        }
+    }
+
+    #[test]
+    fn mutated_key_reports_are_read_or_rejected() {
+        let is_read = |bytes: &[u8]| MemberReport { extension: bytes.to_vec(), ..sample() }.keys().is_some();
+        check_parser(&[vec![1, 1, 1, 1, b'k', 1]], is_read);
     }
 
     #[test]

@@ -1,0 +1,159 @@
+//! Requests for IPNS keys between members, on the control lane. `blockraft-swarm` decides what to ask and respond.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use blockraft_transport::Transport;
+use blockraft_types::NodeId;
+use blockraft_wire::Kind;
+use blockraft_wire::client::KeyReport;
+use blockraft_wire::client::swarm::PrivateKey;
+use blockraft_wire::frame::{self, DecodeError, EncodeError};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::plane::exchange_frame::{KEY_MARK, without_bodies};
+
+/// Passes requests to the swarm, and responses to the callers that wait for them.
+#[derive(Debug, Default)]
+pub(crate) struct KeyMail {
+    /// The queue of the node's swarm.
+    server: Mutex<Option<mpsc::Sender<(KeyCaller, KeyRequest)>>>,
+    /// The open requests of this node, by peer and number.
+    waiting: Mutex<BTreeMap<(NodeId, u64), oneshot::Sender<KeyResponse>>>,
+    report: Mutex<Option<KeyReport>>,
+}
+
+/// A request to another member. Keys are given by their peer ids, in binary form.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum KeyRequest {
+    /// Send some of these keys.
+    Fetch(Vec<Vec<u8>>),
+    /// Bring your key files up to date now, and say whether you then have this key.
+    Sync(Vec<u8>),
+}
+
+/// The response to a [`KeyRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum KeyResponse {
+    /// The member has no swarm, or its release doesn't replicate keys.
+    Unsupported,
+    /// Some of the requested keys; none if the member has none of them.
+    Keys(Vec<PrivateKey>),
+    /// Whether the key is on the member's disk.
+    Has(bool),
+}
+
+/// The member that sent a request, and the request's number.
+#[derive(Clone, Copy, Debug)]
+pub struct KeyCaller(pub(super) NodeId, pub(super) u64);
+
+/// Only for peers of version `KEYS_SINCE`. The frame's size limit also limits its lists.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Message {
+    Request(KeyRequest),
+    Response(KeyResponse),
+}
+
+impl KeyMail {
+    /// Directs all further requests to a new queue.
+    pub(super) fn serve(&self) -> mpsc::Receiver<(KeyCaller, KeyRequest)> {
+        let (sender, requests) = mpsc::channel(REQUESTS_MAX);
+        *self.server.lock() = Some(sender);
+        requests
+    }
+
+    /// Registers a request. Requests whose callers have given up are forgotten.
+    pub(super) fn expect(&self, peer: NodeId, number: u64) -> oneshot::Receiver<KeyResponse> {
+        let ((sender, response), mut waiting) = (oneshot::channel(), self.waiting.lock());
+        waiting.retain(|_, sender| !sender.is_closed());
+        waiting.insert((peer, number), sender);
+        response
+    }
+
+    /// Takes a frame without waiting. If the queue is full, the request is dropped, and its caller times out.
+    pub(crate) fn receive(&self, transport: &dyn Transport, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
+        match decode(bytes)? {
+            (number, Message::Request(request)) => match self.running_server() {
+                Some(server) => drop(server.try_send((KeyCaller(from, number), request))),
+                None => drop(send(transport, from, number, &Message::Response(KeyResponse::Unsupported))),
+            },
+            (number, Message::Response(response)) => {
+                if let Some(caller) = self.waiting.lock().remove(&(from, number)) {
+                    let _caller_gave_up = caller.send(response);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// `None` until a new swarm has read its key files.
+    pub(crate) fn report(&self) -> Option<KeyReport> {
+        if self.running_server().is_some() { self.report.lock().clone() } else { Some(KeyReport::NoSwarm) }
+    }
+
+    pub(super) fn set_report(&self, report: KeyReport) {
+        *self.report.lock() = Some(report);
+    }
+
+    fn running_server(&self) -> Option<mpsc::Sender<(KeyCaller, KeyRequest)>> {
+        self.server.lock().clone().filter(|server| !server.is_closed())
+    }
+}
+
+/// `None` if the frame wasn't queued.
+pub(super) fn send(transport: &dyn Transport, to: NodeId, number: u64, message: &Message) -> Option<()> {
+    transport.send(to, encode(number, message).ok()?).ok()
+}
+
+fn encode(number: u64, message: &Message) -> Result<Bytes, EncodeError> {
+    frame::encode(Kind::Exchange, &(KEY_MARK, number, message), Vec::new()).map(frame::Frame::into_contiguous)
+}
+
+fn decode(bytes: Bytes) -> Result<(u64, Message), DecodeError> {
+    let (_mark, number, message): (u8, _, _) = without_bodies(frame::decode(Kind::Exchange, bytes)?)?;
+    Ok((number, message))
+}
+
+/// A [`KeyRequest::Sync`] takes a linearizable read, a fetch and a write to the disk.
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+const REQUESTS_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_test_inputs::check_parser;
+    use bytes::Bytes;
+
+    use super::{KeyRequest, KeyResponse, Message, PrivateKey, decode, encode};
+
+    fn samples() -> [(Message, &'static [u8]); 5] {
+        let key = PrivateKey::new(vec![9]).unwrap();
+        [
+            (Message::Request(KeyRequest::Fetch(vec![vec![8]])), &[0xfb, 7, 0, 0, 1, 1, 8]),
+            (Message::Request(KeyRequest::Sync(vec![8])), &[0xfb, 7, 0, 1, 1, 8]),
+            (Message::Response(KeyResponse::Unsupported), &[0xfb, 7, 1, 0]),
+            (Message::Response(KeyResponse::Keys(vec![key])), &[0xfb, 7, 1, 1, 1, 1, 9]),
+            (Message::Response(KeyResponse::Has(true)), &[0xfb, 7, 1, 2, 1]),
+        ]
+    }
+
+    #[test]
+    fn key_messages_have_golden_bytes() {
+        for (message, golden) in samples() {
+            let frame = encode(7, &message).unwrap();
+            assert!(frame.ends_with(golden), "{frame:?}");
+            assert_eq!(decode(frame).unwrap(), (7, message));
+        }
+    }
+
+    #[test]
+    fn mutated_key_messages_are_read_or_rejected() {
+        let frames = samples().map(|(message, _)| encode(7, &message).unwrap().to_vec());
+        check_parser(&frames, |bytes| decode(Bytes::copy_from_slice(bytes)).is_ok());
+    }
+}

@@ -1,0 +1,37 @@
+//! What a member tells about its IPNS keys for the health verdict.
+
+use serde::{Deserialize, Serialize};
+
+/// A member's IPNS keys. The order of the variants is part of the wire format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum KeyReport {
+    /// The member has no swarm, and so no keys.
+    NoSwarm,
+    /// The member has all keys of the cluster but these: at most [`LACKING_MAX`](Self::LACKING_MAX), published ones
+    /// first.
+    Lacks(Vec<LackingKey>),
+}
+
+/// A key that a member should have.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LackingKey {
+    /// The IPNS name, in base 36.
+    pub id: String,
+    /// Whether a reference is published under the key.
+    pub is_published: bool,
+}
+
+impl KeyReport {
+    /// The most keys in a report.
+    pub const LACKING_MAX: usize = 100;
+}
+
+impl LackingKey {
+    /// Describes a key.
+    #[must_use]
+    pub const fn new(id: String, is_published: bool) -> Self {
+        Self { id, is_published }
+    }
+}
