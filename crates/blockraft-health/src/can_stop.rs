@@ -4,6 +4,7 @@ use blockraft_types::{LogIndex, NodeId, Role};
 use blockraft_wire::client::{GroupStatus, MemberKind};
 
 use crate::diagnosis::{member_problems, misses_packed_blocks};
+use crate::keys::{first_and_count, unreplicated_keys};
 use crate::names::Names;
 use crate::observation::Observations;
 use crate::problem::{Problem, ProblemKind};
@@ -32,7 +33,7 @@ pub fn committed(seen: &Observations) -> Option<LogIndex> {
 /// Whether the other voters that have no problem, have applied `committed` and reach each other are a majority.
 ///
 /// A problem doesn't count if the stop can't make it worse: blocks that all voters lack, and full disks if writes don't
-/// depend on `node`.
+/// depend on `node`. The only holder of an IPNS key must wait until another member has fetched it.
 ///
 /// Under writes, no follower has the leader's commit index of the same moment, so pass an earlier result of
 /// [`committed`](fn@committed).
@@ -52,6 +53,10 @@ pub fn can_stop_named(seen: &Observations, node: NodeId, committed: LogIndex, na
     if !is_quorum(leader, |other| other != node) {
         let changing = || StopVerdict::NotNow(vec!["a membership change is under way, and needs the node".to_owned()]);
         return if is_joint { changing() } else { StopVerdict::TooFewVoters };
+    }
+    if let Some(keys) = first_and_count(&unreplicated_keys(seen, leader, node)) {
+        let reason = format!("only {} has the key of {keys} so far; see `blockraft key list`", names.label(node));
+        return StopVerdict::NotNow(vec![reason]);
     }
     let (accepts_full, accepts_lost) = (!is_needed_for_space(seen, leader, node), all_lack_the_same(seen, leader));
     let counts = |problem: &&Problem| {

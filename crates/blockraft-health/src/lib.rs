@@ -21,6 +21,7 @@
 
 mod can_stop;
 mod diagnosis;
+mod keys;
 mod names;
 mod next_step;
 mod observation;

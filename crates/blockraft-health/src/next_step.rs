@@ -72,6 +72,8 @@ pub enum NextStep {
     CheckLog(NodeId),
     /// Adopt the bucket's old objects.
     AdoptBucket,
+    /// Import the keys of published IPNS names, or unpublish the names.
+    ImportKeys,
 }
 
 impl NextStep {
@@ -218,6 +220,10 @@ impl NextStep {
             Self::AdoptBucket => {
                 f.write_str("Once the old members can't return, run `blockraft bucket adopt --accept-data-loss`")
             }
+            Self::ImportKeys => f.write_str(
+                "Before the name expires, run `blockraft key import --backup TARGET --encryption-key FILE`, or \
+                 `blockraft key import NAME FILE`. To give the name up, run `blockraft name unpublish --key IPNS_NAME`",
+            ),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod can_stop;
 mod cluster;
+mod keys;
 mod names;
 mod ready;
 mod verdict;

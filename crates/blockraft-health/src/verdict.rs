@@ -6,6 +6,7 @@ use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::GroupStatus;
 
 use crate::diagnosis::{misses_packed_blocks, problems};
+use crate::keys::{first_and_count, keyless_names};
 use crate::names::Names;
 use crate::next_step::NextStep;
 use crate::observation::Observations;
@@ -24,6 +25,8 @@ pub struct Verdict {
     /// What to do about the first problem, without a final full stop.
     pub next_step: Option<String>,
     step: Option<NextStep>,
+    /// The published names without a key. They aren't among the problems, because [`ProblemKind`] is exhaustive.
+    keyless: Vec<String>,
     leader: Option<NodeId>,
     members: usize,
     names: Names,
@@ -68,17 +71,25 @@ impl Verdict {
             problems.extend(lack_of_quorum(seen, view).map(Problem::of_cluster));
         }
         problems.sort_by_key(|problem| problem.kind.rank());
+        let keyless = view.map(|view| keyless_names(seen, view)).unwrap_or_default();
         let state = match leader {
             None => State::NoQuorum,
-            Some(_) if problems.is_empty() => State::Healthy,
+            Some(_) if problems.is_empty() && keyless.is_empty() => State::Healthy,
             Some(_) => State::Degraded,
         };
-        let step = NextStep::of(&problems, view);
+        let step = match NextStep::of(&problems, view) {
+            // Names expire, while an adoption can wait.
+            None | Some(NextStep::AdoptBucket) if !keyless.is_empty() => Some(NextStep::ImportKeys),
+            // Waiting for a healthy cluster would only time out.
+            Some(NextStep::AwaitHealth) if !keyless.is_empty() => Some(NextStep::CheckAgain),
+            step => step,
+        };
         Self {
             state,
             tolerates: view.filter(|_| leader.is_some()).map_or(0, |view| tolerated(seen, view, &problems)),
             next_step: step.as_ref().map(ToString::to_string),
             step,
+            keyless,
             problems,
             leader,
             members: view.map_or(0, |view| view.members.len()),
@@ -100,6 +111,20 @@ impl Verdict {
         self.step.as_ref()
     }
 
+    /// The text of everything that is wrong, with the affected node: the [`problems`](Self::problems), then IPNS names
+    /// without a key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn findings(&self) -> Vec<(Option<NodeId>, String)> {
+        let keyless =
+            first_and_count(&self.keyless).map(|names| format!("no responding member has the key of {names}"));
+        self.problems
+            .iter()
+            .map(|it| (it.node, it.describe(&self.names)))
+            .chain(keyless.map(|text| (None, text)))
+            .collect()
+    }
+
     /// Whether the verdict explains why a write failed or timed out.
     #[must_use]
     pub fn explains_failed_writes(&self) -> bool {
@@ -110,11 +135,12 @@ impl Verdict {
     /// The problems, or else the members and their leader, without a final full stop.
     #[must_use]
     pub fn summary(&self) -> String {
-        let leader = self.leader.filter(|_| self.problems.is_empty()).map(|leader| self.names.label(leader));
+        let findings: Vec<String> = self.findings().into_iter().map(|(_, text)| text).collect();
+        let leader = self.leader.filter(|_| findings.is_empty()).map(|leader| self.names.label(leader));
         match (leader, self.members) {
             (Some(leader), 1) => format!("{leader} is up, and is the only member"),
             (Some(leader), members) => format!("all {members} members are up, and {leader} is the leader"),
-            (None, _) => self.problems.iter().map(|it| it.describe(&self.names)).collect::<Vec<_>>().join("; "),
+            (None, _) => findings.join("; "),
         }
     }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 pub(super) fn describe(seen: &Observations, names: &Names) -> Value {
     let verdict = Verdict::of(seen).with_names(names.clone());
     let problems =
-        verdict.problems.iter().map(|it| json!({ "node": it.node.map(|node| node.0), "text": it.describe(names) }));
+        verdict.findings().into_iter().map(|(node, text)| json!({ "node": node.map(|node| node.0), "text": text }));
     json!({
         "verdict": verdict.state.as_str(),
         "detail": verdict.detail(),

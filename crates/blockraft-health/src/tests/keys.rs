@@ -1,0 +1,59 @@
+//! IPNS keys that no member has, or only one.
+
+use blockraft_types::NodeId;
+use blockraft_wire::client::MemberKind::Voter;
+use blockraft_wire::client::{KeyReport, LackingKey};
+
+use crate::tests::cluster::{LAST, cluster, report, stop};
+use crate::{NextStep, Observations, State, StopVerdict, Verdict, can_stop};
+
+fn with(reports: [Option<KeyReport>; 3]) -> Observations {
+    let mut seen = cluster(&[Voter; 3]);
+    for (node, keys) in (1..).zip(reports) {
+        report(&mut seen, node).set_keys(keys.as_ref());
+    }
+    seen
+}
+
+fn lacks(is_published: bool) -> KeyReport {
+    KeyReport::Lacks(vec![LackingKey::new("k51".to_owned(), is_published)])
+}
+
+const HAS_ALL: KeyReport = KeyReport::Lacks(Vec::new());
+
+#[test]
+fn a_published_name_is_a_problem_only_if_no_member_can_have_its_key() {
+    let verdict = Verdict::of(&with([lacks(true), KeyReport::NoSwarm, lacks(true)].map(Some)));
+    assert_eq!((verdict.state, verdict.step()), (State::Degraded, Some(&NextStep::ImportKeys)));
+    assert_eq!(verdict.summary(), "no responding member has the key of the IPNS name k51");
+    for healthy in [
+        [lacks(true), HAS_ALL, lacks(true)].map(Some),
+        [lacks(false), lacks(false), lacks(false)].map(Some),
+        [Some(lacks(true)), None, Some(lacks(true))],
+    ] {
+        assert_eq!(Verdict::of(&with(healthy)).state, State::Healthy);
+    }
+}
+
+#[test]
+fn a_member_that_is_down_is_started_before_its_key_is_imported() {
+    let mut seen = with([lacks(true), lacks(true), HAS_ALL].map(Some));
+    stop(&mut seen, 3);
+    let verdict = Verdict::of(&seen);
+    assert!(matches!(verdict.step(), Some(NextStep::Start { .. })) && verdict.summary().contains("k51"), "{verdict}");
+}
+
+#[test]
+fn the_only_holder_of_a_key_must_wait_if_another_member_can_fetch_it() {
+    let verdict = |reports| can_stop(&with(reports), NodeId(1), LAST.index);
+    let refusal = verdict([HAS_ALL, lacks(false), KeyReport::NoSwarm].map(Some));
+    assert!(matches!(&refusal, StopVerdict::NotNow(reasons) if reasons.concat().contains("k51")), "{refusal:?}");
+    for allowed in [
+        [HAS_ALL, lacks(true), HAS_ALL].map(Some),
+        [lacks(true), lacks(true), lacks(true)].map(Some),
+        [HAS_ALL, KeyReport::NoSwarm, KeyReport::NoSwarm].map(Some),
+        [None, Some(lacks(true)), Some(lacks(true))],
+    ] {
+        assert_eq!(verdict(allowed), StopVerdict::Yes);
+    }
+}
