@@ -55,9 +55,14 @@ impl KeyList {
         }
         let held: Vec<String> = found.keys().filter(|(name, _)| name.is_some()).map(|(_, id)| id.clone()).collect();
         found.retain(|(name, id), _| name.is_some() || !held.contains(id));
+        let own = found.iter().filter(|((name, _), _)| name.as_deref() == Some(SELF_KEY));
+        let own: BTreeMap<String, Vec<NodeId>> =
+            own.map(|((_, id), (_, holders))| (id.clone(), holders.clone())).collect();
         let keys = found.into_iter().map(|((name, id), (reference, holders))| {
             let is_shared = name.as_deref() != Some(SELF_KEY);
-            let lacking = asked.iter().copied().filter(|node| is_shared && !holders.contains(node)).collect();
+            // The other members hold a published peer key under a second name, which its own member doesn't need.
+            let has = |node: &NodeId| holders.contains(node) || own.get(&id).is_some_and(|own| own.contains(node));
+            let lacking = asked.iter().copied().filter(|node| is_shared && !has(node)).collect();
             ClusterKey { name, id, reference, holders, lacking }
         });
         Self { keys: keys.collect(), asked, unasked }

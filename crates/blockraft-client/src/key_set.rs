@@ -1,4 +1,5 @@
-//! The IPNS keys of a cluster. Keys aren't replicated, so the client carries them to each member.
+//! The IPNS keys of a cluster. Members replicate keys, but not up to release 0.5.0, so the client also sends each
+//! change to each member.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -44,7 +45,7 @@ pub struct KeyChange {
     pub id: String,
     /// The members that have stored, or removed, the key.
     pub changed: Vec<NodeId>,
-    /// The members where the change is still to be made.
+    /// The members where the change is still to be made. Members newer than release 0.5.0 make it by themselves.
     pub left: BTreeMap<NodeId, SwarmError>,
 }
 

@@ -21,6 +21,7 @@ use crate::gateways::Gateways;
 use crate::host::{Driver, Host};
 use crate::names::keys::Keys;
 use crate::names::publisher::Publisher;
+use crate::names::replication::Replication;
 use crate::names::resolver::Resolver;
 use crate::names::routing::Routing;
 use crate::neighbours::{Remembered, keep_connected};
@@ -80,13 +81,17 @@ async fn assemble(share: Share) -> Result<Running, SwarmError> {
     }
     let gateways = Gateways::new(&web, &plan.gateways, block_bytes_max, &host.exchange.inbox, &tasks);
     let routers = Router::all(&web, &plan.routers);
+    let keys = Arc::new(keys);
+    let replication = Arc::new(Replication::new(node.clone(), Arc::clone(&keys), Arc::clone(&counters)));
     let publisher = Publisher {
         node: node.clone(),
         routings: Routing::all(has_dht.then_some(&host), &routers),
-        keys: Arc::new(keys),
+        keys,
+        replication: Arc::clone(&replication),
         counters: Arc::clone(&counters),
     };
     let watch = node.task_watch();
+    tasks.spawn(watch.endless("swarm keys", replication.run(node.key_requests())));
     if !publisher.routings.is_empty() {
         tasks.spawn(watch.endless("swarm names", publisher.clone().run()));
     }

@@ -102,12 +102,11 @@ impl Swarm for Running {
     }
 
     async fn add_key(&self, name: &str, key: Option<Vec<u8>>) -> Result<SwarmKey, SwarmError> {
-        let owned = name.to_owned();
-        self.publisher.store_key(name, move |keys| keys.add(&owned, key)).await
+        self.publisher.stored(name, self.publisher.replication.add(name, key).await?).await
     }
 
     async fn set_peer_key(&self, key: Vec<u8>) -> Result<SwarmKey, SwarmError> {
-        self.publisher.store_key(OWN, move |keys| keys.set_own(&key)).await
+        self.publisher.stored(OWN, self.publisher.replication.set_own(key).await?).await
     }
 
     async fn record(&self, name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
@@ -116,23 +115,15 @@ impl Swarm for Running {
 
     async fn export_key(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
         let name = name.to_owned();
-        self.publisher.with_keys(move |keys| keys.export(&name)).await
+        self.publisher.keys.with(move |keys| keys.export(&name)).await
     }
 
     async fn remove_key(&self, name: &str) -> Result<SwarmKey, SwarmError> {
-        let (id, owned) = (self.publisher.key(name).await?.public().to_peer_id(), name.to_owned());
-        if Bound::read(&self.share.node, id, Consistency::Linearizable).await?.is_some() {
-            return Err(
-                Invalid.because(format!("the key is in use: run `blockraft name unpublish --key {name:?}` first"))
-            );
-        }
-        self.publisher.with_keys(move |keys| keys.remove(&owned)).await?;
-        Ok(describe(Some(name), id, None))
+        Ok(describe(Some(name), self.publisher.replication.remove(name).await?, None))
     }
 
     async fn rename_key(&self, old: &str, new: &str) -> Result<SwarmKey, SwarmError> {
-        let (old, owned) = (old.to_owned(), new.to_owned());
-        self.publisher.store_key(new, move |keys| keys.rename(&old, &owned)).await
+        self.publisher.stored(new, self.publisher.replication.rename(old, new).await?).await
     }
 
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError> {

@@ -8,6 +8,7 @@ mod dns_server;
 mod fetching;
 mod filter;
 mod gateways;
+mod key_replication;
 mod lookups;
 mod member;
 mod messages;

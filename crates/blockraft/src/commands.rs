@@ -32,6 +32,7 @@ pub(crate) mod lost_key;
 pub(crate) mod ls;
 pub(crate) mod members;
 pub(crate) mod name;
+mod only_keys;
 pub(crate) mod owner;
 mod owner_lookup;
 pub(crate) mod pin;

@@ -41,5 +41,4 @@ pub(crate) fn nodes(nodes: &[NodeId]) -> String {
     format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, ids.join(", "))
 }
 
-pub(crate) const CONFLICT_HINT: &str = "save the wrong key with `blockraft key export --of ID NAME`, remove it with \
-    `blockraft key rm --of ID NAME`, then run `blockraft key copy NAME`";
+pub(crate) const CONFLICT_HINT: &str = "give one of them another name with `blockraft key rename --of ID NAME OTHER`";

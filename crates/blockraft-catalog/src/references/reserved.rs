@@ -92,6 +92,11 @@ impl Reserved {
     #[doc(hidden)]
     pub const MEMBER_NAMES: &str = "blockraft/member/";
 
+    /// The prefix of the IPNS keys' names and tombstones. A restore drops them, and the new members record the key files
+    /// that they have.
+    #[doc(hidden)]
+    pub const KEYS: &str = "blockraft/key/";
+
     /// Whether a name is reserved, possibly for a kind of a later release.
     #[must_use]
     pub fn covers(name: &str) -> bool {
@@ -103,7 +108,7 @@ impl OnRestore {
     /// The prefixes of the kinds that are treated this way.
     pub fn prefixes(self) -> impl Iterator<Item = &'static str> {
         let kinds = Reserved::ALL.iter().filter(move |(_, on_restore)| *on_restore == self);
-        let later = [Reserved::REPLACED, Reserved::CLIENTS, Reserved::MEMBER_NAMES];
+        let later = [Reserved::REPLACED, Reserved::CLIENTS, Reserved::MEMBER_NAMES, Reserved::KEYS];
         kinds.map(|(kind, _)| kind.prefix()).chain(later.into_iter().filter(move |_| self == Self::Dropped))
     }
 }
@@ -117,7 +122,7 @@ mod tests {
         let all = || {
             [OnRestore::Kept, OnRestore::KeptWithTokens, OnRestore::Dropped].into_iter().flat_map(OnRestore::prefixes)
         };
-        for dropped in [Reserved::REPLACED, Reserved::CLIENTS, Reserved::MEMBER_NAMES] {
+        for dropped in [Reserved::REPLACED, Reserved::CLIENTS, Reserved::MEMBER_NAMES, Reserved::KEYS] {
             assert!(OnRestore::Dropped.prefixes().any(|prefix| prefix == dropped));
         }
         for prefix in OnRestore::Dropped.prefixes().chain(OnRestore::KeptWithTokens.prefixes()) {

@@ -71,7 +71,7 @@ fn find<'a>(keys: &'a [SwarmKey], wanted: &str) -> Result<(&'a SwarmKey, &'a str
     let Some(key) = named.or_else(|| keys.iter().find(|key| key.id == wanted || key.peer_id == wanted)) else {
         return Err(Failure::new(format!("no key by the given name was found: {wanted:?}; see `ipfs key ls`")));
     };
-    let lacking = || Failure::new(format!("this node lacks the key {wanted}: run `blockraft key copy`"));
+    let lacking = || Failure::new(format!("this node lacks the key {wanted}: see `blockraft key list`"));
     Ok((key, key.name.as_deref().ok_or_else(lacking)?))
 }
 

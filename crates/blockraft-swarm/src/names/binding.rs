@@ -49,18 +49,7 @@ impl Bound {
     }
 
     pub(crate) async fn all(node: &Node, consistency: Consistency) -> Result<BTreeMap<PeerId, Self>, SwarmError> {
-        let (mut all, mut after) = (BTreeMap::new(), None);
-        loop {
-            let page = node.references(PREFIX.to_owned(), after, PAGE, consistency).await;
-            let page = page.map_err(|error| Failed.from_error(&error))?.value;
-            all.extend(page.references.iter().filter_map(|(name, reference)| {
-                Some((name.as_str().strip_prefix(PREFIX)?.parse::<PeerId>().ok()?, Self::of(reference)?))
-            }));
-            after = page.next;
-            if after.is_none() {
-                return Ok(all);
-            }
-        }
+        references_by_id(node, PREFIX, consistency, Self::of).await
     }
 
     /// Reads the reference, in a replica that is at least as new as the binding.
@@ -117,6 +106,27 @@ impl Binding {
     /// No cache outlasts a record.
     pub(crate) fn ttl(&self) -> Duration {
         Duration::from_secs(self.ttl_seconds.min(self.lifetime_seconds).into())
+    }
+}
+
+/// The references named `PREFIX` and a peer id, as far as `read` understands them.
+pub(crate) async fn references_by_id<T>(
+    node: &Node,
+    prefix: &str,
+    consistency: Consistency,
+    read: impl Fn(&Reference) -> Option<T>,
+) -> Result<BTreeMap<PeerId, T>, SwarmError> {
+    let (mut all, mut after) = (BTreeMap::new(), None);
+    loop {
+        let page = node.references(prefix.to_owned(), after, PAGE, consistency).await;
+        let page = page.map_err(|error| Failed.from_error(&error))?.value;
+        all.extend(page.references.iter().filter_map(|(name, reference)| {
+            Some((name.as_str().strip_prefix(prefix)?.parse::<PeerId>().ok()?, read(reference)?))
+        }));
+        after = page.next;
+        if after.is_none() {
+            return Ok(all);
+        }
     }
 }
 

@@ -6,11 +6,14 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
+use libp2p::PeerId;
 use libp2p::identity::{Keypair, PublicKey};
 use parking_lot::Mutex;
+use tokio::task::spawn_blocking;
 
 use crate::names::key_format::decode;
 
@@ -20,13 +23,22 @@ pub(crate) struct Keys {
     /// Held during a change. Caches the public keys by name, so that storing a key doesn't read all the others.
     turn: Mutex<BTreeMap<String, PublicKey>>,
     is_changed: AtomicBool,
+    /// The result of the last [`ids`](Self::ids), so that only changed files are read again.
+    ids: Mutex<BTreeMap<String, (FileStamp, PeerId)>>,
 }
+
+/// The inode, length and change time of a file.
+type FileStamp = (u64, u64, i64, i64);
 
 impl Keys {
     /// Opens the folder, and returns the key of the node's peer id, which the first start makes.
     pub(crate) fn open(swarm_folder: &Path) -> Result<(Self, Keypair), SwarmError> {
-        let keys =
-            Self { folder: swarm_folder.join("keys"), turn: Mutex::default(), is_changed: AtomicBool::new(false) };
+        let keys = Self {
+            folder: swarm_folder.join("keys"),
+            turn: Mutex::default(),
+            is_changed: AtomicBool::new(false),
+            ids: Mutex::default(),
+        };
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -39,6 +51,15 @@ impl Keys {
         Ok((keys, own))
     }
 
+    /// Works on the files in a blocking task.
+    pub(crate) async fn with<T: Send + 'static>(
+        self: &Arc<Self>,
+        act: impl FnOnce(&Self) -> Result<T, SwarmError> + Send + 'static,
+    ) -> Result<T, SwarmError> {
+        let keys = Arc::clone(self);
+        spawn_blocking(move || act(&keys)).await.map_err(|error| Failed.from_error(&error))?
+    }
+
     pub(crate) fn get(&self, name: &str) -> Result<Keypair, SwarmError> {
         let damaged =
             |_| Failed.because(format!("{} is no key: restore or remove the file", self.folder.join(name).display()));
@@ -48,6 +69,21 @@ impl Keys {
     /// The keys by name. A damaged file is left out, and reported at any use by name.
     pub(crate) fn all(&self) -> Result<BTreeMap<String, Keypair>, SwarmError> {
         Ok(self.names()?.filter_map(|name| self.get(&name).ok().map(|key| (name, key))).take(FILES_MAX).collect())
+    }
+
+    /// The ids of [`all`](Self::all) keys.
+    pub(crate) fn ids(&self) -> Result<BTreeMap<String, PeerId>, SwarmError> {
+        // Holds off changes, which could hide a file from the listing.
+        let (_turn, mut known) = (self.turn.lock(), self.ids.lock());
+        let read = |name: String| {
+            let file = fs::metadata(self.folder.join(&name)).ok()?;
+            let stamp = (file.ino(), file.len(), file.ctime(), file.ctime_nsec());
+            let cached = known.get(&name).filter(|(then, _)| *then == stamp).map(|(_, id)| *id);
+            let id = cached.or_else(|| Some(self.get(&name).ok()?.public().to_peer_id()))?;
+            Some((name, (stamp, id)))
+        };
+        *known = self.names()?.filter_map(read).take(FILES_MAX).collect();
+        Ok(known.iter().map(|(name, (_, id))| (name.clone(), *id)).collect())
     }
 
     /// Fails with the fault of a file that [`all`](Self::all) leaves out.
@@ -85,6 +121,7 @@ impl Keys {
     pub(crate) fn remove(&self, name: &str) -> Result<(), SwarmError> {
         let (path, mut cache) = (self.path(not_own(name)?)?, self.turn.lock());
         cache.remove(name);
+        self.ids.lock().remove(name);
         fs::remove_file(&path)
             .and_then(|()| File::open(&self.folder)?.sync_all())
             .map_err(|error| failed(&path, &error))
@@ -97,6 +134,7 @@ impl Keys {
             return Err(Invalid.because(format!("key with name '{new}' already exists")));
         }
         cache.retain(|name, _| name != old && name != new);
+        self.ids.lock().retain(|name, _| name != old && name != new);
         fs::rename(&from, &to)
             .and_then(|()| File::open(&self.folder)?.sync_all())
             .map_err(|error| failed(&from, &error))?;
@@ -199,7 +237,7 @@ pub fn check_key_name(name: &str) -> Result<(), SwarmError> {
     Err(Invalid.because(format!("the name of a key has 1 to {NAME_BYTES_MAX} {rule}")))
 }
 
-fn not_own(name: &str) -> Result<&str, SwarmError> {
+pub(crate) fn not_own(name: &str) -> Result<&str, SwarmError> {
     let own = || Invalid.because("the key self is the node's peer id, and stays at its node: choose another name");
     Some(name).filter(|name| *name != OWN).ok_or_else(own)
 }

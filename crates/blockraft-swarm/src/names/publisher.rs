@@ -13,15 +13,17 @@ use blockraft_node::{Consistency, Node};
 use futures::future::{join_all, select_ok};
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tracing::info;
 
 use crate::address::ipns_name;
 use crate::counters::Counters;
 use crate::names::binding::{Binding, Bound, Current, REFERENCE_BYTES_MAX};
+use crate::names::key_record::KeyRecord;
 use crate::names::keys::{Keys, OWN};
 use crate::names::record::{Record, Signed};
+use crate::names::replication::Replication;
 use crate::names::routing::Routing;
 
 #[derive(Clone, Debug)]
@@ -29,6 +31,7 @@ pub(crate) struct Publisher {
     pub(crate) node: Node,
     pub(crate) routings: Arc<[Routing]>,
     pub(crate) keys: Arc<Keys>,
+    pub(crate) replication: Arc<Replication>,
     pub(crate) counters: Arc<Counters>,
 }
 
@@ -53,35 +56,26 @@ impl Attempt {
 }
 
 impl Publisher {
-    /// Works on the key files, beside the runtime.
-    pub(crate) async fn with_keys<T: Send + 'static>(
-        &self,
-        act: impl FnOnce(&Keys) -> Result<T, SwarmError> + Send + 'static,
-    ) -> Result<T, SwarmError> {
-        let keys = Arc::clone(&self.keys);
-        spawn_blocking(move || act(&keys)).await.map_err(|error| Failed.from_error(&error))?
-    }
-
     pub(crate) async fn key(&self, name: &str) -> Result<Keypair, SwarmError> {
         let name = name.to_owned();
-        self.with_keys(move |keys| keys.get(&name)).await
+        self.keys.with(move |keys| keys.get(&name)).await
     }
 
-    pub(crate) async fn store_key(
-        &self,
-        name: &str,
-        store: impl FnOnce(&Keys) -> Result<Keypair, SwarmError> + Send + 'static,
-    ) -> Result<SwarmKey, SwarmError> {
-        let id = self.with_keys(store).await?.public().to_peer_id();
+    /// Describes a key that was just stored or renamed.
+    pub(crate) async fn stored(&self, name: &str, id: PeerId) -> Result<SwarmKey, SwarmError> {
         let bound = Bound::read(&self.node, id, Consistency::Local).await?;
         Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
     }
 
     pub(crate) async fn list(&self) -> Result<Vec<SwarmKey>, SwarmError> {
         let mut bound = Bound::all(&self.node, Consistency::Linearizable).await?;
+        let records = KeyRecord::all(&self.node, Consistency::Local).await?;
         let (mut listed, mut held) = (Vec::new(), BTreeSet::new());
-        for (name, key) in self.with_keys(Keys::all).await? {
-            let id = key.public().to_peer_id();
+        for (name, id) in self.keys.with(Keys::ids).await? {
+            // The file is about to be deleted. Listing it would let a client copy the key back.
+            if name != OWN && !bound.contains_key(&id) && records.get(&id).is_some_and(|it| it.record.is_deleted) {
+                continue;
+            }
             listed.push(describe(Some(&name), id, bound.get(&id).map(|bound| bound.binding.reference.clone())));
             held.insert(id);
         }
@@ -104,6 +98,7 @@ impl Publisher {
             return Err(Invalid.because(format!("the name of a published reference has {rule}")));
         }
         options.check()?;
+        self.replication.catch_up().await?;
         let [lifetime_seconds, ttl_seconds] = [options.lifetime, options.ttl].map(|time| time.as_secs() as u32); // ten years at most
         let (key, mut binding) = (
             self.key(name).await?,
@@ -124,6 +119,7 @@ impl Publisher {
             Some(Binding { offset: before.map_or(least, |before| before.offset.max(least)), ..binding.clone() })
         })
         .await?;
+        self.replication.published(id).await;
         match self.first_record(&key).await {
             Err(error) if error.kind == Unreachable && options.allows_offline => {}
             stored => stored?,
@@ -148,6 +144,7 @@ impl Publisher {
     pub(crate) async fn unpublish(&self, name: Option<&str>, id: PeerId) -> Result<SwarmKey, SwarmError> {
         let before = self.rebind(id, |_| None).await?;
         let before = before.ok_or_else(|| Absent.because("no reference is published under this key"))?;
+        self.replication.report().await;
         Ok(describe(name, id, Some(before.reference)))
     }
 
@@ -242,7 +239,7 @@ impl Publisher {
             if all.keys().any(|id| !keys.contains_key(id))
                 && keys_read.is_none_or(|(then, names)| names != all.len() || KEYS_PERIOD <= then.elapsed())
             {
-                let read = self.with_keys(Keys::all).await.unwrap_or_default().into_values();
+                let read = self.keys.with(Keys::all).await.unwrap_or_default().into_values();
                 keys = read.map(|key| (key.public().to_peer_id(), key)).collect();
                 keys_read = Some((Instant::now(), all.len()));
                 let lacking = all.iter().filter(|(id, bound)| !bound.binding.is_of_member && !keys.contains_key(*id));
@@ -274,7 +271,7 @@ impl Publisher {
         if ids.is_empty() {
             return;
         }
-        let fault = self.with_keys(Keys::check).await.err().map(|error| format!("; {error}")).unwrap_or_default();
+        let fault = self.keys.with(Keys::check).await.err().map(|error| format!("; {error}")).unwrap_or_default();
         for name in ids.iter().map(|id| ipns_name(*id)) {
             self.counters.note(&name, Some(format!("publishing {name}: {NO_KEY}{fault}")));
         }
@@ -310,7 +307,7 @@ const NO_ROUTING: &str = "publishing a name needs swarm_bootstrap or swarm_route
 const TOO_SLOW: &str =
     "nobody has taken the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_routers";
 
-const NO_KEY: &str = "this node lacks the key: run `blockraft key copy`, or `blockraft key import` if no member has it";
+const NO_KEY: &str = "this node lacks the key: if no member has it, run `blockraft key import`";
 
 const RENEWAL_PERIOD: Duration = Duration::from_secs(4 * 3_600);
 

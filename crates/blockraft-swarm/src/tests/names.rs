@@ -51,13 +51,12 @@ async fn a_name_follows_its_reference_after_the_death_of_the_member_that_publish
     let members = join_all(cluster(3).await.into_iter().map(|node| Member::of(node, |config| dht.join(config)))).await;
     let (reader, name) =
         (Member::new(|config| dht.join(config)).await, members[0].swarm.add_key("site", None).await.unwrap().id);
-    members[1].swarm.add_key("site", Some(members[0].swarm.export_key("site").await.unwrap())).await.unwrap();
     let publish = || members[0].swarm.publish("site", "www", Publishing::default());
     assert_eq!(publish().await.unwrap_err().kind, SwarmErrorKind::Absent);
     let first = set(&members[0].node, unknown(1)).await;
     publish().await.unwrap();
     assert_eq!(reader.swarm.resolve(&name, true).await.unwrap().path, first);
-    assert_eq!(members[2].swarm.keys().await.unwrap().pop().map(|key| (key.name, key.id)), Some((None, name.clone())));
+    until(async || members[1].swarm.export_key("site").await.is_ok()).await;
     assert_eq!(members[1].swarm.remove_key("site").await.unwrap_err().kind, SwarmErrorKind::Invalid);
 
     members[0].node.shutdown().await;
@@ -119,7 +118,7 @@ async fn a_published_name_without_its_key_is_a_trouble_until_unpublished_but_ano
     let (first, name) = publishing(&dht).await;
     let own = first.swarm.publish("self", "www", Publishing::default()).await.unwrap().id;
     let restored = Member::of(first.node.clone(), |config| dht.join(config)).await;
-    until(async || troubles_with(&restored, &name).concat().contains("`blockraft key copy`")).await;
+    until(async || troubles_with(&restored, &name).concat().contains("`blockraft key import`")).await;
     restored.swarm.unpublish(&name).await.unwrap();
     until(async || troubles_with(&restored, &name).is_empty()).await;
     assert_eq!(troubles_with(&restored, &own), [""; 0]);
@@ -137,7 +136,7 @@ async fn a_key_that_others_may_read_is_named_with_its_cure_by_a_copy_and_by_a_tr
     member.reopen().await;
     until(async || !troubles_with(&member, &cure).is_empty()).await;
     fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
-    until(async || troubles_with(&member, "key copy").is_empty()).await;
+    until(async || troubles_with(&member, "lacks the key").is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

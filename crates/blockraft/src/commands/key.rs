@@ -31,7 +31,7 @@ pub(crate) enum KeyCommand {
     /// List the keys, their references, and the members that lack them
     #[command(visible_alias = "ls")]
     List(ConnectionArguments),
-    /// Copy keys to the members that do not have them
+    /// Copy keys to the members that do not have them. Only members of release 0.5.0 or older need this
     Copy(CopyArguments),
     /// Rename a key on all members. Its IPNS name stays the same
     Rename(RenameArguments),
@@ -245,8 +245,10 @@ fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, Failure> {
         output.warn(escaped(format_args!("{conflict}: {CONFLICT_HINT}")));
     }
     if list.names().into_iter().any(|name| keys.get(name).is_ok_and(|key| !key.lacking.is_empty())) {
-        output.remark("`ipfs key rm` and `ipfs key rename` change only one member: finish with `blockraft key rm` or `blockraft key rename`");
-        output.remark("Otherwise, `blockraft key copy` copies the keys to the members that lack them");
+        output.remark("Members fetch missing keys by themselves. If a key stays missing, look for `swarm_trouble` in that member's log");
+        output.remark(
+            "Members of release 0.5.0 or older need `blockraft key copy`, `blockraft key rm` or `blockraft key rename`",
+        );
     }
     Ok(Exit::Done)
 }
@@ -290,7 +292,10 @@ fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> 
 fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, later: &str, output: &Output) -> Exit {
     let mut exit = Exit::Done;
     for error in errors {
-        output.warn(escaped(format_args!("{}; afterwards, run `blockraft key {later}`", causes(error))));
+        output.warn(escaped(format_args!(
+            "{}; the member catches up by itself, but with release 0.5.0 or older, run `blockraft key {later}` later",
+            causes(error)
+        )));
         if !matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. }) {
             exit = exit.max(exit_of(error)).max(Exit::Failed);
         }
@@ -320,18 +325,16 @@ Examples:
   blockraft key gen site
   blockraft key export site --output site.key   only encrypted backups have keys
   blockraft key import site site.key            also reads `ipfs key export` files
-  blockraft key copy                            to the members that lack a key
   blockraft key list
 
 All commands except `list` require the `admin` credentials. No command
-overwrites a key. If a member is skipped, a warning names it and the command to
-run later. The exit code is then 1, unless that member's IPFS swarm is disabled.
+overwrites a key. If a member is skipped, a warning names it, and it gets the
+change when it returns. The exit code is then 1, unless that member's IPFS swarm
+is disabled.
 
 A node stores up to 1,000 keys: Ed25519, secp256k1, ECDSA P-256, or RSA of 2,048,
 3,072 or 4,096 bits. A name has at most 64 bytes, with no slash, control
 character or leading dot. Unpublish a key's IPNS name before you remove the key.
-A new member doesn't get an unpublished key that some voter lacks, because it may
-have been removed.
 
 JSON: {\"name\", \"id\": the IPNS name, \"nodes\": the changed members, \"left\": the
   skipped members}

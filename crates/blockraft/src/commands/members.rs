@@ -31,7 +31,7 @@ use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
 use crate::commands::status::asked::{buckets, newest_bucket, of_leader, reports};
 use crate::commands::transfer::{self, TransferArguments};
-use crate::commands::{copying, listen_setting};
+use crate::commands::{copying, listen_setting, only_keys};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::member_name::IdOrName;
@@ -417,9 +417,12 @@ async fn change_members(
 ) -> Result<Exit, Failure> {
     let client = connection.connect().await?;
     // Before the change, which may remove the only member that has the keys.
-    if let MembershipChange::Reconfigure { promote, .. } = &change {
+    if let MembershipChange::Reconfigure { promote, remove } = &change {
         for member in promote {
             client.copy_keys_to(*member).await.iter().for_each(|warning| output.warn(escaped(warning)));
+        }
+        for member in remove {
+            Box::pin(only_keys::warn_before_removal(&client, *member, output)).await;
         }
     }
     let asking = Box::pin(ask(&client, connection, change.clone()));

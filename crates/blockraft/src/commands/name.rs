@@ -109,7 +109,7 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
         let lack = (!lacking.is_empty()).then(|| format!("the key is missing at {}", nodes(&lacking)));
         for warning in lack.into_iter().chain(unasked) {
             output.warn(escaped(format_args!(
-                "{warning}; only members with the key publish: `blockraft key copy {}`",
+                "{warning}; it gets the key by itself, but with release 0.5.0 or older, run `blockraft key copy {}`",
                 shell_word(key)
             )));
         }

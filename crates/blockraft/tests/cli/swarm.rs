@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use blockraft_blocks::{Block, Codec, HashCode};
@@ -261,19 +262,77 @@ fn a_published_name_resolves_and_keeps_its_key() {
     node.done(&["key", "rm", "site"]);
 }
 
-#[test]
-fn the_key_list_says_how_to_finish_a_removal_at_one_member() {
+/// Three members, of which the first `with_swarm` have a swarm.
+fn trio_with_swarms(with_swarm: u64) -> Trio {
     let mut trio = Trio::start();
     let settings = fs::read_to_string(trio.folder().join("blockraft-data/node-1/blockraft.toml")).unwrap();
     fs::write(trio.folder().join("swarm.toml"), [FETCHING, &settings].concat()).unwrap();
-    for node in 1..=3 {
+    for node in 1..=with_swarm {
         trio.stop(node);
         trio.serve_with(node, node, &["--config", "swarm.toml"]);
     }
     trio.done(&["status", "--wait", "60"]);
-    trio.wait_until("each member's own key", |trio| trio.run(&["key", "list"]).text().lines().count() == 3);
-    trio.done(&["key", "gen", "site"]);
-    trio.http(1).rpc("key/rm?arg=site").done();
-    let said = trio.run(&["key", "list"]).stderr;
-    assert!(["rm", "rename", "copy"].iter().all(|verb| said.contains(&format!("`blockraft key {verb}`"))), "{said}");
+    let own_keys = |trio: &Trio| trio.run(&["key", "list"]).text().lines().count() as u64;
+    trio.wait_until("each member's own key", |trio| own_keys(trio) == with_swarm);
+    trio
+}
+
+/// The files below `directory` that contain `bytes`.
+fn files_with(directory: &Path, bytes: &[u8]) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
+        let (path, kind) = (entry.path(), entry.file_type().unwrap());
+        if kind.is_dir() {
+            found.extend(files_with(&path, bytes));
+        } else if kind.is_file() && fs::read(&path).unwrap().windows(bytes.len()).any(|window| window == bytes) {
+            found.push(path);
+        }
+    }
+    found
+}
+
+#[test]
+fn a_key_of_the_kubo_rpc_reaches_all_members_but_no_log_and_stays_deleted() {
+    let mut trio = trio_with_swarms(3);
+    let data = trio.folder().join("blockraft-data");
+    let file = |node: u64, name: &str| data.join(format!("node-{node}/swarm/keys/{name}"));
+    let holders = |name: &str| (1..=3).filter(|node| file(*node, name).exists()).count();
+    for name in ["kept", "deleted"] {
+        trio.http(1).rpc(&format!("key/gen?arg={name}")).done();
+        assert!(2 <= holders(name));
+        trio.wait_until("all members have the key", |_| holders(name) == 3);
+    }
+
+    trio.stop(3);
+    trio.http(1).rpc("key/rm?arg=deleted").done();
+    assert!(file(3, "deleted").exists());
+    fs::remove_file(file(3, "kept")).unwrap();
+    trio.serve_with(3, 3, &["--config", "swarm.toml"]);
+    trio.wait_until("node 3 has caught up", |_| (holders("kept"), holders("deleted")) == (3, 0));
+
+    (1..=3).for_each(|node| trio.kill(node));
+    // The secret half of an Ed25519 key follows four bytes of protobuf.
+    let mut found = files_with(&data, &fs::read(file(1, "kept")).unwrap()[4..36]);
+    found.sort();
+    assert_eq!(found, [1, 2, 3].map(|node| file(node, "kept")));
+    assert!(!files_with(&data, b"blockraft/key/").is_empty(), "the search can't read the log");
+}
+
+#[test]
+fn the_removal_of_the_only_holder_warns_and_a_lost_key_degrades_the_verdict() {
+    let trio = trio_with_swarms(1);
+    let (cid, id) = (trio.put(b"site"), trio.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
+    trio.done(&["ref", "set", "www", &cid]);
+    trio.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
+    fs::rename(trio.folder().join("blockraft-data/node-1/swarm/keys/site"), trio.folder().join("site.key")).unwrap();
+    trio.wait_until("the verdict names the lost key", |trio| {
+        let status = trio.run(&["status", "--check"]);
+        let said = [status.text(), &status.stderr].concat();
+        status.code != 0 && said.contains(&id) && said.contains("key import")
+    });
+    trio.done(&["key", "import", "site", "site.key"]);
+    trio.done(&["status", "--check", "--wait", "60"]);
+
+    let removed = trio.run(&["members", "remove", "1"]);
+    assert!(removed.stderr.contains(&format!("only node 1 has the key of {id}")), "{}", removed.stderr);
 }

@@ -187,7 +187,7 @@ async fn a_key_keeps_its_reference_and_takes_none_of_another_key() {
             target(&served, &reference).await.is_some() && target(&served, &format!("ipns/{name}")).await.is_none()
         );
     }
-    assert!(served.post("name/publish?arg=bafkqaaa&key=Peer-foreign").await.failure().contains("key copy"));
+    assert!(served.post("name/publish?arg=bafkqaaa&key=Peer-foreign").await.failure().contains("lacks the key"));
 }
 
 #[tokio::test]

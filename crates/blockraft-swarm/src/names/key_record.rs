@@ -1,0 +1,113 @@
+//! What the catalog knows about a key: the reference `blockraft/key/PEER_ID`, which holds nothing secret.
+
+use std::collections::BTreeMap;
+
+use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, Target};
+use blockraft_node::swarm::SwarmError;
+use blockraft_node::swarm::SwarmErrorKind::Failed;
+use blockraft_node::{Consistency, Node, ReferenceError};
+use libp2p::PeerId;
+use serde::{Deserialize, Serialize};
+
+use crate::names::binding::references_by_id;
+
+/// The order of the fields is part of the format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeyRecord {
+    /// The key's name, or its last name before the deletion.
+    pub(crate) name: String,
+    pub(crate) is_deleted: bool,
+}
+
+/// A record as the catalog has it.
+#[derive(Clone, Debug)]
+pub(crate) struct Stored {
+    pub(crate) record: KeyRecord,
+    /// The record that this one replaced.
+    pub(crate) previous: Option<KeyRecord>,
+    /// The log index of the last change.
+    pub(crate) index: u64,
+}
+
+impl KeyRecord {
+    pub(crate) fn live(name: &str) -> Self {
+        Self { name: name.to_owned(), is_deleted: false }
+    }
+
+    pub(crate) fn deleted(name: &str) -> Self {
+        Self { name: name.to_owned(), is_deleted: true }
+    }
+
+    pub(crate) async fn read(node: &Node, id: PeerId, consistency: Consistency) -> Result<Option<Self>, SwarmError> {
+        let found = node.reference(label(id), consistency).await.map_err(|error| Failed.from_error(&error))?;
+        Ok(found.value.and_then(|reference| reference.target.record().ok()))
+    }
+
+    pub(crate) async fn all(node: &Node, consistency: Consistency) -> Result<BTreeMap<PeerId, Stored>, SwarmError> {
+        references_by_id(node, Reserved::KEYS, consistency, Stored::of).await
+    }
+
+    /// Makes this the key's record. Afterwards, this node's catalog has it.
+    pub(crate) async fn set(&self, node: &Node, id: PeerId) -> Result<(), SwarmError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let before = Self::read(node, id, Consistency::Linearizable).await?;
+            if before.as_ref() == Some(self) {
+                return Ok(());
+            }
+            Self::change(node, id, before.as_ref(), Some(self)).await?;
+        }
+        Err(Failed.because("others change this key at the same time: try again"))
+    }
+
+    /// Sets or removes a record. Does nothing if the record isn't as expected.
+    pub(crate) async fn change(
+        node: &Node,
+        id: PeerId,
+        expected: Option<&Self>,
+        new: Option<&Self>,
+    ) -> Result<(), SwarmError> {
+        let target = |record: Option<&Self>| {
+            record.map(Target::of_record).transpose().map_err(|error| Failed.from_error(&error))
+        };
+        let change = ReferenceChange { name: label(id), expected: target(expected)?, target: target(new)? };
+        match node.change_reference(change).await {
+            Ok(_) | Err(ReferenceError::Differs { .. }) => Ok(()),
+            Err(error) => Err(Failed.from_error(&error)),
+        }
+    }
+}
+
+impl Stored {
+    fn of(reference: &Reference) -> Option<Self> {
+        let previous = reference.history.first().and_then(|(target, _)| target.record().ok());
+        Some(Self { record: reference.target.record().ok()?, previous, index: reference.set.index.0 })
+    }
+}
+
+fn label(id: PeerId) -> Label {
+    Label::new(format!("{}{id}", Reserved::KEYS)).expect("a peer id is much shorter than a label may be")
+}
+
+const ATTEMPTS_MAX: usize = 8;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::Cid;
+    use blockraft_catalog::Target;
+    use blockraft_test_inputs::check_parser;
+
+    use super::KeyRecord;
+
+    const GOLDEN: &[u8] = b"\x01\x55\x00\x07\x01\x04site\x01";
+
+    #[test]
+    fn a_key_record_has_golden_bytes() {
+        assert_eq!(Target::of_record(&KeyRecord::deleted("site")).unwrap().0.to_bytes(), GOLDEN);
+    }
+
+    #[test]
+    fn mutated_key_records_are_read_or_rejected() {
+        let is_read = |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| Target(cid).record::<KeyRecord>().is_ok());
+        check_parser(&[GOLDEN.to_vec()], is_read);
+    }
+}

@@ -1,0 +1,92 @@
+//! Compares a node's key files with the catalog, without I/O. See [`replication`](crate::names::replication).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_node::swarm::{KeyReport, LackingKey};
+use libp2p::PeerId;
+
+use crate::address::ipns_name;
+use crate::names::key_record::{KeyRecord, Stored};
+use crate::names::keys::OWN;
+
+#[derive(Debug)]
+pub(crate) struct KeyView {
+    /// The readable key files by name, `self` included.
+    pub(crate) files: BTreeMap<String, PeerId>,
+    pub(crate) records: BTreeMap<PeerId, Stored>,
+    pub(crate) published: BTreeSet<PeerId>,
+}
+
+impl KeyView {
+    pub(crate) fn record(&self, id: &PeerId) -> Option<&KeyRecord> {
+        self.records.get(id).map(|stored| &stored.record)
+    }
+
+    /// The files of deleted keys. A published key is never deleted.
+    pub(crate) fn deleted(&self) -> Vec<(String, PeerId)> {
+        let is_deleted = |id| self.record(id).is_some_and(|record| record.is_deleted) && !self.published.contains(id);
+        self.shared().filter(|(_, id)| is_deleted(*id)).map(|(name, id)| (name.clone(), *id)).collect()
+    }
+
+    /// The files that have neither their record's name nor its [`second_name`]: present name, key, and record's name.
+    pub(crate) fn misnamed(&self) -> Vec<(String, PeerId, String)> {
+        let mut found = BTreeMap::new();
+        let mut in_place = BTreeSet::new();
+        for (name, id) in self.shared() {
+            let Some(record) = self.record(id).filter(|record| !record.is_deleted) else { continue };
+            if *name == record.name || *name == second_name(&record.name, *id) {
+                in_place.insert(*id);
+            } else {
+                found.insert(*id, (name.clone(), *id, record.name.clone()));
+            }
+        }
+        // An operator may have put a key into two files.
+        found.into_values().filter(|(_, id, _)| !in_place.contains(id)).collect()
+    }
+
+    /// The keys here that need a live record, with its name: those without any record, and published ones.
+    ///
+    /// The key `self` needs one only once it is published, and gets `own_name` unless it has a second file.
+    pub(crate) fn unrecorded(&self, own_name: &str) -> BTreeMap<PeerId, KeyRecord> {
+        let own = self.files.get(OWN).filter(|id| self.published.contains(id)).map(|id| (own_name, id));
+        let is_unrecorded = |id| self.record(id).is_none_or(|record| record.is_deleted && self.published.contains(id));
+        let all = own.into_iter().chain(self.shared().map(|(name, id)| (name.as_str(), id)));
+        all.filter(|(_, id)| is_unrecorded(*id)).map(|(name, id)| (*id, KeyRecord::live(name))).collect()
+    }
+
+    /// The keys that this node should have and hasn't, published ones first.
+    pub(crate) fn lacking(&self) -> Vec<PeerId> {
+        let held: BTreeSet<&PeerId> = self.files.values().collect();
+        let unpublished = self.records.iter().filter(|(id, it)| !it.record.is_deleted && !self.published.contains(id));
+        self.published.iter().chain(unpublished.map(|(id, _)| id)).filter(|id| !held.contains(id)).copied().collect()
+    }
+
+    pub(crate) fn report(&self) -> KeyReport {
+        let lacking = self.lacking().into_iter().take(KeyReport::LACKING_MAX);
+        KeyReport::Lacks(lacking.map(|id| LackingKey::new(ipns_name(id), self.published.contains(&id))).collect())
+    }
+
+    /// The tombstones, newest first.
+    pub(crate) fn tombstones(&self) -> Vec<(PeerId, &Stored)> {
+        let mut all =
+            Vec::from_iter(self.records.iter().filter(|(_, it)| it.record.is_deleted).map(|(id, it)| (*id, it)));
+        all.sort_by_key(|(_, stored)| core::cmp::Reverse(stored.index));
+        all
+    }
+
+    fn shared(&self) -> impl Iterator<Item = (&String, &PeerId)> {
+        self.files.iter().filter(|(name, _)| *name != OWN)
+    }
+}
+
+/// The name of a key at a member where another key has its name: the name, and the end of the IPNS name.
+pub(crate) fn second_name(name: &str, id: PeerId) -> String {
+    let id = ipns_name(id);
+    let stem: String = name.char_indices().take_while(|(at, _)| *at < STEM_BYTES).map(|(_, letter)| letter).collect();
+    format!("{stem}-{}", id.get(id.len().saturating_sub(SUFFIX_BYTES)..).unwrap_or_default())
+}
+
+/// With a last letter of four bytes and the suffix, the name still has at most 64 bytes.
+const STEM_BYTES: usize = 50;
+
+const SUFFIX_BYTES: usize = 8;

@@ -1,0 +1,384 @@
+//! Brings every IPNS key to every member that has a swarm.
+//!
+//! The catalog has one [`KeyRecord`] per key: its name, and whether it is deleted. The private key travels only over the
+//! authenticated connections between members, so it is in no log, snapshot, bucket or unencrypted backup. Records are
+//! plain references, which older releases replicate without reading them.
+//!
+//! Every second, each member makes its files agree with the records. It deletes the files of deleted keys, renames
+//! misnamed files, adds a record for each file that has none, and fetches the keys that it lacks. So it doesn't matter
+//! how a key file came to be. A peer key (`self`) is replicated only once a name is published under it.
+//!
+//! # Why no key is lost
+//!
+//! - A file is deleted only because of a tombstone for that very key, and only a client's removal writes one. A missing
+//!   record deletes nothing. Neither `self` nor a published key is ever deleted.
+//! - The tombstone is read linearizably, under the lock that an import holds until its record is committed. A lagging
+//!   replica therefore can't delete a key that was imported again.
+//! - No file is overwritten. Where another key has the name, a key is stored under its [`second_name`]. It keeps that
+//!   name when the first becomes free, because requests name keys, and a late removal must not hit the other key.
+//! - A new key is acknowledged once a majority of the voters has it on disk, so it survives the loss of a minority.
+//!   Voters that can't hold keys (no swarm, or an older release) count as having it, or no key could be created.
+//!
+//! # Why a deleted key stays deleted
+//!
+//! - The tombstone is committed before any file is deleted. A member that was down finds it, and deletes its file.
+//! - A member records its files by compare-and-swap against "no record", which fails on a tombstone. Only an import
+//!   replaces a tombstone, or a name that is published under the key.
+//! - The newest [`TOMBSTONES_MAX`] tombstones are kept. A member that missed more removals brings the oldest keys back.
+//!
+//! A fetched key needs no trust: its id is derived from its bytes, and it is stored only under a live record of that id.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
+use blockraft_node::swarm::{KeyCaller, KeyRequest, KeyResponse, PrivateKey, SwarmError};
+use blockraft_node::{Consistency, Node};
+use futures::future::{FutureExt, join};
+use futures::stream::{self, FuturesUnordered, StreamExt};
+use libp2p::PeerId;
+use tokio::sync::{Mutex, mpsc};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tracing::info;
+
+use crate::address::ipns_name;
+use crate::counters::Counters;
+use crate::names::binding::Bound;
+use crate::names::key_format::decode;
+use crate::names::key_record::KeyRecord;
+use crate::names::key_view::{KeyView, second_name};
+use crate::names::keys::{Keys, OWN, not_own};
+
+#[derive(Debug)]
+pub(crate) struct Replication {
+    node: Node,
+    keys: Arc<Keys>,
+    counters: Arc<Counters>,
+    /// Held from reading a record until the files agree with it, and from changing a file until its record does.
+    lock: Mutex<()>,
+}
+
+/// The changes that clients ask for.
+impl Replication {
+    pub(crate) fn new(node: Node, keys: Arc<Keys>, counters: Arc<Counters>) -> Self {
+        Self { node, keys, counters, lock: Mutex::new(()) }
+    }
+
+    /// Stores a key, or a new one for `None`, on a majority of the voters at least.
+    pub(crate) async fn add(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<PeerId, SwarmError> {
+        let (lock, owned) = (self.lock.lock().await, not_own(name)?.to_owned());
+        self.update_files(Consistency::Linearizable).await?;
+        let id = self.keys.with(move |keys| keys.add(&owned, bytes)).await?.public().to_peer_id();
+        KeyRecord::live(name).set(&self.node, id).await?;
+        drop(lock);
+        if self.announce(id).await {
+            return Ok(id);
+        }
+        Err(Failed.because(format!(
+            "the key {name:?} is stored, but not yet on a majority of the voters; the members keep copying it: \
+             see `blockraft key list`"
+        )))
+    }
+
+    /// Replaces the key `self`. The former key stays, and is replicated like any other.
+    pub(crate) async fn set_own(&self, bytes: Vec<u8>) -> Result<PeerId, SwarmError> {
+        let _lock = self.lock.lock().await;
+        let view = self.update_files(Consistency::Linearizable).await?;
+        let id = self.keys.with(move |keys| keys.set_own(&bytes)).await?.public().to_peer_id();
+        // The other members' copies of the former key may have been removed, which must not delete this one.
+        let is_deleted = |former: &&PeerId| view.record(former).is_some_and(|record| record.is_deleted);
+        if let Some(former) = view.files.get(OWN).filter(|former| **former != id).filter(is_deleted) {
+            KeyRecord::live(&format!("former-{former}")).set(&self.node, *former).await?;
+        }
+        Ok(id)
+    }
+
+    /// Deletes a key from the cluster.
+    ///
+    /// Clients send a removal to every holder, so it also succeeds if the key was deleted through another member.
+    pub(crate) async fn remove(&self, name: &str) -> Result<PeerId, SwarmError> {
+        let lock = self.lock.lock().await;
+        let view = self.update_files(Consistency::Linearizable).await?;
+        let id = match self.id_of(not_own(name)?).await {
+            Err(error) if error.kind == Absent => {
+                let is_meant = |id, record: &KeyRecord| record.name == name || second_name(&record.name, id) == name;
+                let found = view.tombstones().into_iter().find(|(id, stored)| is_meant(*id, &stored.record));
+                return found.map(|(id, _)| id).ok_or(error);
+            }
+            id => id?,
+        };
+        if view.published.contains(&id) {
+            let advice = format!("run `blockraft name unpublish --key {name:?}` first");
+            return Err(Invalid.because(format!("the key is in use: {advice}")));
+        }
+        KeyRecord::deleted(name).set(&self.node, id).await?;
+        let owned = name.to_owned();
+        self.keys.with(move |keys| keys.remove(&owned)).await?;
+        drop(lock);
+        self.announce(id).await;
+        Ok(id)
+    }
+
+    /// Renames a key in the cluster. Like a removal, it also succeeds if that was done through another member.
+    pub(crate) async fn rename(&self, old: &str, new: &str) -> Result<PeerId, SwarmError> {
+        let (lock, old, new) = (self.lock.lock().await, not_own(old)?, not_own(new)?);
+        let view = self.update_files(Consistency::Linearizable).await?;
+        let id = match self.id_of(old).await {
+            Err(error) if error.kind == Absent => {
+                let former = |id: &PeerId| Some(view.records.get(id)?.previous.as_ref()?.name.as_str());
+                let is_meant =
+                    |id: &&PeerId| former(id).is_some_and(|name| name == old || second_name(name, **id) == old);
+                return view.files.get(new).filter(is_meant).copied().ok_or(error);
+            }
+            id => id?,
+        };
+        // A key gets a record first, so that the other holders can see its old name.
+        let before = view.record(&id).cloned().unwrap_or_else(|| KeyRecord::live(old));
+        if view.record(&id).is_none() {
+            KeyRecord::change(&self.node, id, None, Some(&before)).await?;
+        }
+        let (from, to) = (old.to_owned(), new.to_owned());
+        self.keys.with(move |keys| keys.rename(&from, &to)).await?;
+        // If another change came first, such as a removal, the file follows that one.
+        KeyRecord::change(&self.node, id, Some(&before), Some(&KeyRecord::live(new))).await?;
+        drop(lock);
+        self.announce(id).await;
+        Ok(id)
+    }
+
+    /// Catches up with the cluster before a key is published, so that a deleted key isn't.
+    pub(crate) async fn catch_up(&self) -> Result<(), SwarmError> {
+        let _lock = self.lock.lock().await;
+        self.update_files(Consistency::Linearizable).await.map(drop)
+    }
+
+    /// Replicates a key that was just published, if it has no live record yet. That is usual only for `self`.
+    pub(crate) async fn published(&self, id: PeerId) {
+        let record = KeyRecord::read(&self.node, id, Consistency::Local).await;
+        if record.is_ok_and(|record| record.is_none_or(|record| record.is_deleted)) {
+            // The background task repeats what fails here, and reports it.
+            let _ = self.sync(Consistency::Linearizable).await;
+            self.announce(id).await;
+        }
+    }
+
+    /// Updates this node's health report now.
+    pub(crate) async fn report(&self) {
+        // Otherwise an older view could overwrite a newer one.
+        let _lock = self.lock.lock().await;
+        if let Ok(view) = self.view(Consistency::Local).await {
+            self.node.report_keys(view.report());
+        }
+    }
+
+    /// Tells the other members to catch up. Returns whether a majority of the voters then has the key.
+    async fn announce(&self, id: PeerId) -> bool {
+        self.report().await;
+        let (own, membership) = (self.node.status().identity.node, self.node.memberships().borrow().membership.clone());
+        let ask = |peer| async move { (peer, self.node.request_keys(peer, KeyRequest::Sync(id.to_bytes())).await) };
+        let mut responses: FuturesUnordered<_> =
+            membership.members().map(|(peer, _)| peer).filter(|peer| *peer != own).map(ask).collect();
+        let (mut holders, deadline) = (BTreeSet::from([own]), Instant::now() + SLOW_MEMBER_TIMEOUT);
+        loop {
+            let is_majority = [&membership.voters, &membership.outgoing].into_iter().all(|voters| {
+                voters.is_empty() || voters.len() < 2 * voters.keys().filter(|voter| holders.contains(voter)).count()
+            });
+            let next = if is_majority {
+                timeout_at(deadline, responses.next()).await.ok().flatten()
+            } else {
+                responses.next().await
+            };
+            match next {
+                Some((peer, Some(KeyResponse::Has(true) | KeyResponse::Unsupported))) => drop(holders.insert(peer)),
+                Some(_) => {}
+                None => return is_majority,
+            }
+        }
+    }
+
+    async fn id_of(&self, name: &str) -> Result<PeerId, SwarmError> {
+        let name = name.to_owned();
+        Ok(self.keys.with(move |keys| keys.get(&name)).await?.public().to_peer_id())
+    }
+}
+
+/// The background task.
+impl Replication {
+    /// Keeps the files up to date, and responds to the other members.
+    pub(crate) async fn run(self: Arc<Self>, requests: mpsc::Receiver<(KeyCaller, KeyRequest)>) {
+        let requests = stream::unfold(requests, |mut requests| async { Some((requests.recv().await?, requests)) });
+        let serving =
+            requests.for_each_concurrent(REQUESTS_MAX, |(caller, request)| self.serve(caller, request)).boxed();
+        let syncing = async {
+            let mut has_failed = false;
+            loop {
+                let failure = self.sync(Consistency::Local).await.err();
+                // One failure is usual during an election or a shutdown.
+                let is_repeated = core::mem::replace(&mut has_failed, failure.is_some());
+                let trouble = failure.filter(|_| is_repeated).map(|error| format!("replicating IPNS keys: {error}"));
+                self.counters.note("keys", trouble);
+                sleep(PERIOD).await;
+            }
+        };
+        join(serving, syncing).await;
+    }
+
+    async fn serve(&self, caller: KeyCaller, request: KeyRequest) {
+        let response = match request {
+            KeyRequest::Fetch(ids) => KeyResponse::Keys(self.export(&ids).await.unwrap_or_default()),
+            KeyRequest::Sync(id) => {
+                // A failure may concern another key, and the background task reports it.
+                let _ = self.sync(Consistency::Linearizable).await;
+                let files = self.keys.with(Keys::ids).await.unwrap_or_default();
+                KeyResponse::Has(files.values().any(|held| held.to_bytes() == id))
+            }
+            _ => KeyResponse::Unsupported,
+        };
+        self.node.respond_with_keys(caller, response);
+    }
+
+    /// The first few of these keys that are here and have a live record. So an unpublished `self` is never sent.
+    async fn export(&self, ids: &[Vec<u8>]) -> Result<Vec<PrivateKey>, SwarmError> {
+        let (mut files, mut found) = (self.keys.with(Keys::ids).await?, Vec::new());
+        files.retain(|_, id| ids.contains(&id.to_bytes()));
+        for (name, id) in files {
+            if KeyRecord::read(&self.node, id, Consistency::Local).await?.is_some_and(|record| !record.is_deleted) {
+                found.extend(PrivateKey::new(self.keys.with(move |keys| keys.export(&name)).await?));
+            }
+            if found.len() == RESPONSE_KEYS_MAX {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    /// One round. It reads only the local catalog and writes nothing, unless something has changed.
+    async fn sync(&self, consistency: Consistency) -> Result<(), SwarmError> {
+        let lock = self.lock.lock().await;
+        let view = self.update_files(consistency).await?;
+        self.node.report_keys(view.report());
+        drop(lock);
+        let (recorded, fetched) = join(self.update_records(&view), self.fetch(&view)).await;
+        recorded.and(fetched)
+    }
+
+    /// Deletes and renames files as the records say, and returns the result. The caller holds the lock.
+    async fn update_files(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
+        let mut view = self.view(consistency).await?;
+        if view.deleted().is_empty() && view.misnamed().is_empty() {
+            return Ok(view);
+        }
+        view = self.view(Consistency::Linearizable).await?;
+        let (deleted, misnamed) = (view.deleted(), view.misnamed());
+        let update = move |keys: &Keys| {
+            for (name, id) in deleted {
+                keys.remove(&name)?;
+                info!(key = name, name = ipns_name(id), "deleted_ipns_key");
+            }
+            // In two steps, since keys may have swapped their names. Where a name is taken, the file stays as it is.
+            for (name, id, wanted) in &misnamed {
+                let _ = keys.rename(name, &second_name(wanted, *id));
+            }
+            let files = keys.ids()?;
+            for (_, id, wanted) in &misnamed {
+                if let Some((name, _)) = files.iter().find(|(name, held)| *held == id && *name != OWN) {
+                    let _ = keys.rename(name, wanted);
+                }
+            }
+            keys.ids()
+        };
+        view.files = self.keys.with(update).await?;
+        Ok(view)
+    }
+
+    /// Needs no lock and no current view, since each change expects the record that the view has.
+    async fn update_records(&self, view: &KeyView) -> Result<(), SwarmError> {
+        for (id, record) in view.unrecorded(&format!("self-of-node-{}", self.node.status().identity.node)) {
+            KeyRecord::change(&self.node, id, view.record(&id), Some(&record)).await?;
+            // The next request for the key must find the record in this node's catalog.
+            KeyRecord::read(&self.node, id, Consistency::Linearizable).await?;
+        }
+        for (id, stored) in view.tombstones().into_iter().skip(TOMBSTONES_MAX) {
+            KeyRecord::change(&self.node, id, Some(&stored.record), None).await?;
+        }
+        Ok(())
+    }
+
+    /// Asks all other members for the keys that this node lacks. A key that can't be stored doesn't stop the others.
+    async fn fetch(&self, view: &KeyView) -> Result<(), SwarmError> {
+        let mut lacking = view.lacking();
+        lacking.retain(|id| view.record(id).is_some_and(|record| !record.is_deleted));
+        let (own, membership) = (self.node.status().identity.node, self.node.memberships().borrow().membership.clone());
+        let peers: Vec<_> = membership.members().map(|(peer, _)| peer).filter(|peer| *peer != own).collect();
+        let mut outcome = Ok(());
+        for chunk in lacking.chunks(REQUEST_KEYS_MAX) {
+            let mut wanted: Vec<Vec<u8>> = chunk.iter().map(|id| id.to_bytes()).collect();
+            while !wanted.is_empty() {
+                let request = KeyRequest::Fetch(wanted.clone());
+                let ask = |peer| timeout(FETCH_TIMEOUT, self.node.request_keys(peer, request.clone()));
+                let (mut responses, before): (FuturesUnordered<_>, _) =
+                    (peers.iter().copied().map(ask).collect(), wanted.len());
+                // The first member that has keys ends the wait, so that a stalled one delays nothing.
+                while wanted.len() == before
+                    && let Some(response) = responses.next().await
+                {
+                    let Ok(Some(KeyResponse::Keys(keys))) = response else { continue };
+                    for key in keys {
+                        let Ok((key, bytes)) = decode(key.expose()) else { continue };
+                        let id = key.public().to_peer_id();
+                        if let Some(at) = wanted.iter().position(|wanted| *wanted == id.to_bytes()) {
+                            wanted.remove(at);
+                            outcome = outcome.and(self.store(id, bytes).await);
+                        }
+                    }
+                }
+                if wanted.len() == before {
+                    break;
+                }
+                self.report().await;
+            }
+        }
+        outcome
+    }
+
+    async fn store(&self, id: PeerId, bytes: Vec<u8>) -> Result<(), SwarmError> {
+        let _lock = self.lock.lock().await;
+        let record = KeyRecord::read(&self.node, id, Consistency::Local).await?;
+        let Some(KeyRecord { name, is_deleted: false }) = record else { return Ok(()) };
+        let store = move |keys: &Keys| {
+            let files = keys.ids()?;
+            if files.values().all(|held| *held != id) {
+                let name = if files.contains_key(&name) { second_name(&name, id) } else { name };
+                keys.add(&name, Some(bytes))?;
+                info!(key = name, name = ipns_name(id), "fetched_ipns_key");
+            }
+            Ok(())
+        };
+        self.keys.with(store).await
+    }
+
+    async fn view(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
+        let records = KeyRecord::all(&self.node, consistency).await?;
+        // At least as new as the records.
+        let published = Bound::all(&self.node, Consistency::Local).await?.into_keys().collect();
+        Ok(KeyView { files: self.keys.with(Keys::ids).await?, records, published })
+    }
+}
+
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// How long a change waits for the members beyond a majority, so that a client's next request finds it at any member.
+const SLOW_MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
+
+const FETCH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Four times the keys that a node can hold.
+const TOMBSTONES_MAX: usize = 4_000;
+
+const REQUESTS_MAX: usize = 64;
+
+const REQUEST_KEYS_MAX: usize = 128;
+
+/// Even the largest keys then fit into a frame.
+const RESPONSE_KEYS_MAX: usize = 4;

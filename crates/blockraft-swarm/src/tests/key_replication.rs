@@ -1,0 +1,150 @@
+//! IPNS keys reach every member, and deleted keys stay deleted.
+
+use std::collections::BTreeMap;
+use std::fs::{self, OpenOptions};
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::sync::Arc;
+
+use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::swarm::{KeyReport, KeyRequest, KeyResponse, Publishing, SwarmErrorKind};
+use blockraft_types::NodeId;
+use futures::future::join_all;
+use libp2p::identity::Keypair;
+
+use crate::address::parse_id;
+use crate::names::key_view::second_name;
+use crate::tests::member::{Member, cluster, unknown, until};
+
+async fn trio() -> [Member; 3] {
+    let members = join_all(cluster(3).await.into_iter().map(|node| Member::of(node, |_| {}))).await;
+    for member in &members {
+        until(async || member.node.status().peers.iter().filter(|peer| peer.connected.is_some()).count() == 2).await;
+    }
+    members.try_into().ok().unwrap()
+}
+
+/// The member's key files, without `self`.
+fn files(member: &Member) -> BTreeMap<String, Vec<u8>> {
+    let entries = fs::read_dir(member.config.folder.join("keys")).unwrap().map(Result::unwrap);
+    let named = entries.map(|entry| (entry.file_name().into_string().unwrap(), entry.path()));
+    let shared = named.filter(|(name, _)| name != "self" && !name.starts_with('.'));
+    shared.filter_map(|(name, path)| Some((name, fs::read(path).ok()?))).collect()
+}
+
+fn named<const COUNT: usize>(keys: [(&str, &Vec<u8>); COUNT]) -> BTreeMap<String, Vec<u8>> {
+    keys.into_iter().map(|(name, key)| (name.to_owned(), key.clone())).collect()
+}
+
+fn new_key() -> Vec<u8> {
+    Keypair::generate_ed25519().to_protobuf_encoding().unwrap()
+}
+
+/// Writes a key as a restore or an older release does.
+fn write(member: &Member, name: &str, key: &[u8]) {
+    let path = member.config.folder.join("keys").join(name);
+    OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).unwrap().write_all(key).unwrap();
+}
+
+/// Ends the member's swarm until `reopen`. The field needs a value meanwhile, and gets the swarm of `other`.
+async fn close(member: &mut Member, other: &Member) {
+    member.swarm = Arc::clone(&other.swarm);
+    until(async || member.node.report().await.keys() == Some(KeyReport::NoSwarm)).await;
+}
+
+async fn publish(member: &Member, key: &str) -> String {
+    let change = ReferenceChange { name: Label::new("www").unwrap(), expected: None, target: Some(Target(unknown(1))) };
+    member.node.change_reference(change).await.unwrap();
+    let mut options = Publishing::default();
+    options.allows_offline = true;
+    member.swarm.publish(key, "www", options).await.unwrap().id
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_acknowledged_key_is_on_a_majority_and_changes_may_be_sent_to_every_holder() {
+    let members = trio().await;
+    let id = members[0].swarm.add_key("site", None).await.unwrap().id;
+    assert!(members[1..].iter().any(|other| files(other) == files(&members[0])));
+    until(async || members.iter().all(|member| files(member).contains_key("site"))).await;
+    for member in &members {
+        assert_eq!(member.swarm.rename_key("site", "blog").await.unwrap().id, id);
+    }
+    assert_eq!(members[0].swarm.rename_key("other", "blog").await.unwrap_err().kind, SwarmErrorKind::Absent);
+    for member in &members {
+        assert_eq!(member.swarm.remove_key("blog").await.unwrap().id, id);
+        assert!(files(member).is_empty());
+    }
+    assert_eq!(members[0].swarm.remove_key("other").await.unwrap_err().kind, SwarmErrorKind::Absent);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_was_down_applies_removals_imports_and_swapped_names() {
+    let ([first, second, mut third], [a, b, deleted, again]) = (trio().await, [(); 4].map(|()| new_key()));
+    let before = named([("a", &a), ("b", &b), ("deleted", &deleted), ("again", &again)]);
+    for (name, key) in &before {
+        first.swarm.add_key(name, Some(key.clone())).await.unwrap();
+    }
+    until(async || files(&second) == before && files(&third) == before).await;
+    close(&mut third, &first).await;
+    for name in ["deleted", "again"] {
+        first.swarm.remove_key(name).await.unwrap();
+    }
+    second.swarm.add_key("again", Some(again.clone())).await.unwrap();
+    for (old, new) in [("a", "c"), ("b", "a"), ("c", "b")] {
+        first.swarm.rename_key(old, new).await.unwrap();
+    }
+    assert_eq!(files(&third), before);
+
+    third.reopen().await;
+    let listed = third.swarm.keys().await.unwrap();
+    assert!(listed.iter().all(|key| key.name.as_deref() != Some("deleted")), "{listed:?}");
+    let after = named([("a", &b), ("b", &a), ("again", &again)]);
+    until(async || [&first, &second, &third].iter().all(|member| files(member) == after)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn different_keys_of_one_name_both_reach_every_member() {
+    let ([mut first, mut second, third], [one, other]) = (trio().await, [(); 2].map(|()| new_key()));
+    for (member, key) in [(&mut first, &one), (&mut second, &other)] {
+        close(member, &third).await;
+        write(member, "blog", key);
+    }
+    first.reopen().await;
+    second.reopen().await;
+    let aside = |key| second_name("blog", Keypair::from_protobuf_encoding(key).unwrap().public().to_peer_id());
+    until(async || files(&first) == named([("blog", &one), (&aside(&other), &other)])).await;
+    until(async || files(&second) == named([("blog", &other), (&aside(&one), &one)])).await;
+    until(async || files(&third).len() == 2).await;
+
+    second.swarm.remove_key("blog").await.unwrap();
+    second.swarm.remove_key("blog").await.unwrap();
+    until(async || [&first, &second, &third].iter().all(|member| files(member).into_values().eq([one.clone()]))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_key_leaves_its_member_only_once_it_is_published() {
+    let [first, second, _third] = trio().await;
+    let request = KeyRequest::Fetch(vec![parse_id(&first.swarm.status().id).unwrap().to_bytes()]);
+    assert_eq!(second.node.request_keys(NodeId(1), request).await, Some(KeyResponse::Keys(Vec::new())));
+    let (name, own) = (publish(&first, "self").await, first.swarm.export_key("self").await.unwrap());
+    until(async || files(&second) == named([("self-of-node-1", &own)])).await;
+    until(async || second.swarm.record(&name).await.is_ok()).await;
+
+    second.swarm.unpublish(&name).await.unwrap();
+    second.swarm.remove_key("self-of-node-1").await.unwrap();
+    first.swarm.set_peer_key(new_key()).await.unwrap();
+    until(async || files(&second).into_values().eq([own.clone()])).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_verdict_reports_a_published_name_until_its_key_is_imported() {
+    let (member, key) = (Member::new(|_| {}).await, new_key());
+    member.swarm.add_key("site", Some(key.clone())).await.unwrap();
+    let name = publish(&member, "site").await;
+    let is_reported = async || member.node.fresh_cluster_health().await.verdict.summary().contains(&name);
+    assert!(!is_reported().await);
+    fs::remove_file(member.config.folder.join("keys/site")).unwrap();
+    until(async || is_reported().await).await;
+    member.swarm.add_key("found", Some(key)).await.unwrap();
+    assert!(!is_reported().await);
+}
