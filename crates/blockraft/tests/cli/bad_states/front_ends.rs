@@ -36,7 +36,7 @@ impl Verdict {
     fn of(object: &Value, detail: &str) -> Option<Self> {
         Some(Self {
             state: object["verdict"].as_str()?.to_owned(),
-            next_step: object["next_step"].as_str().map(str::to_owned),
+            next_step: object["next_step"].as_str().map(without_names),
             tolerates: object["tolerates"].as_u64()?,
             detail: without_causes(object[detail].as_str()?),
         })
@@ -107,7 +107,20 @@ fn require(holds: bool, objection: impl FnOnce() -> String) -> Result<(), String
     holds.then_some(()).ok_or_else(objection)
 }
 
-/// Removes the causes in parentheses: each observer tells what it has learned itself.
+/// Shortens "db-3 (node 4)" to "node 4", as a cluster without names says it.
+fn without_names(text: &str) -> String {
+    let mut parts = text.split("db-");
+    let first = parts.next().unwrap().to_owned();
+    parts.fold(first, |before, part| {
+        let rest = part.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        match rest.strip_prefix(" (node ").and_then(|rest| rest.split_once(')')) {
+            Some((id, after)) => format!("{before}node {}{after}", id.replace(", a learner", " (a learner)")),
+            None => format!("{before}db-{part}"),
+        }
+    })
+}
+
+/// Removes names, and the causes in parentheses: each observer tells what it has learned itself.
 fn without_causes(detail: &str) -> String {
     let mut depth = 0;
     let outside = |letter: &char| {
@@ -115,6 +128,7 @@ fn without_causes(detail: &str) -> String {
         depth += i32::from(*letter == '(') - i32::from(*letter == ')');
         before == 0 && depth == 0
     };
+    let detail = without_names(detail);
     let text: String =
         detail.replace("(a learner)", "[a learner]").replace(" (", "(").chars().filter(outside).collect();
     text.replace("[a learner]", "(a learner)")
@@ -155,7 +169,7 @@ fn assert_writes_explain(cluster: &Cluster, verdict: &Verdict) {
         (cluster.run("put block --timeout 3"), reply.join().unwrap())
     });
     assert!(put.code != 0 && 400 <= reply.status, "{}{}", put.stderr, reply.text());
-    for error in [put.stderr.as_str(), reply.text()] {
+    for error in [put.stderr.as_str(), reply.text()].map(without_names) {
         assert!(error.contains(verdict.first_problem()), "{error}");
         let has_verdict = error.contains("no quorum: ") && error.contains(verdict.next_step.as_ref().unwrap());
         assert!(has_verdict || verdict.state != "no quorum", "{error}");
@@ -174,7 +188,8 @@ fn verdicts_may_differ_only_in_their_causes() {
     };
     let down = verdict("node 3 does not respond.");
     assert_eq!(same(&down, &verdict("node 3 does not respond (refused (111))."), ""), Ok(()));
-    for other in ["node 2 does not respond.", "node 3 (a learner) does not respond."] {
+    assert_eq!(same(&down, &verdict("db-1 (node 3) does not respond (db-1.example is unknown)."), ""), Ok(()));
+    for other in ["node 2 does not respond.", "db-3 (node 3, a learner) does not respond."] {
         assert!(same(&down, &verdict(other), "").is_err());
     }
 }
