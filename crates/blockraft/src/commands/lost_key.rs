@@ -97,7 +97,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         (Some(Named::Client(name)), _) => {
             let client = connected.insert(connection.connect().await?);
             let recorded = keys_to_revoke(client, &name).await.map_err(|error| failure(&error))?;
-            keys_of_client(&ca, &name, recorded, own, output)?
+            keys_of_client(&ca, &name, recorded, own, force, output)?
         }
         (None, Some(file)) => keys_in(&file)?,
         (None, None) => return Err(Failure::usage("name a client, a fingerprint or a file")),
@@ -143,6 +143,7 @@ fn keys_of_client(
     name: &ClientName,
     recorded: Vec<KeyFingerprint>,
     own: KeyFingerprint,
+    force: bool,
     output: &Output,
 ) -> Result<Vec<(KeyFingerprint, String)>, Failure> {
     let mut keys = match AuthorityFolder::open(ca).and_then(|folder| folder.keys_of(name)) {
@@ -153,6 +154,8 @@ fn keys_of_client(
             Vec::new()
         }
     };
+    // The keys of other members must not keep --force from revoking the only key of `ca`.
+    let revokes_own = force && keys == [own];
     let others: Vec<_> = recorded.into_iter().filter(|key| !keys.contains(key)).collect();
     keys.extend(others);
     if keys.is_empty() {
@@ -161,8 +164,14 @@ fn keys_of_client(
         return Err(Failure::new(Exit::Failed, message).hint(hint));
     }
     if 1 < keys.len() && keys.contains(&own) {
-        output.remark("the key that this command uses stays valid; to revoke it, first run `blockraft client renew`");
         keys.retain(|key| *key != own);
+        if revokes_own {
+            // Last, since it closes this connection.
+            keys.push(own);
+        } else {
+            output
+                .remark("the key that this command uses stays valid; to revoke it, first run `blockraft client renew`");
+        }
     }
     Ok(keys.into_iter().map(|key| (key, format!("client {name}"))).collect())
 }

@@ -77,6 +77,9 @@ fn revoking_admin_on_one_member_covers_anothers_earlier_key_and_spares_the_curre
             json!(["already refused"])
         );
     }
+    let forced = deployment.done(0, "lost-key add admin --ca volume-0 --force");
+    let outcomes: Value = forced.iter().map(|key| key["outcome"].clone()).collect();
+    assert_eq!(outcomes, json!(["already refused", "refused"]));
 }
 
 #[test]
