@@ -18,8 +18,10 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::Instant;
 
+use blockraft_client::status::furthest;
 use blockraft_client::{Client, Consistency, GraphError};
 use blockraft_transport_quic::{ClientName, KeyFingerprint};
+use blockraft_types::NodeId;
 
 use crate::certificates::AuthorityFolder;
 use crate::client_records::record::{ADMIN, IN_USE, KEYS, KeyRecord};
@@ -38,6 +40,22 @@ pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<Ke
         in_use.values().filter_map(|it| it.record().ok().map(KeyFingerprint::from_bytes)).collect();
     let records = listing.iter().filter_map(|(key, target)| KeyRecord::of_reference(&format!("{name}/{key}"), target));
     Ok(records.filter(|it| 0 <= it.validity.days_left() && !in_use.contains(&it.key)).map(|it| it.key).collect())
+}
+
+/// The members whose keys [`keys_to_revoke`] may miss, such as those of an older release.
+///
+/// Empty if no member replicates records, as in a cluster created by `init`.
+///
+/// # Errors
+/// The cluster has no quorum, or can't be reached.
+pub async fn members_without_records(client: &Client) -> Result<Vec<NodeId>, GraphError> {
+    let in_use = list_through(client, IN_USE, Consistency::Linearizable).await?;
+    if in_use.is_empty() {
+        return Ok(Vec::new());
+    }
+    let nodes = client.status_all().await;
+    let members = furthest(&nodes).into_iter().flat_map(|status| &status.groups).flat_map(|group| &group.members);
+    Ok(members.map(|member| member.node).filter(|node| !in_use.contains_key(&node.to_string())).collect())
 }
 
 /// Blocks for a few seconds at most, until the cluster has recorded the newest key of a client of `folder`.

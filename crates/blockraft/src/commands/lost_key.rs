@@ -9,7 +9,7 @@ use blockraft::lost_keys::{LOST_KEYS, LOST_KEYS_MAX, LostKey, holder, key_of, re
 use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
 use blockraft_input::text;
-use blockraft_server::client_records::keys_to_revoke;
+use blockraft_server::client_records::{keys_to_revoke, members_without_records};
 use blockraft_transport_quic::{ClientName, KeyFingerprint, held_certificates};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -97,6 +97,12 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         (Some(Named::Client(name)), _) => {
             let client = connected.insert(connection.connect().await?);
             let recorded = keys_to_revoke(client, &name).await.map_err(|error| failure(&error))?;
+            for node in members_without_records(client).await.map_err(|error| failure(&error))? {
+                output.warn(format_args!(
+                    "node {node} hasn't replicated its client records; if it has issued a key to {name}, also run this \
+                     command with its volume as --ca"
+                ));
+            }
             keys_of_client(&ca, &name, recorded, own, force, output)?
         }
         (None, Some(file)) => keys_in(&file)?,
@@ -148,7 +154,10 @@ fn keys_of_client(
 ) -> Result<Vec<(KeyFingerprint, String)>, Failure> {
     let mut keys = match AuthorityFolder::open(ca).and_then(|folder| folder.keys_of(name)) {
         Ok(keys) => keys,
-        Err(error) if recorded.is_empty() => return Err(Failure::certificate(&error)),
+        // A directory that can't be read may hold keys that the cluster lacks.
+        Err(error) if recorded.is_empty() || !matches!(ca.try_exists(), Ok(false)) => {
+            return Err(Failure::certificate(&error));
+        }
         Err(error) => {
             output.warn(format_args!("only the keys that the cluster has recorded are revoked: {}", causes(&error)));
             Vec::new()

@@ -83,6 +83,22 @@ fn revoking_admin_on_one_member_covers_anothers_earlier_key_and_spares_the_curre
 }
 
 #[test]
+fn a_revocation_says_which_keys_it_may_miss() {
+    let deployment = started();
+    deployment.done(0, "client issue laptop --ca volume-0 --out laptop");
+    wait_until("replicating the key", PATIENCE, || copied_keys(&deployment, 1, "laptop") == 1);
+    // A directory in place of the file can't be read, even by root.
+    fs::create_dir(deployment.volume(1).join("issued/laptop.pem")).unwrap();
+    let unreadable = deployment.exec(1, "lost-key add laptop --ca volume-1");
+    assert!(unreadable.code != 0 && unreadable.stderr.contains("laptop.pem"), "{}", unreadable.stderr);
+
+    // Without `admin` credentials, a member looks like one of release 0.5.0.
+    fs::remove_file(deployment.volume(2).join("client/client.pem")).unwrap();
+    let warns = || deployment.exec(0, "lost-key add laptop").stderr.contains("node 3 hasn't replicated its client");
+    wait_until("warning of the member", PATIENCE, warns);
+}
+
+#[test]
 fn messages_name_a_member_that_is_down_and_that_no_list_has() {
     let mut deployment = started();
     let is_named = || deployment.exec(0, "members can-stop 3").text().contains("works without node-3 (node 3)");
