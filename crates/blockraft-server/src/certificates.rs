@@ -304,7 +304,9 @@ impl AuthorityFolder {
     fn unrevoked_clients(&self) -> Result<Vec<IssuedClient>, CertificateError> {
         let copied = self.copied_records()?;
         let revoked = copied.iter().filter(|it| it.is_revoked).map(|it| it.record.key).collect();
-        self.clients_by(copied.into_iter().map(|copied| copied.record), &revoked)
+        // Revoking a name skips its expired keys, whose records would then hold the name for ever.
+        let unexpired = copied.into_iter().map(|copied| copied.record).filter(|it| 0 <= it.validity.days_left());
+        self.clients_by(unexpired, &revoked)
     }
 
     /// The clients by the newest key, of this directory or of `copied`, that isn't `ignored`.

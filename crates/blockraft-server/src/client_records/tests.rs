@@ -117,3 +117,15 @@ fn another_members_client_is_listed_and_holds_its_name_and_the_old_ca_until_it_i
     authority.check_unused().unwrap();
     authority.issue_client(&laptop, &again).unwrap();
 }
+
+#[test]
+fn the_record_of_an_expired_key_is_listed_but_holds_no_name() {
+    let parent = tempfile::tempdir().unwrap();
+    let dir = parent.path().join("cluster");
+    init::run(InitOptions { dir: dir.clone(), addresses: vec![SocketAddr::from(([127, 0, 0, 1], 1))] }).unwrap();
+    fs::create_dir_all(dir.join("issued")).unwrap();
+    fs::write(dir.join("issued/cluster.txt"), golden_copy()).unwrap();
+    let authority = AuthorityFolder::open(&dir).unwrap();
+    assert_eq!(authority.clients().unwrap().len(), 2);
+    authority.issue_client(&"laptop".parse().unwrap(), &parent.path().join("laptop")).unwrap();
+}
