@@ -10,6 +10,7 @@ use anyhow::Context;
 use blockraft_catalog::Target;
 use blockraft_node::{Consistency, Node};
 use blockraft_transport_quic::KeyFingerprint;
+use blockraft_types::Position;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
@@ -22,7 +23,7 @@ use crate::{durable_file, file_access};
 
 /// Runs until the node stops. Writes nothing while the volume and the cluster agree.
 pub(crate) async fn run(node: Node, volume: PathBuf) {
-    let mut task = Task { node, volume, scan: None, copied: None, is_caught_up: false, warned: None };
+    let mut task = Task { node, volume, scan: None, copied: None, settled: None, is_caught_up: false, warned: None };
     loop {
         let pause = match Box::pin(task.step()).await {
             // A command may be waiting for its record to appear in the copy.
@@ -43,6 +44,8 @@ struct Task {
     scan: Option<Scan>,
     /// The records in the volume's copy, if this task has checked it since the last scan.
     copied: Option<Vec<CopiedRecord>>,
+    /// The catalog's position at which nothing was left to do for the last scan.
+    settled: Option<Position>,
     is_caught_up: bool,
     warned: Option<Instant>,
 }
@@ -51,6 +54,8 @@ struct Task {
 struct Scan {
     at: Instant,
     modified: [Option<SystemTime>; 2],
+    /// How long the scan stands while `modified` stays the same.
+    lifetime: Duration,
     records: Vec<KeyRecord>,
     admin: Option<KeyFingerprint>,
 }
@@ -61,35 +66,48 @@ impl Task {
         if self.node.current_leader().is_none() {
             return Ok(0);
         }
+        // Each direction works even if the other fails.
+        if let Err(error) = self.scan().await {
+            self.warn(&format!("{error:#}"));
+        }
+        let applied = Some(self.node.status().last_applied());
+        if self.settled == applied {
+            return Ok(0);
+        }
         // After a start, the catalog may be older than the volume's copy.
         let consistency = if self.is_caught_up { Consistency::Local } else { Consistency::Linearizable };
         let listing = own_references::list(&self.node, KEYS, consistency).await?;
         self.is_caught_up = true;
         let revoked = own_references::list(&self.node, LOST_KEYS, Consistency::Local).await?;
-        // Each direction works even if the other fails.
-        for result in [self.scan().await, self.copy(&listing, &revoked).await] {
-            if let Err(error) = result {
-                self.warn(&format!("{error:#}"));
-            }
+        let copied = self.copy(&listing, &revoked).await;
+        if let Err(error) = &copied {
+            self.warn(&format!("{error:#}"));
         }
-        self.publish(&listing).await
+        // `publish` holds back the `admin` keys of a younger scan.
+        let is_complete = copied.is_ok() && self.scan.as_ref().is_none_or(|scan| INTERVAL <= scan.at.elapsed());
+        let changes = self.publish(&listing).await?;
+        self.settled = applied.filter(|_| is_complete && changes == 0);
+        Ok(changes)
     }
 
     /// Reads the volume again if a file was replaced, which changes its directory.
     async fn scan(&mut self) -> Result<(), anyhow::Error> {
-        // Some file systems have coarse times, and miss a second change.
-        let last = self.scan.as_ref().filter(|scan| scan.at.elapsed() < RESCAN_INTERVAL).map(|scan| scan.modified);
+        let last = self.scan.as_ref().map(|scan| scan.modified);
+        let is_due = self.scan.as_ref().is_none_or(|scan| scan.lifetime <= scan.at.elapsed());
         let volume = self.volume.clone();
         let read = move || {
             let modified = [ISSUED, ADMIN_FOLDER].map(|name| fs::metadata(volume.join(name)).ok()?.modified().ok());
-            if last == Some(modified) {
+            let is_unchanged = last == Some(modified);
+            if is_unchanged && !is_due {
                 return Ok(None);
             }
+            // Some file systems have coarse times, and miss a second change.
+            let lifetime = if is_unchanged { IDLE_RESCAN_INTERVAL } else { RESCAN_INTERVAL };
             let (records, admin) = AuthorityFolder::open(&volume)?.key_records()?;
-            Ok::<_, anyhow::Error>(Some(Scan { at: Instant::now(), modified, records, admin }))
+            Ok::<_, anyhow::Error>(Some(Scan { at: Instant::now(), modified, lifetime, records, admin }))
         };
         if let Some(scan) = spawn_blocking(read).await?? {
-            (self.scan, self.copied) = (Some(scan), None);
+            (self.scan, self.copied, self.settled) = (Some(scan), None, None);
         }
         Ok(())
     }
@@ -201,4 +219,6 @@ const ADDITIONS_MAX: usize = 100;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const RESCAN_INTERVAL: Duration = Duration::from_secs(60);
+/// A scan verifies the signature of every certificate.
+const IDLE_RESCAN_INTERVAL: Duration = Duration::from_secs(900);
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
