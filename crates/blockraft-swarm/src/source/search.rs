@@ -9,6 +9,7 @@
 use core::sync::atomic::Ordering;
 use core::time::Duration;
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fmt;
 use std::sync::{Arc, Weak};
 
 use blockraft_blocks::{Cid, Multihash};
@@ -36,7 +37,26 @@ pub(super) struct Search {
     pub(super) dispatch: Dispatch,
     contacts: Mutex<HashMap<PeerId, Weak<Contact>>>,
     /// The last answer of each finder, by its name.
-    pub(super) findings: Mutex<BTreeMap<String, String>>,
+    pub(super) findings: Mutex<BTreeMap<String, Finding>>,
+}
+
+/// A finder's last response.
+#[derive(Clone, Debug)]
+pub(super) enum Finding {
+    Pending,
+    Providers(usize),
+    Failed(String),
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Pending => f.write_str(NO_ANSWER),
+            Self::Providers(0) => f.write_str("knows no provider"),
+            Self::Providers(count) => write!(f, "providers found: {count}"),
+            Self::Failed(reason) => f.write_str(reason),
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,7 +67,7 @@ enum Turn {
 
 impl Search {
     pub(super) fn new(candidates: Arc<Candidates>, root: Cid) -> Self {
-        let findings = candidates.finders.iter().map(|finder| (finder.name(), NO_ANSWER.to_owned())).collect();
+        let findings = candidates.finders.iter().map(|finder| (finder.name(), Finding::Pending)).collect();
         let (dispatch, contacts) = Default::default();
         Self { candidates, root, dispatch, contacts, findings: Mutex::new(findings) }
     }
@@ -159,13 +179,12 @@ impl Search {
             _ = unsupplied.wait_for(|blocks| !blocks.contains(cid)), if *cid != self.root => return,
         };
         let mut findings = self.findings.lock();
-        let finding = findings.entry(finder.name()).or_default();
+        let finding = findings.entry(finder.name()).or_insert(Finding::Pending);
         match found {
             // Each change of a report is a write of the cluster.
-            Ok(_) if finding.starts_with(FOUND) && *cid != self.root => {}
-            Ok(0) => "knows no provider".clone_into(finding),
-            Ok(count) => *finding = format!("{FOUND}: {count}"),
-            Err(reason) => *finding = reason,
+            Ok(_) if matches!(*finding, Finding::Providers(1..)) && *cid != self.root => {}
+            Ok(count) => *finding = Finding::Providers(count),
+            Err(reason) => *finding = Finding::Failed(reason),
         }
     }
 
@@ -211,8 +230,6 @@ impl Search {
         }
     }
 }
-
-const FOUND: &str = "providers found";
 
 const PERIOD: Duration = Duration::from_secs(1);
 
