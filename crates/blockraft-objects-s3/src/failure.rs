@@ -124,8 +124,11 @@ pub(crate) fn root_cause(error: &dyn Error) -> String {
 fn of_disk(root: &Path, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
     use io::ErrorKind as Io;
     let (kind, text) = match cause::<io::Error>(error).map(io::Error::kind) {
-        Some(Io::NotFound) if root.is_dir() => (NotFound, "the file is missing"),
-        Some(Io::NotFound) => (Refused, "the folder doesn't exist; check the path, and that the disk is mounted"),
+        Some(Io::NotFound) => match root.metadata() {
+            Ok(found) if found.is_dir() => (NotFound, "the file is missing"),
+            Err(error) if error.kind() != Io::NotFound => return of_disk(root, &error),
+            _ => (Refused, "the folder doesn't exist; check the path, and that the disk is mounted"),
+        },
         Some(Io::NotADirectory) => (Refused, "the path names a file where a folder is needed; choose another path"),
         Some(Io::StorageFull | Io::QuotaExceeded) => (Unavailable, "the disk or quota is full; free space there"),
         Some(Io::ReadOnlyFilesystem) => (Refused, "the disk is read-only; mount it for writing, or choose another"),

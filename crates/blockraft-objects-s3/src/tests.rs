@@ -209,6 +209,15 @@ fn failures_of_disks_name_their_cure() {
 }
 
 #[test]
+fn a_directory_that_cannot_be_examined_is_not_called_absent() {
+    let parent = tempfile::tempdir().unwrap();
+    let root = parent.path().join("loop");
+    symlink(&root, &root).unwrap();
+    let error = Site::Folder(root).explain("read", "x", &io::Error::from(io::ErrorKind::NotFound));
+    assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
+}
+
+#[test]
 fn answers_of_servers_name_their_cure_and_no_secret() {
     for (status, code, kind, advice) in [
         (404, "NoSuchKey", ErrorKind::NotFound, "missing"),
