@@ -29,7 +29,7 @@ use crate::cluster_settings::reporter::Listeners;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::denylist_file::DenylistFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
-use crate::file_access::{check_owner, is_absent};
+use crate::file_access::{check_owner, is_absent, is_directory};
 use crate::formation::name_records;
 use crate::formation::plan::ClusterPlan;
 use crate::formation::volume::Volume;
@@ -416,7 +416,9 @@ impl ServerBuilder {
         };
         let listening: Result<_, ServerError> = listening.await;
         let (http_api, http_gateway) = listening.as_ref().copied().unwrap_or_default();
-        let client_dir = path.parent().map(|parent| parent.join(ADMIN_FOLDER)).filter(|dir| dir.is_dir());
+        // After an error, the client that opens the directory reports the cause.
+        let client_dir =
+            path.parent().map(|parent| parent.join(ADMIN_FOLDER)).filter(|dir| is_directory(dir).unwrap_or(true));
         let (stops, has_stopped) = watch::channel(false);
         let supervisor = tokio::spawn(supervisor.run(stops, beside.drain_timeout));
         let server = Server { node, cluster, id, address, http_api, http_gateway, client_dir, has_stopped, supervisor };
