@@ -34,22 +34,20 @@ impl Site {
             (_, Some(known)) if known.is_outage() => return ObjectError::outage(say(&known.to_string())),
             (_, Some(known)) => (known.kind(), known.to_string()),
             (Self::Folder(root), None) => of_disk(root, error),
-            (Self::Bucket { server: server @ Server { endpoint, .. }, .. }, None) => match of_server(endpoint, error) {
-                // The server took the bucket's name for a key, so it had found a bucket in the URL before.
-                (NotFound, _) if verb == "list" => {
-                    (Refused, format!("the endpoint {endpoint} names a bucket; leave that out of AWS_ENDPOINT_URL"))
+            (Self::Bucket { server: server @ Server { endpoint, .. }, .. }, None) => {
+                match of_server(endpoint, verb, error) {
+                    // The server took the bucket's name for a key, so it had found a bucket in the URL before.
+                    (NotFound, _) if verb == "list" => {
+                        (Refused, format!("the endpoint {endpoint} names a bucket; leave that out of AWS_ENDPOINT_URL"))
+                    }
+                    (Refused, _) if server.has_expired_role(error) => {
+                        let text = "the role's credentials expired; if this persists, check the clock (ExpiredToken)";
+                        return ObjectError::outage(say(text));
+                    }
+                    (Unavailable, text) if server.is_out(error) => return ObjectError::outage(say(&text)),
+                    other => other,
                 }
-                (Refused, text) if verb == "read" && text.starts_with(DENIED) => (
-                    Refused,
-                    format!("{text}; without s3:ListBucket on the whole bucket, a missing object is denied too"),
-                ),
-                (Refused, _) if server.has_expired_role(error) => {
-                    let text = "the role's credentials expired; if this persists, check the clock (ExpiredToken)";
-                    return ObjectError::outage(say(text));
-                }
-                (Unavailable, text) if server.is_out(error) => return ObjectError::outage(say(&text)),
-                other => other,
-            },
+            }
         };
         ObjectError::new(kind, say(&text))
     }
@@ -138,7 +136,7 @@ fn of_disk(root: &Path, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
     (kind, text.to_owned())
 }
 
-fn of_server(endpoint: &str, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
+fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
     // The library drops the whole page of a listing with such a key. Callers may skip a refusal, and would miss the rest.
     if let Some(PathError::EmptySegment { path } | PathError::BadSegment { path, .. }) = cause(error) {
         let cure = "rename or delete that object with another S3 client, or use a prefix without it";
@@ -148,7 +146,11 @@ fn of_server(endpoint: &str, error: &(dyn Error + 'static)) -> (ErrorKind, Strin
         && cause::<HttpError>(error).is_none()
     {
         // The library drops the status of a redirect without a location.
-        return of_answer(answer.status().map_or(301, |status| status.as_u16()), answer.body().unwrap_or_default());
+        return of_answer(
+            verb,
+            answer.status().map_or(301, |status| status.as_u16()),
+            answer.body().unwrap_or_default(),
+        );
     }
     let why = root_cause(error);
     if why.contains("non-partial") {
@@ -169,7 +171,7 @@ fn of_server(endpoint: &str, error: &(dyn Error + 'static)) -> (ErrorKind, Strin
 }
 
 /// Quotes only code and region: the rest of an answer may repeat keys and tokens.
-pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
+pub(crate) fn of_answer(verb: &str, status: u16, body: &str) -> (ErrorKind, String) {
     let code = element(body, "Code").unwrap_or_default();
     // Garage tells these causes apart only in the message.
     let meant = match code {
@@ -212,7 +214,12 @@ pub(crate) fn of_answer(status: u16, body: &str) -> (ErrorKind, String) {
             (Unavailable, "the bucket is full; free space there, or raise its quota")
         }
         (300..=399, _) => (Refused, "the bucket is elsewhere; check the endpoint and AWS_REGION"),
-        (401 | 403, _) => (Refused, DENIED),
+        (401 | 403, _) if verb == "read" => (
+            Refused,
+            "access denied; check the bucket's name, the keys and their permissions; without s3:ListBucket on the whole \
+             bucket, a missing object is denied too",
+        ),
+        (401 | 403, _) => (Refused, "access denied; check the bucket's name, the keys and their permissions"),
         (413, _) | (_, "EntityTooLarge") => (Refused, "the upload is too large; raise the limit of server or proxy"),
         (408 | 409 | 429 | 500.., _) => (Unavailable, "the server is busy or failing; try again later"),
         _ => (Refused, "the server refuses the request; check that the endpoint is an S3 API, and the bucket's name"),
@@ -226,5 +233,3 @@ pub(crate) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     ((1..=64).contains(&word.len()) && word.chars().all(|c| c.is_ascii_alphanumeric() || "-.:".contains(c)))
         .then_some(word)
 }
-
-const DENIED: &str = "access denied; check the bucket's name, the keys and their permissions";

@@ -218,6 +218,12 @@ fn a_directory_that_cannot_be_examined_is_not_called_absent() {
 }
 
 #[test]
+fn only_a_denied_read_may_mean_a_missing_object() {
+    let hints = |verb| of_answer(verb, 403, "<Code>AccessDenied</Code>").1.contains("s3:ListBucket");
+    assert_eq!(["read", "write"].map(hints), [true, false]);
+}
+
+#[test]
 fn answers_of_servers_name_their_cure_and_no_secret() {
     for (status, code, kind, advice) in [
         (404, "NoSuchKey", ErrorKind::NotFound, "missing"),
@@ -233,7 +239,8 @@ fn answers_of_servers_name_their_cure_and_no_secret() {
         (404, "kms:KeyNotFound", ErrorKind::Refused, "AWS_SSE_KMS_KEY_ID"),
         (503, "SlowDown", ErrorKind::Unavailable, "later"),
     ] {
-        let (found, text) = of_answer(status, &format!("<Code>{code}</Code><Token>hush</Token><Region>eu-1</Region>"));
+        let (found, text) =
+            of_answer("write", status, &format!("<Code>{code}</Code><Token>hush</Token><Region>eu-1</Region>"));
         assert!(found == kind && text.contains(advice) && !text.contains("hush"), "{found:?}: {text}");
     }
 }
