@@ -49,7 +49,7 @@ pub(crate) fn drill(workspace: &Workspace) -> Result<()> {
 
 pub(crate) fn drills(workspace: &Workspace) -> Result<()> {
     trial(workspace, "drill")?;
-    ["no-renewal", "no-restore", "wrong-owner", "lost-pack", "no-keys"]
+    ["no-renewal", "no-restore", "wrong-owner", "lost-pack", "no-keys", "deleted-key"]
         .into_iter()
         .try_for_each(|control| trial(workspace, &format!("drill --control {control}")))
 }

@@ -85,7 +85,7 @@ impl Course {
         let roll_back = |host: &Host| format!("cd {}; rm -r volume; mv snapshot volume", host.directory);
         match disaster {
             Disaster::Host | Disaster::Quorum | Disaster::Takeover | Disaster::Backup => {}
-            Disaster::Names | Disaster::Planned => {}
+            Disaster::AllDisks | Disaster::Names | Disaster::Planned => {}
             Disaster::Disk => {
                 site.hosts.get_mut("db-3")?.kill();
                 site.run(&format!("rm -r {}/node/log", site.hosts.get("db-3")?.volume()))?;
@@ -136,7 +136,7 @@ impl Course {
                 match control {
                     Some(Control::NoRestore) => break,
                     Some(Control::WrongOwner) => line = line.replace("alice", "bob"),
-                    Some(Control::NoRenewal | Control::LostPack | Control::NoKeys) | None => {}
+                    Some(Control::NoRenewal | Control::LostPack | Control::NoKeys | Control::DeletedKey) | None => {}
                 }
             }
             site.enter(&line)?;

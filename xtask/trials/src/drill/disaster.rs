@@ -6,6 +6,8 @@ use clap::ValueEnum;
 pub(super) enum Disaster {
     /// One member loses its disk
     Disk,
+    /// Every feature is in use, and all three members lose their disks, one after another
+    AllDisks,
     /// One host is lost, and its replacement has another address
     Host,
     /// Two of three members are lost
@@ -34,7 +36,7 @@ impl Disaster {
     /// The link to the procedure, as in the table of the page "Recover from a loss".
     pub(super) const fn procedure(self) -> &'static str {
         match self {
-            Self::Disk => "members.md#replace-a-lost-disk",
+            Self::Disk | Self::AllDisks => "members.md#replace-a-lost-disk",
             Self::Host => "members.md#replace-a-lost-host",
             Self::Quorum => "#recover-a-lost-quorum",
             Self::Takeover | Self::StaleStart => "#take-over-the-bucket",
@@ -48,7 +50,7 @@ impl Disaster {
     }
 
     pub(super) const fn has_bucket(self) -> bool {
-        !matches!(self, Self::Backup | Self::Names | Self::Snapshot | Self::Pin | Self::Planned)
+        !matches!(self, Self::AllDisks | Self::Backup | Self::Names | Self::Snapshot | Self::Pin | Self::Planned)
     }
 
     /// The hosts that are lost, and return after the procedure.
@@ -57,7 +59,7 @@ impl Disaster {
             Self::Host => &["db-3"],
             Self::Quorum | Self::Snapshot => &["db-2", "db-3"],
             Self::Takeover | Self::StaleStart | Self::Backup | Self::Names => &["db-1", "db-2", "db-3"],
-            Self::Disk | Self::Bucket | Self::Pin | Self::PinPoint | Self::Planned => &[],
+            Self::Disk | Self::AllDisks | Self::Bucket | Self::Pin | Self::PinPoint | Self::Planned => &[],
         }
     }
 }
@@ -74,6 +76,8 @@ pub(super) enum Control {
     LostPack,
     /// The restore isn't asked for the keys
     NoKeys,
+    /// An IPNS key is deleted while the disks are replaced
+    DeletedKey,
 }
 
 impl Control {
@@ -85,6 +89,7 @@ impl Control {
             Self::WrongOwner => (Disaster::Pin, "bob has the unwanted pin `shared`"),
             Self::LostPack => (Disaster::Takeover, "the bucket is damaged"),
             Self::NoKeys => (Disaster::Names, "Kubo doesn't resolve"),
+            Self::DeletedKey => (Disaster::AllDisks, "`key list` differs"),
         }
     }
 }

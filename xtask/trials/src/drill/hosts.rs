@@ -1,4 +1,4 @@
-//! The hosts of the manual's cluster, each a directory with a volume and a secret, and a stand-in for their systemd.
+//! The hosts of the manual's cluster, each a directory with a volume, settings and a secret, and a stand-in for their systemd.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,6 +21,8 @@ pub(super) struct Hosts {
     pub(super) lost: Vec<Host>,
     /// The `blockraft.toml` of the hosts that are installed from now on.
     pub(super) settings: String,
+    /// Whether those hosts serve the gateway.
+    pub(super) has_gateways: bool,
     site: PathBuf,
 }
 
@@ -29,6 +31,7 @@ pub(super) struct Host {
     pub(super) directory: String,
     pub(super) address: SocketAddr,
     pub(super) api: SocketAddr,
+    pub(super) gateway: Option<SocketAddr>,
     site: PathBuf,
     name: String,
     member_list: String,
@@ -39,7 +42,13 @@ pub(super) struct Host {
 impl Hosts {
     /// `site` must have the program `blockraft`, and the file [`SECRET`] before a host is installed.
     pub(super) fn new(site: &Path) -> Self {
-        Self { present: BTreeMap::new(), lost: Vec::new(), settings: String::new(), site: site.to_owned() }
+        Self {
+            present: BTreeMap::new(),
+            lost: Vec::new(),
+            settings: String::new(),
+            has_gateways: false,
+            site: site.to_owned(),
+        }
     }
 
     /// Sets up hosts with new addresses and empty volumes, each given by its prompt and member name. Only these get the new
@@ -49,12 +58,13 @@ impl Hosts {
             let directory = format!("host-{}-{prompt}", self.present.len() + self.lost.len() + 1);
             let path = self.site.join(&directory);
             fs::create_dir_all(path.join("volume"))?;
-            fs::write(path.join("volume/blockraft.toml"), &self.settings)?;
+            fs::write(path.join(SETTINGS), &self.settings)?;
             fs::copy(self.site.join(SECRET), path.join(SECRET))?;
             let host = Host {
                 directory,
                 address: free_address()?,
                 api: free_address()?,
+                gateway: self.has_gateways.then(free_address).transpose()?,
                 site: self.site.clone(),
                 name: name.to_owned(),
                 member_list: String::new(),
@@ -111,7 +121,9 @@ impl Host {
             let mut serve = signal::isolated(&self.site.join("blockraft"), &self.site);
             serve.args(["serve", "--name", self.name.as_str(), "--members", self.member_list.as_str()]);
             serve.arg("--data").arg(self.volume()).arg("--secret-file").arg(format!("{}/{SECRET}", self.directory));
+            serve.env("BLOCKRAFT_CONFIG", format!("{}/{SETTINGS}", self.directory));
             serve.env("BLOCKRAFT_HTTP_API", self.api.to_string());
+            serve.envs(self.gateway.map(|address| ("BLOCKRAFT_HTTP_GATEWAY", address.to_string())));
             self.node = Some(Daemon::start(&mut serve, self.log_path())?);
         }
         Ok(())
@@ -160,3 +172,5 @@ impl Host {
 pub(super) const THREE: &[(&str, &str)] = &[("db-1", "db-1"), ("db-2", "db-2"), ("db-3", "db-3")];
 
 pub(super) const SECRET: &str = "cluster.secret";
+
+const SETTINGS: &str = "blockraft.toml";

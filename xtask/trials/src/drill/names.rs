@@ -20,11 +20,7 @@ pub(super) fn run(mut site: Site, backup: &[String], commands: &[String], contro
         site.export(name, &value);
     }
     site.export("target", &format!("s3://{BUCKET}/cluster"));
-    let bootstrap = Peer::start(&site.directory.join("bootstrap"), Role::Seeker)?;
-    let reader = Peer::start(&site.directory.join("reader"), Role::Seeker)?;
-    reader.join(&bootstrap)?;
-    site.hosts.settings =
-        format!("swarm_bootstrap = \"{}\"\nswarm_dht = \"lan\"\nswarm_allow = \"127.0.0.0/8\"\n", bootstrap.address()?);
+    let [_bootstrap, reader] = start_dht(&mut site)?;
     let name = use_cluster(&mut site, backup, &reader).context("before the disaster")?;
     let peer_id = Rpc(site.api()?).json("id", &[])?["ID"].take();
 
@@ -41,6 +37,16 @@ pub(super) fn run(mut site: Site, backup: &[String], commands: &[String], contro
     let restored = Rpc(site.api()?).json("id", &[])?["ID"].take();
     ensure!(peer_id.is_string() && restored == peer_id, "the peer id was {peer_id}, and is now {restored}");
     Ok(())
+}
+
+/// Starts two Kubo peers: the bootstrap peer of the hosts that are installed from now on, and a reader.
+pub(super) fn start_dht(site: &mut Site) -> Result<[Peer; 2]> {
+    let bootstrap = Peer::start(&site.directory.join("bootstrap"), Role::Seeker)?;
+    let reader = Peer::start(&site.directory.join("reader"), Role::Seeker)?;
+    reader.join(&bootstrap)?;
+    site.hosts.settings =
+        format!("swarm_bootstrap = \"{}\"\nswarm_dht = \"lan\"\nswarm_allow = \"127.0.0.0/8\"\n", bootstrap.address()?);
+    Ok([bootstrap, reader])
 }
 
 /// Publishes a name, adds a member, makes the backup, and changes the name's value. Returns the name.

@@ -30,6 +30,10 @@ impl Owners {
         Ok(())
     }
 
+    pub(super) fn token(&self, owner: &str) -> Result<&str> {
+        Ok(self.tokens.get(owner).context("no token")?)
+    }
+
     /// Each owner uploads and pins a file.
     pub(super) fn write(&mut self, site: &Site, name: &str, expiry: Option<&str>) -> Result<()> {
         let expiry = expiry.map(|time| format!("&expire-at={time}")).unwrap_or_default();
@@ -98,7 +102,7 @@ impl Owners {
 
     /// Repeats a request during an election, as a client would.
     fn call(&self, site: &Site, owner: &str, command: &str, body: &str) -> Result<String> {
-        let token = self.tokens.get(owner).context("no token")?;
+        let token = self.token(owner)?;
         let (request, mut reply) =
             (format!("POST /api/v0/{command} | Authorization: Bearer {token}"), Reply::default());
         let answered = until("the node is available", || {

@@ -91,7 +91,7 @@ mod tests {
         let (manual, all) =
             (Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operate"), Disaster::value_variants());
         check_coverage(&manual, all).unwrap();
-        assert!(check_coverage(&manual, &all[1..]).is_err());
+        assert!(check_coverage(&manual, &all[2..]).is_err());
         for drill in all {
             commands(&manual, drill.procedure()).unwrap();
         }

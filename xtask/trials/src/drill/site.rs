@@ -30,9 +30,8 @@ impl Site {
         let wrapper = format!(
             "#!/bin/sh\nread days < '{home}/days-ago'\n\
              [ $days = 0 ] || export LD_PRELOAD='{}' FAKETIME=-${{days}}d DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1\n\
-             exec '{}' \"$@\"\n",
-            faketime.display(),
-            programs.blockraft.display()
+             exec '{home}/installed/blockraft' \"$@\"\n",
+            faketime.display()
         );
         fs::write(&blockraft, wrapper)?;
         fs::set_permissions(&blockraft, fs::Permissions::from_mode(0o755))?;
@@ -44,8 +43,14 @@ impl Site {
             variables: variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
             transcript: File::create(directory.join("transcript"))?,
         };
+        site.install_program(&programs.blockraft)?;
         site.run(&format!("blockraft secret --out {SECRET}"))?;
         Ok(site)
+    }
+
+    /// Replaces the program on all hosts. A running node keeps the old one until its restart.
+    pub(super) fn install_program(&self, program: &Path) -> Result<()> {
+        self.run(&format!("mkdir -p installed; ln -sf '{}' installed/blockraft", program.display())).map(drop)
     }
 
     /// Sets the clock, and starts the stopped members. The first call installs three hosts.
@@ -98,15 +103,20 @@ impl Site {
                 writeln!(&self.transcript, "{prompt}# {command}")?;
                 self.hosts.systemctl(&prompt, arguments)?;
             } else {
-                let host = self.hosts.get(&prompt)?;
-                let command = command.replace("/var/lib/blockraft", &host.volume());
-                let command = command.replace("/etc/blockraft/", &format!("{}/", host.directory));
-                let is_foreign = ["/var/", "/etc/", ".example"].iter().any(|text| command.contains(text));
-                ensure!(!is_foreign, "the drill has no replacement for a path or host in `{command}`");
-                self.run_on(Some(host), &command)?;
+                self.run_at(&prompt, &command)?;
             }
         }
         Ok(())
+    }
+
+    /// Like [`Self::run`], but on the host `prompt`, whose paths `command` writes as the manual does.
+    pub(super) fn run_at(&self, prompt: &str, command: &str) -> Result<String> {
+        let host = self.hosts.get(prompt)?;
+        let command = command.replace("/var/lib/blockraft", &host.volume());
+        let command = command.replace("/etc/blockraft/", &format!("{}/", host.directory));
+        let is_foreign = ["/var/", "/etc/", ".example"].iter().any(|text| command.contains(text));
+        ensure!(!is_foreign, "the drill has no replacement for a path or host in `{command}`");
+        self.run_on(Some(host), &command)
     }
 
     /// Runs a shell command that must succeed, as a client of the first host, and returns its standard output.
