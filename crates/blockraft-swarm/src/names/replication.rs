@@ -85,12 +85,14 @@ impl Replication {
     pub(crate) async fn set_own(&self, bytes: Vec<u8>) -> Result<PeerId, SwarmError> {
         let _lock = self.lock.lock().await;
         let view = self.update_files(Consistency::Linearizable).await?;
-        let id = self.keys.with(move |keys| keys.set_own(&bytes)).await?.public().to_peer_id();
-        // The other members' copies of the former key may have been removed, which must not delete this one.
+        let id = decode(&bytes)?.0.public().to_peer_id();
+        // The other members' copies of the former key may have been removed. That tombstone must be gone before the key
+        // leaves the file `self`, or a failure in between would delete it.
         let is_deleted = |former: &&PeerId| view.record(former).is_some_and(|record| record.is_deleted);
         if let Some(former) = view.files.get(OWN).filter(|former| **former != id).filter(is_deleted) {
             KeyRecord::live(&format!("former-{former}")).set(&self.node, *former).await?;
         }
+        self.keys.with(move |keys| keys.set_own(&bytes)).await?;
         Ok(id)
     }
 

@@ -7,12 +7,14 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::sync::Arc;
 
 use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_node::Consistency;
 use blockraft_node::swarm::{KeyReport, KeyRequest, KeyResponse, Publishing, SwarmErrorKind};
 use blockraft_types::NodeId;
 use futures::future::join_all;
 use libp2p::identity::Keypair;
 
 use crate::address::parse_id;
+use crate::names::key_record::KeyRecord;
 use crate::names::key_view::second_name;
 use crate::tests::member::{Member, cluster, unknown, until};
 
@@ -134,6 +136,21 @@ async fn a_peer_key_leaves_its_member_only_once_it_is_published() {
     second.swarm.remove_key("self-of-node-1").await.unwrap();
     first.swarm.set_peer_key(new_key()).await.unwrap();
     until(async || files(&second).into_values().eq([own.clone()])).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_key_loses_its_tombstone_before_it_is_replaced() {
+    let member = Member::new(|_| {}).await;
+    let (own, id) = (member.swarm.export_key("self").await.unwrap(), parse_id(&member.swarm.status().id).unwrap());
+    member.swarm.add_key("copy", Some(own)).await.unwrap();
+    member.swarm.remove_key("copy").await.unwrap();
+    let is_deleted =
+        async || KeyRecord::read(&member.node, id, Consistency::Linearizable).await.unwrap().unwrap().is_deleted;
+    assert!(member.swarm.set_peer_key(vec![1]).await.is_err() && is_deleted().await);
+
+    // A directory in place of the temporary file makes every write of a key fail.
+    fs::create_dir(member.config.folder.join("keys/.new")).unwrap();
+    assert!(member.swarm.set_peer_key(new_key()).await.is_err() && !is_deleted().await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
