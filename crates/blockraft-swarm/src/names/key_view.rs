@@ -50,7 +50,8 @@ impl KeyView {
     pub(crate) fn unrecorded(&self, own_name: &str) -> BTreeMap<PeerId, KeyRecord> {
         let own = self.files.get(OWN).filter(|id| self.published.contains(id)).map(|id| (own_name, id));
         let is_unrecorded = |id| self.record(id).is_none_or(|record| record.is_deleted && self.published.contains(id));
-        let all = own.into_iter().chain(self.shared().map(|(name, id)| (name.as_str(), id)));
+        // The last entry wins, so a key in the files `site` and `site.bak` is recorded as `site`.
+        let all = own.into_iter().chain(self.shared().rev().map(|(name, id)| (name.as_str(), id)));
         all.filter(|(_, id)| is_unrecorded(*id)).map(|(name, id)| (*id, KeyRecord::live(name))).collect()
     }
 
@@ -74,7 +75,7 @@ impl KeyView {
         all
     }
 
-    fn shared(&self) -> impl Iterator<Item = (&String, &PeerId)> {
+    fn shared(&self) -> impl DoubleEndedIterator<Item = (&String, &PeerId)> {
         self.files.iter().filter(|(name, _)| *name != OWN)
     }
 }

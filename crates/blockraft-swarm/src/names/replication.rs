@@ -114,7 +114,15 @@ impl Replication {
             let advice = format!("run `blockraft name unpublish --key {name:?}` first");
             return Err(Invalid.because(format!("the key is in use: {advice}")));
         }
-        KeyRecord::deleted(name).set(&self.node, id).await?;
+        // An operator may have copied a file. The key then stays, under the name of the other file.
+        let other = view.files.iter().find(|(file, held)| **held == id && ![name, OWN].contains(&file.as_str()));
+        match (other, view.record(&id)) {
+            (None, _) => KeyRecord::deleted(name).set(&self.node, id).await?,
+            (Some((other, _)), Some(record)) if record.name == name => {
+                KeyRecord::change(&self.node, id, Some(record), Some(&KeyRecord::live(other))).await?;
+            }
+            (Some(_), _) => {}
+        }
         let owned = name.to_owned();
         self.keys.with(move |keys| keys.remove(&owned)).await?;
         drop(lock);

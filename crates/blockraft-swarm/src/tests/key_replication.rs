@@ -124,6 +124,24 @@ async fn different_keys_of_one_name_both_reach_every_member() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_key_in_several_files_stays_until_the_last_is_removed() {
+    let (member, key) = (Member::new(|_| {}).await, new_key());
+    member.swarm.add_key("site", Some(key.clone())).await.unwrap();
+    for copy in ["site.bak", "site.old"] {
+        write(&member, copy, &key);
+    }
+    for name in ["site.bak", "site"] {
+        member.swarm.remove_key(name).await.unwrap();
+    }
+    // An addition first makes the files agree with the records.
+    let other = new_key();
+    member.swarm.add_key("other", Some(other.clone())).await.unwrap();
+    assert_eq!(files(&member), named([("other", &other), ("site.old", &key)]));
+    member.swarm.remove_key("site.old").await.unwrap();
+    assert_eq!(files(&member), named([("other", &other)]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_peer_key_leaves_its_member_only_once_it_is_published() {
     let [first, second, _third] = trio().await;
     let request = KeyRequest::Fetch(vec![parse_id(&first.swarm.status().id).unwrap().to_bytes()]);
