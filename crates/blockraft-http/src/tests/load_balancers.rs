@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use rustls::version::{TLS12, TLS13};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{advance, pause, resume, timeout};
@@ -10,7 +11,7 @@ use tokio::time::{advance, pause, resume, timeout};
 use crate::HttpConfig;
 use crate::caller::Reach;
 use crate::tests::client::{ask, request};
-use crate::tests::secure::Secure;
+use crate::tests::secure::{Secure, connect_with};
 use crate::tests::site::Site;
 use crate::tests::tls::{self, asked, converse};
 
@@ -101,4 +102,17 @@ async fn plain_http_to_a_tls_port_is_told_what_to_do() {
     let secure = Secure::new(|_| {}).await;
     let refused = ask(secure.site.api, "POST", "/api/v0/version", &[]).await;
     assert!(refused.status == 400 && refused.text().contains("/dns4/HOST/tcp/PORT/https"), "{refused:?}");
+}
+
+#[tokio::test]
+async fn both_ports_accept_tls_1_2_and_1_3() {
+    let secure = Secure::new(|_| {}).await;
+    for address in [secure.site.api, secure.site.gateway] {
+        for version in [&TLS12, &TLS13] {
+            let stream = connect_with(&[version], address, &secure.trusted, "h2").await;
+            assert_eq!(stream.get_ref().1.protocol_version(), Some(version.version));
+            let (client, _connection) = converse(stream).await;
+            assert_eq!(tls::ask(&client, asked("/pins")).await.unwrap().status(), 401);
+        }
+    }
 }

@@ -7,7 +7,7 @@ use blockraft_catalog::ReferenceChange;
 use blockraft_node::{Consistency, Node};
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use rustls::crypto::ring;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{ClientConfig, DEFAULT_VERSIONS, RootCertStore, SupportedProtocolVersion};
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -77,10 +77,19 @@ pub(crate) async fn connect(
     trusted: &CertificateDer<'static>,
     protocol: &str,
 ) -> TlsStream<TcpStream> {
+    connect_with(DEFAULT_VERSIONS, address, trusted, protocol).await
+}
+
+pub(crate) async fn connect_with(
+    versions: &[&'static SupportedProtocolVersion],
+    address: SocketAddr,
+    trusted: &CertificateDer<'static>,
+    protocol: &str,
+) -> TlsStream<TcpStream> {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).unwrap();
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().unwrap();
+    let builder = builder.with_protocol_versions(versions).unwrap();
     let mut config = builder.with_root_certificates(roots).with_no_client_auth();
     config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
     let stream = TcpStream::connect(address).await.unwrap();
