@@ -16,7 +16,7 @@ use blockraft_node::Consistency;
 use blockraft_node::token::parse;
 use tokio::time::Instant;
 
-use crate::access::authorization::{bearer, may_be_of_owner};
+use crate::access::authorization::{bearer, may_be_of_owner, may_be_ours};
 use crate::admission::is_local;
 use crate::audit;
 use crate::caller::{Caller, Reach, is_forwarded};
@@ -119,17 +119,14 @@ async fn caller(
     if audience == Audience::Everybody {
         return Ok(Caller::Reader);
     }
-    if headers.contains_key(header::AUTHORIZATION) {
+    let is_read = matches!(request.method, Method::GET | Method::HEAD | Method::OPTIONS);
+    let is_public = audience == Audience::Readers && (served.config.public_reads || is_partly_open) && is_read;
+    let anonymous = if served.config.insecure { Some(Caller::Anybody) } else { is_public.then_some(Caller::Reader) };
+    // Proxies forward their own passwords. Those count as no credentials, wherever a request needs none.
+    if headers.contains_key(header::AUTHORIZATION) && (anonymous.is_none() || may_be_ours(request)) {
         return holder(served, audience, request).await;
     }
-    let is_read = matches!(request.method, Method::GET | Method::HEAD | Method::OPTIONS);
-    if served.config.insecure {
-        Ok(Caller::Anybody)
-    } else if audience == Audience::Readers && (served.config.public_reads || is_partly_open) && is_read {
-        Ok(Caller::Reader)
-    } else {
-        Err((StatusCode::UNAUTHORIZED, "a token is needed, as `Authorization: Bearer …`\n"))
-    }
+    anonymous.ok_or((StatusCode::UNAUTHORIZED, "a token is needed, as `Authorization: Bearer …`\n"))
 }
 
 /// Whether `Host` is below `localhost` or in the configuration. Strangers can't point such a name anywhere.

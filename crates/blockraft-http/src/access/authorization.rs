@@ -21,19 +21,38 @@ pub(crate) fn may_be_of_owner(request: &Parts) -> bool {
         || uri.query().is_some_and(|query| has_owners_secret(query.as_bytes()))
 }
 
+/// Whether the client may have meant to send a token of any kind, and not the credentials of another system.
+pub(crate) fn may_be_ours(request: &Parts) -> bool {
+    let has_prefix =
+        |text: &[u8]| text.windows(PREFIX.len()).any(|window| window.eq_ignore_ascii_case(PREFIX.as_bytes()));
+    // A proxy's user name may begin like a token, but is much shorter.
+    let is_in_login = |login: Vec<u8>| SECRET_DIGITS < login.len() && has_prefix(&login);
+    may_be_of_owner(request)
+        || request
+            .headers
+            .get_all(AUTHORIZATION)
+            .iter()
+            .any(|value| has_prefix(value.as_bytes()) || value.to_str().ok().and_then(basic).is_some_and(is_in_login))
+}
+
 fn resembles_owners(header: &str) -> bool {
     if let Some((_, secret)) = credentials(header, "bearer").and_then(parse) {
         // The secret of an operator's token has only hexadecimal digits.
         return secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_hexdigit());
     }
-    if let Some(Ok(login)) = credentials(header, "basic").map(|text| Base::Base64.decode(text.trim_end_matches('='))) {
+    if let Some(login) = basic(header) {
         return has_owners_secret(&login);
     }
     let header = header.to_ascii_lowercase();
     // An unset shell variable leaves only the scheme.
     let is_blank =
         header.contains("bearer") && header.split([' ', ':', '"', '\'']).all(|word| matches!(word, "" | "bearer"));
-    is_blank || header.contains("blockraft_")
+    is_blank || header.contains(PREFIX)
+}
+
+/// The decoded `USER:PASSWORD`.
+fn basic(header: &str) -> Option<Vec<u8>> {
+    Base::Base64.decode(credentials(header, "basic")?.trim_end_matches('=')).ok()
 }
 
 fn credentials<'a>(header: &'a str, scheme: &str) -> Option<&'a str> {
@@ -45,6 +64,9 @@ fn has_owners_secret(text: &[u8]) -> bool {
     secrets.any(|digits| digits.iter().all(u8::is_ascii_hexdigit))
 }
 
+/// The start of every token.
+const PREFIX: &str = "blockraft_";
+
 /// The start of the secret in an owner's token.
 const OWNED: &[u8] = b"owned_";
 
@@ -53,11 +75,11 @@ const SECRET_DIGITS: usize = 64;
 #[cfg(test)]
 mod tests {
     use axum::http::Request;
-    use blockraft_node::token::is_owned;
+    use blockraft_node::token::{is_owned, parse};
     use blockraft_test_inputs::check_parser;
     use multibase::Base;
 
-    use super::{bearer, may_be_of_owner};
+    use super::{bearer, may_be_of_owner, may_be_ours};
     use crate::tests::mutated::headers;
 
     #[test]
@@ -75,6 +97,7 @@ mod tests {
             let is_of_owner = may_be_of_owner(&request);
             assert!(is_of_owner || !bearer(&request.headers).is_some_and(is_owned));
             assert!(is_of_owner || !String::from_utf8_lossy(bytes).contains(&format!(" {token}")));
+            assert!(may_be_ours(&request) || bearer(&request.headers).and_then(parse).is_none());
             is_of_owner
         });
     }

@@ -311,3 +311,42 @@ async fn an_owner_names_a_pin_after_a_reference_only_with_the_grant() {
         }
     }
 }
+
+#[tokio::test]
+async fn foreign_credentials_count_as_none_but_a_bad_token_is_refused() {
+    let basic = |login: &str| format!("Authorization: Basic {}", Base::Base64Pad.encode(login));
+    for mode in ["closed", "shared", "reads", "insecure"] {
+        let mut config = HttpConfig::new("1.2.3");
+        (config.public_shared, config.public_reads, config.insecure) =
+            (mode == "shared", mode == "reads", mode == "insecure");
+        let site = Site::of(1, config).await;
+        let private = format!("/ipfs/{}", site.add_block(Codec::RAW, "private").await);
+        let statuses = async |header: &str| {
+            let headers = ["Via: 1.1 proxy", header];
+            [
+                site.get("/ipfs/bafkqaaa", &headers).await.status,
+                site.get(&private, &headers).await.status,
+                site.ask_api("/pins", &headers).await.status,
+            ]
+        };
+        let anonymous = match mode {
+            "closed" => [401, 401, 401],
+            "shared" => [200, 401, 401],
+            "reads" => [200, 200, 401],
+            _ => [200, 200, 200],
+        };
+        for foreign in ["Accept: */*", "Authorization: Bearer a.b.c", &basic("u:p"), &basic("blockraft_staging:p")] {
+            assert_eq!(statuses(foreign).await, anonymous, "{mode}: {foreign}");
+        }
+        let expired = token(&site.access.node, "expired", Scope::Admin, None, Some(1)).await;
+        for ours in [
+            format!("Authorization: Bearer {expired}"),
+            format!("Authorization: Bearer blockraft_revoked_{}", "0".repeat(64)),
+            format!("Authorization: Bearer \"{expired}\""),
+            format!("Authorization: Basic dTpw\r\nAuthorization: Bearer {expired}"),
+            basic(&format!("me:{expired}")),
+        ] {
+            assert_eq!(statuses(&ours).await, [401; 3], "{mode}: {ours}");
+        }
+    }
+}
