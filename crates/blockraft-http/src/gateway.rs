@@ -9,6 +9,7 @@ mod entity;
 mod fallback;
 mod form;
 pub(crate) mod headers;
+pub(crate) mod health;
 mod html;
 mod listing;
 mod media_type;
@@ -30,7 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::{Extension, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
@@ -43,6 +44,7 @@ use crate::gateway::asked::Asked;
 use crate::gateway::content::{content, is_unixfs};
 use crate::gateway::fallback::{Fallback, fallback};
 use crate::gateway::form::{Form, is_record};
+use crate::gateway::health::NoSite;
 use crate::gateway::named::{Named, check_denylist, linked_domain};
 use crate::gateway::origin::{FORWARDED_HOST, Origin, redirect_from_uri, root_of};
 use crate::gateway::public_blocks::PublicBlocks;
@@ -217,7 +219,8 @@ async fn serve_domain(served: &Arc<Served>, domain: &str, mut request: Parts) ->
         Ok(_) | Err(_) => {
             let text =
                 "this host has no site: add it to http_sites, or set swarm_dnslink and link it to public content";
-            return Err(Refusal::new(StatusCode::NOT_FOUND, text));
+            let response = (Extension(NoSite), Refusal::new(StatusCode::NOT_FOUND, text)).into_response();
+            return Ok((response, Duration::ZERO));
         }
     };
     site::ignore_dates(&mut request.headers);

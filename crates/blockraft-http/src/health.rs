@@ -13,6 +13,10 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
     Router::new().route("/health", get("alive\n")).route("/ready", get(ready))
 }
 
+pub(crate) fn is_check(path: &str) -> bool {
+    matches!(path, "/health" | "/ready")
+}
+
 async fn ready(State(served): State<Arc<Served>>) -> (StatusCode, String) {
     match served.node.check_readiness().await {
         Ok(()) => (StatusCode::OK, "ready\n".to_owned()),

@@ -187,6 +187,8 @@ impl Server {
         let api = admitting(api, &self.served.config.api_origins);
         let traffic = &self.served.traffic;
         let (api, gateway) = (traffic.around(api, Route::at_api), traffic.around(gateway, |_| Route::Gateway));
+        let checks = traffic.around(self.gateway_checks(), |_| Route::Other);
+        let gateway = gateway::health::with_checks(gateway, checks, &self.served);
         let (config, drain) = (&self.served.config, self.drain.clone());
         let serve = async |listener: Option<Listener>, router: Router| {
             if let Some(Listener { socket, reach }) = listener {
@@ -233,6 +235,12 @@ impl Server {
         let routes = self.ready(carried(routes, &self.served), &Slots::new(&self.served, Purpose::Users));
         let routes = gated(guarded(routes, &self.served, reach, Audience::Readers), self.served.node.clone());
         cors::readable(routes, &self.served.config)
+    }
+
+    fn gateway_checks(&self) -> Router {
+        let reach = self.gateway.as_ref().map_or(Reach::Loopback, |gateway| gateway.reach);
+        let checks = self.ready(health::routes(), &Slots::new(&self.served, Purpose::Probes));
+        guarded(checks, &self.served, reach, Audience::Everybody)
     }
 
     /// Gives routes the shared state, and makes their requests take `slots`.

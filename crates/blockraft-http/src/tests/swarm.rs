@@ -92,6 +92,21 @@ async fn a_linked_domain_and_a_record_show_public_content_alone() {
 }
 
 #[tokio::test]
+async fn health_checks_hide_no_page_of_a_linked_domain() {
+    for (public_reads, linked) in [(true, "a page"), (false, "alive\n")] {
+        let mut config = HttpConfig::new("1.2.3");
+        config.public_reads = public_reads;
+        let site = Site::of(1, config).await;
+        let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("health", "a page")]).await);
+        point(&swarm, "a.test", format!("/ipfs/{root}"), 1);
+        swarm.state.lock().names.insert("b.test".to_owned(), Err(SwarmErrorKind::Absent));
+        for (host, text) in [("Host: a.test", linked), ("Host: b.test", "alive\n")] {
+            assert_eq!(site.get("/health", &[host, "Via: 1.1 proxy"]).await.text(), text, "{host}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_linked_domain_does_not_open_a_private_gateway() {
     let site = Site::new().await;
     let swarm = FakeSwarm::attach(&site.access.node);

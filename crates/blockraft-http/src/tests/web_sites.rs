@@ -98,4 +98,27 @@ async fn all_nodes_serve_a_deployment_at_once_and_the_last_one_without_a_majorit
     assert_eq!(sites[2].get("/", &[HOST]).await.text(), "5");
 }
 
+#[tokio::test]
+async fn the_gateway_responds_to_health_checks_unless_the_host_has_content() {
+    let mut config = config();
+    config.public_reads = true;
+    config.hosts.add_domain("gateway.example").unwrap();
+    let site = Site::of(1, config).await;
+    let root = site.add_folder(&[("ready", "a page")]).await;
+    deploy(&site, None, &root).await;
+    let subdomain = format!("Host: {root}.ipfs.gateway.example");
+    for host in [HOST, &subdomain, "X-Forwarded-Host: www.example.org"] {
+        assert_eq!(site.get("/ready", &[host]).await.text(), "a page", "{host}");
+        assert_eq!(site.get("/health", &[host]).await.status, 404, "{host}");
+    }
+    for host in ["Host: 10.1.2.3:8080", "Host: db-1.example", "Host: gateway.example"] {
+        for (target, text) in [("/ready", "ready\n"), ("/health", "alive\n")] {
+            let response = site.get(target, &[host, "Via: 1.1 proxy"]).await;
+            assert_eq!((response.text(), response.header("cache-control")), (text, Some("no-store")), "{host}");
+        }
+    }
+    site.access.node.announce_shutdown();
+    assert_eq!(site.get("/ready", &[]).await.status, 503);
+}
+
 const HOST: &str = "Host: WWW.example.org:8080";

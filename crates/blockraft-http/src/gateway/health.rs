@@ -1,0 +1,53 @@
+//! Health checks on the gateway's port, for the hosts that have no content of their own under those paths.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use hyper::service::Service;
+use hyper_util::service::TowerToHyperService;
+
+use crate::gateway::named::linked_domain;
+use crate::gateway::origin::Origin;
+use crate::health::is_check;
+use crate::hosts::Host;
+use crate::served::Served;
+
+/// Passes health checks to `checks`, and all other requests to `gateway`. The checks so need no token, take no slot of a
+/// user, and don't wait for the cluster's settings.
+pub(crate) fn with_checks(gateway: Router, checks: Router, served: &Arc<Served>) -> Router {
+    gateway.layer(from_fn_with_state((Arc::clone(served), checks), dispatch))
+}
+
+/// Marks the response for a domain without a DNSLink site.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NoSite;
+
+async fn dispatch(State((served, checks)): State<(Arc<Served>, Router)>, request: Request, next: Next) -> Response {
+    if !is_check(request.uri().path()) || !matches!(*request.method(), Method::GET | Method::HEAD) {
+        return next.run(request).await;
+    }
+    let (parts, body) = request.into_parts();
+    if let Some(origin) = Origin::of(&parts, &served) {
+        let is_of_content = served.hosts().find(origin.authority.host()).map(|host| host != Host::Domain);
+        let may_be_linked = served.node.swarm().is_some() && linked_domain(&origin, &parts).is_some();
+        if is_of_content.unwrap_or(may_be_linked) {
+            let response = next.run(Request::from_parts(parts.clone(), body)).await;
+            // A private gateway refuses a load balancer before it looks for a DNSLink record.
+            let is_unlinked =
+                response.extensions().get::<NoSite>().is_some() || response.status() == StatusCode::UNAUTHORIZED;
+            if is_of_content.is_some() || !is_unlinked {
+                return response;
+            }
+        }
+    }
+    let checked = TowerToHyperService::new(checks).call(Request::from_parts(parts, Body::empty()));
+    let mut response = checked.await.into_response();
+    // The host may become a site.
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}
