@@ -17,7 +17,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Covers the preStop sleep, `drain_timeout_seconds` (20 by default), and about 30 seconds to stop the node.
+      # Covers the shutdown delay, `drain_timeout_seconds` (20 by default), and about 30 seconds to stop the node.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
@@ -57,6 +57,8 @@ spec:
             - { name: BLOCKRAFT_HTTP_GATEWAY, value: "0.0.0.0:8080" }
             # Without a memory limit, the default would follow the host's memory instead of the request below.
             - { name: BLOCKRAFT_TRANSFER_MEMORY_BYTES, value: "268435456" }
+            # Services and load balancers keep sending requests for a moment after a pod starts to terminate.
+            - { name: BLOCKRAFT_SHUTDOWN_DELAY_SECONDS, value: "5" }
           ports:
             - { name: quic, containerPort: 4001, protocol: UDP }
             - { name: api, containerPort: 5001 }
@@ -74,10 +76,6 @@ spec:
             httpGet: { path: /ready, port: api }
             periodSeconds: 5
             timeoutSeconds: 5
-          # Services and load balancers keep sending requests for a moment after a pod starts to terminate.
-          lifecycle:
-            preStop:
-              exec: { command: [sleep, "5"] }
           resources:
             requests: { cpu: 500m, memory: 1Gi }
           securityContext:

@@ -420,7 +420,9 @@ impl ServerBuilder {
         let client_dir =
             path.parent().map(|parent| parent.join(ADMIN_FOLDER)).filter(|dir| is_directory(dir).unwrap_or(true));
         let (stops, has_stopped) = watch::channel(false);
-        let supervisor = tokio::spawn(supervisor.run(stops, beside.drain_timeout));
+        // Without HTTP, as after a failed start, there is no load balancer to wait for.
+        let delay = http_api.or(http_gateway).map(|_| beside.shutdown_delay).unwrap_or_default();
+        let supervisor = tokio::spawn(supervisor.run(stops, delay, beside.drain_timeout));
         let server = Server { node, cluster, id, address, http_api, http_gateway, client_dir, has_stopped, supervisor };
         if let Err(error) = listening {
             return server.shutdown().await.and(Err(error));

@@ -87,7 +87,8 @@ impl Server {
 
     /// Lets running requests finish, transfers leadership, and closes the stores, in a bounded time.
     ///
-    /// HTTP and native requests get up to `drain_timeout_seconds`. Calls of the [node](Self::node) aren't waited for.
+    /// New requests are still served for `shutdown_delay_seconds`, while `/ready` fails. Running HTTP and native requests
+    /// then get up to `drain_timeout_seconds`. Calls of the [node](Self::node) aren't waited for.
     ///
     /// Afterwards the data directory can be opened again. Drop all clones of the [node](Self::node) and its swarm first:
     /// they keep the directory locked, and delay this call by up to ten seconds.

@@ -109,11 +109,18 @@ impl Supervisor {
     pub(crate) async fn run(
         mut self,
         has_stopped: watch::Sender<bool>,
+        shutdown_delay: Duration,
         drain_timeout: Duration,
     ) -> Result<(), ServerError> {
         // The drain is part of serving, so a failure ends it at once.
         let drained = async {
             has_stopped.closed().await;
+            self.assembled.node.announce_shutdown();
+            if !shutdown_delay.is_zero() {
+                // Load balancers keep sending requests until they have seen `/ready` fail.
+                info!(delay = ?shutdown_delay, "delaying_shutdown");
+                sleep(shutdown_delay).await;
+            }
             self.drain(drain_timeout).await;
         };
         let ended = self.serve(drained).await;
@@ -145,7 +152,6 @@ impl Supervisor {
     async fn drain(&self, time_max: Duration) {
         info!(timeout = ?time_max, "draining");
         let begun = Instant::now();
-        self.assembled.node.announce_shutdown();
         self.http_drain.run(time_max).await;
         // Native clients fail over between any two requests. They are served until now, in case no other member is up.
         if !self.service.drain(time_max.saturating_sub(begun.elapsed()).max(LAST_ANSWERS_TIMEOUT)).await {

@@ -19,6 +19,8 @@ use crate::settings::swarm::SwarmSettings;
 pub(crate) struct Beside {
     /// The folder with the authority's key, from which the node renews its certificate.
     pub(crate) renew_from: Option<PathBuf>,
+    /// How long a shutdown only fails `/ready`, before the drain.
+    pub(crate) shutdown_delay: Duration,
     /// How long a shutdown waits for running requests.
     pub(crate) drain_timeout: Duration,
     /// Whether a setting says where or to whom HTTP is exposed. Otherwise a single node uses the default addresses.
@@ -129,6 +131,7 @@ impl Beside {
         let idle_seconds = keys.http_idle_timeout_seconds.unwrap_or_else(|| HttpConfig::new("").idle_timeout.as_secs());
         Ok(Self {
             renew_from: path(&mut keys.renew_from),
+            shutdown_delay: seconds_or(&mut keys.shutdown_delay_seconds, Duration::ZERO),
             drain_timeout: seconds_or(&mut keys.drain_timeout_seconds, DRAIN_TIMEOUT),
             names_http: given.iter().any(|key| OF_EXPOSURE.contains(key)),
             unset_http_addresses: ["http_api", "http_gateway"].into_iter().filter(|key| !given.contains(key)).collect(),
@@ -228,7 +231,7 @@ fn period_or(field: &mut Option<u64>, default: Option<Duration>) -> Option<Durat
     Some(seconds_or(field, default.unwrap_or_default())).filter(|period| !period.is_zero())
 }
 
-/// With the later steps of a shutdown and a `preStop` pause of five seconds, this fits the 60 seconds of the manifests.
+/// With the later steps of a shutdown and a delay of five seconds, this fits the 60 seconds of the manifests.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// In place of the parser's error, which would quote a password.

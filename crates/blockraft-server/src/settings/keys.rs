@@ -79,6 +79,8 @@ pub(super) struct Keys {
     pub(super) bucket_scrub_period_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::bytes::<_, 1, ANY>")]
     pub(super) bucket_scrub_bytes_per_second: Option<u64>,
+    #[serde(deserialize_with = "forms::seconds::<_, 0, 3_600>")]
+    pub(super) shutdown_delay_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::seconds::<_, 1, 86_400>")]
     pub(super) drain_timeout_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::path", serialize_with = "lossy")]

@@ -76,4 +76,32 @@ async fn a_failure_ends_a_drain_at_once() {
     assert!(format!("{error:#}").contains("`doomed` panicked"), "{error:#}");
 }
 
+#[tokio::test]
+async fn during_the_shutdown_delay_only_the_readiness_check_fails() {
+    let dir = tempfile::tempdir().unwrap();
+    let builder = Server::builder(dir.path().join("data")).create_if_missing().set("disk_reserve_bytes", 0);
+    let builder = builder.set("http_api", "127.0.0.1:0").set("http_gateway", "127.0.0.1:0");
+    let server = builder.set("shutdown_delay_seconds", 3_600).start().await.unwrap();
+    let (api, gateway) = (server.http_api().unwrap(), server.http_gateway().unwrap());
+    let (node, mut tasks) = (server.node().clone(), Tasks::of(server.node()));
+    let stopped = tokio::spawn(server.shutdown());
+    settle("the delay begins", PATIENCE, async || node.health().await.is_shutting_down.then_some(())).await;
+    drop(node);
+    for (address, request, status) in [
+        (api, "GET /ready", 503),
+        (gateway, "GET /ready", 503),
+        (gateway, "GET /health", 200),
+        (api, "POST /api/v0/version", 200),
+    ] {
+        let mut client = TcpStream::connect(address).await.unwrap();
+        let head = format!("{request} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+        client.write_all(head.as_bytes()).await.unwrap();
+        let text = response(client).await;
+        assert!(text.starts_with(&format!("HTTP/1.1 {status}")), "{request}: {text}");
+    }
+    // A failure ends the delay at once.
+    tasks.spawn("doomed", async { panic!("injected") });
+    assert!(timeout(PATIENCE, stopped).await.unwrap().unwrap().is_err());
+}
+
 const FORM: &str = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\nhello\r\n--b--\r\n";
