@@ -43,7 +43,7 @@ commands! {
     Cluster(Trial),
     /// Run the disaster recovery procedures of the manual
     Drill(Trial),
-    /// Restart three nodes behind nginx, and check that no request fails
+    /// Restart three nodes behind nginx and HAProxy, and check that no request fails
     Restarts(Trial),
     Sim(sim::Sim),
     /// Measure speed and memory against baselines

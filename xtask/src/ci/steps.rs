@@ -91,7 +91,7 @@ pub(crate) const STEPS: &[Step] = &[
     ),
     Step::new("drill", "the manual's procedures restore a backup and change the members", runs::drill)
         .only(Tier::Short),
-    Step::new("restarts", "no request fails behind nginx while the nodes restart one after another", runs::restarts),
+    Step::new("restarts", "no request fails behind nginx and HAProxy while the nodes restart in turn", runs::restarts),
     Step::new(
         "clients",
         "unmodified IPFS clients get correct responses, also while the leader is killed",

@@ -1,14 +1,13 @@
-//! `cargo xtask restarts`: restarts three nodes behind nginx one after another, under slow uploads and downloads.
+//! `cargo xtask restarts`: restarts three nodes behind nginx and HAProxy in turn, under slow uploads and downloads.
 
+mod recipe;
 mod traffic;
 
-use std::fs;
-use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use xtask::live::members::{API, GATEWAY, Members, NODES};
+use xtask::live::members::{API, GATEWAY, Lifetime, Members, NODES};
 use xtask::live::ports::free_address;
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
@@ -17,14 +16,14 @@ use xtask::live::{wait, words};
 use xtask::workspace::Workspace;
 
 use crate::clients::lineup::or_skip;
-use crate::clients::nginx::{self, MANUAL_API, Manual};
 use crate::clients::tools;
+use crate::restarts::recipe::{Proxy, Recipe};
 use crate::restarts::traffic::Traffic;
 
-/// Restart three nodes behind nginx, and check that no request fails
+/// Restart three nodes behind nginx and HAProxy, and check that no request fails
 #[derive(Debug, Args)]
 pub(crate) struct Restarts {
-    /// Negative control: stop one node with SIGKILL, and succeed only if a request fails
+    /// Negative control: stop one node with SIGKILL, and succeed only if a request fails behind each proxy
     #[arg(long)]
     control: bool,
     #[command(flatten)]
@@ -33,52 +32,63 @@ pub(crate) struct Restarts {
 
 impl Restarts {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
-        let Some(program) = or_skip(tools::nginx(), "the rolling restart test")? else { return Ok(()) };
-        let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
-        let (manual, scratch) = (Manual::read(workspace)?, Scratch::claim(None, "restarts")?);
-        let directory = scratch.path().join("cluster");
-        let mut members = Members::open(&programs, &directory, &manual.settings)?;
-        let token = members.blockraft(["token", "add", "nginx", "--scope", "admin"])?;
-
-        let (mut upstreams, mut locations) = (String::new(), Vec::new());
-        for server in [API, GATEWAY] {
-            let nodes = (0..NODES).map(|place| members.http(server, place)).collect::<Result<Vec<_>>>()?;
-            upstreams += &upstream(&manual.upstream, server, &nodes)?;
-            locations.push(manual.location.replace(MANUAL_API, &format!("http://{server}")));
+        let mut proxies = Vec::new();
+        for (proxy, installed) in [(Proxy::Nginx, tools::nginx()), (Proxy::Haproxy, tools::haproxy())] {
+            let program = or_skip(installed, &format!("the rolling restart behind {}", proxy.name()))?;
+            proxies.extend(program.map(|program| (proxy, program)));
         }
-        let (api, gateway) = (free_address()?, free_address()?);
-        let _nginx = nginx::start(&program, &directory, &upstreams, &[api, gateway], &locations)?;
+        if proxies.is_empty() {
+            return Ok(());
+        }
+        let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dev)?;
+        let scratch = Scratch::claim(None, "restarts")?;
+        let directory = scratch.path().join("cluster");
+        let mut members = Members::form(&programs, &directory, NODES, Lifetime::Ours)?;
+        let recipe = Recipe::prepare(workspace, &directory)?;
+        for place in 0..NODES {
+            // Only reserves the ports.
+            members.configure_http(place, &[API, GATEWAY], "")?;
+            members
+                .configure(place, &recipe.settings(members.api_address(place)?, members.gateway_address(place)?)?)?;
+        }
+        members.gather(TIMEOUT)?;
+        let token = members.blockraft(["token", "add", "proxy", "--scope", "admin"])?;
 
-        let traffic = Traffic::prepare(api, gateway, token.trim())?;
+        // API and gateway each get a process, so that the manual's names can stay.
+        let (mut daemons, mut clients) = (Vec::new(), Vec::new());
+        for (proxy, program) in proxies {
+            let addresses = [free_address()?, free_address()?];
+            for (server, address) in [API, GATEWAY].into_iter().zip(addresses) {
+                let nodes = (0..NODES).map(|place| members.http(server, place)).collect::<Result<Vec<_>>>()?;
+                let own = directory.join(format!("{}-{server}", proxy.name()));
+                daemons.push(recipe.start(proxy, &program, &own, address, &nodes)?);
+            }
+            clients.push(Traffic::prepare(proxy.name(), addresses, token.trim()).context(proxy.name())?);
+        }
+
         let (signal, count) = if self.control { (Signal::Kill, 1) } else { (Signal::Terminate, NODES) };
         let (restarted, outcomes) =
-            traffic.during(|| (0..count).try_for_each(|place| restart(&mut members, place, signal)));
-        let transfers = outcomes.len();
-        let failures: Vec<String> =
-            outcomes.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")).collect();
-        println!("{} of {transfers} transfers failed", failures.len());
-        restarted?;
+            Traffic::during(&clients, || (0..count).try_for_each(|place| restart(&mut members, place, signal)));
+        drop(daemons);
+        let mut problems = Vec::from_iter(restarted.err().map(|error| format!("{error:#}")));
+        for (proxy, outcomes) in clients.iter().map(|traffic| traffic.proxy).zip(outcomes) {
+            let errors = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
+            let failures: Vec<String> = errors.map(|error| format!("{proxy}: {error:#}")).collect();
+            println!("{proxy}: {} of {} transfers failed", failures.len(), outcomes.len());
+            if !self.control {
+                problems.extend(failures);
+            } else if failures.is_empty() {
+                problems.push(format!("{proxy}: no transfer failed although a node was killed"));
+            }
+        }
+        if !problems.is_empty() {
+            bail!("{}\nthe logs of nodes and proxies are kept in {}", problems.join("\n"), scratch.keep()?.display());
+        }
         if self.control {
-            ensure!(!failures.is_empty(), "no transfer failed although a node was killed");
             println!("the control failed, as it must");
-        } else if !failures.is_empty() {
-            let log = fs::read_to_string(directory.join(nginx::LOG)).unwrap_or_default();
-            let kept = scratch.keep()?;
-            bail!("{}\nthe log of nginx:\n{log}the nodes' logs are kept in {}", failures.join("\n"), kept.display());
         }
         Ok(())
     }
-}
-
-/// The manual's `upstream` block with another name and other addresses.
-fn upstream(example: &str, name: &str, nodes: &[SocketAddr]) -> Result<String> {
-    let mut block = example.replace("upstream blockraft ", &format!("upstream {name} "));
-    for (place, address) in nodes.iter().enumerate() {
-        let host = format!("db-{}.example:5001", place + 1);
-        ensure!(block.contains(&host), "the manual's upstream block no longer lists {host}");
-        block = block.replace(&host, &address.to_string());
-    }
-    Ok(block)
 }
 
 /// Follows the manual's steps for one node of a rolling restart.

@@ -18,11 +18,9 @@ use crate::clients::kubo::{Kubo, output};
 /// The configuration that the manual shows.
 pub(crate) struct Manual {
     /// The node's settings, without its addresses.
-    pub(crate) settings: String,
+    settings: String,
     /// The `location` block, which passes requests to [`MANUAL_API`].
     pub(crate) location: String,
-    /// The `upstream` block for several nodes.
-    pub(crate) upstream: String,
 }
 
 impl Manual {
@@ -32,8 +30,7 @@ impl Manual {
         ensure!(location.contains(MANUAL_API), "the manual's nginx no longer passes requests to {MANUAL_API}");
         let settings: Vec<&str> =
             fence(&page, SECTION, "toml")?.lines().filter(|line| !line.contains("127.0.0.1:")).collect();
-        let upstream = fence(&page, CLUSTER_SECTION, "nginx")?.to_owned();
-        Ok(Self { settings: settings.join("\n"), location, upstream })
+        Ok(Self { settings: settings.join("\n"), location })
     }
 }
 
@@ -62,7 +59,7 @@ pub(crate) fn check(
 }
 
 /// The first code of a language in a section of the manual.
-fn fence<'a>(manual: &'a str, heading: &str, language: &str) -> Result<&'a str> {
+pub(crate) fn fence<'a>(manual: &'a str, heading: &str, language: &str) -> Result<&'a str> {
     let section = manual.split_once(heading).map_or("", |(_, section)| section);
     let code = section.split_once(&format!("```{language}")).and_then(|(_, rest)| rest.split("```").next());
     code.with_context(|| format!("{MANUAL} has no {language} below {heading:?}"))
@@ -87,9 +84,8 @@ pub(crate) fn start(
     addresses.iter().try_for_each(|address| wait::for_listener(PATIENCE, *address)).map(|()| nginx)
 }
 
-const MANUAL: &str = "docs/setup/https.md";
+pub(crate) const MANUAL: &str = "docs/setup/https.md";
 const SECTION: &str = "## Behind nginx";
-const CLUSTER_SECTION: &str = "### Several nodes";
 pub(crate) const MANUAL_API: &str = "http://127.0.0.1:5001";
 
 /// The least that lets uploads pass. The version is named, since later releases of nginx may have another default.
@@ -101,5 +97,5 @@ const BARE: &str = "location / { proxy_pass http://127.0.0.1:5001; proxy_http_ve
     proxy_request_buffering off; client_max_body_size 0; }";
 
 const SCRIPT: &str = "tests/clients/rpc/nginx.sh";
-pub(crate) const LOG: &str = "nginx.log";
+const LOG: &str = "nginx.log";
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -1,6 +1,7 @@
-//! Programs for single scripts, installed if possible: a browser, nginx, age, and the check of Prometheus.
+//! Programs for single scripts, installed if possible: a browser, proxies, age, and the check of Prometheus.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use xtask::{apt, cache, process};
@@ -30,6 +31,13 @@ pub(crate) fn age() -> Result<PathBuf> {
 pub(crate) fn nginx() -> Result<PathBuf> {
     ensure!(process::exists("curl") || apt::install_as_root("curl"), missing("curl", "curl"));
     unpacked("nginx", "nginx")
+}
+
+/// `haproxy`. Its package needs libraries that few machines have, so an unpacked one may not start.
+pub(crate) fn haproxy() -> Result<PathBuf> {
+    let program = unpacked("haproxy", "haproxy")?;
+    ensure!(process::capture(Command::new(&program).arg("-v")).is_ok(), missing("haproxy", "haproxy"));
+    Ok(program)
 }
 
 /// A program of the `PATH` or of a package. The package is only unpacked: an installation would start a service.

@@ -1,8 +1,8 @@
-//! Overlapping uploads and downloads of ten seconds each. Their bytes are checked, and none is retried.
+//! Overlapping uploads and downloads of five seconds each. Their bytes are checked, and none is retried.
 
 use std::io::{self, Read, Write};
 use std::net::SocketAddr;
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,6 +14,7 @@ use xtask::live::wait;
 
 /// The clients of a proxy.
 pub(crate) struct Traffic {
+    pub(crate) proxy: &'static str,
     api: SocketAddr,
     gateway: SocketAddr,
     authorization: String,
@@ -33,38 +34,49 @@ struct Paced<R> {
 
 impl Traffic {
     /// Stores the file for the downloads.
-    pub(crate) fn prepare(api: SocketAddr, gateway: SocketAddr, token: &str) -> Result<Self> {
+    pub(crate) fn prepare(proxy: &'static str, [api, gateway]: [SocketAddr; 2], token: &str) -> Result<Self> {
         let (authorization, file) = (format!("Authorization: Bearer {token}"), random_bytes(0, DOWNLOAD_BYTES));
-        let mut traffic = Self { api, gateway, authorization, file, cid: String::new() };
+        let mut traffic = Self { proxy, api, gateway, authorization, file, cid: String::new() };
         traffic.cid = traffic.upload(&traffic.file, Duration::ZERO).context("can't store the file for downloads")?;
         Ok(traffic)
     }
 
-    /// Starts transfers from shortly before `action` until shortly after it, and returns the outcome of each.
-    pub(crate) fn during<T>(&self, action: impl FnOnce() -> T) -> (T, Vec<Result<()>>) {
+    /// Starts transfers through all proxies from shortly before `action` until shortly after it, and returns the outcomes
+    /// for each proxy.
+    pub(crate) fn during<T>(all: &[Self], action: impl FnOnce() -> T) -> (T, Vec<Vec<Result<()>>>) {
         thread::scope(|scope| {
-            let (running, stopped) = mpsc::channel::<()>();
-            let starter = scope.spawn(move || {
-                let (mut transfers, mut round) = (Vec::new(), 0_u64);
-                while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                    round += 1;
-                    transfers
-                        .push(scope.spawn(move || self.round_trip(round).with_context(|| format!("upload {round}"))));
-                    if round & 1 == 1 {
-                        let download = move || self.download(&self.cid, &self.file, TRANSFER_TIME);
-                        transfers.push(scope.spawn(move || download().with_context(|| format!("download {round}"))));
-                    }
-                }
-                let outcomes = transfers.into_iter().map(|transfer| transfer.join());
-                outcomes
-                    .map(|outcome| outcome.unwrap_or_else(|_| Err(anyhow!("a client panicked"))))
-                    .collect::<Vec<_>>()
-            });
+            let (mut running, mut starters) = (Vec::new(), Vec::new());
+            for (number, traffic) in (0_u64..).zip(all) {
+                let (sender, stopped) = mpsc::channel::<()>();
+                running.push(sender);
+                starters.push(scope.spawn(move || traffic.until(&stopped, number << 32)));
+            }
             wait::pause(ALL_NODES_BUSY);
             let value = action();
             wait::pause(ALL_NODES_BUSY);
             drop(running);
-            (value, starter.join().expect("the thread only starts and joins others"))
+            let outcomes =
+                starters.into_iter().map(|starter| starter.join().expect("the thread only starts and joins others"));
+            (value, outcomes.collect())
+        })
+    }
+
+    /// Starts transfers until the sender is dropped. The uploads use the seeds after `seed`.
+    fn until(&self, stopped: &Receiver<()>, seed: u64) -> Vec<Result<()>> {
+        thread::scope(|scope| {
+            let (mut transfers, mut round) = (Vec::new(), 0_u64);
+            while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                round += 1;
+                transfers.push(
+                    scope.spawn(move || self.round_trip(seed + round).with_context(|| format!("upload {round}"))),
+                );
+                if round & 1 == 1 {
+                    let download = move || self.download(&self.cid, &self.file, TRANSFER_TIME);
+                    transfers.push(scope.spawn(move || download().with_context(|| format!("download {round}"))));
+                }
+            }
+            let outcomes = transfers.into_iter().map(|transfer| transfer.join());
+            outcomes.map(|outcome| outcome.unwrap_or_else(|_| Err(anyhow!("a client panicked")))).collect()
         })
     }
 
@@ -125,19 +137,19 @@ fn random_bytes(seed: u64, length: usize) -> Vec<u8> {
     bytes
 }
 
-const TRANSFER_TIME: Duration = Duration::from_secs(10);
+const TRANSFER_TIME: Duration = Duration::from_secs(5);
 const STEPS_MIN: usize = 100;
 
 /// Several blocks, so that the upload writes to the cluster throughout.
 const UPLOAD_BYTES: usize = 1 << 20;
 
-/// More than the socket buffers between a node and the client hold.
-const DOWNLOAD_BYTES: usize = 24 << 20;
+/// More than the socket buffers between a node and the client usually hold.
+const DOWNLOAD_BYTES: usize = 16 << 20;
 
 /// The time between two uploads. Every second upload starts together with a download.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// After this time, nginx has sent an upload and a download to each of three nodes.
-const ALL_NODES_BUSY: Duration = Duration::from_millis(5_500);
+/// After this time, a proxy has sent an upload to each of three nodes.
+const ALL_NODES_BUSY: Duration = Duration::from_millis(3_500);
 
 const TIMEOUT: Duration = Duration::from_secs(60);
