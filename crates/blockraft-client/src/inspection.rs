@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{
     AuditScope, BucketStatus, CatalogAudit, GiveUpReason, Inspection, InspectionAnswer, MemberReport, NodeHealth,
-    Refusal, Response, ScrubCursor, ScrubPage,
+    Refusal, Response, ScrubCursor, ScrubPage, SettingStatus,
 };
 use thiserror::Error;
 use tokio::time::timeout;
@@ -111,6 +112,20 @@ impl Client {
             }
         }
         false
+    }
+
+    /// Whether the latest value of a cluster-wide setting is in force at one node.
+    ///
+    /// # Errors
+    ///
+    /// As [`health_of`](Self::health_of).
+    #[doc(hidden)]
+    pub async fn setting_status_of(&self, node: NodeId, key: &str) -> Result<SettingStatus, InspectError> {
+        let request = Inspection::Setting(Multihash::of(HashCode::Sha2_256, key.as_bytes()));
+        match self.inspect(node, request, self.pool.options.connect_time_max).await? {
+            InspectionAnswer::Setting(status) => Ok(status),
+            _ => Err(Trouble::Malformed.into()),
+        }
     }
 
     pub(crate) async fn report_of(&self, node: NodeId) -> Result<MemberReport, InspectError> {

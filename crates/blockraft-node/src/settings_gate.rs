@@ -5,12 +5,14 @@
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::{AsOf, CatalogReader, Label, Reference};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::freshness::Moment;
 #[doc(hidden)]
 pub use blockraft_member::settings_records::Head;
 use blockraft_types::LogIndex;
+use blockraft_wire::client::SettingStatus;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::node::Node;
@@ -47,6 +49,8 @@ impl Node {
     /// stranger. A node without a server has no such settings, and returns at once. So does a node that has caught up
     /// since its start, in a cluster that never had a setting.
     ///
+    /// A large denylist is loaded in the background: its previous version and the appended rules apply meanwhile.
+    ///
     /// # Errors
     /// The node is behind, or is new and hasn't caught up.
     pub async fn until_settings_hold(&self) -> Result<(), ReadError> {
@@ -82,6 +86,20 @@ impl Node {
             }
         }
         Ok(())
+    }
+
+    /// Whether the latest value of a setting is in force here. `key` is the SHA2-256 hash of the setting's key.
+    #[doc(hidden)]
+    pub async fn setting_status(&self, key: Multihash) -> SettingStatus {
+        let Ok(found) = self.count(Consistency::Linearizable).await.and_then(|_| self.settings_references()) else {
+            return SettingStatus::Unconfirmed;
+        };
+        let progress = self.shared.settings.progress.lock();
+        match progress.as_ref() {
+            Some((read, _)) if *read < found.changed => SettingStatus::Loading,
+            Some((_, statuses)) => statuses.get(&key).copied().unwrap_or(SettingStatus::InForce),
+            None => SettingStatus::InForce,
+        }
     }
 
     /// The cluster's `swarm_share`, which a swarm has to prefer to that of its configuration.
@@ -153,6 +171,14 @@ impl SettingsWatch {
     /// Sets [`Node::cluster_sharing`].
     pub fn share(&self, sharing: Option<Sharing>) {
         *self.node.shared.settings.sharing.lock() = sharing;
+    }
+
+    /// Sets what [`Node::setting_status`] reports: the settings that aren't in force as of the change `read`. The
+    /// last status of a key counts.
+    #[doc(hidden)]
+    pub fn report<'a>(&self, read: LogIndex, statuses: impl Iterator<Item = (&'a str, SettingStatus)>) {
+        let statuses = statuses.map(|(key, status)| (Multihash::of(HashCode::Sha2_256, key.as_bytes()), status));
+        *self.node.shared.settings.progress.lock() = Some((read, statuses.collect()));
     }
 
     /// Declares that the settings as of this entry, or later ones, are in force.

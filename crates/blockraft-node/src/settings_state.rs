@@ -1,6 +1,10 @@
 //! How far a node obeys the cluster's settings.
 
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
+use blockraft_wire::client::SettingStatus;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
@@ -10,6 +14,8 @@ use crate::swarm::config::Sharing;
 pub(crate) struct SettingsState {
     /// The entry whose settings are in force; `None` if nobody follows the settings.
     pub(crate) in_force: watch::Sender<Option<LogIndex>>,
+    /// The last change that was read, and the settings that aren't in force, by the hash of their key.
+    pub(crate) progress: Mutex<Option<(LogIndex, BTreeMap<Multihash, SettingStatus>)>>,
     /// An entry as of which the cluster had no settings.
     pub(crate) none_as_of: Mutex<Option<LogIndex>>,
     /// Whether the node has given up waiting for a leader.

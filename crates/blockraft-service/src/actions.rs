@@ -187,7 +187,9 @@ const fn inspection(request: &Inspection) -> Action<'_> {
         Inspection::Audit(_) => plain("catalogs/status"),
         Inspection::TransferLeadership(to) => audited("members/transfer", Object::Leader(*to)),
         Inspection::Scrub(_) => plain("repo/verify"),
-        Inspection::Health | Inspection::Report | Inspection::TrustsLoopback => plain("health"),
+        Inspection::Health | Inspection::Report | Inspection::TrustsLoopback | Inspection::Setting(_) => {
+            plain("health")
+        }
         Inspection::Time => plain("time"),
         Inspection::Bucket | Inspection::BucketFailure(_) => plain("bucket/status"),
         _ => UNKNOWN,

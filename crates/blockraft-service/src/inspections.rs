@@ -45,6 +45,7 @@ pub(crate) async fn perform(
         Inspection::TrustsLoopback => {
             InspectionAnswer::TrustsLoopback(served.trusts_loopback.load(Ordering::Relaxed)).encode()
         }
+        Inspection::Setting(key) => InspectionAnswer::Setting(Box::pin(node.setting_status(key)).await).encode(),
         _ => refuse(GiveUpReason::Malformed),
     }
 }

@@ -54,6 +54,8 @@ pub use graph::{GraphAnswer, GraphOperation};
 pub use graph_change::GraphChange;
 pub use graph_frame::{GraphRequest, GraphResponse};
 pub use health::{NodeHealth, StoreHealth};
+#[doc(hidden)]
+pub use inspection::SettingStatus;
 pub use inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage};
 #[doc(hidden)]
 pub use key_report::{KeyReport, LackingKey};

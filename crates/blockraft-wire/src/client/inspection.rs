@@ -41,6 +41,9 @@ pub enum Inspection {
     /// Asks whether local programs get HTTP access without a token that remote clients wouldn't get.
     #[doc(hidden)]
     TrustsLoopback,
+    /// Asks whether the latest value of a cluster-wide setting is in force, by the SHA2-256 hash of its key.
+    #[doc(hidden)]
+    Setting(Multihash),
 }
 
 /// The answer to an [`Inspection`].
@@ -72,6 +75,26 @@ pub enum InspectionAnswer {
     /// Whether local programs need no token.
     #[doc(hidden)]
     TrustsLoopback(bool),
+    /// Whether a cluster-wide setting is in force.
+    #[doc(hidden)]
+    Setting(SettingStatus),
+}
+
+/// Whether the latest value of a cluster-wide setting is in force at a node.
+///
+/// The order of the variants is part of the wire format.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum SettingStatus {
+    /// The node applies the value.
+    InForce,
+    /// The node is still reading the value.
+    Loading,
+    /// The node can't read or use the value.
+    Unusable,
+    /// The node couldn't confirm that it knows the latest value.
+    Unconfirmed,
 }
 
 impl InspectionAnswer {

@@ -1,10 +1,11 @@
 //! Golden bytes of inspections, and the health of a later release.
 
+use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::NodeId;
 
 use crate::client::cluster_time::ClusterTime;
 use crate::client::health::{NodeHealth, StoreHealth};
-use crate::client::inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage};
+use crate::client::inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage, SettingStatus};
 use crate::client::leadership::{LeaderTransfer, TransferRefusal};
 
 const HEALTH: NodeHealth = NodeHealth {
@@ -24,6 +25,8 @@ const HEALTH: NodeHealth = NodeHealth {
 #[test]
 fn inspections_and_answers_have_golden_bytes() {
     let next = Some(ScrubCursor { begun: 7, checked: 8, after: None });
+    let key = Multihash::wrap(HashCode::Sha2_256, &[7; 32]).unwrap();
+    let setting = [&[14_u8, 9, 34, 0x12, 32][..], &[7; 32]].concat();
     for (request, golden) in [
         (Inspection::Health, &[0][..]),
         (Inspection::Scrub(next), &[1, 1, 7, 8, 0]),
@@ -34,6 +37,7 @@ fn inspections_and_answers_have_golden_bytes() {
         (Inspection::TransferLeadership(None), &[14, 7, 0]),
         (Inspection::TransferLeadership(Some(NodeId(7))), &[14, 7, 1, 7]),
         (Inspection::TrustsLoopback, &[14, 8]),
+        (Inspection::Setting(key), &setting[..]),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
@@ -61,6 +65,10 @@ fn inspections_and_answers_have_golden_bytes() {
         (InspectionAnswer::Leadership(Err(TransferRefusal::NoCandidate)), &[12, 8, 1, 6]),
         (InspectionAnswer::Leadership(Err(TransferRefusal::NotElected(NodeId(7)))), &[12, 8, 1, 7, 7]),
         (InspectionAnswer::TrustsLoopback(true), &[12, 9, 1]),
+        (InspectionAnswer::Setting(SettingStatus::InForce), &[12, 10, 0]),
+        (InspectionAnswer::Setting(SettingStatus::Loading), &[12, 10, 1]),
+        (InspectionAnswer::Setting(SettingStatus::Unusable), &[12, 10, 2]),
+        (InspectionAnswer::Setting(SettingStatus::Unconfirmed), &[12, 10, 3]),
     ] {
         let (head, tail) = answer.clone().encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
