@@ -24,7 +24,7 @@ pub struct ReadyFacts {
     pub lacks_bucket_alone: bool,
     /// Whether the cluster was replaced; `None` until the node has checked the bucket.
     pub is_replaced: Option<bool>,
-    /// The result of a linearizable read.
+    /// The result of a linearizable read, including the wait for the cluster's settings.
     pub read: Result<(), String>,
 }
 

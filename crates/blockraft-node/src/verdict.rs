@@ -55,12 +55,17 @@ impl Node {
         if self.is_shutting_down() {
             facts.read = Err("the node is shutting down".to_owned());
         } else if facts.group.leader.is_some() && facts.superseded_by.is_none() {
-            let (read, is_replaced, stalled) = futures::join!(
+            let (read, settings, is_replaced, stalled) = futures::join!(
                 timeout_at(deadline, self.count(Consistency::Linearizable)),
+                timeout_at(deadline, Box::pin(self.until_settings_hold())),
                 timeout_at(deadline, self.is_replaced()),
                 timeout_at(deadline, self.also_stalled(facts.store))
             );
             facts.read = match read {
+                Ok(Ok(_)) if !matches!(settings, Ok(Ok(()))) => {
+                    Err("the node hasn't loaded the cluster's denylists or other settings: see `blockraft status`"
+                        .to_owned())
+                }
                 Ok(read) => read.map(drop).map_err(|error| error.to_string()),
                 Err(_) => Err(format!("the node isn't up to date, or no leader responded within {READY_TIMEOUT:?}")),
             };
