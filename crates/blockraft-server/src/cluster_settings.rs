@@ -6,8 +6,10 @@
 mod denylists;
 mod differences;
 pub(crate) mod follower;
+mod in_force;
 mod kept;
 mod list_file;
+mod list_load;
 pub(crate) mod operations;
 mod records;
 pub(crate) mod reporter;
@@ -16,6 +18,8 @@ mod values;
 
 pub use crate::settings::shared::{DENYLIST, KEYS, is_denylist};
 pub use denylists::named_denylists;
+#[doc(hidden)]
+pub use denylists::{appended_rules, denylist_blocks};
 pub use differences::differences;
 #[doc(hidden)]
 pub use differences::token_bypass;

@@ -1,6 +1,8 @@
 //! Reads and replaces the cluster's denylists, which may be [stored as files](super::list_file).
 
-use blockraft_blocks::Block;
+use std::collections::BTreeMap;
+
+use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::Target;
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_client::{
@@ -10,7 +12,8 @@ use blockraft_member::settings_records::{Head, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_member::settings_store::Found;
 use tracing::debug;
 
-use crate::cluster_settings::list_file::{FILE_RULE, Layout, ListFile, index_key};
+use crate::cluster_settings::in_force::until_in_force;
+use crate::cluster_settings::list_file::{FILE_RULE, Layout, ListFile, appended, index_key};
 use crate::cluster_settings::values::{ClusterSettingError, listed, read, remove, text, write};
 use crate::settings::shared::{DENYLIST, NAMED_DENYLISTS_MAX, is_denylist};
 
@@ -20,6 +23,29 @@ use crate::settings::shared::{DENYLIST, NAMED_DENYLISTS_MAX, is_denylist};
 /// A request failed.
 pub async fn named_denylists(client: &Client) -> Result<Vec<String>, GraphError> {
     Ok(names(client).await?.into_iter().filter_map(|(key, is_set)| is_set.then_some(key)).collect())
+}
+
+/// The blocks of the large denylists, each with the key of its list.
+///
+/// # Errors
+/// See [`ClusterSettingError`].
+pub async fn denylist_blocks(client: &Client) -> Result<BTreeMap<Multihash, String>, ClusterSettingError> {
+    let (mut keys, mut blocks) = (named_denylists(client).await?, BTreeMap::new());
+    keys.push(DENYLIST.to_owned());
+    for key in keys {
+        for file in ListFile::all_in(&read_index(client, &key).await?.1) {
+            blocks.extend(file.chunks.iter().chain(file.root.multihash()).map(|name| (*name, key.clone())));
+        }
+    }
+    Ok(blocks)
+}
+
+/// The rules that were appended to a large denylist. Unlike the rest of the list, they are in no block.
+///
+/// # Errors
+/// See [`ClusterSettingError`].
+pub async fn appended_rules(client: &Client, key: &str) -> Result<String, ClusterSettingError> {
+    Ok(appended(&text(&read(client, key).await?, key)?).to_owned())
 }
 
 /// The key of every named list that ever existed, and whether it is set.
@@ -67,7 +93,21 @@ async fn read_file(client: &Client, key: &str, value: &str) -> Result<Option<Str
     Ok(String::from_utf8(bytes).ok())
 }
 
-/// Replaces a list. Fails if it has changed since it was `found`.
+/// Writes a list's value. Needs no block, so it works on full disks and without the
+/// bucket.
+pub(super) async fn append_in_catalog(
+    client: &Client,
+    key: &str,
+    found: Found,
+    value: &str,
+) -> Result<(), ClusterSettingError> {
+    if key != DENYLIST && found.claim.value.is_none() {
+        check_new_name(client, key).await?;
+    }
+    write(client, key, found, value).await
+}
+
+/// Replaces a list, and waits until it is in force. Fails if it has changed since it was `found`.
 pub(super) async fn replace_list(
     client: &Client,
     key: &str,
@@ -106,7 +146,8 @@ pub(super) async fn replace_list(
         Err(error) => (Err(error), vec![file]),
     };
     delete_files(client, key, &unused).await;
-    written
+    written?;
+    until_in_force(client, key).await
 }
 
 /// Removes a list. Returns whether it was set.
@@ -192,8 +233,9 @@ fn block_failure(key: &str, error: impl Into<anyhow::Error>) -> ClusterSettingEr
     ClusterSettingError::Block { key: key.to_owned(), problem: format!("{:#}", error.into()) }
 }
 
-/// A list up to this size stays in the catalog, where it depends on no pin and no bucket.
-const INLINE_BYTES_MAX: usize = 32 << 10;
+/// A list up to this size stays in the catalog, where it depends on no pin and no bucket. So do the rules of
+/// an append up to this size.
+pub(super) const INLINE_BYTES_MAX: usize = 32 << 10;
 
 /// The heads of removed lists remain, and members read all heads as one page.
 const NAMES_MAX: usize = 256;

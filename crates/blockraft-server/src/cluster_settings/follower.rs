@@ -1,25 +1,28 @@
 //! Puts the cluster's settings in force at a member.
 //!
 //! The member also keeps them in a file. After a crash or a rebuild, its catalog is older until a leader is back.
+//!
+//! A long denylist is [loaded](super::list_load) beside the other changes. Its appended rules apply at once.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use blockraft_blocks::{HashCode, Multihash};
 use blockraft_http::{ActiveDenylist, Hosts};
 use blockraft_member::settings_records::{Head, SHORT_VALUE_BYTES_MAX, Stored, VALUE_BYTES_MAX};
 use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
 use blockraft_types::LogIndex;
-use tokio::sync::{mpsc, watch};
+use blockraft_wire::client::SettingStatus;
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
-use crate::cluster_settings::kept::{Kept, LongDenylist, PLACEHOLDER};
-use crate::cluster_settings::list_file::{FILE_RULE, Layout, ListFile, index_key};
+use crate::cluster_settings::kept::{Kept, LongDenylist};
+use crate::cluster_settings::list_file::{FILE_RULE, index_key};
+use crate::cluster_settings::list_load::{DAMAGED, ListLoad, PAGES_MAX, interim_key};
 use crate::cluster_settings::reporter::{Listeners, Reporter};
 use crate::cluster_settings::sites::keep_sites;
 use crate::settings::shared::{DENYLIST, SHARE, Shared, Values, is_denylist};
@@ -41,8 +44,15 @@ pub(crate) struct Follower {
     runs: BTreeMap<String, Vec<Stored>>,
     /// The known value of each denylist in force, possibly an earlier one.
     lists: Values,
-    /// When to read a denylist again whose blocks were unavailable. Requests wait until it is read.
-    retry_at: Option<Instant>,
+    /// The placeholder of each long denylist that was read from the cluster, and copied to the data directory.
+    copied: Values,
+    /// The long denylists whose latest version isn't in force yet.
+    pending: BTreeMap<String, Pending>,
+    /// The problems of the values that couldn't be read from the catalog.
+    unreadable: BTreeMap<String, String>,
+    /// Whether the member has caught up since it last had no leader. Only then do the commands that change a list
+    /// wait for this member.
+    is_current: bool,
     /// Whether the member's copies may be older than the known values.
     is_unsaved: bool,
     /// Whether a change was obeyed without reading the other values.
@@ -52,6 +62,17 @@ pub(crate) struct Follower {
     hosts: watch::Sender<Arc<Hosts>>,
     unusable: watch::Sender<BTreeSet<String>>,
     listeners: watch::Sender<Listeners>,
+}
+
+#[derive(Clone)]
+struct Pending {
+    load: Arc<ListLoad>,
+    /// Whether requests wait for the next attempt.
+    holds_requests: bool,
+    /// The time of the next attempt.
+    due: Instant,
+    /// Why the last attempt failed.
+    problem: Option<String>,
 }
 
 impl Known {
@@ -75,7 +96,10 @@ impl Follower {
             read: None,
             runs: BTreeMap::new(),
             lists: Values::new(),
-            retry_at: None,
+            copied: Values::new(),
+            pending: BTreeMap::new(),
+            unreadable: BTreeMap::new(),
+            is_current: false,
             is_unsaved: false,
             is_check_due: false,
             in_force: Shared { cold: known.cold(), collection: node.collection_policy(), ..Shared::default() },
@@ -87,7 +111,11 @@ impl Follower {
         };
         follower.look().await;
         if follower.read.is_none() {
-            follower.obey(Kept::clone(&follower.known.kept), BTreeMap::new(), BTreeMap::new()).await;
+            follower.obey(Kept::clone(&follower.known.kept), None).await;
+        }
+        let loads: Vec<_> = follower.pending.values().map(|pending| Arc::clone(&pending.load)).collect();
+        for load in loads {
+            Box::pin(follower.load(&load)).await;
         }
         follower
     }
@@ -112,62 +140,140 @@ impl Follower {
 
     async fn follow(&mut self) {
         loop {
-            self.watch.due().await;
+            let next = self.pending.values().filter(|it| it.due <= Instant::now()).min_by_key(|it| it.due);
+            if let Some(load) = next.map(|pending| Arc::clone(&pending.load)) {
+                Box::pin(self.load(&load)).await;
+            } else {
+                self.watch.due().await;
+                self.look().await;
+            }
+        }
+    }
+
+    /// Makes one attempt to put a long denylist in force, and follows other changes meanwhile.
+    async fn load(&mut self, load: &ListLoad) {
+        let (node, dir, begun, key) = (self.node.clone(), self.known.data_dir.clone(), Instant::now(), &load.key);
+        // The member's copy has no checksum, so it only stands in for blocks that are unavailable, as in a bucket.
+        let has_unread_copy = self.known.kept.values.contains_key(key)
+            && !self.lists.contains_key(key)
+            && self.pending.get(key).is_some_and(|pending| pending.problem.is_none());
+        let block_time = if has_unread_copy { node.adaptive_timeout(BLOCK_TIME_WITH_COPY, 1) } else { Duration::MAX };
+        let done = Notify::new();
+        let loading = async {
+            let loaded = load.run(&node, &dir, block_time).await;
+            done.notify_one();
+            loaded
+        };
+        let (loaded, ()) = tokio::join!(loading, Box::pin(self.follow_until(&done)));
+        Box::pin(self.finish_load(load, loaded, begun.elapsed())).await;
+        let key = key.clone();
+        let _removed = spawn_blocking(move || LongDenylist::discard(&dir, &key)).await;
+        self.look().await;
+    }
+
+    /// Looks once more at the end, because a later change deletes the blocks of a list.
+    async fn follow_until(&mut self, done: &Notify) {
+        let mut is_done = false;
+        while !is_done {
+            is_done = tokio::select! {
+                biased;
+                () = done.notified() => true,
+                () = self.watch.due() => false,
+            };
             self.look().await;
+        }
+    }
+
+    async fn finish_load(&mut self, load: &ListLoad, loaded: Result<LongDenylist, String>, took: Duration) {
+        let key = &load.key;
+        // A version that lacks only appended rules is used, or frequent appends would keep the file from loading.
+        let Some(mut pending) = self.pending.get(key).filter(|it| it.load.value.starts_with(&load.value)).cloned()
+        else {
+            return;
+        };
+        let (mut kept, is_latest) = (Kept::clone(&self.known.kept), pending.load.placeholder == load.placeholder);
+        let has_version = loaded.is_ok() || kept.values.get(key) == Some(&load.placeholder);
+        pending.holds_requests &= !is_latest;
+        pending.problem = loaded.as_ref().err().cloned();
+        if is_latest {
+            // An attempt may parse most of the list before it fails.
+            pending.due = Instant::now() + took.saturating_mul(4).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
+        }
+        if has_version && is_latest {
+            self.pending.remove(key);
+            kept.values.remove(&interim_key(key));
+        } else {
+            self.pending.insert(key.clone(), pending.clone());
+        }
+        if loaded.is_ok() {
+            kept.values.insert(key.clone(), load.placeholder.clone());
+            self.copied.insert(key.clone(), load.placeholder.clone());
+        }
+        self.obey(kept, loaded.ok().map(|list| (key.clone(), list))).await;
+        if !self.lists.contains_key(key) {
+            // The member's copy is unreadable too.
+            self.pending.insert(key.clone(), pending);
         }
     }
 
     async fn look(&mut self) {
         // The node is stopping, or its disk fails, which is reported elsewhere. Requests wait meanwhile.
-        let _tried_again = self.try_look().await;
+        let _tried_again = Box::pin(self.try_look()).await;
+    }
+
+    async fn has_caught_up(&self) -> bool {
+        let confirming = timeout(self.node.adaptive_timeout(PATIENCE, 1), self.node.count(Consistency::Linearizable));
+        self.node.current_leader().is_some() && matches!(confirming.await, Ok(Ok(_)))
     }
 
     async fn try_look(&mut self) -> Result<(), ReadError> {
+        self.is_current &= self.node.current_leader().is_some();
+        let is_current = self.is_current || self.has_caught_up().await;
         let mut found = self.watch.look()?;
         if found.changed.0 < self.known.kept.changed {
             // Only a leader can tell that the change is really gone, as after a forced recovery.
-            let confirming =
-                timeout(self.node.adaptive_timeout(PATIENCE, 1), self.node.count(Consistency::Linearizable));
-            if self.node.current_leader().is_none() || !matches!(confirming.await, Ok(Ok(_))) {
+            if !self.has_caught_up().await {
                 self.admit_requests(found.applied);
                 return Ok(());
             }
             found = self.watch.look()?;
         }
-        if self.read != Some(found.changed.0) || self.retry_at.is_some_and(|time| time <= Instant::now()) {
+        if self.read != Some(found.changed.0) {
             let (mut values, mut problems, mut read) = (Values::new(), BTreeMap::new(), BTreeMap::new());
-            let (mut long, mut retry_at) = (BTreeMap::new(), None);
+            let mut pending = BTreeMap::<String, Pending>::new();
             // In reverse, a list's index comes before the list.
             for (name, reference) in found.all.iter().rev() {
                 let key = name.as_str().trim_start_matches(SETTINGS);
                 let text = match reference.target.record::<Head>().map(|head| head.value) {
                     Ok(None) => continue,
+                    Ok(Some(runs)) if self.runs.get(key) == Some(&runs) => {
+                        self.is_check_due = true;
+                        pending.extend(self.pending.get(key).map(|list| (key.to_owned(), list.clone())));
+                        read.insert(key.to_owned(), runs);
+                        None
+                    }
                     Ok(Some(runs)) => {
-                        let text = if self.runs.get(key) == Some(&runs) {
-                            self.is_check_due = true;
-                            self.known.kept.values.get(key).cloned()
-                        } else {
-                            match self.text(key, &runs).await? {
-                                Some(value) if is_long_denylist(key, &value) => {
-                                    let index = values.get(&index_key(key)).map_or("", String::as_str);
-                                    let loaded = self.load_denylist(key, &value, index, &mut long).await;
-                                    loaded.unwrap_or_else(|error| {
-                                        problems.insert(key.to_owned(), format!("has an unavailable block: {error}"));
-                                        retry_at = Some(Instant::now() + RETRY_DELAY);
-                                        None
-                                    })
-                                }
-                                text => text,
-                            }
-                        };
+                        let text = self.text(key, &runs).await?;
                         read.extend(text.is_some().then(|| (key.to_owned(), runs)));
-                        text
+                        match text {
+                            Some(value) if is_long_denylist(key, &value) => {
+                                let index = values.get(&index_key(key)).map_or("", String::as_str);
+                                let list = self.pending_for(ListLoad::new(key, value, index));
+                                pending.extend(list.map(|list| (key.to_owned(), list)));
+                                None
+                            }
+                            text => text,
+                        }
                     }
                     Err(_) => None,
                 };
-                if text.is_none() && !problems.contains_key(key) {
-                    problems.insert(key.to_owned(), "is damaged, or of a later release: set it again".to_owned());
+                let earlier = self.known.kept.values.get(&interim_key(key)).map_or("", String::as_str);
+                let mut interim = pending.get(key).map(|list| list.load.interim_rules(earlier));
+                if !read.contains_key(key) {
+                    problems.insert(key.to_owned(), DAMAGED.to_owned());
+                    interim = Some(earlier.to_owned());
                 }
+                values.extend(interim.filter(|rules| !rules.is_empty()).map(|rules| (interim_key(key), rules)));
                 let text = text.or_else(|| self.known.kept.values.get(key).cloned());
                 values.extend(text.map(|text| (key.to_owned(), text)));
             }
@@ -175,8 +281,8 @@ impl Follower {
             if !problems.is_empty() && self.watch.look()?.changed != found.changed {
                 return Ok(());
             }
-            (self.read, self.runs, self.retry_at) = (Some(found.changed.0), read, retry_at);
-            self.obey(Kept { changed: found.changed.0, values }, long, problems).await;
+            (self.read, self.runs, self.pending, self.unreadable) = (Some(found.changed.0), read, pending, problems);
+            self.obey(Kept { changed: found.changed.0, values }, None).await;
         } else if core::mem::take(&mut self.is_check_due) {
             // No request waits now. The next look reports a damaged value, which a new member couldn't read.
             for (key, runs) in core::mem::take(&mut self.runs) {
@@ -189,16 +295,39 @@ impl Follower {
                 }
             }
         }
+        self.is_current = is_current;
         self.admit_requests(found.applied);
         Ok(())
     }
 
+    /// `None` if this version is in force.
+    fn pending_for(&self, load: ListLoad) -> Option<Pending> {
+        let key = &load.key;
+        if [&self.lists, &self.copied, &self.known.kept.values].iter().all(|it| it.get(key) == Some(&load.placeholder))
+        {
+            return None;
+        }
+        let earlier = self.pending.get(key);
+        // No command waits for a list in the catalog, and its appended rules can't be told from the others.
+        let holds_requests = !self.is_current
+            || !load.value.contains(FILE_RULE)
+            || earlier.is_some_and(|it| it.holds_requests)
+            || self.unusable.borrow().contains(key) && !self.lists.contains_key(key);
+        let problem = earlier.filter(|it| load.value.starts_with(&it.load.value)).and_then(|it| it.problem.clone());
+        Some(Pending { load: Arc::new(load), holds_requests, due: Instant::now(), problem })
+    }
+
     /// A member that has no version of one of the cluster's denylists serves nothing, rather than everything.
     fn admit_requests(&self, applied: LogIndex) {
-        // At the start, this is reached before the kept list is read.
         let unusable = self.unusable.borrow();
+        let loading = self.pending.keys().map(|key| (key.as_str(), SettingStatus::Loading));
+        let failing = unusable.iter().map(|key| (key.as_str(), SettingStatus::Unusable));
+        self.watch.report(LogIndex(self.read.unwrap_or_default()), loading.chain(failing));
+        // At the start, this is reached before the kept list is read.
         let mut needed = self.known.kept.values.keys().chain(unusable.iter()).filter(|key| key.starts_with(DENYLIST));
-        if self.retry_at.is_none() && needed.all(|key| self.lists.contains_key(key)) {
+        if !needed.all(|key| self.lists.contains_key(key)) {
+            self.watch.obeyed(LogIndex::ZERO);
+        } else if !self.pending.values().any(|pending| pending.holds_requests) {
             self.watch.obeyed(applied);
         }
     }
@@ -212,74 +341,6 @@ impl Follower {
         };
         let is_whole = tokio::join!(self.send_pages(key, runs, sender), collect).0?;
         Ok(String::from_utf8(bytes).ok().filter(|_| is_whole))
-    }
-
-    /// Adds a long list's rules to `long`, unless they are in force. Returns the value to keep; `None` for damage.
-    async fn load_denylist(
-        &self,
-        key: &str,
-        value: &str,
-        index: &str,
-        long: &mut BTreeMap<String, LongDenylist>,
-    ) -> Result<Option<String>, ReadError> {
-        let placeholder = format!("{PLACEHOLDER}{}", Multihash::of(HashCode::Sha2_256, value.as_bytes()));
-        let mut list = None;
-        if !self.is_unsaved && self.known.kept.values.get(key) == Some(&placeholder) {
-            if self.read.is_some() && self.lists.get(key) == Some(&placeholder) {
-                return Ok(Some(placeholder));
-            }
-            // The member's copy has no checksum, so it only stands in for blocks that are unavailable, as in a bucket.
-            let block_time = self.node.adaptive_timeout(BLOCK_TIME_WITH_COPY, 1);
-            list = self.read_denylist(key, value, index, block_time).await.ok().flatten();
-            if list.is_none() {
-                let (kept, dir, name) = (Arc::clone(&self.known.kept), self.known.data_dir.clone(), key.to_owned());
-                let rules = spawn_blocking(move || kept.denylist(&dir, &name)).await.ok().and_then(Result::ok);
-                list = rules.map(|rules| LongDenylist { rules, staged: None });
-            }
-        }
-        if list.is_none() {
-            list = self.read_denylist(key, value, index, Duration::MAX).await?;
-        }
-        let Some(list) = list else { return Ok(None) };
-        long.insert(key.to_owned(), list);
-        Ok(Some(placeholder))
-    }
-
-    /// `None` if the list is damaged, or a block takes longer than `block_time`.
-    async fn read_denylist(
-        &self,
-        key: &str,
-        value: &str,
-        index: &str,
-        block_time: Duration,
-    ) -> Result<Option<LongDenylist>, ReadError> {
-        let Some(layout) = Layout::of(value, index) else { return Ok(None) };
-        let ((sender, mut pages), dir, name) = (mpsc::channel(PAGES_MAX), self.known.data_dir.clone(), key.to_owned());
-        let parsed =
-            spawn_blocking(move || LongDenylist::read(&dir, &name, core::iter::from_fn(|| pages.blocking_recv())));
-        let (is_whole, parsed) = tokio::join!(Box::pin(self.send_list(layout, sender, block_time)), parsed);
-        Ok(if is_whole? { parsed.ok().flatten() } else { None })
-    }
-
-    /// Sends the text of a list, and returns whether it has all its blocks.
-    async fn send_list(
-        &self,
-        layout: Layout<'_>,
-        pages: mpsc::Sender<Vec<u8>>,
-        block_time: Duration,
-    ) -> Result<bool, ReadError> {
-        for page in layout.before.as_bytes().chunks(PAGE_BYTES) {
-            let _unless_unwanted = pages.send(page.to_vec()).await;
-        }
-        for chunk in layout.chunks {
-            let read = timeout(block_time, self.node.get(chunk, Consistency::Local)).await.ok().transpose()?;
-            let Some(block) = read.and_then(|read| read.value) else { return Ok(false) };
-            let _unless_unwanted = pages.send(ListFile::text_of(&block).to_vec()).await;
-        }
-        if !layout.after.is_empty() {
-            let _unless_unwanted = pages.send(format!("\n{}", layout.after).into_bytes()).await;
-        }
-        Ok(true)
     }
 
     /// Sends the bytes of a value, and returns whether it has all its parts.
@@ -308,19 +369,24 @@ impl Follower {
         Ok(true)
     }
 
-    async fn obey(&mut self, kept: Kept, long: BTreeMap<String, LongDenylist>, mut problems: BTreeMap<String, String>) {
+    async fn obey(&mut self, kept: Kept, long: Option<(String, LongDenylist)>) {
+        let (mut problems, mut untried) = (self.unreadable.clone(), BTreeSet::new());
+        for (key, pending) in &self.pending {
+            problems.extend(pending.problem.clone().map(|problem| (key.clone(), problem)));
+            untried.extend(pending.problem.is_none().then(|| key.clone()));
+        }
         let (before, dir) = (Arc::clone(&self.known.kept), self.known.data_dir.clone());
         let (denylist, mut lists, is_unsaved) = (self.denylist.clone(), self.lists.clone(), self.is_unsaved);
         let work = spawn_blocking(move || {
             let (mut parsed, mut staged, mut invalid) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-            for (key, list) in long {
-                staged.extend(list.staged.map(|file| (key.clone(), file)));
+            if let Some((key, list)) = long {
+                staged.insert(key.clone(), list.staged);
                 parsed.insert(key, list.rules);
             }
             let is_changed = is_unsaved || kept != *before || !staged.is_empty();
             let written = if is_changed { kept.write(&dir, &before, staged) } else { Ok(()) };
             for (key, value) in kept.values.iter().filter(|(key, _)| key.starts_with(DENYLIST)) {
-                if lists.get(key) == Some(value) {
+                if !parsed.contains_key(key) && (lists.get(key) == Some(value) || untried.contains(key)) {
                     continue;
                 }
                 match parsed.remove(key).map_or_else(|| kept.denylist(&dir, key), Ok) {
@@ -346,6 +412,7 @@ impl Follower {
             warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
             // The next change then reads and writes the lists again.
             self.runs.retain(|key, _| !is_denylist(key));
+            self.copied.clear();
         }
         problems.extend(invalid);
         let before = core::mem::replace(&mut self.known.kept, Arc::clone(&kept));
@@ -383,14 +450,11 @@ fn length(runs: &[Stored]) -> usize {
     runs.iter().map(|run| run.bytes).fold(0, usize::saturating_add)
 }
 
-/// How far reading a value may be ahead of parsing it.
-const PAGES_MAX: usize = 4;
-
-const PAGE_BYTES: usize = 1 << 20;
-
 /// How long a member waits for a block of a list before it uses its own copy.
 const BLOCK_TIME_WITH_COPY: Duration = Duration::from_secs(5);
 
-const RETRY_DELAY: Duration = Duration::from_secs(2);
+const RETRY_DELAY_MIN: Duration = Duration::from_secs(2);
+
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
 
 const PATIENCE: Duration = Duration::from_secs(1);

@@ -27,9 +27,8 @@ pub(super) struct Kept {
 /// A long denylist that was read.
 pub(super) struct LongDenylist {
     pub(super) rules: Denylist,
-    /// The file with the text, for [`Kept::write`]. The rules apply even if the disk is full. `None` if the
-    /// rules came from the member's copy.
-    pub(super) staged: Option<io::Result<File>>,
+    /// The file with the text, for [`Kept::write`]. The rules apply even if the disk is full.
+    pub(super) staged: io::Result<File>,
 }
 
 /// Reads pages as one text.
@@ -97,7 +96,12 @@ impl LongDenylist {
             }
         });
         let rules = Denylist::from_reader(BufReader::new(Pages(Cursor::default(), pages))).ok()?;
-        Some(Self { rules, staged: Some(staged) })
+        Some(Self { rules, staged })
+    }
+
+    /// Deletes the text of a list that was read, but not written.
+    pub(super) fn discard(data_dir: &Path, key: &str) -> io::Result<()> {
+        fs::remove_file(data_dir.join(staged_name(key)))
     }
 }
 
@@ -139,7 +143,7 @@ mod tests {
             LongDenylist::read(dir, DENYLIST, list.as_bytes().chunks(3).flat_map(|page| [page.to_vec(), Vec::new()]))
                 .unwrap();
         let kept = Kept { changed: 9, values: [(DENYLIST.to_owned(), PLACEHOLDER.to_owned())].into() };
-        kept.write(dir, &kept, [(DENYLIST.to_owned(), long.staged.unwrap())].into()).unwrap();
+        kept.write(dir, &kept, [(DENYLIST.to_owned(), long.staged)].into()).unwrap();
         kept.write(dir, &kept, [].into()).unwrap();
         assert_eq!([long.rules.len(), Kept::read(dir).denylist(dir, DENYLIST).unwrap().len()], [2, 2]);
         Kept::default().write(dir, &kept, [].into()).unwrap();

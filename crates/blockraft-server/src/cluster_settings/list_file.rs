@@ -1,12 +1,15 @@
 //! How a large denylist is stored as a file in the block store.
 //!
-//! The list's value is then one line that names the file's root. That line is a valid rule, so release 0.4.0 can append
-//! to the list, and counts the line as a lifted takedown when it replaces the list.
+//! The list's value is then one line that names the file's root, followed by the rules that were appended since. That
+//! line is a valid rule, so release 0.4.0 can append to the list too, and counts the line as a lifted takedown when it
+//! replaces the list.
 //!
 //! A second value, the *index*, names the blocks of every file that may exist for the list. The index is itself a
 //! denylist, and is written before the blocks, so they are never served or announced.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
+use blockraft_graph::dag_cbor;
+use blockraft_graph::value::Value;
 
 /// The blocks of one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,13 +32,8 @@ impl ListFile {
     pub(super) fn split(text: &str, salt: [u8; SALT_BYTES]) -> (Self, Vec<Block>) {
         let salted = text.as_bytes().chunks(CHUNK_BYTES).map(|chunk| [salt.as_slice(), chunk].concat());
         let mut blocks: Vec<Block> = salted.map(|bytes| Block::hash(HashCode::Sha2_256, bytes)).collect();
-        let count = u8::try_from(blocks.len()).expect("a list has at most 65 chunks");
-        let mut root = if count < 24 { vec![0x80 + count] } else { vec![0x98, count] };
-        for block in &blocks {
-            // Tag 42, and a string of 37 bytes: a zero and the CID.
-            root.extend([0xd8, 42, 0x58, 37, 0]);
-            root.extend(block.cid(Codec::RAW).to_bytes());
-        }
+        let links = blocks.iter().map(|block| Value::Link(Box::new(block.cid(Codec::RAW)))).collect();
+        let root = dag_cbor::encode(&Value::List(links)).expect("only a number can lack an encoding");
         let root = Block::hash(HashCode::Sha2_256, root);
         let chunks = blocks.iter().map(|block| *block.multihash()).collect();
         let file = Self { root: root.cid(Codec::DAG_CBOR), chunks };
@@ -85,6 +83,11 @@ impl<'a> Layout<'a> {
     }
 }
 
+/// The rules that follow the file in a list's value; empty if the value names no file.
+pub(super) fn appended(value: &str) -> &str {
+    value.split_once(FILE_RULE).and_then(|(_, rest)| rest.split_once('\n')).map_or("", |(_, after)| after)
+}
+
 /// The key of a list's index. It sorts after the list's key.
 pub(super) fn index_key(key: &str) -> String {
     format!("{key}:blocks")
@@ -104,6 +107,13 @@ mod tests {
     use blockraft_http::Denylist;
 
     use super::{Layout, ListFile};
+
+    #[test]
+    fn the_root_has_the_bytes_that_release_0_5_wrote() {
+        let (_, blocks) = ListFile::split("#", [1; 16]);
+        let link = blocks[0].cid(blockraft_blocks::Codec::RAW).to_bytes();
+        assert_eq!(blocks[1].bytes()[..], [&[0x81, 0xd8, 42, 0x58, 37, 0][..], &link[..]].concat()[..]);
+    }
 
     #[test]
     fn the_index_denies_every_block_and_the_value_is_a_rule_for_older_releases() {

@@ -8,13 +8,16 @@ use blockraft_http::{Denylist, Hosts};
 use blockraft_member::settings_records::{PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
 use blockraft_member::settings_store::{self, Found};
 
-use crate::cluster_settings::denylists::{list_text, remove_list, replace_list};
+use crate::cluster_settings::denylists::{INLINE_BYTES_MAX, append_in_catalog, list_text, remove_list, replace_list};
+use crate::cluster_settings::in_force::until_in_force;
 use crate::cluster_settings::list_file::FILE_RULE;
 use crate::cluster_settings::records::{STANCES, Stance};
 use crate::cluster_settings::values::{ClusterSettingError, References, failed, listed, read, remove, text, write};
 use crate::settings::shared::{DENYLIST, KEYS, Shared, check_key, checked, is_denylist};
 
 /// Gives a setting a value at all members. They see the old value or the whole new one.
+///
+/// For a large denylist, the call returns once the members that are up have loaded it.
 ///
 /// # Errors
 /// See [`ClusterSettingError`]. The call may be repeated after any error.
@@ -29,6 +32,8 @@ pub async fn set(client: &Client, key: &str, value: &str) -> Result<(), ClusterS
 }
 
 /// Appends rules to the cluster's default denylist. Unlike [`get`] followed by [`set`], this never undoes a concurrent change.
+///
+/// Up to 32 KiB of rules need only a quorum: no free space for blocks, no bucket, and no readable list file.
 ///
 /// # Errors
 /// See [`ClusterSettingError`]. The call may be repeated after any error; the rules may then stand twice.
@@ -47,20 +52,30 @@ pub async fn deny_in(client: &Client, key: &str, rules: &str) -> Result<(), Clus
     }
     valid(key, rules)?;
     let found = read(client, key).await?;
-    let mut list = Box::pin(list_text(client, key, &found)).await?;
+    let is_small = rules.len() <= INLINE_BYTES_MAX;
+    let mut list = if is_small { text(&found, key)? } else { Box::pin(list_text(client, key, &found)).await? };
     if !list.is_empty() && !list.ends_with('\n') {
         list.push('\n');
     }
     list.push_str(rules);
     // The rules are valid alone. If they aren't after another rule, they have a header.
-    let list = valid(key, &list).map_err(|error| match format!("/ipfs/bafkqaaa\n{rules}").parse::<Denylist>() {
+    let with_plain_rule = list.replacen(FILE_RULE, PLAIN_RULE, 1);
+    valid(key, &with_plain_rule).map_err(|error| match format!("/ipfs/bafkqaaa\n{rules}").parse::<Denylist>() {
         Ok(_) => error,
         Err(wrong) => ClusterSettingError::Invalid(format!(
             "line {} of the appended list belongs to a header: remove the header, including its `---`",
             wrong.line.saturating_sub(1)
         )),
     })?;
-    Box::pin(replace_list(client, key, found, list)).await
+    if !is_small {
+        return Box::pin(replace_list(client, key, found, &list)).await;
+    }
+    append_in_catalog(client, key, found, &list).await?;
+    // Denials apply at once. An exception reaches the rules of a file only when the file is parsed again.
+    if list.contains(FILE_RULE) && rules.lines().any(|line| line.trim_start().starts_with('!')) {
+        Box::pin(until_in_force(client, key)).await?;
+    }
+    Ok(())
 }
 
 /// Like [`set`] for `http_sites`. Returns the hosts of the cluster's previous value that the new value drops.
@@ -216,5 +231,10 @@ pub(crate) fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSet
     }
     checked(key, value).map_err(ClusterSettingError::Invalid)
 }
+
+/// Replaces [`FILE_RULE`] while a value is validated. It is as long, so that the size limit is exact.
+const PLAIN_RULE: &str = "/ipns/placeholder-for-the-rules-of-the-file.invalid/";
+
+const _: () = assert!(PLAIN_RULE.len() == FILE_RULE.len());
 
 const SITES: &str = "http_sites";

@@ -21,7 +21,9 @@ pub enum ClusterSettingError {
     #[error("the cluster's {0} is damaged, or of a later release: replace it with `blockraft config set`")]
     Foreign(String),
     /// A block of a large denylist couldn't be stored or read. Nothing was changed.
-    #[error("a block of the cluster's {key} is unavailable: {problem}; check `blockraft status`, and try again")]
+    #[error(
+        "a block of the cluster's {key} is unavailable: {problem}; check `blockraft status`, and try again. Appending up to 32 KiB of rules needs no block"
+    )]
     Block {
         /// The list's key.
         key: String,
@@ -31,6 +33,17 @@ pub enum ClusterSettingError {
     /// A request failed.
     #[error(transparent)]
     Cluster(#[from] GraphError),
+    /// A large denylist was stored, but some members haven't loaded it. They keep trying.
+    #[error(
+        "the cluster's {key} is stored, but not in force everywhere: {problem}; check `blockraft status`, and look for \
+        `cluster_setting_unusable` in the log"
+    )]
+    NotInForce {
+        /// The list's key.
+        key: String,
+        /// The members, and why.
+        problem: String,
+    },
 }
 
 pub(super) fn text(found: &Found, key: &str) -> Result<String, ClusterSettingError> {

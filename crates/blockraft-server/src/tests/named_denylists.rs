@@ -16,7 +16,9 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 
 use crate::Server;
-use crate::cluster_settings::{ClusterSettingError, DENYLIST, deny, deny_in, get, named_denylists, set, unset};
+use crate::cluster_settings::{
+    ClusterSettingError, DENYLIST, appended_rules, deny, deny_in, denylist_blocks, get, named_denylists, set, unset,
+};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
 use crate::tests::cluster_settings::{admin, block, lone, status};
@@ -98,10 +100,47 @@ async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
     let names: Vec<_> = blocks.iter().map(|(multihash, _)| *multihash).collect();
     assert!(client.delete_many(&names).await.iter().all(Result::is_ok));
     assert!(matches!(get(&client, DENYLIST).await, Err(ClusterSettingError::Foreign(_))));
+    let owners = denylist_blocks(&client).await.unwrap();
+    assert!(names.iter().all(|name| owners.get(name).is_some_and(|key| key == DENYLIST)), "{owners:?}");
+    server.shutdown().await.unwrap();
+
+    let (server, (_, added)) = (lone(folder.path()).start().await.unwrap(), block("added"));
+    let statuses = async |server: &Server| {
+        [status(server, &denied).await, status(server, &added).await, status(server, "/ipfs/bafkqaaa").await]
+    };
+    assert_eq!(statuses(&server).await, [410, 404, 200]);
+    let client = admin(&server).await;
+    deny(&client, &added).await.unwrap();
+    assert_eq!(statuses(&server).await, [410, 410, 200], "a takedown needs no block of the list");
+    assert_eq!(appended_rules(&client, DENYLIST).await.unwrap(), added);
+    let exception = deny(&client, &format!("!{denied}")).await;
+    assert!(matches!(exception, Err(ClusterSettingError::NotInForce { .. })), "{exception:?}");
     server.shutdown().await.unwrap();
 
     let server = lone(folder.path()).start().await.unwrap();
-    assert_eq!([status(&server, &denied).await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
+    assert_eq!(statuses(&server).await, [410, 410, 200]);
+    set(&admin(&server).await, DENYLIST, &large(&added)).await.unwrap();
+    assert_eq!(statuses(&server).await, [404, 410, 200]);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn rules_are_appended_to_a_list_file_on_a_full_disk_and_apply_when_the_call_returns() {
+    let (folder, [(_, old), (_, added)]) = (tempfile::tempdir().unwrap(), ["old", "added"].map(block));
+    let server = lone(folder.path()).start().await.unwrap();
+    set(&admin(&server).await, DENYLIST, &large(&old)).await.unwrap();
+    server.shutdown().await.unwrap();
+
+    let disk = rustix::fs::statvfs(folder.path()).unwrap();
+    let reserve = disk.f_bavail * disk.f_frsize * 5 / 4;
+    let server = lone(folder.path()).set("disk_reserve_bytes", reserve).start().await.unwrap();
+    let client = admin(&server).await;
+    deny(&client, &added).await.unwrap();
+    assert_eq!([status(&server, &old).await, status(&server, &added).await], [410, 410]);
+    deny(&client, &format!("!{old}")).await.unwrap();
+    assert_eq!([status(&server, &old).await, status(&server, &added).await], [404, 410]);
+    let header = deny(&client, "name: more\n---\n/ipns/c.test").await.unwrap_err().to_string();
+    assert!(header.starts_with("line 1 of the appended list"), "{header}");
     server.shutdown().await.unwrap();
 }
 

@@ -1,0 +1,99 @@
+//! Reads and parses one version of a long denylist, while the member serves with the previous version.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use blockraft_blocks::{HashCode, Multihash};
+use blockraft_node::{Consistency, Node};
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use crate::cluster_settings::kept::{LongDenylist, PLACEHOLDER};
+use crate::cluster_settings::list_file::{Layout, ListFile, appended};
+
+/// What a member needs to read one version of a list.
+pub(super) struct ListLoad {
+    pub(super) key: String,
+    /// The list's value in the catalog.
+    pub(super) value: String,
+    /// Stands for this version among the member's known values.
+    pub(super) placeholder: String,
+    index: String,
+}
+
+impl ListLoad {
+    pub(super) fn new(key: &str, value: String, index: &str) -> Self {
+        let placeholder = format!("{PLACEHOLDER}{}", Multihash::of(HashCode::Sha2_256, value.as_bytes()));
+        Self { key: key.to_owned(), value, placeholder, index: index.to_owned() }
+    }
+
+    /// The rules that apply as a list of their own until this version is loaded: the appended ones, and those that
+    /// applied `earlier`, since the new file may contain them.
+    pub(super) fn interim_rules(&self, earlier: &str) -> String {
+        let appended = appended(&self.value);
+        let repeated: BTreeSet<&str> = appended.lines().collect();
+        let lines = earlier.lines().filter(|line| !repeated.contains(line)).chain(appended.lines());
+        lines.flat_map(|line| [line, "\n"]).collect()
+    }
+
+    /// The list, or the problem with it. A block may take `block_time`.
+    pub(super) async fn run(&self, node: &Node, data_dir: &Path, block_time: Duration) -> Result<LongDenylist, String> {
+        let layout = Layout::of(&self.value, &self.index).ok_or(DAMAGED)?;
+        let ((sender, mut pages), dir, key) = (mpsc::channel(PAGES_MAX), data_dir.to_owned(), self.key.clone());
+        let parsed =
+            spawn_blocking(move || LongDenylist::read(&dir, &key, core::iter::from_fn(|| pages.blocking_recv())));
+        let (sent, parsed) = tokio::join!(Box::pin(send_text(node, layout, sender, block_time)), parsed);
+        sent?;
+        parsed.ok().flatten().ok_or_else(|| DAMAGED.to_owned())
+    }
+}
+
+async fn send_text(
+    node: &Node,
+    layout: Layout<'_>,
+    pages: mpsc::Sender<Vec<u8>>,
+    block_time: Duration,
+) -> Result<(), String> {
+    for page in layout.before.as_bytes().chunks(PAGE_BYTES) {
+        let _unless_unwanted = pages.send(page.to_vec()).await;
+    }
+    for chunk in layout.chunks {
+        let read = timeout(block_time, node.get(chunk, Consistency::Local)).await;
+        let read = read.map_err(|_| format!("has a block that wasn't read within {block_time:?}"))?;
+        let block = read.map_err(|error| format!("has an unavailable block: {error}"))?.value.ok_or(DAMAGED)?;
+        let _unless_unwanted = pages.send(ListFile::text_of(&block).to_vec()).await;
+    }
+    if !layout.after.is_empty() {
+        let _unless_unwanted = pages.send(format!("\n{}", layout.after).into_bytes()).await;
+    }
+    Ok(())
+}
+
+/// The key of a list's [interim rules](ListLoad::interim_rules) among the member's known values.
+pub(super) fn interim_key(key: &str) -> String {
+    format!("{key}:appended")
+}
+
+pub(super) const DAMAGED: &str = "is damaged, or of a later release: set it again";
+
+/// How far reading a value may be ahead of parsing it.
+pub(super) const PAGES_MAX: usize = 4;
+
+const PAGE_BYTES: usize = 1 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::ListLoad;
+    use crate::cluster_settings::list_file::ListFile;
+
+    #[test]
+    fn interim_rules_outlast_a_replacement_and_are_not_repeated() {
+        let file = ListFile::split("#", [1; 16]).0.value();
+        let rules = |appended: &str, earlier| ListLoad::new("", format!("{file}{appended}"), "").interim_rules(earlier);
+        assert_eq!(rules("", ""), "");
+        assert_eq!(rules("/ipns/a.test\n/ipns/b.test", "/ipns/a.test\n"), "/ipns/a.test\n/ipns/b.test\n");
+        assert_eq!(rules("/ipns/c.test", "/ipns/a.test\n"), "/ipns/a.test\n/ipns/c.test\n");
+    }
+}
