@@ -190,7 +190,14 @@ async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, 
 }
 
 async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Failure> {
-    let value = cluster_settings::get(client, key).await.map_err(failure)?;
+    let value = cluster_settings::get(client, key).await;
+    if matches!(value, Err(ClusterSettingError::Foreign(_) | ClusterSettingError::Block { .. })) {
+        // Whoever replaces the unreadable list needs these rules.
+        for rule in cluster_settings::appended_rules(client, key).await.unwrap_or_default().lines() {
+            output.remark(format_args!("appended rule: {}", blockraft_input::shown::escaped(rule)));
+        }
+    }
+    let value = value.map_err(failure)?;
     match (output.format(), &value) {
         (Format::Json, _) => output.line("", || json!({ "key": key, "value": value }))?,
         (Format::Text, None) => {

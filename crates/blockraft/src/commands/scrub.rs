@@ -147,16 +147,27 @@ fn print_losses(losses: &Losses, members: usize, output: &mut Output) -> Result<
         let pin = |(root, name): &(String, String)| format!("  pin {root}  {}", escaped(name)).trim_end().to_owned();
         lines.extend(loss.pins.iter().map(pin));
         lines.extend(loss.references.iter().map(|name| format!("  reference {}", escaped(name))));
+        lines.extend(loss.denylist.iter().map(|key| format!("  denylist {key}")));
         output.line(lines.join("\n"), || {
             let pins: Vec<_> = loss.pins.iter().map(|(root, name)| json!({ "cid": root, "name": name })).collect();
-            json!({ "cid": cid, "nodes": loss.nodes, "lost": is_lost, "pins": pins, "references": loss.references })
+            let mut object =
+                json!({ "cid": cid, "nodes": loss.nodes, "lost": is_lost, "pins": pins, "references": loss.references });
+            if let Some(key) = &loss.denylist {
+                object["denylist"] = json!(key);
+            }
+            object
         })?;
     }
     output.flush()?;
     if losses.has_more {
         output.warn(format_args!("only the first {LISTED_MAX} blocks are listed; repair these, and scrub again"));
     }
-    output.remark(CURE);
+    if losses.blocks.values().any(|loss| loss.denylist.is_none()) {
+        output.remark(CURE);
+    }
+    if losses.blocks.values().any(|loss| loss.denylist.is_some()) {
+        output.remark(DENYLIST_ADVICE);
+    }
     if losses.affect_folders() {
         output.remark(FOLDERS_CURE);
     }
@@ -171,6 +182,10 @@ const CURE: &str = "Start the members that are down, and free up space on full d
     member has a good copy, store the data again with `blockraft add`, `import` or `put`. To abandon a block, \
     remove its pins and references, then use `blockraft rm CID`. That also unpins the intact files of those pins, so pin \
     them first with `blockraft pin add ROOT/PATH`.";
+
+const DENYLIST_ADVICE: &str = "A denylist is affected. If no member has a good copy of the block, store the list again with \
+    `blockraft config set KEY FILE`. Members keep its text in their data directory, in `cluster-denylist` or \
+    `cluster-denylist-NAME`. Add the appended rules that `blockraft config get KEY` shows.";
 
 const FOLDERS_CURE: &str = "MFS is affected. Remove the file with `ipfs files rm`. If that fails, replace the MFS root with \
     `blockraft files chroot --confirm [CID]`; without a CID, MFS is reset to an empty directory.";
@@ -193,6 +208,7 @@ JSON for each member: {\"node\", \"checked\", \"repaired\", \"unrepairable\", \"
   Without --node it also has \"catalog\": {\"state\": \"equal\" | \"differs\" |
   \"miscounted\" | \"not compared\", \"index\", \"digest\", \"faults\", \"cause\"}
 JSON for each listed block: {\"cid\", \"nodes\", \"lost\": true if every member was
-  found to lack it, \"pins\": [{\"cid\", \"name\"}], \"references\"}
+  found to lack it, \"pins\": [{\"cid\", \"name\"}], \"references\"}, and
+  \"denylist\" with the list's key if the block stores a part of one
 Exit code 1: a catalog's state is not \"equal\", a copy could not be repaired, or
 a member's scrub did not finish.";

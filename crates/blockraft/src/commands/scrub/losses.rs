@@ -6,9 +6,11 @@ use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
 use blockraft_client::{Client, Consistency, NamedPin, PinExtent};
 use blockraft_graph::links::{LinksLimits, links, stored};
+use blockraft_server::cluster_settings::denylist_blocks;
 use blockraft_types::NodeId;
 use futures::future::join_all;
 
+use crate::commands::cluster_config;
 use crate::commands::pin::failure;
 use crate::exit::{Exit, Failure};
 
@@ -28,6 +30,8 @@ pub(super) struct Loss {
     /// The root and the name of each pin.
     pub(super) pins: BTreeSet<(String, String)>,
     pub(super) references: BTreeSet<String>,
+    /// The key of the denylist that is stored in the block.
+    pub(super) denylist: Option<String>,
 }
 
 impl Losses {
@@ -50,6 +54,9 @@ impl Losses {
 
     /// Finds the pins and references of the blocks. After a failure, the findings so far stay.
     pub(super) async fn trace(&mut self, client: &Client) -> Result<(), Failure> {
+        for (name, key) in denylist_blocks(client).await.map_err(cluster_config::failure)? {
+            self.blocks.entry(name).and_modify(|loss| loss.denylist = Some(key));
+        }
         let mut has_untraced = false;
         for name in self.blocks.keys().copied().collect::<Vec<_>>() {
             let (cid, mut after) = (Cid::v1(Codec::RAW, name), None);
