@@ -2,14 +2,17 @@
 //!
 //! - An identity CID denies every URL that resolves to it, but not a larger file or CAR file that contains it.
 //! - A legacy hash, `//HEX`, is matched with the codecs raw, dag-pb, dag-cbor, dag-json, dag-jose, cbor and json.
-//! - `/ipns/NAME` with a path denies only that URL. If the path is invalid, the whole name is denied.
+//! - A rule for a directory denies the paths below it. Under `/ipfs/`, no exception lifts that, as in Kubo.
+//! - If the path of an `/ipns/NAME` rule is invalid, the whole name is denied.
+//! - A hashed exception lifts only the same hash. An exception that Kubo reads differently has no effect.
+//! - In a denial, `+` stands for both itself and a space.
 //! - If a path contains a space, `?` or `#`, both the full path and the part before that character are denied. An
 //!   exception must spell them `%20`, `%3F` and `%23`.
 //! - `*` is allowed only at the end of a path, and a trailing comment starts with a `#` between spaces.
 //! - The hint for status 451 is `gateway_status=451` or `gateway_status:451`.
 //! - Rules also apply to sites, subdomains, `_redirects` files and their targets.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead};
 use std::str::FromStr;
 
@@ -24,11 +27,13 @@ use self::line::{Line, Reach, begins_like_rule, status_hint};
 use self::rules::{Number, Rules};
 use self::subject::{Subject, is_empty_content};
 
+mod ineffective;
 mod line;
 mod rules;
 mod subject;
 
-/// Rules about blocks, IPNS names and paths. Of several matching rules the last one counts.
+/// Rules about blocks, IPNS names and paths. Of several rules for a path the last one counts, and a denied
+/// directory covers the paths below it.
 ///
 /// The hint `gateway_status:451` or `gateway_status=451` behind a rule, or in the header of a list, makes legal reasons of a
 /// refusal. In paths, a space is written `%20`.
@@ -41,7 +46,7 @@ mod subject;
 /// ---
 /// /ipfs/bafybeihvvulpp4evxj7x7armbqcyg6uezzuig6jp3lktpbovlqfkuqeuoq
 /// /ipfs/Qmah2YDTfrox4watLCr3YgKyBwvjq8FJZEFdWY6WtJ3Xt2/private* gateway_status=451
-/// !/ipfs/Qmah2YDTfrox4watLCr3YgKyBwvjq8FJZEFdWY6WtJ3Xt2/private/but-shown
+/// !/ipfs/Qmah2YDTfrox4watLCr3YgKyBwvjq8FJZEFdWY6WtJ3Xt2/private-but-shown
 /// //QmX9dhRcQcKUw3Ws8485T5a9dtjrSCQaUAHnG4iK9i4ceM
 /// "
 /// .parse()?;
@@ -104,18 +109,18 @@ impl Denylist {
         if self.is_empty() {
             return None;
         }
-        self.reason(self.last_match(&Subject::of_cid(root), names)?).filter(|_| !is_empty_content(root))
+        let subject = Subject::of_cid(root);
+        let own = self.last_match(&subject, names).and_then(|number| self.reason(number));
+        own.or_else(|| self.reason(self.denial_above(&subject, names)?)).filter(|_| !is_empty_content(root))
     }
 
-    /// Why a path below an IPNS name or a domain isn't served, if so. A rule for the name alone covers all paths.
+    /// Why a path below an IPNS name or a domain isn't served, if so. A later exception lifts a directory's denial.
     pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<Reason> {
         if self.is_empty() {
             return None;
         }
         let subject = Subject::of_name(name);
-        // An exception for the name alone doesn't lift the denial of a path.
-        let of_whole = self.last_match(&subject, &[]).filter(|number| self.reason(*number).is_some());
-        self.reason(of_whole.max(self.last_match(&subject, names))?)
+        self.reason(self.denial_above(&subject, names).max(self.last_match(&subject, names))?)
     }
 
     /// Why a block isn't served, if so.
@@ -135,13 +140,22 @@ impl Denylist {
         dropped.map(|(old, _)| old).collect::<BTreeSet<_>>().len()
     }
 
-    /// The line numbers of the `/ipns/` rules whose name is neither a key nor a domain.
+    /// A warning for each kind of rule in `text` that can never match as part of this list.
     #[doc(hidden)]
-    pub fn lines_with_invalid_names(text: &str) -> impl Iterator<Item = usize> {
-        lines(text).enumerate().filter_map(|(place, line)| {
-            let name = Line::parse(line.trim())?.item.strip_prefix("/ipns/")?.split('/').next()?;
-            matches!(Subject::of_name(name), Subject::Domain(domain) if !domain.contains('.')).then_some(place + 1)
-        })
+    #[must_use]
+    pub fn warnings(&self, text: &str) -> Vec<String> {
+        let is_below_denial = |subject: &Subject, names: &[Bytes]| self.denial_above(subject, names).is_some();
+        let mut found = BTreeMap::<&str, (usize, usize)>::new();
+        for (number, line) in (1..).zip(lines(text)) {
+            if let Some(advice) = Line::parse(line.trim()).and_then(|line| ineffective::advice(line, is_below_denial)) {
+                found.entry(advice).or_insert((number, 0)).1 += 1;
+            }
+        }
+        let warning = |(advice, (first, count)): (&str, (usize, usize))| match count {
+            1 => format!("line {first} can never match: {advice}"),
+            _ => format!("line {first} and {} more can never match: {advice}", count - 1),
+        };
+        found.into_iter().map(warning).collect()
     }
 
     /// Parses a list without holding its text in memory. The result has no fingerprint.
@@ -198,13 +212,27 @@ impl Denylist {
         self
     }
 
+    /// The last rule that denies a directory above a path. An exception for a directory lifts no denial below it.
+    fn denial_above(&self, subject: &Subject, names: &[Bytes]) -> Option<Number> {
+        let parents = (0..names.len().min(PARENT_DEPTH_MAX + 1)).filter_map(|depth| names.get(..depth));
+        parents
+            .take_while(|parent| parent.iter().map(Bytes::len).sum::<usize>() <= PARENT_BYTES_MAX)
+            .filter_map(|parent| self.last_match(subject, parent))
+            .filter(|number| self.reason(*number).is_some())
+            .max()
+    }
+
     fn last_match(&self, subject: &Subject, names: &[Bytes]) -> Option<Number> {
         let path = names.join(b"/".as_slice());
         let texts = if self.functions.is_empty() { Vec::new() } else { subject.hashed_texts(&path) };
         let hashes = texts.iter().flat_map(|text| self.functions.iter().map(|function| Multihash::of(*function, text)));
-        let whole = hashes.flat_map(|hash| self.hashed.matching(hash)).chain(self.exact.matching(subject.hash(&path)));
+        // Kubo prefers some forms of rules to others, so a hashed exception may lift only its own hash.
+        let hashed = hashes
+            .filter_map(|hash| self.hashed.matching(hash).map(|(number, ())| number).max())
+            .filter(|number| self.reason(*number).is_some());
+        let exact = self.exact.matching(subject.hash(&path)).map(|(number, ())| number);
         let beginnings = self.beginnings.matching(subject.hash(&[])).filter(|(_, start)| path.starts_with(start));
-        whole.map(|(number, ())| number).chain(beginnings.map(|(number, _)| number)).max()
+        hashed.chain(exact).chain(beginnings.map(|(number, _)| number)).max()
     }
 
     fn reason(&self, number: Number) -> Option<Reason> {
@@ -218,7 +246,9 @@ impl Denylist {
         if let Some(hash) = item.strip_prefix("//") {
             let hash = hash_of(hash)?;
             self.functions.insert(hash.hash_code());
-            self.hashed.push(&hash, number, ());
+            if !line.is_ignored {
+                self.hashed.push(&hash, number, ());
+            }
         } else if let Some(below) = item.strip_prefix("/ipfs/") {
             let (cid, path) = below.split_once('/').unwrap_or((below, ""));
             let readings = line.readings(path)?;
@@ -286,6 +316,10 @@ fn shortened(line: &str) -> String {
     shown.extend(letters.next().map(|_| '…'));
     shown
 }
+
+/// Each parent directory of a request is hashed for each list, so a long path must not multiply the work.
+const PARENT_DEPTH_MAX: usize = 64;
+const PARENT_BYTES_MAX: usize = 2_048;
 
 /// A list in another format, such as JSON, can be one line of megabytes.
 const SHOWN_LETTERS_MAX: usize = 200;

@@ -67,7 +67,7 @@ impl Hosts {
     ///
     /// The text is no host name, or a site has the name or one of the subdomains.
     pub fn add_domain(&mut self, domain: &str) -> Result<(), AddHostError> {
-        let domain = checked(domain)?;
+        let domain = host_name(domain)?;
         if let Some(site) = self.sites.keys().find(|site| **site == domain || subdomain(site, &domain).is_some()) {
             return Err(AddHostError::Taken { host: site.clone() });
         }
@@ -81,7 +81,7 @@ impl Hosts {
     ///
     /// The text is no host name, the name has a meaning already, or the reference is one of the program's own.
     pub fn add_site(&mut self, host: &str, reference: &str) -> Result<(), AddHostError> {
-        let host = checked(host)?;
+        let host = host_name(host)?;
         let label = Label::new(reference).ok().filter(|_| !reference.is_empty() && !reference.starts_with(RESERVED));
         let label = label.ok_or_else(|| AddHostError::Reference { reference: reference.to_owned() })?;
         if self.find(&host).is_some() {
@@ -126,7 +126,7 @@ fn subdomain<'a>(name: &'a str, domain: &str) -> Option<Host<'a>> {
 }
 
 /// The name in lower case, without a dot at the end.
-fn checked(host: &str) -> Result<String, AddHostError> {
+pub(crate) fn host_name(host: &str) -> Result<String, AddHostError> {
     let name = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
     let is_label = |label: &str| {
         (1..=LABEL_BYTES_MAX).contains(&label.len())

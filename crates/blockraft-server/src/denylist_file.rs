@@ -126,7 +126,11 @@ fn read(path: &Path) -> Result<Option<Denylist>, anyhow::Error> {
     let text = fs::File::open(path).and_then(|file| text::read(file, BYTES_MAX));
     let text = text.with_context(|| format!("reading http_denylist, {}", path.display()))?;
     let list = (!text.trim().is_empty()).then(|| typed::denylist(&text)).transpose();
-    list.with_context(|| format!("http_denylist, {}, can't be used", path.display()))
+    let list = list.with_context(|| format!("http_denylist, {}, can't be used", path.display()))?;
+    for problem in list.iter().flat_map(|list| list.warnings(&text)) {
+        warn!(path = %path.display(), problem, "http_denylist_rule_ineffective");
+    }
+    Ok(list)
 }
 
 /// Over ten million rules.

@@ -9,6 +9,8 @@ pub(super) struct Line<'a> {
     /// The first word, without the mark of an exception.
     pub(super) item: &'a str,
     pub(super) is_exception: bool,
+    /// Whether the line is an exception that lifts nothing, because Kubo would keep denying its path.
+    pub(super) is_ignored: bool,
     /// The value of the hint `gateway_status`.
     pub(super) status: Option<&'a str>,
     /// The text behind the first word, if that text may be the rest of a name with spaces.
@@ -43,7 +45,8 @@ impl<'a> Line<'a> {
             words().chain(item.split([',', ';']).skip(1)).any(|word| word != "//" && begins_like_rule(word));
         let (is_exception, tail) = (first.starts_with('!'), if is_cut { text.strip_prefix(first)? } else { "" });
         let is_unclear = has_second || (is_cut && is_exception) || TAIL_BYTES_MAX < tail.len();
-        (!is_unclear).then(|| Self { item, is_exception, status: status_hint(rest), tail })
+        let is_ignored = is_exception && (first.starts_with("!!") || !is_canonical(item));
+        (!is_unclear).then(|| Self { item, is_exception, is_ignored, status: status_hint(rest), tail })
     }
 
     /// The paths that the text below the CID may mean; `None` if the text is unclear.
@@ -57,6 +60,17 @@ impl<'a> Line<'a> {
             readings.extend(self.with_and_without_query(longer.trim_end())?);
             if longer.trim_end().ends_with('*') {
                 break;
+            }
+        }
+        if self.is_ignored {
+            readings.clear();
+        } else if !self.is_exception {
+            // Kubo decodes the path like a query string, and takes even an encoded `*` for all paths.
+            if path.contains('+') {
+                readings.extend(reading(&path.replace('+', " ")));
+            }
+            if readings.iter().any(|(path, _)| path.as_slice() == b"*") {
+                readings.push((Vec::new(), Reach::Beginning));
             }
         }
         Some(readings)
@@ -92,6 +106,17 @@ fn reading(text: &str) -> Option<(Vec<u8>, Reach)> {
     }
     names.extend(beginning.filter(|name| !name.is_empty()));
     Some((names.join(&b'/'), reach))
+}
+
+/// Whether Kubo reads the path of a rule in the same way as [`reading`].
+fn is_canonical(item: &str) -> bool {
+    let Some(path) = item.splitn(4, '/').nth(3) else { return true };
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    let decoded: Vec<u8> = percent_decode_str(path.strip_suffix('*').unwrap_or(path)).collect();
+    let literal = decoded.strip_suffix(b"/").unwrap_or(&decoded);
+    !path.contains('+')
+        && path.split('%').skip(1).all(is_escape)
+        && reading(path).is_none_or(|(normalized, _)| normalized == literal)
 }
 
 /// Whether a text was probably meant as a rule.

@@ -1,6 +1,6 @@
 //! Rules about content: the examples of the specification.
 
-use blockraft_blocks::Cid;
+use blockraft_blocks::{Cid, HashCode, Multihash};
 use bytes::Bytes;
 
 use crate::Denylist;
@@ -21,16 +21,60 @@ fn the_last_matching_rule_counts() {
          /ipfs/{ROOT}/a%20b/\n"
     );
     let list: Denylist = text.parse().unwrap();
-    for denied in ["blocked", "blocked/a", "blockednotatall", "a b"] {
+    for denied in ["blocked", "blocked/a", "blockednotatall", "a b", "a b/c", "blocked/not", "blocked/exceptions/a"] {
         assert_eq!(reason(&list, &format!("{ROOT}/{denied}")), Some(Reason::Choice), "{denied}");
     }
-    for served in ["blockednot", "blocked/not", "blocked/exceptions/a", "other", "a b/c"] {
+    for served in ["blockednot", "other", "a bc"] {
         assert_eq!(reason(&list, &format!("{ROOT}/{served}")), None, "{served}");
     }
     assert_eq!(reason(&list, ROOT), None);
     let everything: Denylist = format!("/ipfs/{ROOT}/*").parse().unwrap();
     assert_eq!(reason(&everything, ROOT), Some(Reason::Choice));
     assert_eq!(reason(&everything, &format!("{ROOT}/a/b")), Some(Reason::Choice));
+}
+
+#[test]
+fn a_list_denies_what_it_denies_in_kubo() {
+    let hashed = |path: &str| Multihash::of(HashCode::Sha2_256, format!("{ROOT}/{path}").as_bytes());
+    for (rules, denied, served) in [
+        ("@/d/".to_owned(), "d/e/f", "dx"),
+        (format!("//{}", hashed("d")), "d/e/f", "dx"),
+        ("@/d/e/f\n!@/d".to_owned(), "d/e/f", "d/g"),
+        ("@/d/*\n!@/d\n!@/d/g".to_owned(), "d/e", "d/g"),
+        (format!("@/a\n!//{}\n//{}\n!@/b", hashed("a"), hashed("b")), "a", "b"),
+        (format!("//{}\n//{1}\n!//{1}", hashed("a"), hashed("b")), "a", "b"),
+        ("@/a+b".to_owned(), "a b", "ab"),
+        ("@/a+b".to_owned(), "a+b", "ab"),
+        ("@/a*\n!@/a+b\n!@/a%20b".to_owned(), "a+b", "a b"),
+        ("@/a*\n!@/./a\n!!@/a\n!@/ab/".to_owned(), "a", "ab"),
+    ] {
+        let list: Denylist = rules.replace('@', &format!("/ipfs/{ROOT}")).parse().unwrap();
+        let found = [denied, served].map(|path| reason(&list, &format!("{ROOT}/{path}")));
+        assert_eq!(found, [Some(Reason::Choice), None], "{rules}");
+    }
+}
+
+#[test]
+fn below_a_name_a_later_exception_lifts_the_denial_of_a_directory() {
+    let list: Denylist = "/ipns/a.test/d\n!/ipns/a.test/d/shown".parse().unwrap();
+    let found = ["hidden", "shown"].map(|name| list.of_name("a.test", &["d".into(), name.into()]));
+    assert_eq!(found, [Some(Reason::Choice), None]);
+}
+
+#[test]
+fn rules_that_can_never_match_are_named() {
+    let warnings = |rule: &str| {
+        let text = format!("@/d\n{rule}").replace('@', &format!("/ipfs/{ROOT}"));
+        text.parse::<Denylist>().unwrap().warnings(&text)
+    };
+    for rule in ["/ipns/A_b.test./x*", "!@/d", "!@/e/f/*", "!@/100%25", "!@/*", "@/d/e", "# /ipns/x"] {
+        assert_eq!(warnings(rule), [""; 0], "{rule}");
+    }
+    for rule in ["/ipns/*.a.test", "/ipns/a.test:8443", "/ipns/ä.test", "/ipfs/bafkqaaa", "!@/d/e", "!@/a+b", "!@/1%"]
+    {
+        let found = warnings(rule);
+        assert!(found.len() == 1 && found[0].starts_with("line 2 can never match"), "{rule}: {found:?}");
+    }
 }
 
 #[test]

@@ -41,6 +41,7 @@ fn mutated_denylists_mean_the_same_as_a_stream_and_keep_their_last_rule() {
         let (list, streamed) = (text.parse::<Denylist>(), Denylist::from_reader(text.as_bytes()));
         assert_eq!(list.as_ref().ok().map(verdicts), streamed.as_ref().ok().map(verdicts));
         let Ok(list) = list else { return false };
+        assert!(list.warnings(&text).len() <= text.len());
         let longer: Denylist = format!("{text}\n/ipns/last.example").parse().unwrap();
         assert!(longer.of_name("last.example", &[]).is_some());
         assert_eq!((longer.len(), list.denials_dropped_by(&longer)), (list.len() + 1, 0));

@@ -100,7 +100,7 @@ async fn replace_denylist(client: &Client, key: &str, list: &str, output: &Outpu
     let lifted = old.and_then(|old| list.parse::<Denylist>().ok().map(|new| old.denials_dropped_by(&new)));
     let advice = ". Use --append to add rules, and give each public list its own key: http_denylist.NAME";
     warn_of_lifted_takedowns(lifted, if key == DENYLIST { advice } else { "" }, output);
-    warn_of_invalid_names(list, output);
+    warn_of_ineffective_rules(client, key, list, output).await;
     Ok(())
 }
 
@@ -118,16 +118,12 @@ fn warn_of_lifted_takedowns(lifted: Option<usize>, advice: &str, output: &Output
     }
 }
 
-/// Such rules aren't refused, because earlier releases accepted them.
-fn warn_of_invalid_names(rules: &str, output: &Output) {
-    let mut lines = Denylist::lines_with_invalid_names(rules);
-    let Some(first) = lines.next() else { return };
-    let more = match lines.count() {
-        0 => String::new(),
-        count => format!(" and {count} more"),
-    };
-    let advice = "/ipns/ needs a domain, or a key's complete id as in `blockraft key list`";
-    output.warn(format_args!("line {first}{more} can never match: {advice}"));
+async fn warn_of_ineffective_rules(client: &Client, key: &str, rules: &str, output: &Output) {
+    // Only an exception depends on the rest of the list, which may be large.
+    let list = if rules.contains("!/ipfs/") { current_denylist(client, key).await.ok().flatten() } else { None };
+    for warning in list.unwrap_or_default().warnings(rules) {
+        output.warn(warning);
+    }
 }
 
 async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
@@ -139,7 +135,7 @@ async fn append(client: &Client, key: &str, value: &str, output: &mut Output) ->
                 return Err(Failure::usage("there are no rules to append"));
             }
             cluster_settings::deny_in(client, key, &rules).await.map_err(failure)?;
-            warn_of_invalid_names(&rules, output);
+            warn_of_ineffective_rules(client, key, &rules, output).await;
         }
         _ => return Err(Failure::usage("--append works only with http_denylist and http_sites")),
     }
