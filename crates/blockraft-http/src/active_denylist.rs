@@ -20,6 +20,14 @@ pub(crate) struct Denylists {
     of_cluster: Arc<BTreeMap<String, Arc<Denylist>>>,
 }
 
+/// Why content isn't served, and which list says so.
+#[derive(Clone, Debug)]
+pub(crate) struct Denial {
+    pub(crate) reason: Reason,
+    /// The key of a cluster's list; `None` for the server's own.
+    pub(crate) list: Option<String>,
+}
+
 impl ActiveDenylist {
     /// Begins with `list`. [`Server::bind_sharing`](crate::Server::bind_sharing) makes a gateway obey the value.
     #[must_use]
@@ -69,19 +77,20 @@ impl ActiveDenylist {
 }
 
 impl Denylists {
-    pub(crate) fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<Reason> {
-        self.all().find_map(|list| list.of_path(root, names))
+    pub(crate) fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<Denial> {
+        self.find(|list| list.of_path(root, names))
     }
 
-    pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<Reason> {
-        self.all().find_map(|list| list.of_name(name, names))
+    pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<Denial> {
+        self.find(|list| list.of_name(name, names))
     }
 
-    pub(crate) fn of_block(&self, name: &Multihash) -> Option<Reason> {
-        self.all().find_map(|list| list.of_block(name))
+    pub(crate) fn of_block(&self, name: &Multihash) -> Option<Denial> {
+        self.find(|list| list.of_block(name))
     }
 
-    fn all(&self) -> impl Iterator<Item = &Arc<Denylist>> {
-        self.of_cluster.values().chain([&self.own])
+    fn find(&self, reason: impl Fn(&Denylist) -> Option<Reason>) -> Option<Denial> {
+        let mut lists = self.of_cluster.iter().map(|(key, list)| (Some(key), list)).chain([(None, &self.own)]);
+        lists.find_map(|(key, list)| Some(Denial { reason: reason(list.as_ref())?, list: key.cloned() }))
     }
 }

@@ -242,8 +242,8 @@ fn for_ttl(answered: Result<(Response, Duration), Refusal>) -> Response {
 }
 
 async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusal> {
-    if let Some(reason) = access.denial_of(&asked.path.root, &asked.path.names) {
-        return Err(Refusal::denied(reason));
+    if let Some(denial) = access.denial_of(&asked.path.root, &asked.path.names) {
+        return Err(Refusal::denied(&denial));
     }
     if asked.only_if_cached()
         && let Some(root) = asked.path.root.multihash()
@@ -258,8 +258,8 @@ async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusa
         }
         trail => trail?,
     };
-    if let Some(reason) = trail.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
-        return Err(Refusal::denied(reason));
+    if let Some(denial) = trail.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
+        return Err(Refusal::denied(&denial));
     }
     match asked.chosen.form {
         Form::Raw => block::raw(access, asked, &trail).await,

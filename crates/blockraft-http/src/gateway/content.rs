@@ -94,7 +94,7 @@ async fn index(access: &PublicBlocks, asked: &Asked, directory: &Cid) -> Result<
     }
     let names = [asked.path.names.as_slice(), &[name]].concat();
     match access.denial_of(&asked.path.root, &names).or_else(|| access.denial_of_inline(&page.cid)) {
-        Some(reason) => Err(Refusal::denied(reason)),
+        Some(denial) => Err(Refusal::denied(&denial)),
         None => Ok(Some(page)),
     }
 }

@@ -73,8 +73,8 @@ async fn rules(access: &PublicBlocks, root: &Cid) -> Result<Option<String>, Refu
 async fn file(access: &PublicBlocks, path: &ContentPath) -> Result<(Cid, u64), Refusal> {
     let trail = follow(access, path, Proof::Dropped).await?;
     let denial = access.denial_of(&path.root, &path.names);
-    if let Some(reason) = denial.or_else(|| trail.roots.iter().find_map(|cid| access.denial_of_inline(cid))) {
-        return Err(Refusal::denied(reason));
+    if let Some(denial) = denial.or_else(|| trail.roots.iter().find_map(|cid| access.denial_of_inline(cid))) {
+        return Err(Refusal::denied(&denial));
     }
     if is_unixfs(trail.end.codec())
         && let Content::File { bytes } = open(access, &trail.end).await?

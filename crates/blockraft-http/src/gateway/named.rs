@@ -47,7 +47,7 @@ impl Named {
 pub(crate) fn check_denylist(served: &Served, name: &str, path: &str) -> Result<(), Refusal> {
     // Any root will do to normalise the path.
     let names = format!("ipfs://bafkqaaa{path}").parse::<ContentPath>().map(|path| path.names).unwrap_or_default();
-    served.denylist.current().of_name(name, &names).map_or(Ok(()), |reason| Err(Refusal::denied(reason)))
+    served.denylist.current().of_name(name, &names).map_or(Ok(()), |denial| Err(Refusal::denied(&denial)))
 }
 
 /// The host of a request that only a DNSLink record can give a meaning. The gateway's own paths keep theirs.

@@ -10,7 +10,7 @@ use blockraft_node::{Consistency, ReadError};
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::denylist::Reason;
+use crate::active_denylist::Denial;
 use crate::empty_folder::{self, ReadAccess};
 use crate::served::Served;
 use crate::visibility::Visibility;
@@ -31,11 +31,11 @@ pub(crate) struct PublicBlocks {
 pub(crate) struct Unshared;
 
 /// A block on the denylist.
-#[derive(Clone, Copy, Debug, Error)]
+#[derive(Clone, Debug, Error)]
 #[error("{name} isn't served here")]
 pub(crate) struct DeniedBlock {
     name: Multihash,
-    pub(crate) reason: Reason,
+    pub(crate) denial: Denial,
 }
 
 impl PublicBlocks {
@@ -84,14 +84,14 @@ impl PublicBlocks {
     }
 
     /// Why the content at a path isn't served, if so.
-    pub(crate) fn denial_of(&self, root: &Cid, names: &[Bytes]) -> Option<Reason> {
+    pub(crate) fn denial_of(&self, root: &Cid, names: &[Bytes]) -> Option<Denial> {
         let denied = self.served.denylist.current();
         let by_name = || self.name.as_ref().and_then(|(name, depth)| denied.of_name(name, names.get(*depth..)?));
         denied.of_path(root, names).or_else(by_name)
     }
 
     /// Why the bytes inside an identity CID aren't served, if so. No read of a block would tell.
-    pub(crate) fn denial_of_inline(&self, cid: &Cid) -> Option<Reason> {
+    pub(crate) fn denial_of_inline(&self, cid: &Cid) -> Option<Denial> {
         if cid.multihash().is_some() { None } else { self.served.denylist.current().of_path(cid, &[]) }
     }
 
@@ -101,7 +101,7 @@ impl PublicBlocks {
             require(self.visibility.includes(&self.served, *name).await)?;
         }
         let denied = self.served.denylist.current();
-        let denied = names.iter().find_map(|name| Some(DeniedBlock { name: *name, reason: denied.of_block(name)? }));
+        let denied = names.iter().find_map(|name| Some(DeniedBlock { name: *name, denial: denied.of_block(name)? }));
         denied.map_or(Ok(()), |denied| Err(AccessError::new("reading a block for a client", denied)))
     }
 }

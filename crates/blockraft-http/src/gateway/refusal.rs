@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use blockraft_files::{AccessError, CatError, FetchError, ListError, OpenError};
 use blockraft_node::ReadError;
 
+use crate::active_denylist::Denial;
 use crate::denylist::Reason;
 use crate::gateway::public_blocks::{DeniedBlock, Unshared};
 
@@ -53,15 +54,18 @@ impl Refusal {
         Self::of(StatusCode::UNAUTHORIZED, &Unshared)
     }
 
-    /// A refusal of content on the denylist.
-    pub(crate) fn denied(reason: Reason) -> Self {
-        match reason {
-            Reason::Choice => Self::new(StatusCode::GONE, "the operator doesn't serve this content"),
-            Reason::Legal => {
-                let text = "this content isn't served for legal reasons";
-                Self::new(StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS, text)
-            }
-        }
+    /// A refusal of content on a denylist. It names the list, because an exception works only there.
+    pub(crate) fn denied(denial: &Denial) -> Self {
+        let (status, text) = match denial.reason {
+            Reason::Choice => (StatusCode::GONE, "the operator doesn't serve this content"),
+            Reason::Legal => (StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS, "this content isn't served for legal reasons"),
+        };
+        let list = match denial.list.as_deref() {
+            None => "this node's own list",
+            Some("") => "http_denylist",
+            Some(key) => key,
+        };
+        Self::new(status, format!("{text}\ndenied by {list}"))
     }
 
     /// A refusal with the text of an error and of the causes.
@@ -87,7 +91,8 @@ impl IntoResponse for Refusal {
         let retry = is_temporary.then_some([(header::RETRY_AFTER, if is_bucket { "10" } else { "1" })]);
         let needs_token = self.status == StatusCode::UNAUTHORIZED;
         let challenge = needs_token.then_some([(header::WWW_AUTHENTICATE, "Bearer")]);
-        let caching = (is_bucket || needs_token).then_some([(header::CACHE_CONTROL, "no-store")]);
+        // Without a limit, browsers keep a 410 after the takedown is lifted.
+        let caching = [(header::CACHE_CONTROL, if is_bucket || needs_token { "no-store" } else { "public, no-cache" })];
         (self.status, headers, retry, challenge, caching, self.text + "\n").into_response()
     }
 }
@@ -97,8 +102,8 @@ impl From<AccessError> for Refusal {
         if error.source.is::<Unshared>() {
             return Self::unshared();
         }
-        if let Some(DeniedBlock { reason, .. }) = error.source.downcast_ref() {
-            return Self::denied(*reason);
+        if let Some(DeniedBlock { denial, .. }) = error.source.downcast_ref() {
+            return Self::denied(denial);
         }
         let status = error.source.downcast_ref().map_or(StatusCode::INTERNAL_SERVER_ERROR, status);
         Self::of_bucket(&error).unwrap_or_else(|| Self::of(status, &error))

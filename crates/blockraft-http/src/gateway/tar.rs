@@ -10,9 +10,9 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use thiserror::Error;
 
+use crate::active_denylist::Denial;
 use crate::archive::head::{Heads, Precision};
 use crate::archive::{ArchiveError, archive};
-use crate::denylist::Reason;
 use crate::gateway::asked::{Asked, Wants};
 use crate::gateway::block::length;
 use crate::gateway::conditions::unmet;
@@ -61,7 +61,7 @@ pub(crate) async fn tar(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> 
 #[derive(Debug, Error)]
 enum Excluded {
     #[error("an entry isn't served here")]
-    Denied(Reason),
+    Denied(Denial),
     #[error("more than {ENTRIES_MAX} entries in one archive; ask for smaller parts")]
     TooMany,
 }
@@ -86,7 +86,7 @@ impl From<ArchiveError> for Refusal {
             ArchiveError::List(error) => error.into(),
             ArchiveError::Cat(error) => error.into(),
             ArchiveError::Refused(error) => match error.source.downcast_ref() {
-                Some(Excluded::Denied(reason)) => Self::denied(*reason),
+                Some(Excluded::Denied(denial)) => Self::denied(denial),
                 Some(Excluded::TooMany) | None => error.into(),
             },
             ArchiveError::Name(_) | ArchiveError::LinkAndClimb | ArchiveError::LongPath | ArchiveError::ShortFile => {

@@ -76,6 +76,17 @@ async fn identity_cids_are_denied_like_others() {
     }
 }
 
+#[tokio::test]
+async fn a_refusal_names_its_list_and_caches_must_revalidate_it() {
+    let site = Site::new().await;
+    let cid = site.add_block(Codec::RAW, "text").await;
+    site.denylist.replace_named("http_denylist.public", Some(format!("/ipfs/{cid}").parse().unwrap()));
+    for got in [site.get(&format!("/ipfs/{cid}"), &[]).await, site.visit(&cid, "/", &[]).await] {
+        assert_eq!((got.status, got.header("cache-control")), (410, Some("public, no-cache")));
+        assert!(got.text().ends_with("denied by http_denylist.public\n"), "{}", got.text());
+    }
+}
+
 #[test]
 fn a_long_wrong_line_is_quoted_in_part() {
     assert!("é".repeat(100_000).parse::<Denylist>().unwrap_err().to_string().len() < 1_000);
