@@ -6,7 +6,7 @@ mod car;
 mod conditions;
 mod content;
 mod entity;
-mod fallback;
+pub(crate) mod fallback;
 mod form;
 pub(crate) mod headers;
 pub(crate) mod health;
@@ -20,7 +20,7 @@ mod query;
 mod range;
 pub(crate) mod record;
 pub(crate) mod redirects;
-mod refusal;
+pub(crate) mod refusal;
 mod site;
 pub(crate) mod streamed;
 mod tar;
@@ -45,7 +45,7 @@ use crate::gateway::content::{content, is_unixfs};
 use crate::gateway::fallback::{Fallback, fallback};
 use crate::gateway::form::{Form, is_record};
 use crate::gateway::health::NoSite;
-use crate::gateway::named::{Named, check_denylist, linked_domain};
+use crate::gateway::named::{Named, check_denylist, is_routed, linked_domain};
 use crate::gateway::origin::{FORWARDED_HOST, Origin, redirect_from_uri, root_of};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::Query;
@@ -71,7 +71,13 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
     let (mut request, body) = request.into_parts();
     let origin = Origin::of(&request, &served);
     let hosts = served.hosts();
-    let host = origin.as_ref().and_then(|origin| Some((origin, hosts.find(origin.authority.host())?)));
+    let host = origin.as_ref().and_then(|origin| {
+        let name = origin.authority.host();
+        let host = hosts.find(name)?;
+        // A domain for subdomains keeps the gateway's own paths, and its site gets all others.
+        let front_page = hosts.site(name).filter(|_| !is_routed(&request.uri));
+        Some((origin, front_page.map_or(host, Host::Site)))
+    });
     let is_chosen_by_header = request.headers.contains_key(FORWARDED_HOST);
     let is_read = matches!(request.method, Method::GET | Method::HEAD);
     let mut response = match host {

@@ -34,7 +34,7 @@ pub enum AddHostError {
         host: String,
     },
     /// The host would have two meanings.
-    #[error("{host:?} can't be a site and also another site, a domain for subdomains, or such a subdomain")]
+    #[error("{host:?} can't be a site and also another site or a subdomain for a CID or IPNS name")]
     Taken {
         /// The host name.
         host: String,
@@ -65,10 +65,10 @@ impl Hosts {
     ///
     /// # Errors
     ///
-    /// The text is no host name, or a site has the name or one of the subdomains.
+    /// The text is no host name, or a site has one of the subdomains.
     pub fn add_domain(&mut self, domain: &str) -> Result<(), AddHostError> {
         let domain = host_name(domain)?;
-        if let Some(site) = self.sites.keys().find(|site| **site == domain || subdomain(site, &domain).is_some()) {
+        if let Some(site) = self.sites.keys().find(|site| subdomain(site, &domain).is_some()) {
             return Err(AddHostError::Taken { host: site.clone() });
         }
         self.domains.insert(domain);
@@ -77,14 +77,16 @@ impl Hosts {
 
     /// Serves the current target of a reference under a host name.
     ///
+    /// If the host is also a domain for subdomains, it keeps the gateway's own paths.
+    ///
     /// # Errors
     ///
-    /// The text is no host name, the name has a meaning already, or the reference is one of the program's own.
+    /// The text is no host name, the name is already a site or subdomain, or the reference is one of the program's own.
     pub fn add_site(&mut self, host: &str, reference: &str) -> Result<(), AddHostError> {
         let host = host_name(host)?;
         let label = Label::new(reference).ok().filter(|_| !reference.is_empty() && !reference.starts_with(RESERVED));
         let label = label.ok_or_else(|| AddHostError::Reference { reference: reference.to_owned() })?;
-        if self.find(&host).is_some() {
+        if self.sites.contains_key(&host) || self.find(&host).is_some_and(|found| found != Host::Domain) {
             return Err(AddHostError::Taken { host });
         }
         self.sites.insert(host, label);
@@ -101,15 +103,20 @@ impl Hosts {
         self.sites.clear();
     }
 
+    /// The reference of the site with this host name, which may also be a [`Host::Domain`].
+    pub(crate) fn site(&self, name: &str) -> Option<&Label> {
+        self.sites.get(&name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase())
+    }
+
     /// The meaning of a host name without a port; `None` for a name of the path gateway.
     pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<Host<'a>> {
         let name = name.strip_suffix('.').unwrap_or(name);
         let lower = name.to_ascii_lowercase();
-        if let Some(reference) = self.sites.get(&lower) {
-            return Some(Host::Site(reference));
-        }
         if self.domains.contains(&lower) {
             return Some(Host::Domain);
+        }
+        if let Some(reference) = self.sites.get(&lower) {
+            return Some(Host::Site(reference));
         }
         self.domains.iter().map(String::as_str).chain(["localhost"]).find_map(|domain| subdomain(name, domain))
     }

@@ -1,43 +1,76 @@
-//! The check of a stored folder's `_redirects`, for those who deploy the folder.
+//! The check of a stored directory's `_redirects`, for those who deploy the directory. It runs the gateway's code.
 
-use blockraft_blocks::{Cid, Codec};
-use blockraft_files::{BlockAccess, Content, ResolvePathError, cat, open, resolve};
-use blockraft_graph::path::ContentPath;
-use bytes::Bytes;
-use futures::TryStreamExt;
+use std::collections::BTreeSet;
 
-use crate::gateway::redirects::{REDIRECTS_BYTES_MAX, redirects_mistakes};
-use crate::rpc::failure::Failure;
+use blockraft_blocks::Cid;
+use blockraft_files::BlockAccess;
 
-/// A few warnings about the file `_redirects` in `root`, each of which begins with the file's name.
+use crate::gateway::fallback::SiteFiles;
+use crate::gateway::redirects::{Destination, Redirects, redirects_mistakes};
+use crate::gateway::refusal::Refusal;
+
+/// A few warnings about the file `_redirects` in `root` and its targets, each of which begins with the file's name.
 pub async fn redirects_warnings<A: BlockAccess + Clone>(access: &A, root: &Cid) -> Vec<String> {
-    let mistakes = match mistakes(access, root).await {
-        Ok(mistakes) => mistakes,
-        Err(failure) => return vec![format!("{RULES} wasn't checked: {}", failure.message())],
-    };
-    let rest = (SHOWN_MAX < mistakes.len()).then(|| format!("{RULES} has {} wrong lines in all", mistakes.len()));
-    mistakes
-        .iter()
-        .take(SHOWN_MAX)
-        .map(|mistake| format!("{RULES} would break a site: {mistake}"))
-        .chain(rest)
-        .collect()
+    let (site, mut mistakes) = (SiteFiles::new(access, root.clone()), Vec::new());
+    let unchecked = Box::pin(check(&site, &mut mistakes)).await.err();
+    let shown = mistakes.iter().take(SHOWN_MAX);
+    let mut warnings: Vec<String> = shown.map(|mistake| format!("{RULES} would break a site: {mistake}")).collect();
+    warnings.extend((SHOWN_MAX < mistakes.len()).then(|| format!("{RULES} has {} wrong lines in all", mistakes.len())));
+    warnings.extend(unchecked.map(|cause| format!("{RULES} wasn't checked completely: {cause}")));
+    warnings
 }
 
-async fn mistakes<A: BlockAccess + Clone>(access: &A, root: &Cid) -> Result<Vec<String>, Failure> {
-    if root.codec() != Codec::DAG_PB {
-        return Ok(Vec::new());
-    }
-    let rules = match resolve(access, ContentPath { root: root.clone(), names: vec![RULES.into()] }).await {
-        Err(ResolvePathError::Path(_)) => return Ok(Vec::new()),
-        found => found?,
+/// Adds to `mistakes`. The error says why the check ended early.
+async fn check<A: BlockAccess + Clone>(site: &SiteFiles<'_, A>, mistakes: &mut Vec<String>) -> Result<(), String> {
+    let text = match site.rules().await {
+        Ok(text) => text.unwrap_or_default(),
+        Err(refusal) => {
+            mistakes.push(mistake(refusal)?);
+            return Ok(());
+        }
     };
-    if !matches!(open(access, &rules).await?, Content::File { .. }) {
-        return Ok(vec!["put a plain file in its place".to_owned()]);
+    mistakes.extend(redirects_mistakes(text.as_bytes()));
+    let Ok(rules) = Redirects::parse(&text) else { return Ok(()) };
+    let mut checked = BTreeSet::new();
+    for (line, destination) in rules.fixed_destinations() {
+        if !checked.insert((destination.to.clone(), destination.status.as_u16())) {
+            continue;
+        }
+        if TARGETS_MAX < checked.len() {
+            return Err(format!("it has more than {TARGETS_MAX} targets"));
+        }
+        if let Err(refusal) = visit(site, &rules, &destination).await {
+            mistakes.push(format!("line {line}: {}", mistake(refusal)?));
+        }
     }
-    let pieces: Vec<Bytes> = cat(access.clone(), rules, 0..REDIRECTS_BYTES_MAX + 1).try_collect().await?;
-    Ok(redirects_mistakes(&pieces.concat()))
+    Ok(())
+}
+
+/// Fails if the gateway can't serve a destination, or would redirect to it endlessly.
+async fn visit<A: BlockAccess + Clone>(
+    site: &SiteFiles<'_, A>,
+    rules: &Redirects<'_>,
+    destination: &Destination,
+) -> Result<(), Refusal> {
+    let path = site.page(destination).await?;
+    let Err(mut refusal) = site.open(&path).await else { return Ok(()) };
+    if destination.status.is_redirection() && refusal.is_about_a_name() {
+        // An earlier rule may handle the missing target.
+        if rules.apply(&path.names).ok().flatten().as_ref() != Some(destination) {
+            return Ok(());
+        }
+        refusal.text = format!("{} redirects to itself: {}", destination.to, refusal.text);
+    }
+    Err(refusal)
+}
+
+/// The text of a refusal; as the error if it says nothing about the site.
+fn mistake(refusal: Refusal) -> Result<String, String> {
+    if refusal.is_about_a_block() { Err(refusal.text) } else { Ok(refusal.text) }
 }
 
 const RULES: &str = "_redirects";
 const SHOWN_MAX: usize = 10;
+
+/// Each target costs a few block reads.
+const TARGETS_MAX: usize = 256;

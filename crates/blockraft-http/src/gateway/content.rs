@@ -155,4 +155,4 @@ fn symlink(asked: &Asked, mut headers: Headers, target: &Bytes, name: &str) -> R
 }
 
 /// The name of index pages.
-const INDEX: &str = "index.html";
+pub(crate) const INDEX: &str = "index.html";

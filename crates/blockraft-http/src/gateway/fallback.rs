@@ -3,19 +3,19 @@
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_files::{Content, cat, open};
+use blockraft_files::{BlockAccess, Content, cat, open};
 use blockraft_graph::path::ContentPath;
 use bytes::Bytes;
 use futures::TryStreamExt;
 
 use crate::gateway::asked::Asked;
-use crate::gateway::content::is_unixfs;
+use crate::gateway::content::{INDEX, is_unixfs};
 use crate::gateway::origin::redirect;
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::Query;
-use crate::gateway::redirects::{REDIRECTS_BYTES_MAX, Redirects};
+use crate::gateway::redirects::{Destination, REDIRECTS_BYTES_MAX, Redirects};
 use crate::gateway::refusal::Refusal;
-use crate::gateway::trail::{Proof, follow};
+use crate::gateway::trail::{Proof, follow_in};
 
 /// What a rule demands.
 #[derive(Debug)]
@@ -26,19 +26,27 @@ pub(crate) enum Fallback {
     Page(StatusCode),
 }
 
+/// The files of a site, as both the gateway and the deployment check read them.
+#[derive(Debug)]
+pub(crate) struct SiteFiles<'a, A> {
+    blocks: &'a A,
+    /// The denylists and the directory cache of a gateway.
+    gateway: Option<&'a PublicBlocks>,
+    root: Cid,
+}
+
 /// Applies the first matching rule, if any. A rule that names another page changes `asked`.
 pub(crate) async fn fallback(access: &PublicBlocks, asked: &mut Asked) -> Result<Option<Fallback>, Refusal> {
-    let Some(text) = rules(access, &asked.path.root).await? else { return Ok(None) };
+    let site = SiteFiles { blocks: access, gateway: Some(access), root: asked.path.root.clone() };
+    let Some(text) = site.rules().await? else { return Ok(None) };
     let destination = Redirects::parse(&text).and_then(|rules| rules.apply(&asked.path.names));
     let Some(destination) = destination.map_err(|rule| unusable(&rule.to_string()))? else { return Ok(None) };
-    let (to, status) = (&destination.to, destination.status);
+    let status = destination.status;
     if status.is_redirection() {
         return Ok(Some(Fallback::Redirect(redirect(status, &destination.location(asked.spelled_query.as_deref())))));
     }
-    let path = format!("ipfs://{}{to}", asked.path.root).parse();
-    asked.path = path.map_err(|error| unusable(&format!("{to} is not a valid path in the site: {error}")))?;
+    asked.path = site.page(&destination).await?;
     if status != StatusCode::OK {
-        file(access, &asked.path).await?;
         // Ranges, conditions and names for downloads were meant for the absent content.
         let conditions =
             [header::IF_MATCH, header::IF_NONE_MATCH, header::IF_MODIFIED_SINCE, header::IF_UNMODIFIED_SINCE];
@@ -50,38 +58,65 @@ pub(crate) async fn fallback(access: &PublicBlocks, asked: &mut Asked) -> Result
     Ok(Some(Fallback::Page(status)))
 }
 
-/// The text of the `_redirects` file, if the root has one.
-async fn rules(access: &PublicBlocks, root: &Cid) -> Result<Option<String>, Refusal> {
-    if !is_unixfs(root.codec()) {
-        return Ok(None);
+impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
+    /// The site at `root`, outside of a gateway.
+    pub(crate) const fn new(blocks: &'a A, root: Cid) -> Self {
+        Self { blocks, gateway: None, root }
     }
-    let path = ContentPath { root: root.clone(), names: vec![Bytes::from_static(b"_redirects")] };
-    let (cid, bytes) = match file(access, &path).await {
-        Err(refusal) if refusal.is_about_a_name() => return Ok(None),
-        found => found?,
-    };
-    if REDIRECTS_BYTES_MAX < bytes {
-        let cause = format!("redirects file size cannot exceed {REDIRECTS_BYTES_MAX} bytes, and is {bytes}");
-        return Err(unusable(&cause));
+
+    /// The text of the `_redirects` file, if the root has one.
+    pub(crate) async fn rules(&self) -> Result<Option<String>, Refusal> {
+        if !is_unixfs(self.root.codec()) {
+            return Ok(None);
+        }
+        let path = ContentPath { root: self.root.clone(), names: vec![Bytes::from_static(b"_redirects")] };
+        let (cid, bytes) = match self.open(&path).await {
+            Err(refusal) if refusal.is_about_a_name() => return Ok(None),
+            Err(refusal) => return Err(refusal),
+            Ok((cid, Some(Content::File { bytes }))) => (cid, bytes),
+            Ok(_) => return Err(not_a_file(&path)),
+        };
+        if REDIRECTS_BYTES_MAX < bytes {
+            let cause = format!("redirects file size cannot exceed {REDIRECTS_BYTES_MAX} bytes, and is {bytes}");
+            return Err(unusable(&cause));
+        }
+        let pieces: Vec<Bytes> = cat(self.blocks.clone(), cid, 0..bytes).try_collect().await?;
+        // A comment in another encoding does no harm.
+        Ok(Some(String::from_utf8_lossy(&pieces.concat()).into_owned()))
     }
-    let pieces: Vec<Bytes> = cat(access.clone(), cid, 0..bytes).try_collect().await?;
-    // A comment in another encoding does no harm.
-    Ok(Some(String::from_utf8_lossy(&pieces.concat()).into_owned()))
+
+    /// The path that a rule leads to. An error page must be a file, or a directory with an index page.
+    pub(crate) async fn page(&self, destination: &Destination) -> Result<ContentPath, Refusal> {
+        let (to, status) = (&destination.to, destination.status);
+        let path = format!("ipfs://{}{to}", self.root).parse::<ContentPath>();
+        let mut path = path.map_err(|error| unusable(&format!("{to} is not a valid path in the site: {error}")))?;
+        if status == StatusCode::OK || status.is_redirection() {
+            return Ok(path);
+        }
+        let mut content = self.open(&path).await?.1;
+        if content == Some(Content::Directory) {
+            path.names.push(Bytes::from_static(INDEX.as_bytes()));
+            content = self.open(&path).await?.1;
+        }
+        if matches!(content, Some(Content::File { .. })) { Ok(path) } else { Err(not_a_file(&path)) }
+    }
+
+    /// The CID at a path, with its content if that is UnixFS. Fails if a denylist has the path.
+    pub(crate) async fn open(&self, path: &ContentPath) -> Result<(Cid, Option<Content>), Refusal> {
+        let trail = follow_in(self.blocks, self.gateway, path, Proof::Dropped).await?;
+        if let Some(gateway) = self.gateway {
+            let denial = gateway.denial_of(&path.root, &path.names);
+            if let Some(denial) = denial.or_else(|| trail.roots.iter().find_map(|cid| gateway.denial_of_inline(cid))) {
+                return Err(Refusal::denied(&denial));
+            }
+        }
+        let content = if is_unixfs(trail.end.codec()) { Some(open(self.blocks, &trail.end).await?) } else { None };
+        Ok((trail.end, content))
+    }
 }
 
-/// The file at a path with its length, unless the denylist has the file.
-async fn file(access: &PublicBlocks, path: &ContentPath) -> Result<(Cid, u64), Refusal> {
-    let trail = follow(access, path, Proof::Dropped).await?;
-    let denial = access.denial_of(&path.root, &path.names);
-    if let Some(denial) = denial.or_else(|| trail.roots.iter().find_map(|cid| access.denial_of_inline(cid))) {
-        return Err(Refusal::denied(&denial));
-    }
-    if is_unixfs(trail.end.codec())
-        && let Content::File { bytes } = open(access, &trail.end).await?
-    {
-        return Ok((trail.end, bytes));
-    }
-    Err(unusable(&format!("{path} is not a file")))
+fn not_a_file(path: &ContentPath) -> Refusal {
+    unusable(&format!("{path} is not a file"))
 }
 
 /// Conformance tests look for the first words.

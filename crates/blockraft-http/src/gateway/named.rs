@@ -53,7 +53,6 @@ pub(crate) fn check_denylist(served: &Served, name: &str, path: &str) -> Result<
 /// The host of a request that only a DNSLink record can give a meaning. The gateway's own paths keep theirs.
 pub(crate) fn linked_domain<'a>(origin: &'a Origin, request: &Parts) -> Option<&'a str> {
     let Parts { uri, headers, .. } = request;
-    let is_routed = ["/ipfs/", "/ipns/", "/routing/v1/"].iter().any(|start| uri.path().starts_with(start));
     // Caches store answers by `Host`, so no other header may bring a stranger's site under that name.
     let direct = match headers.get(header::HOST) {
         Some(host) => Authority::try_from(host.as_bytes()).ok()?,
@@ -61,7 +60,12 @@ pub(crate) fn linked_domain<'a>(origin: &'a Origin, request: &Parts) -> Option<&
     };
     let host = Some(origin.authority.host()).filter(|host| host.eq_ignore_ascii_case(direct.host()))?;
     let top = host.trim_end_matches('.').rsplit_once('.')?.1;
-    (!is_routed && top.starts_with(char::is_alphabetic)).then_some(host)
+    (!is_routed(uri) && top.starts_with(char::is_alphabetic)).then_some(host)
+}
+
+/// Whether a path is one of the gateway's own.
+pub(crate) fn is_routed(uri: &Uri) -> bool {
+    ["/ipfs/", "/ipns/", "/routing/v1/"].iter().any(|start| uri.path().starts_with(start))
 }
 
 pub(crate) fn swarm_of(node: &Node) -> Result<Arc<dyn Swarm>, Refusal> {

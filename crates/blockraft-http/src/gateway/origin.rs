@@ -32,7 +32,10 @@ impl Origin {
             None => request.uri.authority().cloned(),
         };
         // Caches store answers by `Host`, so no other header may bring foreign content under the origin of a root.
-        let is_of_root = |host: &Authority| served.hosts().find(host.host()).is_some_and(|host| host != Host::Domain);
+        let is_of_root = |host: &Authority| {
+            let hosts = served.hosts();
+            hosts.site(host.host()).is_some() || hosts.find(host.host()).is_some_and(|host| host != Host::Domain)
+        };
         let authority = match first(FORWARDED_HOST) {
             Some(host) if !direct.as_ref().is_some_and(is_of_root) => sound(host)?,
             Some(_) | None => direct?,

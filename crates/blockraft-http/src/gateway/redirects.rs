@@ -6,6 +6,7 @@
 //! `ipfs-404.html` has no special meaning.
 
 use axum::http::StatusCode;
+use blockraft_graph::path::ContentPath;
 use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use thiserror::Error;
@@ -15,9 +16,6 @@ use thiserror::Error;
 /// Whether the site has the targets of the rules isn't checked.
 #[must_use]
 pub(crate) fn redirects_mistakes(file: &[u8]) -> Vec<String> {
-    if REDIRECTS_BYTES_MAX < file.len() as u64 {
-        return vec![format!("shorten the file to {REDIRECTS_BYTES_MAX} bytes")];
-    }
     let mut mistakes = Vec::new();
     for (line, text) in lines(&String::from_utf8_lossy(file)) {
         let advice = if is_rule(text) {
@@ -77,6 +75,15 @@ impl<'a> Redirects<'a> {
         rules.collect::<Result<_, _>>().map(Self)
     }
 
+    /// The line and destination of each rule that leads to a path of the site, has no placeholder there, and can fail:
+    /// it serves that path, or it redirects to a path that it matches itself.
+    pub(crate) fn fixed_destinations(&self) -> Vec<(usize, Destination)> {
+        let is_fixed = |rule: &&Rule<'_>| rule.to.starts_with('/') && !rule.to.contains(':');
+        let can_fail = |rule: &&Rule<'_>| !rule.status.is_redirection() || rule.matches_its_destination();
+        let rules = self.0.iter().filter(is_fixed).filter(can_fail);
+        rules.filter_map(|rule| Some((rule.line, rule.fill(&[]).ok()?))).collect()
+    }
+
     /// The destination by the first rule that matches the path.
     pub(crate) fn apply(&self, names: &[Bytes]) -> Result<Option<Destination>, BadRule> {
         let found = self.0.iter().find_map(|rule| Some((rule, rule.values(names)?)));
@@ -131,6 +138,12 @@ impl<'a> Rule<'a> {
             placeholder(name).map_or_else(|| Segment::Name(percent_decode_str(name).collect()), Segment::Placeholder)
         };
         Ok(Self { line, from: names.map(segment).collect(), splat, to, status })
+    }
+
+    fn matches_its_destination(&self) -> bool {
+        // Any root will do to normalise the path.
+        let path = format!("ipfs://bafkqaaa{}", self.to).parse::<ContentPath>();
+        !self.to.starts_with("//") && path.is_ok_and(|path| self.values(&path.names).is_some())
     }
 
     /// The placeholders with their values, if the rule matches.

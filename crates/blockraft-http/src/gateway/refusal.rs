@@ -26,6 +26,8 @@ enum Cause {
     AbsentBlock,
     /// A block exists only in the bucket, which failed.
     Bucket,
+    /// Reading a block failed.
+    Access,
     Other,
 }
 
@@ -37,6 +39,11 @@ impl Refusal {
     /// Whether the content has no such path.
     pub(crate) fn is_about_a_name(&self) -> bool {
         self.status == StatusCode::NOT_FOUND && self.cause != Cause::AbsentBlock
+    }
+
+    /// Whether a block couldn't be read, so that nothing is known about the content.
+    pub(crate) fn is_about_a_block(&self) -> bool {
+        self.cause != Cause::Other
     }
 
     /// The refusal for a block that exists only in a failing bucket, if that is the error.
@@ -106,7 +113,7 @@ impl From<AccessError> for Refusal {
             return Self::denied(denial);
         }
         let status = error.source.downcast_ref().map_or(StatusCode::INTERNAL_SERVER_ERROR, status);
-        Self::of_bucket(&error).unwrap_or_else(|| Self::of(status, &error))
+        Self::of_bucket(&error).unwrap_or_else(|| Self { cause: Cause::Access, ..Self::of(status, &error) })
     }
 }
 

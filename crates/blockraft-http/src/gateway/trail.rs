@@ -51,13 +51,23 @@ pub(crate) enum Rest {
 
 /// Follows a path through directories, sharded ones too, and through dag-cbor and dag-json blocks.
 pub(crate) async fn follow(access: &PublicBlocks, path: &ContentPath, proof: Proof) -> Result<Trail, Refusal> {
+    follow_in(access, Some(access), path, proof).await
+}
+
+/// As [`follow`], in any blocks. Only a gateway has a `cache` of directories.
+pub(crate) async fn follow_in(
+    access: &impl BlockAccess,
+    cache: Option<&PublicBlocks>,
+    path: &ContentPath,
+    proof: Proof,
+) -> Result<Trail, Refusal> {
     let mut trail = Trail::at(path.root.clone(), proof);
     let mut names = path.names.as_slice();
     while let Some((name, behind)) = names.split_first() {
         let end = match trail.end.codec() {
             Codec::DAG_PB => {
                 names = behind;
-                trail.look_up(access, name).await?
+                trail.look_up(access, cache, name).await?
             }
             Codec::DAG_CBOR | Codec::DAG_JSON | dag_jose::CODEC | Codec::CBOR | Codec::JSON => {
                 match trail.step_into(access, names).await? {
@@ -97,10 +107,15 @@ impl Trail {
         Self { roots, blocks, end: root, rest: Rest::Nothing, value: None, proof, passed_blocks: 0, passed_bytes: 0 }
     }
 
-    async fn look_up(&mut self, access: &PublicBlocks, name: &Bytes) -> Result<Cid, Refusal> {
+    async fn look_up(
+        &mut self,
+        access: &impl BlockAccess,
+        cache: Option<&PublicBlocks>,
+        name: &Bytes,
+    ) -> Result<Cid, Refusal> {
         let mut node = DirectoryNode::root(self.end.clone());
         loop {
-            let index = self.index(access, &node).await?;
+            let index = self.index(access, cache, &node).await?;
             match index.find(name) {
                 Some(LinkTarget::Entry(cid)) => return Ok(cid),
                 Some(LinkTarget::Shard(below)) => node = below,
@@ -110,7 +125,12 @@ impl Trail {
     }
 
     /// Passes one block of a directory.
-    async fn index(&mut self, access: &PublicBlocks, node: &DirectoryNode) -> Result<Arc<DirectoryIndex>, Refusal> {
+    async fn index(
+        &mut self,
+        access: &impl BlockAccess,
+        cache: Option<&PublicBlocks>,
+        node: &DirectoryNode,
+    ) -> Result<Arc<DirectoryIndex>, Refusal> {
         let decode = |bytes: &Bytes| {
             let (node, bytes) = (node.clone(), bytes.clone());
             decode_aside(bytes.len(), move || {
@@ -122,14 +142,17 @@ impl Trail {
             return decode(bytes).await;
         }
         if self.proof == Proof::Dropped
-            && let Some(index) = access.cached_index(node).await?
+            && let Some(cache) = cache
+            && let Some(index) = cache.cached_index(node).await?
         {
             self.count(index.block_bytes())?;
             return Ok(index);
         }
         let block = fetch(access, node.cid()).await?;
         let index = decode(block.bytes()).await?;
-        access.cache_index(node, &index);
+        if let Some(cache) = cache {
+            cache.cache_index(node, &index);
+        }
         self.pass(node.cid().clone(), block)?;
         Ok(index)
     }

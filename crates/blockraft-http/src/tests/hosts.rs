@@ -30,10 +30,10 @@ fn a_host_has_one_meaning() {
     hosts.add_domain("gateway.example").unwrap();
     hosts.add_site("www.gateway.example", "www").unwrap();
     hosts.add_site("a.ipfs.later.example", "www").unwrap();
+    hosts.add_site("gateway.example", "front").unwrap();
     for taken in ["WWW.gateway.example.", "gateway.example", "a.ipfs.gateway.example", "a.ipfs.localhost"] {
         assert!(matches!(hosts.add_site(taken, "other"), Err(AddHostError::Taken { .. })), "{taken}");
     }
-    for taken in ["www.gateway.example", "later.example"] {
-        assert!(matches!(hosts.add_domain(taken), Err(AddHostError::Taken { .. })), "{taken}");
-    }
+    assert!(matches!(hosts.add_domain("later.example"), Err(AddHostError::Taken { .. })));
+    hosts.add_domain("www.gateway.example").unwrap();
 }

@@ -95,8 +95,9 @@ fn mutated_host_names_are_found_in_any_case() {
         let (upper, is_known) = (name.to_ascii_uppercase(), hosts.find(&name).is_some());
         assert_eq!(hosts.find(&upper).is_some(), is_known);
         let is_added = hosts.add_site(&name, "www").is_ok();
-        assert_eq!(matches!(hosts.find(&upper), Some(Host::Site(_))), is_added);
-        assert!(!is_added || !is_known && name.parse::<Authority>().is_ok_and(|parsed| parsed.host() == name));
+        assert_eq!(hosts.site(&upper).is_some(), is_added);
+        let is_free = !is_known || hosts.find(&upper) == Some(Host::Domain);
+        assert!(!is_added || is_free && name.parse::<Authority>().is_ok_and(|parsed| parsed.host() == name));
         is_known || is_added
     });
 }

@@ -3,11 +3,12 @@
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 
 use crate::gateway::redirects::redirects_mistakes;
+use crate::site_check::redirects_warnings;
 use crate::tests::site::Site;
 
 async fn with_rules(site: &Site, rules: &str) -> Cid {
     let files = [("_redirects", rules), ("index.html", "home"), ("sorry.html", "sorry"), ("docs/index.html", "docs")];
-    site.add_folder(&files).await
+    site.add_folder(&[files.as_slice(), &[("bare/a", "a")]].concat()).await
 }
 
 fn raw(text: &str) -> Cid {
@@ -28,7 +29,6 @@ fn mistakes_are_told_with_their_lines() {
         (b"# a\r/a /b\r", "line 1: end the lines"),
         (b"/a /b\r/c /d\r", "line 1: end the lines"),
         (b"/a /b\n/c https://a.example 200", "line 2: the gateway can't proxy"),
-        (&b"#".repeat(65_537), "shorten"),
     ] {
         let mistakes = redirects_mistakes(file);
         assert!(mistakes.len() == 1 && mistakes[0].starts_with(told), "{told}: {mistakes:?}");
@@ -104,7 +104,6 @@ async fn a_file_that_cannot_be_used_is_an_error_for_absent_paths() {
         ("/*/a /b", "asterisk"),
         ("/:x/:x /b", "name of its own"),
         ("/a https://a.example 200", "can't proxy"),
-        ("/a /docs 404", "not a file"),
         ("/a /../bafkqaaa 200", "above its root"),
         (&padded(65_537), "65536"),
     ] {
@@ -113,8 +112,44 @@ async fn a_file_that_cannot_be_used_is_an_error_for_absent_paths() {
         assert!(got.status == 500 && got.text().contains(cause), "{cause}: {} {}", got.status, got.text());
         assert_eq!(site.visit(&root, "/", &[]).await.text(), "home");
     }
+    let root = site.add_folder(&[("_redirects/a", "a")]).await;
+    assert!(site.visit(&root, "/a", &[]).await.text().contains("not a file"));
     let root = with_rules(&site, &format!("/* /{}", ":splat".repeat(100))).await;
     assert!(site.visit(&root, &"/a".repeat(1000), &[]).await.text().contains("too long"));
+}
+
+#[tokio::test]
+async fn an_error_page_may_be_the_index_page_of_a_directory() {
+    let site = Site::new().await;
+    let root = with_rules(&site, "/a /docs 410\n/* /docs/ 404").await;
+    for (target, status) in [("/a", 410), ("/b/c", 404)] {
+        let got = site.visit(&root, target, &[]).await;
+        assert_eq!((got.status, got.text()), (status, "docs"), "{target}");
+    }
+}
+
+#[tokio::test]
+async fn a_deployment_warns_of_the_rules_that_the_gateway_fails_on() {
+    let site = Site::new().await;
+    for (rules, status, warning) in [
+        ("/a /docs/ 410", 410, None),
+        ("/* /index.html 200", 200, None),
+        ("/:name /:name.html 302", 302, None),
+        ("/* /sorry.html", 301, None),
+        ("/new /sorry.html\n/* /new", 301, None),
+        ("/* /new", 301, Some("line 1: /new redirects to itself")),
+        ("\n/a /absent.html 200", 404, Some("line 2: no link named")),
+        ("/a /absent.html 410", 404, Some("line 1: no link named")),
+        ("/a /bare 410", 404, Some("no link named \"index.html\"")),
+        ("/a /../b 200", 500, Some("above its root")),
+        (&"#".repeat(65_537), 500, Some("65536")),
+    ] {
+        let root = with_rules(&site, rules).await;
+        assert_eq!(site.visit(&root, "/a", &[]).await.status, status, "{rules:.40}");
+        let warnings = redirects_warnings(&site.access, &root).await;
+        assert_eq!(warnings.len(), usize::from(warning.is_some()), "{warnings:?}");
+        assert!(warning.is_none_or(|text| warnings[0].contains(text)), "{warnings:?}");
+    }
 }
 
 #[tokio::test]

@@ -50,6 +50,17 @@ async fn a_site_follows_its_reference_and_no_answer_is_kept_unasked() {
 }
 
 #[tokio::test]
+async fn a_domain_for_subdomains_can_have_a_site_and_keeps_the_paths_of_the_gateway() {
+    let mut config = config();
+    config.hosts.add_domain("www.example.org").unwrap();
+    let site = Site::of(1, config).await;
+    let root = site.add_folder(&[("index.html", "home")]).await;
+    deploy(&site, None, &root).await;
+    assert_eq!(site.get("/", &[HOST]).await.text(), "home");
+    assert_eq!(site.get(&format!("/ipfs/{root}/"), &[HOST]).await.status, 301);
+}
+
+#[tokio::test]
 async fn a_date_never_hides_a_rollback() {
     let site = Site::of(1, config()).await;
     // The file "a", modified 1,000 seconds after the start of 1970.

@@ -67,7 +67,8 @@ fn a_site_that_a_member_cannot_serve_costs_no_other() {
     let mut own = Shared::default();
     own.hosts.add_domain("a.example").unwrap();
     own.hosts.add_site("own.example", "own").unwrap();
-    let (shared, problems) = own.under(&[("http_sites".to_owned(), "a.example=a,b.example=b".to_owned())].into());
+    let (shared, problems) =
+        own.under(&[("http_sites".to_owned(), "a.ipfs.a.example=a,b.example=b".to_owned())].into());
     assert_eq!((shared.hosts.sites().collect::<Vec<_>>(), problems.len()), (vec![("b.example", "b")], 1));
 }
 
