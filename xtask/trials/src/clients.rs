@@ -20,6 +20,8 @@ mod cases;
 mod client;
 mod compare;
 mod daemon;
+mod denylist_case;
+mod denylists;
 mod folders;
 pub(crate) mod kubo;
 pub(crate) mod lineup;
@@ -62,6 +64,7 @@ use crate::clients::adoption::Adoption;
 use crate::clients::browser::Browser;
 use crate::clients::client::Task;
 use crate::clients::compare::Comparison;
+use crate::clients::denylists::Denylists;
 use crate::clients::folders::Folders;
 use crate::clients::kit::{Dependencies, Kit, WRONG_CID};
 use crate::clients::kubo::{Kubo, LACKING};
@@ -118,6 +121,9 @@ pub(crate) struct Clients {
     folders: Folders,
 
     #[command(flatten)]
+    denylists: Denylists,
+
+    #[command(flatten)]
     swarm: Swarm,
 
     #[command(flatten)]
@@ -164,7 +170,12 @@ impl Clients {
     }
 
     const fn checks_all(&self) -> bool {
-        !self.kubo && !self.compare && !self.folders.alone && !self.swarm.swarm && !self.page.is_chosen
+        !self.kubo
+            && !self.compare
+            && !self.folders.alone
+            && !self.swarm.swarm
+            && !self.page.is_chosen
+            && !self.denylists.only_denylists
     }
 
     fn run_scripts(
@@ -220,6 +231,11 @@ impl Clients {
             let sequences = || self.folders.check_sequences(programs, folder, self.control.is_some());
             rows.push(stage::timed("MFS sequences", sequences));
         }
+        if self.checks_all() || self.denylists.only_denylists {
+            let check = || self.denylists.check(programs, &folder.join("denylists"), self.control.is_some());
+            let ended = stage::timed("denylists", || Ended::of(check));
+            rows.push(Row { scenario: "generated denylists", client: "Kubo", place: 0, ended });
+        }
         if self.checks_all() || self.swarm.swarm {
             let sizes = self.swarm.sizes(self.file_mib);
             let needs_clients = self.only.is_some() || self.control.is_some();
@@ -227,7 +243,7 @@ impl Clients {
                 Plan { workspace, programs, folder: folder.join("swarm"), sizes, control: self.control, needs_clients };
             stage::timed("swarm", || self.swarm.check(&plan, self.only.as_deref(), rows))?;
         }
-        if self.compare || self.folders.alone || self.swarm.swarm {
+        if self.compare || self.folders.alone || self.denylists.only_denylists || self.swarm.swarm {
             return Ok(());
         }
         if self.checks_all() {

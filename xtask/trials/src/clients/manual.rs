@@ -8,6 +8,7 @@ use xtask::workspace::Workspace;
 use crate::clients::answer::{HEADERS_OF_ALL, HEADERS_OF_CONTENT};
 use crate::clients::cases::{self, Case, Kind};
 use crate::clients::compare::SETTINGS;
+use crate::clients::denylist_case::LABELS;
 use crate::clients::options;
 use crate::clients::tally::EQUAL_PERCENT_MIN;
 
@@ -35,12 +36,15 @@ impl Manual {
 
     fn faults(&self) -> Vec<String> {
         let headers = HEADERS_OF_ALL.iter().chain(&HEADERS_OF_CONTENT).map(|name| format!("`{name}`"));
-        let sections: [(_, Facts, ReadFacts); 6] = [
+        let sections: [(_, Facts, ReadFacts); 7] = [
             ("# Compatibility with Kubo", self.counts(), |text| rows(text, 4)),
             ("## Settings", SETTINGS.lines().map(|line| format!("`{line}`")).collect(), code),
             ("## Supported commands", self.commands(), code),
             ("## Differences on purpose", self.reasons(), |text| rows(text, 2)),
             ("## Refused options", self.refusals(), |text| rows(text, 2)),
+            ("### Denylists", LABELS.map(|label| format!("| `{label}` |")).into(), |text| {
+                rows(text, 1).into_iter().filter(|cell| cell.starts_with("| `")).collect()
+            }),
             ("### Compared headers", headers.collect(), code),
         ];
         let mut faults = Vec::new();
