@@ -194,7 +194,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} keeps rejecting HTTP requests with status 429.
-          action: Spread the clients over more nodes, or reduce their concurrency.
+          action: Spread the clients over more nodes, reduce their concurrency, or raise `transfer_memory_bytes`.
+
+      - alert: BlockraftTransferMemoryFull
+        expr: blockraft_transfer_memory_used_bytes / blockraft_transfer_memory_limit_bytes > 0.9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Transfers on node {{ $labels.instance }} keep using almost all of their memory budget.
+          action: Raise `transfer_memory_bytes`, or spread the clients over more nodes.
 
       - alert: BlockraftAuthorityEnds
         expr: min by (job) (blockraft_certificate_end_timestamp_seconds{owner="authority"}) - time() < 90 * 86400

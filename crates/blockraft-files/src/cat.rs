@@ -37,16 +37,34 @@ pub fn cat<'a, A: BlockAccess + Clone + 'a>(
     root: Cid,
     range: Range<u64>,
 ) -> impl Stream<Item = Result<Bytes, CatError>> + Send + Unpin + 'a {
+    cat_at(Pace::Fast, access, root, range)
+}
+
+/// How quickly the caller takes the bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pace {
+    Fast,
+    /// Nothing is read ahead.
+    Slow,
+}
+
+pub(crate) fn cat_at<'a, A: BlockAccess + Clone + 'a>(
+    pace: Pace,
+    access: A,
+    root: Cid,
+    range: Range<u64>,
+) -> impl Stream<Item = Result<Bytes, CatError>> + Send + Unpin + 'a {
     let reader = FileReader::new(root, range).with_blocks_ahead(BLOCKS_AHEAD);
     let (ready, announced) = (VecDeque::new(), Vec::new());
     let budget = access.memory_budget();
     let held = budget.charge(0);
-    let reading = Reading { access, budget, held, reader, ready, fetching: None, announced, is_over: false };
+    let reading = Reading { access, pace, budget, held, reader, ready, fetching: None, announced, is_over: false };
     Box::pin(stream::unfold(reading, |mut reading| async move { Some((reading.next().await?, reading)) }).fuse())
 }
 
 struct Reading<'a, A> {
     access: A,
+    pace: Pace,
     budget: MemoryBudget,
     /// The charge for the memory of `reader`. Each piece in `ready` carries its own.
     held: Reservation,
@@ -111,7 +129,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
         match next {
             Ok(Some(cids)) => {
                 // Nothing competes with the first bytes.
-                if !self.ready.is_empty() {
+                if !self.ready.is_empty() && self.pace == Pace::Fast {
                     self.announce(&cids);
                 }
                 self.begin_fetching(cids);
@@ -135,7 +153,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
             }
             (count, bytes) = (count + 1, sum);
         }
-        if let Some(mut reservation) = self.budget.try_reserve(bytes).filter(|_| 0 < count) {
+        if let Some(mut reservation) = self.budget.try_reserve(bytes).filter(|_| 0 < count && self.pace == Pace::Fast) {
             cids.truncate(count);
             let fetching = async move {
                 let (blocks, bytes) = fetch_sized(&access, &cids).await?;

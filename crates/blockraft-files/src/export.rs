@@ -3,17 +3,22 @@
 use std::io;
 use std::sync::Arc;
 
-use blockraft_blocks::Cid;
+use blockraft_blocks::{Block, Cid};
 use blockraft_graph::car::CarEncoder;
 use blockraft_graph::links::LinksLimits;
-use blockraft_graph::walk::{UnknownCodecs, Visit, Walk, WalkOptions};
+use blockraft_graph::walk::{Repeats, UnknownCodecs, Visit, Walk, WalkOptions};
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
-use crate::access::BlockAccess;
-use crate::fetch::AbsentBlock;
+use crate::access::{AccessError, BlockAccess};
+use crate::cat::CatError;
+use crate::download::download_block;
+use crate::fetch::{AbsentBlock, FetchError};
 pub use crate::walk::BlockRecord;
-use crate::walk::{VisitError, Visits};
+use crate::walk::{VisitError, Visits, parking};
 use crate::writing::Progress;
 
 /// A finished file.
@@ -77,6 +82,45 @@ pub async fn export_large<A: BlockAccess + Clone>(
     write_graph(access, roots, file, LinksLimits::NONE, Some(record), watch).await
 }
 
+/// The file of [`export_large`] for a client that may be slow, as in [`download`](crate::download()).
+#[doc(hidden)]
+pub fn export_pieces<A: BlockAccess + Clone + 'static>(
+    access: A,
+    roots: Vec<Cid>,
+) -> BoxStream<'static, Result<Bytes, ExportError>> {
+    let (mut encoder, header) = CarEncoder::begin(&roots);
+    let visits = parking(access.clone(), walk(roots, LinksLimits::NONE), Repeats::Skipped);
+    let sections = visits.map(move |visit| {
+        let (cid, block) = block_of(visit)?;
+        let name = *block.multihash();
+        let [head, bytes] = encoder.section(&cid, block.into_bytes());
+        let bytes = download_block(access.clone(), name, bytes).map_err(|error| match error {
+            CatError::Fetch(FetchError::Absent(absent)) => ExportError::Absent(absent),
+            CatError::Fetch(FetchError::Access(error)) => ExportError::Visit(error.into()),
+            CatError::File(error) => ExportError::Visit(AccessError::new("reading a block again", error).into()),
+        });
+        Ok::<_, ExportError>(stream::iter([Ok(head)]).chain(bytes))
+    });
+    stream::iter([Ok(header)]).chain(sections.try_flatten()).boxed()
+}
+
+fn walk(roots: Vec<Cid>, links: LinksLimits) -> Walk {
+    let options =
+        WalkOptions { unknown_codecs: UnknownCodecs::Leaves, links, parallel: BLOCKS_AHEAD, ..WalkOptions::default() };
+    Walk::new(roots, options).by_cid()
+}
+
+fn block_of(visit: Result<Visit, VisitError>) -> Result<(Cid, Block), ExportError> {
+    match visit {
+        Ok(Visit::Block { cid, block, .. }) => Ok((cid, block)),
+        Ok(Visit::Missing { cid, .. }) => Err(ExportError::Absent(AbsentBlock { cid })),
+        Err(VisitError::Record(error)) => {
+            Err(ExportError::Record(Arc::try_unwrap(error).unwrap_or_else(io::Error::other)))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
 async fn write_graph<A: BlockAccess + Clone>(
     access: A,
     roots: Vec<Cid>,
@@ -87,9 +131,7 @@ async fn write_graph<A: BlockAccess + Clone>(
 ) -> Result<Exported, ExportError> {
     let (mut encoder, header) = CarEncoder::begin(&roots);
     file.write_all(&header).await.map_err(ExportError::Write)?;
-    let options =
-        WalkOptions { unknown_codecs: UnknownCodecs::Leaves, links, parallel: BLOCKS_AHEAD, ..WalkOptions::default() };
-    let mut visits = Visits::new(access, Walk::new(roots, options).by_cid());
+    let mut visits = Visits::new(access, walk(roots, links));
     if record.is_some() {
         visits = visits.spilling();
     }
@@ -99,15 +141,8 @@ async fn write_graph<A: BlockAccess + Clone>(
             Some(record) => visits.next_new(&mut **record).await,
             None => visits.next().await,
         };
-        let (cid, block) = match visit {
-            Ok(Some(Visit::Block { cid, block, .. })) => (cid, block),
-            Ok(Some(Visit::Missing { cid, .. })) => return Err(ExportError::Absent(AbsentBlock { cid })),
-            Ok(None) => break,
-            Err(VisitError::Record(error)) => {
-                return Err(ExportError::Record(Arc::try_unwrap(error).unwrap_or_else(io::Error::other)));
-            }
-            Err(error) => return Err(error.into()),
-        };
+        let Some(visit) = visit.transpose() else { break };
+        let (cid, block) = block_of(visit)?;
         done.blocks += 1;
         done.bytes += block.bytes().len() as u64;
         for piece in encoder.section(&cid, block.into_bytes()) {

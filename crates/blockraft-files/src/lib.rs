@@ -56,6 +56,7 @@ mod cid_map;
 mod decoding;
 #[cfg(unix)]
 pub mod disk;
+mod download;
 pub mod export;
 pub mod fetch;
 mod hashing;
@@ -85,6 +86,10 @@ pub use cat::{CatError, cat};
 pub use cid_map::CidMap;
 #[doc(hidden)]
 pub use decoding::{decode_aside, decoding_cost};
+#[doc(hidden)]
+pub use download::{download, download_block, download_opened};
+#[doc(hidden)]
+pub use export::export_pieces;
 pub use export::{BlockRecord, ExportError, Exported, export, export_large};
 pub use fetch::{AbsentBlock, FetchError};
 pub use import::{ImportError, Imported, import};
@@ -96,7 +101,7 @@ pub use kinds::known_kind;
 pub use link_stack::LinkStack;
 pub use list::{ListError, list};
 #[doc(hidden)]
-pub use memory_budget::{MemoryBudget, Reservation};
+pub use memory_budget::{MemoryBudget, Parked, Reservation};
 pub use missing::{Completeness, MissingError, MissingLimits, missing};
 #[doc(hidden)]
 pub use offload::set_works_in_place;

@@ -1,19 +1,29 @@
 //! The memory that all transfers of a node share.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, timeout};
 
 /// A limit for the bytes that transfers hold in memory together. Clones share it. The default has no limit.
 ///
 /// A transfer [waits](Self::reserve) for the one block that it needs to continue. It only [tries](Self::try_reserve) to
-/// reserve anything else, so slow clients can't fill the budget with read-ahead.
+/// reserve anything else. While it waits for its client, it [parks](Self::park) what it holds, and the budget takes that
+/// back if memory is short.
+///
+/// | Part | Limit |
+/// |---|---|
+/// | [Buffers](Self::charge_buffer) of connections | Admission limits them. Blocks keep at least a quarter of the budget |
+/// | Blocks | What the buffers leave |
+/// | of which read-ahead | Half of that, and at most a third of the budget |
+/// | of which blocks that sockets hold | A sixteenth of the budget |
+/// | of which blocks that are read again | One per 8 MiB of the budget |
 #[derive(Clone, Debug, Default)]
 pub struct MemoryBudget(Option<Arc<Mutex<State>>>);
 
@@ -23,12 +33,42 @@ pub struct MemoryBudget(Option<Arc<Mutex<State>>>);
 pub struct Reservation {
     budget: MemoryBudget,
     bytes: usize,
+    account: Account,
+}
+
+/// A value whose memory the budget may take back while its owner waits for a client.
+#[must_use]
+pub struct Parked<T> {
+    value: Arc<Mutex<Option<T>>>,
+    budget: MemoryBudget,
+    ticket: Option<Ticket>,
+}
+
+/// Since when a value has waited, and a unique number.
+type Ticket = (Instant, u64);
+
+struct Release(Box<dyn FnOnce() + Send>);
+
+#[derive(Clone, Copy, Debug, Default)]
+enum Account {
+    #[default]
+    Blocks,
+    Buffers,
+    /// Bytes of `Blocks` that a socket holds, so that they can't be taken back.
+    Lent,
 }
 
 #[derive(Debug, Default)]
 struct State {
     total: usize,
+    /// The bytes of blocks.
     used: usize,
+    buffers: usize,
+    lent: usize,
+    parked: BTreeMap<Ticket, Release>,
+    tickets: u64,
+    /// Made on first use, from `total`.
+    rereads: Option<Arc<Semaphore>>,
     /// Bytes allowed beyond `total` since a stall.
     overdraft: usize,
     waiters: VecDeque<(usize, oneshot::Sender<Reservation>)>,
@@ -36,9 +76,9 @@ struct State {
     moved: Option<Instant>,
 }
 
-struct Attached {
+struct Attached<R> {
     bytes: Bytes,
-    _reservation: Reservation,
+    _reservation: R,
 }
 
 impl MemoryBudget {
@@ -50,7 +90,7 @@ impl MemoryBudget {
 
     /// Changes the limit of a budget from [`new`](Self::new).
     pub fn set_total(&self, total: usize) {
-        self.update(|state| state.total = total);
+        self.update(|state| (state.total, state.rereads) = (total, None));
     }
 
     /// The limit in bytes.
@@ -62,14 +102,17 @@ impl MemoryBudget {
     /// The reserved bytes.
     #[must_use]
     pub fn used(&self) -> usize {
-        self.0.as_ref().map_or(0, |state| state.lock().used)
+        self.0.as_ref().map_or(0, |state| {
+            let state = state.lock();
+            state.used + state.buffers
+        })
     }
 
     /// Reserves bytes that a transfer can't continue without, and waits for them in arrival order. Cancel safe.
     ///
     /// Small amounts never wait: the number of requests limits them. If the queue doesn't move for a second, the holders
-    /// are stalled, and the limit rises just enough for the first waiter until they let go. So every wait ends, and
-    /// transfers that do make progress pass the extra memory on to each other.
+    /// are stalled with bytes that can't be read again, such as parts of uploads. The limit then rises just enough for the
+    /// first waiter until they let go, so every wait ends.
     pub async fn reserve(&self, bytes: usize) -> Reservation {
         if let Some(reservation) = self.reserve_now(bytes) {
             return reservation;
@@ -82,10 +125,11 @@ impl MemoryBudget {
             state.waiters.push_back((bytes, sender));
         });
         loop {
-            match timeout(STALL_TIMEOUT, &mut granted).await {
-                Ok(reservation) => return reservation.unwrap_or_else(|_| self.charge(bytes)),
-                Err(_) => self.update(State::overdraw_if_stalled),
+            if let Ok(reservation) = timeout(RECLAIM_INTERVAL, &mut granted).await {
+                return reservation.unwrap_or_else(|_| self.charge(bytes));
             }
+            self.reclaim();
+            self.update(State::overdraw_if_stalled);
         }
     }
 
@@ -95,7 +139,7 @@ impl MemoryBudget {
         self.reserve_if(bytes, |state| bytes <= SMALL_BYTES_MAX || (state.waiters.is_empty() && state.fits(bytes)))
     }
 
-    /// Reserves bytes that only make a transfer faster, if that leaves two thirds of the budget free.
+    /// Reserves bytes that only make a transfer faster, within the limit for read-ahead.
     #[must_use]
     pub fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
         self.reserve_if(bytes, |state| bytes <= state.spare())
@@ -104,12 +148,81 @@ impl MemoryBudget {
     /// The most bytes that [`try_reserve`](Self::try_reserve) would grant now.
     #[must_use]
     pub fn spare(&self) -> usize {
+        self.reclaim();
         self.0.as_ref().map_or(usize::MAX, |state| state.lock().spare())
     }
 
     /// Counts bytes that are already in memory, even beyond the limit.
     pub fn charge(&self, bytes: usize) -> Reservation {
-        let mut reservation = Reservation { budget: self.clone(), bytes: 0 };
+        self.charge_to(Account::Blocks, bytes)
+    }
+
+    /// Counts bytes that stay in memory for as long as a client likes. The caller limits their total.
+    pub fn charge_buffer(&self, bytes: usize) -> Reservation {
+        self.charge_to(Account::Buffers, bytes)
+    }
+
+    /// Keeps `value`, which has waited for a client `since` then. If that takes long while memory is short, another
+    /// task calls `release`, which must neither block nor reserve memory.
+    pub fn park<T: Send + 'static>(&self, value: T, since: Instant, release: fn(&mut T)) -> Parked<T> {
+        let value = Arc::new(Mutex::new(Some(value)));
+        let ticket = self.0.as_ref().map(|state| {
+            let shared = Arc::clone(&value);
+            let release = Release(Box::new(move || {
+                if let Some(value) = shared.lock().as_mut() {
+                    release(value);
+                }
+            }));
+            let mut state = state.lock();
+            state.tickets += 1;
+            let ticket = (since, state.tickets);
+            state.parked.insert(ticket, release);
+            ticket
+        });
+        Parked { value, budget: self.clone(), ticket }
+    }
+
+    /// Permits a socket to hold `bytes` of a block instead of a copy.
+    pub(crate) fn lend(&self, bytes: usize) -> Option<Reservation> {
+        let is_allowed = self.0.as_ref().is_none_or(|state| {
+            let state = state.lock();
+            state.lent + bytes <= state.total / 16
+        });
+        is_allowed.then(|| self.charge_to(Account::Lent, bytes))
+    }
+
+    /// While memory is short, slow transfers take turns at reading their blocks again. That limits their memory and
+    /// their CPU time.
+    pub(crate) async fn reread_turn(&self) -> Option<OwnedSemaphorePermit> {
+        let state = self.0.as_ref()?;
+        let rereads = {
+            let mut state = state.lock();
+            let turns = (state.total / (8 << 20)).clamp(2, 4096);
+            Arc::clone(state.rereads.get_or_insert_with(|| Arc::new(Semaphore::new(turns))))
+        };
+        let mut turn = std::pin::pin!(rereads.acquire_owned());
+        loop {
+            self.reclaim();
+            if !state.lock().is_short() {
+                return None;
+            }
+            if let Ok(turn) = timeout(RECLAIM_INTERVAL, &mut turn).await {
+                return turn.ok();
+            }
+        }
+    }
+
+    /// Releases parked values, the oldest first, while memory is short.
+    fn reclaim(&self) {
+        let Some(state) = &self.0 else { return };
+        loop {
+            let Some(Release(release)) = state.lock().overdue() else { return };
+            release();
+        }
+    }
+
+    fn charge_to(&self, account: Account, bytes: usize) -> Reservation {
+        let mut reservation = Reservation { budget: self.clone(), bytes: 0, account };
         reservation.resize(bytes);
         reservation
     }
@@ -136,6 +249,7 @@ impl MemoryBudget {
     }
 
     fn reserve_if(&self, bytes: usize, is_allowed: impl FnOnce(&State) -> bool) -> Option<Reservation> {
+        self.reclaim();
         if let Some(state) = &self.0 {
             let mut state = state.lock();
             if !is_allowed(&state) {
@@ -143,7 +257,7 @@ impl MemoryBudget {
             }
             state.used += bytes;
         }
-        Some(Reservation { budget: self.clone(), bytes })
+        Some(Reservation { budget: self.clone(), bytes, account: Account::Blocks })
     }
 
     /// Changes the state, and hands memory to waiters. A waiter that nobody polls thus delays no other.
@@ -155,7 +269,7 @@ impl MemoryBudget {
             std::iter::from_fn(|| state.grant()).collect()
         };
         for (bytes, waiter) in granted {
-            let _cancelled = waiter.send(Reservation { budget: self.clone(), bytes });
+            let _cancelled = waiter.send(Reservation { budget: self.clone(), bytes, account: Account::Blocks });
         }
     }
 }
@@ -165,13 +279,37 @@ impl UnwindSafe for MemoryBudget {}
 impl RefUnwindSafe for MemoryBudget {}
 
 impl State {
-    const fn spare(&self) -> usize {
-        (self.total / 3).saturating_sub(self.used)
+    const fn buffers_max(&self) -> usize {
+        self.total / 4 * 3
     }
 
-    /// A huge amount needs only half of the budget to be free: caches and connections always hold some of it.
+    fn blocks_max(&self) -> usize {
+        self.total - self.buffers.min(self.buffers_max())
+    }
+
+    fn read_ahead_max(&self) -> usize {
+        (self.total / 3).min(self.blocks_max() / 2)
+    }
+
+    fn spare(&self) -> usize {
+        self.read_ahead_max().saturating_sub(self.used)
+    }
+
+    /// Half of the memory for read-ahead is kept free for fast transfers.
+    fn is_short(&self) -> bool {
+        self.read_ahead_max() / 2 < self.used
+    }
+
+    fn overdue(&mut self) -> Option<Release> {
+        let is_short = self.is_short();
+        let oldest = self.parked.first_entry().filter(|oldest| is_short && SLOW_AFTER <= oldest.key().0.elapsed())?;
+        Some(oldest.remove())
+    }
+
+    /// A huge amount needs only half of the limit to be free: caches always hold some of it.
     fn fits(&self, bytes: usize) -> bool {
-        self.used.saturating_add(bytes.min(self.total / 2)) <= self.total.saturating_add(self.overdraft)
+        let limit = self.blocks_max();
+        self.used.saturating_add(bytes.min(limit / 2)) <= limit.saturating_add(self.overdraft)
     }
 
     fn first_waiter(&mut self) -> Option<usize> {
@@ -192,13 +330,18 @@ impl State {
         if let Some(bytes) = self.first_waiter()
             && self.moved.is_some_and(|moved| STALL_TIMEOUT <= moved.elapsed())
         {
-            self.overdraft = self.used.saturating_add(bytes).saturating_sub(self.total);
+            self.overdraft = self.used.saturating_add(bytes).saturating_sub(self.blocks_max());
         }
     }
 
-    const fn release(&mut self, bytes: usize) {
-        self.used -= bytes;
-        if self.used <= self.total / 4 * 3 {
+    fn resize(&mut self, account: Account, before: usize, after: usize) {
+        let sum = match account {
+            Account::Blocks => &mut self.used,
+            Account::Buffers => &mut self.buffers,
+            Account::Lent => &mut self.lent,
+        };
+        *sum = *sum - before + after;
+        if after < before && self.used <= self.blocks_max() / 4 * 3 {
             self.overdraft = 0;
         }
     }
@@ -214,21 +357,34 @@ impl Reservation {
     /// Replaces an estimate with the real size. Never waits, even beyond the limit.
     pub fn resize(&mut self, bytes: usize) {
         let before = std::mem::replace(&mut self.bytes, bytes);
-        if before < bytes {
-            self.budget.update(|state| state.used += bytes - before);
-        } else if bytes < before {
-            self.budget.update(|state| state.release(before - bytes));
+        if before != bytes {
+            self.budget.update(|state| state.resize(self.account, before, bytes));
         }
     }
 
-    /// Adds the bytes of another reservation from the same budget.
+    /// Parks bytes that can't be read again. If the client is slow, they count as buffers, as far as those have space,
+    /// and so leave read-ahead to other transfers.
+    pub fn park(self) -> Parked<Self> {
+        let budget = self.budget.clone();
+        budget.park(self, Instant::now(), |reservation| {
+            let has_space = reservation.budget.0.as_ref().is_some_and(|state| {
+                let state = state.lock();
+                state.buffers + reservation.bytes <= state.buffers_max()
+            });
+            if has_space {
+                *reservation = reservation.budget.charge_buffer(reservation.bytes);
+            }
+        })
+    }
+
+    /// Adds the bytes of another reservation for blocks from the same budget.
     pub fn merge(&mut self, mut other: Self) {
         self.bytes += std::mem::take(&mut other.bytes);
     }
 
     /// Moves `bytes` into a reservation of their own. What this one lacks is [charged](MemoryBudget::charge).
     pub fn split(&mut self, bytes: usize) -> Self {
-        let mut part = Self { budget: self.budget.clone(), bytes: bytes.min(self.bytes) };
+        let mut part = Self { budget: self.budget.clone(), bytes: bytes.min(self.bytes), account: self.account };
         self.bytes -= part.bytes;
         part.resize(bytes);
         part
@@ -239,6 +395,12 @@ impl Reservation {
     pub fn attach(self, bytes: Bytes) -> Bytes {
         if self.budget.0.is_none() { bytes } else { Bytes::from_owner(Attached { bytes, _reservation: self }) }
     }
+
+    /// As [`attach`](Self::attach), for a response that can't be read again. The reservation is [parked](Self::park).
+    #[must_use]
+    pub fn attach_parked(self, bytes: Bytes) -> Bytes {
+        Bytes::from_owner(Attached { bytes, _reservation: self.park() })
+    }
 }
 
 impl Drop for Reservation {
@@ -247,12 +409,56 @@ impl Drop for Reservation {
     }
 }
 
-impl AsRef<[u8]> for Attached {
+impl<T> Parked<T> {
+    /// The value, released or not.
+    ///
+    /// # Panics
+    ///
+    /// Never: the value is taken only here.
+    #[must_use]
+    pub fn resume(self) -> T {
+        let value = self.value.lock().take();
+        value.expect("only this method takes the value")
+    }
+}
+
+impl<T> Drop for Parked<T> {
+    fn drop(&mut self) {
+        if let (Some(state), Some(ticket)) = (&self.budget.0, self.ticket) {
+            // `self` still shares the value, so nothing is released under the lock.
+            state.lock().parked.remove(&ticket);
+        }
+    }
+}
+
+impl<T> fmt::Debug for Parked<T> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Parked").finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Release {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Release")
+    }
+}
+
+// The wrapper adds no state that a panic could leave half changed.
+impl<T: UnwindSafe> UnwindSafe for Parked<T> {}
+impl<T: RefUnwindSafe> RefUnwindSafe for Parked<T> {}
+
+impl<R> AsRef<[u8]> for Attached<R> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
 const SMALL_BYTES_MAX: usize = 64 << 10;
+
+/// A client is slow if it takes longer for one block.
+pub(crate) const SLOW_AFTER: Duration = Duration::from_millis(250);
+
+/// How often a waiting transfer looks for parked memory.
+const RECLAIM_INTERVAL: Duration = Duration::from_millis(50);
 
 const STALL_TIMEOUT: Duration = Duration::from_secs(1);

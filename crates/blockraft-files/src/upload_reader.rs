@@ -48,10 +48,15 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
             return Ok(Bytes::new());
         }
         let mut piece = BytesMut::with_capacity(length);
+        let parked = self.reservation.split(self.reservation.bytes()).park();
         while piece.len() < length && !self.has_ended {
             let mut rest = (&mut self.input).take((length - piece.len()) as u64);
             self.has_ended = rest.read_buf(&mut piece).await? == 0;
         }
+        // The bytes count as blocks again.
+        let reservation = parked.resume();
+        self.reservation.resize(reservation.bytes());
+        drop(reservation);
         self.pending_bytes += piece.len();
         Ok(piece.freeze())
     }

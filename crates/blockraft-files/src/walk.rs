@@ -7,9 +7,10 @@ use std::{io, mem};
 use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_graph::walk::{Repeats, Visit, Walk, WalkError, WalkOptions};
 use futures::future::BoxFuture;
-use futures::stream::FuturesUnordered;
+use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{FutureExt, Stream, StreamExt, poll, stream};
 use thiserror::Error;
+use tokio::time::Instant;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::cid_map::CidMap;
@@ -42,38 +43,52 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     roots: Vec<Cid>,
     options: WalkOptions,
 ) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'a {
-    as_stream(Visits::new(access, Walk::new(roots, options)), None)
+    let next = |visits: Option<Visits<'a, A>>| async move {
+        let mut visits = visits?;
+        match visits.next().await {
+            Ok(visit) => Some((Ok(visit?), Some(visits))),
+            Err(error) => Some((Err(error), None)),
+        }
+    };
+    Box::pin(stream::unfold(Some(Visits::new(access, Walk::new(roots, options))), next).fuse())
 }
 
-/// As [`visits`], with temporary files in place of memory. Visits come without their links.
+/// As [`visits`], with temporary files in place of memory. Visits come without their links, and the caller charges their
+/// blocks. Between two visits, the budget can take back the blocks that were read ahead.
 #[doc(hidden)]
-pub fn visits_large<'a, A: BlockAccess + Clone + 'a>(
+pub fn visits_large<A: BlockAccess + Clone + 'static>(
     access: A,
     roots: Vec<Cid>,
     options: WalkOptions,
-) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'a {
-    let seen = (options.repeats == Repeats::Skipped).then(|| CidMap::new(&access.memory_budget()));
-    as_stream(Visits::new(access, Walk::new(roots, options)).spilling(), seen)
+) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'static {
+    parking(access, Walk::new(roots, options), options.repeats)
 }
 
-fn as_stream<'a, A: BlockAccess + Clone + 'a>(
-    visits: Visits<'a, A>,
-    seen: Option<CidMap>,
-) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'a {
-    Box::pin(
-        stream::unfold(Some((visits, seen)), |state| async move {
-            let (mut visits, mut seen) = state?;
-            let next = match &mut seen {
-                Some(seen) => visits.next_new(seen).await,
-                None => visits.next().await,
-            };
-            match next {
-                Ok(visit) => Some((Ok(visit?), Some((visits, seen)))),
-                Err(error) => Some((Err(error), None)),
-            }
-        })
-        .fuse(),
-    )
+pub(crate) fn parking<A: BlockAccess + Clone + 'static>(
+    access: A,
+    walk: Walk,
+    repeats: Repeats,
+) -> BoxStream<'static, Result<Visit, VisitError>> {
+    let seen = (repeats == Repeats::Skipped).then(|| CidMap::new(&access.memory_budget()));
+    let park = |mut visits: Visits<'static, A>| {
+        visits.memory.resize(visits.walk.memory_bytes());
+        let budget = visits.access.memory_budget();
+        budget.park(visits, Instant::now(), Visits::release)
+    };
+    let first = Some((park(Visits::new(access, walk).spilling()), seen));
+    let visits = stream::unfold(first, move |state| async move {
+        let (parked, mut seen) = state?;
+        let mut visits = parked.resume();
+        let next = match &mut seen {
+            Some(seen) => visits.next_new(seen).await,
+            None => visits.next().await,
+        };
+        match next {
+            Ok(visit) => Some((Ok(visit?), Some((park(visits), seen)))),
+            Err(error) => Some((Err(error), None)),
+        }
+    });
+    visits.fuse().boxed()
 }
 
 /// The CIDs that [`export_large`](crate::export_large) has written, for example in a temporary file.
@@ -105,6 +120,8 @@ pub(crate) struct Visits<'a, A> {
     remembered: usize,
     /// The expected length of a block.
     block_bytes: usize,
+    /// How many more visits come without read-ahead, because the caller was slow.
+    slow_visits: usize,
     /// The memory of `walk`, and of the latest visit.
     memory: Reservation,
 }
@@ -114,7 +131,28 @@ type Fetched = Result<(Vec<(Multihash, Option<Block>)>, Reservation), AccessErro
 impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
     pub(crate) fn new(access: A, walk: Walk) -> Self {
         let (memory, fetching) = (access.memory_budget().charge(0), FuturesUnordered::new());
-        Self { access, walk, fetching, spilled: None, remembered: 0, block_bytes: BLOCK_BYTES_MIN, memory }
+        Self {
+            access,
+            walk,
+            fetching,
+            spilled: None,
+            remembered: 0,
+            block_bytes: BLOCK_BYTES_MIN,
+            slow_visits: 0,
+            memory,
+        }
+    }
+
+    fn release(&mut self) {
+        self.fetching = FuturesUnordered::new();
+        self.walk.drop_blocks();
+        self.memory.resize(self.walk.memory_bytes());
+        self.slow_visits = SLOW_VISITS;
+    }
+
+    /// The memory for read-ahead.
+    fn spare(&self) -> usize {
+        if self.slow_visits == 0 { self.access.memory_budget().spare() } else { 0 }
     }
 
     /// Keeps most pending links in a temporary file, and drops the links of visits.
@@ -170,7 +208,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
             self.memory.resize(self.walk.memory_bytes());
             // Only the block that the walk can't continue without waits for memory.
             let budget = self.access.memory_budget();
-            let is_stalled = self.fetching.is_empty() && budget.spare() < self.block_bytes;
+            let is_stalled = self.fetching.is_empty() && self.spare() < self.block_bytes;
             let memory = if is_stalled { budget.reserve(self.block_bytes).await } else { budget.charge(0) };
             self.ask(memory);
             if let Some(fetched) = self.fetching.next().await {
@@ -181,6 +219,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
 
     /// Spills the links that `visit` has added, and charges what stays in memory until the next call.
     async fn finish(&mut self, mut visit: Option<Visit>) -> Result<Option<Visit>, VisitError> {
+        self.slow_visits = self.slow_visits.saturating_sub(1);
         let mut visit_bytes = 0;
         if let Some(Visit::Block { block, links, .. }) = &mut visit {
             visit_bytes = block.bytes().len();
@@ -228,7 +267,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
         drop(estimate);
         // Asking now, and not after each visit, keeps many blocks in each request.
         let budget = self.access.memory_budget();
-        if self.block_bytes <= budget.spare() {
+        if self.block_bytes <= self.spare() {
             self.ask(budget.charge(0));
         }
         Ok(())
@@ -236,7 +275,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
 
     /// Requests the next block, and as many more as the budget can spare. `memory` is already reserved for them.
     fn ask(&mut self, mut memory: Reservation) {
-        let spare_blocks = self.access.memory_budget().spare() / self.block_bytes;
+        let spare_blocks = self.spare() / self.block_bytes;
         for names in self.walk.wanted_up_to(spare_blocks).chunks(REQUEST_BLOCKS_MAX) {
             let (access, names) = (self.access.clone(), names.to_vec());
             let estimate = memory.split(names.len() * self.block_bytes);
@@ -248,6 +287,9 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
         }
     }
 }
+
+/// The visits without read-ahead after a release.
+const SLOW_VISITS: usize = 32;
 
 /// The most blocks of a request.
 const REQUEST_BLOCKS_MAX: usize = 16;

@@ -275,6 +275,13 @@ impl Walk {
         self.seen.clear();
     }
 
+    /// Drops the supplied blocks, and forgets the requests. All of them are wanted again.
+    #[doc(hidden)]
+    pub fn drop_blocks(&mut self) {
+        self.asked.clear();
+        (self.in_flight, self.held_bytes) = (0, 0);
+    }
+
     /// Leaves out `links`, the links of the latest visit. To be called directly after that visit.
     pub fn prune(&mut self, links: &[Cid]) {
         self.pending.truncate(self.pending.len().saturating_sub(links.len()));

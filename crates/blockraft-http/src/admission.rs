@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use crate::caller::{Caller, is_loopback};
 use crate::crowd::{Client, Counted, Crowd};
 use crate::held::Held;
-use crate::patience::Hurried;
+use crate::patience::{Hurried, REQUEST_BUFFER_BYTES};
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
 use crate::source::Source;
@@ -80,7 +80,7 @@ impl Slots {
             return None;
         }
         let client = Client::of(request.extensions().get::<Caller>(), source.address);
-        let requests_max = self.served.config.requests_max;
+        let requests_max = self.served.config.requests_max.min(affordable(self.served.node.memory_budget().total()));
         let mut slots = vec![self.requests.admit(&client, requests_max)?];
         if is_upload(request) {
             let members = self.served.node.memberships().borrow().membership.members().count();
@@ -94,6 +94,11 @@ impl Slots {
         }
         Some(slots)
     }
+}
+
+/// The slots of a port whose buffers take half of the memory budget, if all clients are blocked.
+fn affordable(budget_bytes: usize) -> usize {
+    (budget_bytes / 2 / REQUEST_BUFFER_BYTES).max(REQUESTS_MIN)
 }
 
 /// Whether a request has a body, or may keep an import open as long as an upload does.
@@ -121,7 +126,10 @@ pub(crate) fn is_local(headers: &HeaderMap) -> bool {
         .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| is_loopback(&host)))
 }
 
-/// Lets a client without an owner run 240 uploads on one member, in a cluster of any size.
+/// For embedders whose budget is below the minimum of the setting.
+const REQUESTS_MIN: usize = 64;
+
+/// Lets a client without an owner run 240 uploads on one member, in a cluster of any size, with the usual budget.
 const UPLOADS_MIN: usize = 320;
 
 /// The most refused uploads that are read at a time. Together with the request slots, they must leave connections free.
@@ -131,13 +139,19 @@ const DRAINS_MAX: usize = 128;
 mod tests {
     use blockraft_catalog::imports::IMPORTS_MAX;
 
-    use super::{DRAINS_MAX, imports_max, uploads_max};
+    use super::{DRAINS_MAX, affordable, imports_max, uploads_max};
     use crate::HttpConfig;
     use crate::crowd::Usage;
 
     /// The slots that a client gets while it is alone.
     fn share(capacity: usize) -> usize {
         (0..=capacity).take_while(|&own| Usage { own, all: own, capacity }.allows_another()).count()
+    }
+
+    #[test]
+    fn the_slots_follow_the_memory_budget() {
+        assert_eq!([1, 64, 128, 256, 480].map(|mib| affordable(mib << 20)), [64, 85, 170, 341, 640]);
+        assert_eq!(share(uploads_max(affordable(256 << 20), 3)), 240);
     }
 
     #[test]

@@ -7,7 +7,7 @@ pub(crate) mod head;
 mod open_directories;
 
 use blockraft_blocks::Cid;
-use blockraft_files::{AccessError, BlockAccess, CatError, Content, ListError, OpenError, cat};
+use blockraft_files::{AccessError, BlockAccess, CatError, Content, ListError, OpenError};
 use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
@@ -140,7 +140,7 @@ where
         match entry.content {
             Content::Directory => self.directories.open(entry.access, entry.cid),
             Content::File { bytes } => {
-                self.file = Some(File { pieces: cat(entry.access, entry.cid, 0..bytes).boxed(), bytes, written: 0 });
+                self.file = Some(File { pieces: entry.access.download(entry.cid, 0..bytes), bytes, written: 0 });
             }
             Content::Symlink { .. } => {}
         }

@@ -22,7 +22,7 @@ use tokio::task::coop::consume_budget;
 use crate::caller::is_forwarded;
 use crate::gateway::streamed::streamed;
 use crate::held::Held;
-use crate::patience::{LOCAL_READ_BYTES, STREAM_BUFFER_BYTES, TLS_BUFFER_BYTES};
+use crate::patience::{LOCAL_READ_BYTES, REQUEST_BUFFER_BYTES};
 use crate::position::may_write;
 use crate::rpc::failure::Failure;
 
@@ -67,12 +67,10 @@ impl Buffers {
             let effect = if may_write(&request) { Effect::Writes } else { Effect::Reads };
             let is_upload = effect == Effect::Writes && !request.body().is_end_stream();
             let waits = request.version() <= Version::HTTP_10 || (is_upload && is_proxied(request.headers()));
-            let buffer_bytes = if request.version() == Version::HTTP_2 {
-                STREAM_BUFFER_BYTES + TLS_BUFFER_BYTES
-            } else {
-                LOCAL_READ_BYTES
-            };
-            let mut charge = buffers.budget.charge(if request.body().is_end_stream() { 0 } else { buffer_bytes });
+            let buffer_bytes =
+                if request.version() == Version::HTTP_2 { REQUEST_BUFFER_BYTES } else { LOCAL_READ_BYTES };
+            let mut charge =
+                buffers.budget.charge_buffer(if request.body().is_end_stream() { 0 } else { buffer_bytes });
             let buffers = waits.then(|| buffers.clone());
             async move {
                 let response = next.run(request).await;

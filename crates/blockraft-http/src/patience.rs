@@ -23,7 +23,10 @@ pub(crate) const LOCAL_READ_BYTES: usize = 64 << 10;
 pub(crate) const STREAM_BUFFER_BYTES: usize = 256 << 10;
 
 /// About the memory for the TLS records and HTTP/2 frames of a busy connection.
-pub(crate) const TLS_BUFFER_BYTES: usize = 128 << 10;
+const TLS_BUFFER_BYTES: usize = 128 << 10;
+
+/// The most memory that a blocked request holds besides blocks. An HTTP/1.1 connection queues about as much as a stream.
+pub(crate) const REQUEST_BUFFER_BYTES: usize = STREAM_BUFFER_BYTES + TLS_BUFFER_BYTES;
 
 /// The time for a handshake, and for a whole request line with headers.
 pub(crate) const HEADER_PATIENCE: Duration = Duration::from_secs(10);

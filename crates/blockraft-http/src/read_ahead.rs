@@ -1,10 +1,15 @@
 //! Reads the small files of a directory several at a time.
 
+use std::ops::Range;
+
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, CidTarget, Multihash, PutOutcome};
-use blockraft_files::{AbsentBlock, AccessError, BlockAccess, FetchError, ListError, MemoryBudget, Reservation};
+use blockraft_files::{
+    AbsentBlock, AccessError, BlockAccess, CatError, FetchError, ListError, MemoryBudget, Reservation, download_opened,
+};
 use blockraft_graph::entry::Entry;
 use bytes::Bytes;
+use futures::stream::BoxStream;
 
 /// Access to the blocks of an entry, whose root may be at hand.
 #[derive(Clone)]
@@ -33,6 +38,12 @@ impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
     /// The length of the root, if it is at hand.
     pub(crate) fn held_bytes(&self) -> usize {
         self.root.as_ref().map_or(0, |root| root.bytes().len())
+    }
+
+    /// `range` of the file `cid`, for a client that may be slow.
+    pub(crate) fn download(self, cid: Cid, range: Range<u64>) -> BoxStream<'static, Result<Bytes, CatError>> {
+        let inner = self.inner();
+        download_opened(self, inner, cid, range)
     }
 
     /// The access without the root.

@@ -39,7 +39,7 @@ pub struct HttpConfig {
     /// The version that Kubo's own command line is told instead, if any.
     pub release_for_kubo: Option<String>,
     /// The most concurrent requests, for RPC and gateway each. One client (an owner, a token or an address) can use
-    /// three quarters of them. Further requests get status 429.
+    /// three quarters of them. Further requests get status 429. A memory budget lowers the limit to one request per 768 KiB.
     pub requests_max: usize,
     /// The proxies whose `X-Forwarded-For` is taken as the client's address, and which may use all connections. They get
     /// no permissions.

@@ -160,7 +160,7 @@ pub use blockraft_driver::{InForce, RaftConfig, RaftConfigError, RaftStats, Stan
 pub use blockraft_exchange::status::StoreStatus;
 pub use blockraft_exchange::{Debt, Reserve};
 #[doc(hidden)]
-pub use blockraft_files::{MemoryBudget, Reservation};
+pub use blockraft_files::{MemoryBudget, Parked, Reservation};
 pub use blockraft_member::config::{Identity, NodeConfig, NodeLimits, Origin};
 pub use blockraft_member::consistency::Consistency;
 pub use blockraft_member::start_error::StartError;

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use blockraft_node::{MemoryBudget, Reservation};
+use blockraft_node::{MemoryBudget, Parked, Reservation};
 use blockraft_transport_quic::ClientName;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -26,7 +26,7 @@ pub(crate) struct AnswerRoom {
 pub(crate) struct Share {
     budget: MemoryBudget,
     client: Arc<Semaphore>,
-    held: Option<(OwnedSemaphorePermit, Reservation)>,
+    held: Option<(OwnedSemaphorePermit, Parked<Reservation>)>,
 }
 
 /// Other answers took the room for too long.
@@ -62,7 +62,7 @@ impl Share {
             let weight = CLIENT_BYTES_MAX.div_ceil((self.budget.total() / 4).max(1));
             let permits = charge(bytes.saturating_mul(weight));
             let own = Arc::clone(&self.client).acquire_many_owned(permits).await.map_err(|_| NoRoom)?;
-            self.held = Some((own, self.budget.reserve(bytes).await));
+            self.held = Some((own, self.budget.reserve(bytes).await.park()));
             Ok(())
         });
         taken.await.unwrap_or(Err(NoRoom))

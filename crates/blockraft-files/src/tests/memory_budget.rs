@@ -5,11 +5,13 @@ use blockraft_graph::car::{CarEncoder, CarOptions};
 use blockraft_graph::profile::Profile;
 use futures::future::join_all;
 use futures::{StreamExt, TryStreamExt, poll};
-use tokio::time::Instant;
+use tokio::time::{Instant, advance};
 
 use crate::cat::cat;
+use crate::download::download;
+use crate::export::{export, export_pieces};
 use crate::import::import;
-use crate::memory_budget::MemoryBudget;
+use crate::memory_budget::{MemoryBudget, SLOW_AFTER};
 use crate::tests::store::Counted;
 
 const CHUNK: usize = 128 << 10;
@@ -102,4 +104,56 @@ async fn uploads_that_exceed_the_budget_together_finish_without_a_stall() {
         assert_eq!(imported.unwrap().written.blocks(), 3);
     }
     assert_eq!((began.elapsed(), store.budget.used()), (Duration::ZERO, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn paused_downloads_give_their_blocks_back_and_later_continue() {
+    let (store, bytes) = (store(12), content(20));
+    let cid = store.add(&bytes, PROFILE).await.cid;
+    let mut paused = Vec::new();
+    for start in 0..30_usize {
+        let (began, mut pieces) = (Instant::now(), download(store.clone(), cid.clone(), start as u64..u64::MAX));
+        let first = pieces.try_next().await.unwrap().unwrap();
+        assert_eq!(began.elapsed(), Duration::ZERO);
+        paused.push((start, first.to_vec(), pieces));
+        advance(SLOW_AFTER).await;
+    }
+    assert!(2 * CHUNK <= store.budget.spare());
+    for (start, mut read, mut pieces) in paused {
+        while let Some(piece) = pieces.try_next().await.unwrap() {
+            read.extend_from_slice(&piece);
+        }
+        assert!(read == bytes[start..]);
+    }
+    assert_eq!(store.budget.used(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_export_that_loses_its_blocks_after_every_piece_is_the_same_file() {
+    let store = store(48);
+    let cid = store.add(&content(6), PROFILE).await.cid;
+    let (mut expected, mut read) = (Vec::<u8>::new(), Vec::<u8>::new());
+    export(&store, vec![cid.clone()], &mut expected, &|_| {}).await.unwrap();
+    let mut pieces = export_pieces(store.clone(), vec![cid]);
+    while let Some(piece) = pieces.try_next().await.unwrap() {
+        read.extend_from_slice(&piece);
+        drop(piece);
+        advance(SLOW_AFTER).await;
+        let others = store.budget.charge(48 * CHUNK);
+        assert_eq!(store.budget.spare(), 0);
+        drop(others);
+        assert!(store.budget.used() < CHUNK, "{}", store.budget.used());
+    }
+    assert!(read == expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn parked_bytes_that_cannot_be_read_again_stay_counted_and_leave_read_ahead_to_others() {
+    let budget = MemoryBudget::new(12 * CHUNK);
+    let parked = budget.reserve(6 * CHUNK).await.park();
+    assert_eq!(budget.spare(), 0);
+    advance(SLOW_AFTER).await;
+    assert_eq!((budget.spare(), budget.used()), (3 * CHUNK, 6 * CHUNK));
+    drop(parked);
+    assert_eq!(budget.used(), 0);
 }

@@ -3,9 +3,10 @@
 use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
-use blockraft_blocks::{Cid, CidTarget};
-use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
+use blockraft_blocks::{Cid, CidTarget, Codec};
+use blockraft_files::{AbsentBlock, BlockAccess, FetchError, download};
 use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::gateway::asked::{Asked, Wants};
 use crate::gateway::conditions::unmet;
@@ -14,6 +15,7 @@ use crate::gateway::headers::{Headers, is_download};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::range::{announce, part};
 use crate::gateway::refusal::Refusal;
+use crate::gateway::streamed::streamed;
 use crate::gateway::trail::{Rest, Trail};
 
 /// The block at the end of the path, for clients with verification.
@@ -66,8 +68,13 @@ async fn send(access: &PublicBlocks, asked: &Asked, cid: &Cid, mut headers: Head
     if asked.wants == Wants::HeadersOnly {
         return Ok(headers.finish(status, Body::empty()));
     }
-    let reservation = access.memory_budget().reserve(bytes as usize).await;
-    Ok(headers.finish(status, Body::from(reservation.attach(part(&read(access, cid).await?, range)))))
+    let Some(name) = cid.multihash().filter(|_| SHORT_BLOCK_BYTES_MAX < bytes) else {
+        return Ok(headers.finish(status, Body::from(part(&read(access, cid).await?, range))));
+    };
+    let mut pieces = download(access.clone(), Cid::v1(Codec::RAW, *name), range);
+    // A status can report a failure only before the first byte.
+    let first = pieces.try_next().await?.unwrap_or_default();
+    Ok(headers.finish(status, streamed(stream::iter([Ok(first)]).chain(pieces))))
 }
 
 /// The length, without reading the bytes.
@@ -94,3 +101,6 @@ pub(crate) async fn read(access: &PublicBlocks, cid: &Cid) -> Result<Bytes, Refu
 fn absent(cid: &Cid) -> FetchError {
     FetchError::Absent(AbsentBlock { cid: cid.clone() })
 }
+
+/// Such a block fits the buffer that its request is charged for.
+const SHORT_BLOCK_BYTES_MAX: u64 = 64 << 10;

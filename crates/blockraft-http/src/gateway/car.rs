@@ -6,7 +6,8 @@ use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
 use blockraft_files::{
-    AbsentBlock, AccessError, BlockAccess, CidMap, FetchError, VisitError, decode_aside, visits_large,
+    AbsentBlock, AccessError, BlockAccess, CatError, CidMap, FetchError, VisitError, decode_aside, download_block,
+    visits_large,
 };
 use blockraft_graph::car::CarEncoder;
 use blockraft_graph::links::{LinksLimits, links};
@@ -37,6 +38,8 @@ enum CarFault {
     #[error(transparent)]
     Visit(#[from] VisitError),
     #[error(transparent)]
+    Reread(#[from] CatError),
+    #[error(transparent)]
     Record(#[from] io::Error),
     #[error("more than {BLOCKS_MAX} blocks in one response; request smaller parts")]
     TooMany,
@@ -48,7 +51,9 @@ impl CarFault {
             Self::Fetch(FetchError::Access(error))
             | Self::Entity(EntityError::Fetch(FetchError::Access(error)))
             | Self::Visit(VisitError::Access(error)) => Some(error),
-            Self::Fetch(_) | Self::Entity(_) | Self::Visit(_) | Self::Record(_) | Self::TooMany => None,
+            Self::Fetch(_) | Self::Entity(_) | Self::Visit(_) | Self::Reread(_) | Self::Record(_) | Self::TooMany => {
+                None
+            }
         }
     }
 }
@@ -110,8 +115,7 @@ pub(crate) async fn car(
     let below = stream::iter(first).chain(below).chain(all(access.clone(), linked, repeats));
     let root = asked.path.root.clone();
     let on_the_way = stream::iter(trail.blocks.into_iter().map(Ok));
-    let sent = CidMap::new(&access.memory_budget());
-    let body = streamed(file(root, on_the_way.chain(below).boxed(), repeats, sent));
+    let body = streamed(file(access.clone(), root, on_the_way.chain(below).boxed(), repeats));
     Ok(headers.finish(StatusCode::OK, body))
 }
 
@@ -138,13 +142,13 @@ fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> Blocks {
 
 /// The bytes of the file.
 fn file(
+    access: PublicBlocks,
     root: Cid,
     blocks: Blocks,
     repeats: CarRepeats,
-    mut sent: CidMap,
 ) -> BoxStream<'static, Result<Bytes, CarFault>> {
     let (mut encoder, header) = CarEncoder::begin(&[root]);
-    let mut met = 0_usize;
+    let (mut met, mut sent) = (0_usize, CidMap::new(&access.memory_budget()));
     let pieces = blocks.map(move |block| {
         let (cid, block) = block?;
         // A hostile graph of 100 blocks can have 2^50 paths.
@@ -156,10 +160,12 @@ fn file(
             return Ok(None);
         }
         debug_assert!(matches!(cid.target(), CidTarget::Stored(_)), "identity CIDs have no block to send");
-        Ok(Some(encoder.section(&cid, block.into_bytes())))
+        let name = *block.multihash();
+        let [head, bytes] = encoder.section(&cid, block.into_bytes());
+        let bytes = download_block(access.clone(), name, bytes).map_err(CarFault::from);
+        Ok(Some(stream::iter([Ok(head)]).chain(bytes).boxed()))
     });
-    let pieces = pieces.try_filter_map(async |pieces| Ok(pieces));
-    let pieces = pieces.map_ok(|pieces| stream::iter(pieces.map(Ok))).try_flatten();
+    let pieces = pieces.filter_map(|section| std::future::ready(section.transpose())).try_flatten();
     stream::once(async { Ok(header) }).chain(pieces).boxed()
 }
 

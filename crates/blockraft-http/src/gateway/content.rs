@@ -119,7 +119,7 @@ async fn file(asked: &Asked, mut headers: Headers, file: File, name: &str) -> Re
     if asked.wants == Wants::HeadersOnly || range.is_empty() {
         return Ok(headers.finish(status, Body::empty()));
     }
-    let mut pieces = cat(file.access, file.cid, range).fuse();
+    let mut pieces = file.access.download(file.cid, range);
     // A status can tell of a fault only in front of the first byte.
     let first = pieces.try_next().await?.unwrap_or_default();
     let pieces = stream::once(async { Ok(first) }).chain(pieces);

@@ -12,6 +12,7 @@ use blockraft_graph::step::Step;
 use futures::{Stream, stream};
 use thiserror::Error;
 use tokio::task::coop::consume_budget;
+use tokio::time::Instant;
 
 use crate::gateway::form::EntityBytes;
 use crate::gateway::refusal::Refusal;
@@ -66,16 +67,28 @@ fn range(EntityBytes { first, last }: EntityBytes, length: u64) -> Option<Range<
 }
 
 /// The blocks in depth-first order. Repeated blocks come again.
-pub(crate) fn blocks(
-    access: impl BlockAccess,
+pub(crate) fn blocks<A: BlockAccess + 'static>(
+    access: A,
     root: Cid,
     entity: Entity,
 ) -> impl Stream<Item = Result<(Cid, Block), EntityError>> + Send {
-    let blocks = Blocks { access, root: Some(root), entity, ahead: HashMap::new(), memory: Reservation::default() };
-    stream::unfold(Some(blocks), |blocks| async move {
-        let mut blocks = blocks?;
+    let blocks = Blocks {
+        access,
+        root: Some(root),
+        entity,
+        ahead: HashMap::new(),
+        memory: Reservation::default(),
+        slow_reads: 0,
+        failure: None,
+    };
+    let park = |blocks: Blocks<A>| {
+        let budget = blocks.access.memory_budget();
+        budget.park(blocks, Instant::now(), Blocks::release)
+    };
+    stream::unfold(Some(park(blocks)), move |parked| async move {
+        let mut blocks = parked?.resume();
         match blocks.next().await {
-            Ok(block) => Some((Ok(block?), Some(blocks))),
+            Ok(block) => Some((Ok(block?), Some(park(blocks)))),
             Err(error) => Some((Err(error), None)),
         }
     })
@@ -89,12 +102,25 @@ struct Blocks<A> {
     /// The blocks of the last request.
     ahead: HashMap<Multihash, Block>,
     memory: Reservation,
+    /// How many more requests have a single block, because the client was slow.
+    slow_reads: usize,
+    /// Reported behind the block that caused it.
+    failure: Option<EntityError>,
 }
 
 impl<A: BlockAccess> Blocks<A> {
+    fn release(&mut self) {
+        self.ahead.clear();
+        self.memory.resize(0);
+        self.slow_reads = 2 * BLOCKS_AHEAD;
+    }
+
     async fn next(&mut self) -> Result<Option<(Cid, Block)>, EntityError> {
         // Cached blocks come without a wait: a long run of repeated blocks would block the thread.
         consume_budget().await;
+        if let Some(error) = self.failure.take() {
+            return Err(error);
+        }
         let needed = match &self.entity {
             Entity::Block => self.root.take().filter(|root| matches!(root.target(), CidTarget::Stored(_))),
             Entity::File(_) | Entity::Directory(_) => self.needed(1)?.into_iter().next(),
@@ -106,7 +132,9 @@ impl<A: BlockAccess> Blocks<A> {
             self.ahead.clear();
             self.memory.resize(0);
             let budget = self.access.memory_budget();
-            let wanted = self.needed((budget.spare() / BLOCK_BYTES).clamp(1, BLOCKS_AHEAD))?;
+            let most = if self.slow_reads == 0 { BLOCKS_AHEAD } else { 1 };
+            self.slow_reads = self.slow_reads.saturating_sub(1);
+            let wanted = self.needed((budget.spare() / BLOCK_BYTES).clamp(1, most))?;
             self.memory = budget.reserve(wanted.len() * BLOCK_BYTES).await;
             self.fetch(name, &wanted).await.map_err(FetchError::from)?;
             self.memory.resize(self.ahead.values().map(|block| block.bytes().len()).sum());
@@ -119,6 +147,8 @@ impl<A: BlockAccess> Blocks<A> {
             Entity::Directory(listing) => listing.give(&block),
             Entity::Block => {}
         }
+        // The reader would keep the block in memory until its next step.
+        self.failure = self.needed(1).err();
         Ok(Some((cid, block)))
     }
 

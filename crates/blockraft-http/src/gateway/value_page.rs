@@ -51,7 +51,7 @@ pub(crate) async fn value_page(access: &PublicBlocks, asked: &Asked, trail: &Tra
         page.text + "\n" + CLOSING
     });
     let text = text.await;
-    Ok(headers.finish(StatusCode::OK, Body::from(access.memory_budget().charge(text.len()).attach(text.into()))))
+    Ok(headers.finish(StatusCode::OK, Body::from(access.memory_budget().charge(text.len()).attach_parked(text.into()))))
 }
 
 struct Page {

@@ -2,9 +2,10 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_files::BlockAccess;
+use blockraft_files::{BlockAccess, download_block};
 use blockraft_graph::dag_jose;
 use blockraft_node::{DeleteOutcome, Node, PinExtent, UploadKind};
+use futures::{StreamExt, stream};
 use serde_json::json;
 
 use crate::empty_folder;
@@ -130,8 +131,14 @@ pub(crate) fn bad_option(error: impl std::error::Error) -> Failure {
 pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     let cid = block_at(&call.access(), call.query.argument()?).await?;
     let bytes = bytes_of(call.node(), &cid).await?;
+    let mut pieces = match cid.multihash() {
+        Some(name) => download_block(call.access(), *name, bytes),
+        None => stream::iter([Ok(bytes)]).boxed(),
+    };
     call.stream(Form::Bytes("application/vnd.ipld.raw"), |output| async move {
-        output.bytes(bytes).await;
+        while let Some(piece) = pieces.next().await {
+            output.bytes(piece?).await;
+        }
         Ok(())
     })
     .await

@@ -1,15 +1,14 @@
 //! Graphs as CAR files: `dag/import` and `dag/export`.
 
 use std::collections::HashSet;
+use std::mem;
 
 use axum::response::Response;
-use blockraft_files::{CidMap, export_large, import as read_car};
+use blockraft_files::{export_pieces, import as read_car};
 use blockraft_graph::car::CarOptions;
 use blockraft_node::{BucketPhase, PinExtent, UploadKind};
-use bytes::BytesMut;
-use futures::future::join;
+use futures::StreamExt;
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt, duplex};
 
 use crate::rpc::block::size_of;
 use crate::rpc::call::Call;
@@ -119,23 +118,19 @@ pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
         access.node.get(name, access.consistency).await?;
     }
     call.stream(Form::Bytes("application/vnd.ipld.car"), |output| async move {
-        let (mut reader, writer) = duplex(BUFFER_BYTES);
-        let budget = access.node.memory_budget().clone();
-        let mut written_cids = CidMap::new(&budget);
-        let forward = async {
-            loop {
-                let mut piece = BytesMut::with_capacity(BUFFER_BYTES);
-                if reader.read_buf(&mut piece).await? == 0 {
-                    return Ok(());
+        let (mut pieces, mut gathered) = (export_pieces(access, vec![root]), Vec::new());
+        while let Some(piece) = pieces.next().await {
+            match piece {
+                Ok(piece) if gathered.len() + piece.len() < GATHERED_BYTES_MAX => gathered.extend_from_slice(&piece),
+                // The client gets all blocks before a failure too.
+                piece => {
+                    output.bytes(mem::take(&mut gathered)).await;
+                    output.bytes(piece?).await;
                 }
-                output.bytes(budget.charge(BUFFER_BYTES).attach(piece.freeze())).await;
             }
-        };
-        // The pipe is emptied after a failure too: the client gets all blocks in front of the failure.
-        let (written, forwarded) =
-            join(export_large(access, vec![root], writer, &mut written_cids, &|_| {}), forward).await;
-        written?;
-        forwarded
+        }
+        output.bytes(gathered).await;
+        Ok(())
     })
     .await
 }
@@ -143,4 +138,5 @@ pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
 /// The most roots of an import.
 const ROOTS_MAX: usize = 10_000;
 
-const BUFFER_BYTES: usize = 128 << 10;
+/// Small blocks share a write to the socket.
+const GATHERED_BYTES_MAX: usize = 32 << 10;

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use blockraft_blocks::Codec;
-use blockraft_files::{Content, OpenError, cat as read, open};
+use blockraft_files::{Content, OpenError, download, open};
 use futures::StreamExt;
 
 use crate::rpc::call::Call;
@@ -31,7 +31,7 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
         };
         if bytes == 0 && target.is_none() {
             // A malformed file has to fail now: the announced length may be reached before its turn.
-            read(access.clone(), cid.clone(), 0..0).next().await.transpose()?;
+            download(access.clone(), cid.clone(), 0..0).next().await.transpose()?;
         }
         let start = skip.min(bytes);
         let taken = (bytes - start).min(length.unwrap_or(u64::MAX) - total);
@@ -50,7 +50,7 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
                 output.bytes(target.slice(range.start as usize..range.end as usize)).await;
                 continue;
             }
-            let mut pieces = read(access.clone(), cid, range);
+            let mut pieces = download(access.clone(), cid, range);
             while let Some(piece) = pieces.next().await {
                 output.bytes(piece?).await;
             }

@@ -53,7 +53,7 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     });
     let bytes = bytes.await?;
     memory.resize(bytes.capacity());
-    let bytes = memory.attach(bytes.into());
+    let bytes = memory.attach_parked(bytes.into());
     // Kubo's command line would add a line feed to `application/json`.
     let text_type = if call.is_from_kubo() { "text/plain" } else { "application/json" };
     let content_type = if shown == Codec::DAG_JSON { text_type } else { "application/octet-stream" };

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_files::{AccessError, Content, cat};
+use blockraft_files::{AccessError, Content};
 use blockraft_graph::path::ContentPath;
 use bytes::Bytes;
 use flate2::Compression;
@@ -80,7 +80,7 @@ fn compression(query: &Query) -> Result<Option<Compression>, Failure> {
 /// The bytes of a file, without an archive around them.
 fn bare(root: Opened<ReadAccess>) -> Result<Pieces, Failure> {
     match root.content {
-        Content::File { bytes } => Ok(cat(root.access, root.cid, 0..bytes).map_err(Failure::from).boxed()),
+        Content::File { bytes } => Ok(root.access.download(root.cid, 0..bytes).map_err(Failure::from).boxed()),
         Content::Symlink { target } => Ok(stream::iter([Ok(target)]).boxed()),
         Content::Directory => Err(Failure::new("file is not regular; compress a directory with the option archive")),
     }

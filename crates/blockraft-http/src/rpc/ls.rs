@@ -70,7 +70,7 @@ impl Lister {
             let mut entries = std::pin::pin!(entries);
             before += &format!(r#"{{"Hash":{},"Links":["#, json!(path));
             while let Some(entry) = entries.next().await {
-                output.bytes(format!("{before}{}", entry?)).await;
+                output.text(format!("{before}{}", entry?)).await;
                 ",".clone_into(&mut before);
             }
             // A comma waits for an entry that doesn't come.
@@ -79,7 +79,7 @@ impl Lister {
             }
             before += "]},";
         }
-        output.bytes(format!("{}]}}\n", before.trim_end_matches(','))).await;
+        output.text(format!("{}]}}\n", before.trim_end_matches(','))).await;
         Ok(())
     }
 

@@ -46,21 +46,25 @@ pub(crate) struct Output {
 }
 
 impl Output {
+    /// Returns once the connection has taken the piece. A slow client thus stops the command between two pieces, where
+    /// the budget can take its blocks back, and never in the middle of a read.
     pub(crate) async fn bytes(&self, piece: impl Into<Bytes>) {
         let piece = piece.into();
-        if SHORT_PIECE_BYTES_MAX < piece.len() {
-            // Waits until the queue is empty, or a slow client would hold a queue full of blocks.
+        // Without a receiver the command is dropped as well.
+        if !piece.is_empty() && self.pieces.send(piece).await.is_ok() {
             let _gone = self.pieces.reserve_many(PIECES_MAX).await;
-        }
-        if !piece.is_empty() {
-            // Without a receiver the command is dropped as well.
-            let _gone = self.pieces.send(piece).await;
         }
     }
 
     pub(crate) async fn line(&self, line: &impl Serialize) -> Result<(), Failure> {
-        self.bytes(line_of(line)?).await;
+        self.text(line_of(line)?).await;
         Ok(())
+    }
+
+    /// Queues a short piece.
+    pub(crate) async fn text(&self, piece: impl Into<Bytes>) {
+        let piece = piece.into();
+        let _gone = self.pieces.send(piece).await;
     }
 
     /// Leaves out the line if the client reads slowly, or not before the end of the upload.
@@ -192,9 +196,6 @@ fn trailer(message: &str) -> HeaderMap {
 /// Pieces between a command and the connection.
 const PIECES_MAX: usize = 16;
 
-/// Only one longer piece waits at a time.
-const SHORT_PIECE_BYTES_MAX: usize = 64 << 10;
-
 #[cfg(test)]
 mod tests {
     use blockraft_files::MemoryBudget;
@@ -214,7 +215,7 @@ mod tests {
             Ok(())
         });
         let response = response.await.unwrap();
-        assert_eq!(budget.used(), 2 * BLOCK_BYTES);
+        assert_eq!(budget.used(), BLOCK_BYTES);
         assert_eq!(response.into_body().collect().await.unwrap().to_bytes().len(), 20 * BLOCK_BYTES);
     }
 }

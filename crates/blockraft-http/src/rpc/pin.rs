@@ -403,13 +403,13 @@ impl Lines {
         }
         let before = if self.is_first { r#"{"Keys":{"# } else { "," };
         self.is_first = false;
-        self.output.bytes(format!("{before}{}:{}", json!(cid), json!({ "Type": kind, "Name": name }))).await;
+        self.output.text(format!("{before}{}:{}", json!(cid), json!({ "Type": kind, "Name": name }))).await;
         Ok(())
     }
 
     async fn end(&self) {
         if !self.line_each {
-            self.output.bytes(if self.is_first { "{\"Keys\":{}}\n" } else { "}}\n" }).await;
+            self.output.text(if self.is_first { "{\"Keys\":{}}\n" } else { "}}\n" }).await;
         }
     }
 }

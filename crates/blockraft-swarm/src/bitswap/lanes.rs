@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_node::{MemoryBudget, Reservation};
+use blockraft_node::{MemoryBudget, Parked, Reservation};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
@@ -28,7 +28,7 @@ pub(crate) struct Lanes {
 pub(crate) struct Room {
     _own: Option<OwnedSemaphorePermit>,
     lane: Option<OwnedSemaphorePermit>,
-    _reservation: Reservation,
+    _reservation: Parked<Reservation>,
 }
 
 impl Lanes {
@@ -49,7 +49,7 @@ impl Lanes {
         let _own = Arc::clone(&peer.sending).acquire_many_owned(bytes).await.ok();
         let lane = if is_slow() { &self.slow } else { &self.quick };
         let lane = Arc::clone(lane).acquire_many_owned(bytes).await.ok();
-        Room { _own, lane, _reservation: self.budget.reserve(bytes as usize).await }
+        Room { _own, lane, _reservation: self.budget.reserve(bytes as usize).await.park() }
     }
 
     /// Runs `send`, unless that takes long while others wait for the room.

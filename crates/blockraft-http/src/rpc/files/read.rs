@@ -3,7 +3,7 @@
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::mutable::{Draft, FolderError, FolderPath, Stat};
-use blockraft_files::{CatError, CidMap, EntryKind, FetchError, LinkStack, cat};
+use blockraft_files::{CatError, CidMap, EntryKind, FetchError, LinkStack, download};
 use blockraft_node::{ErrorKind, Node};
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -104,7 +104,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
     // Go writes an empty list as null.
     let answer = if entries.is_empty() { "null".to_owned() } else { format!("[{entries}]") };
     let answer = format!("{{\"Entries\":{answer}}}\n");
-    let answer = call.node().memory_budget().charge(answer.len()).attach(answer.into());
+    let answer = call.node().memory_budget().charge(answer.len()).attach_parked(answer.into());
     call.stream(Form::Lines, |output| async move {
         output.bytes(answer).await;
         Ok(())
@@ -155,7 +155,7 @@ pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
             if stat.kind != EntryKind::File {
                 return Err(FolderError::NoFile(path.clone()));
             }
-            let mut pieces = cat(access.clone(), stat.cid, offset..offset.saturating_add(count));
+            let mut pieces = download(access.clone(), stat.cid, offset..offset.saturating_add(count));
             match pieces.next().await {
                 Some(Err(CatError::Fetch(error))) => Err(error.into()),
                 first => Ok((stat.size, stream::iter(first).chain(pieces))),

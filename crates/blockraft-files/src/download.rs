@@ -1,0 +1,135 @@
+//! Bytes for a client that may be slow: a blocked download gives its blocks back, and reads them again later.
+
+use std::ops::Range;
+
+use blockraft_blocks::{Cid, Codec, Multihash};
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::{self, BoxStream};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
+
+use crate::access::BlockAccess;
+use crate::cat::{CatError, Pace, cat_at};
+use crate::memory_budget::{MemoryBudget, SLOW_AFTER};
+
+/// As [`cat`](crate::cat()), but the budget can take the blocks back between two pieces. The caller must keep polling
+/// while the stream is pending.
+pub fn download<A: BlockAccess + Clone + 'static>(access: A, root: Cid, range: Range<u64>) -> Pieces {
+    Download::new(access, root, range).into_stream()
+}
+
+/// As [`download`], but begins with `opened`, an access that holds blocks, and gives that back too.
+pub fn download_opened<A, B>(opened: B, access: A, root: Cid, range: Range<u64>) -> Pieces
+where
+    A: BlockAccess + Clone + 'static,
+    B: BlockAccess + Clone + 'static,
+{
+    let later = Some(cat_at(Pace::Fast, opened, root.clone(), range.clone()).boxed());
+    Download { later, ..Download::new(access, root, range) }.into_stream()
+}
+
+/// As [`download`], for the `bytes` of the block `name`, which the caller has read.
+pub fn download_block<A: BlockAccess + Clone + 'static>(access: A, name: Multihash, bytes: Bytes) -> Pieces {
+    if bytes.len() <= COPY_BYTES {
+        return stream::iter([Ok(bytes)]).boxed();
+    }
+    let mut download = Download::new(access, Cid::v1(Codec::RAW, name), 0..bytes.len() as u64);
+    download.piece = download.budget.charge(bytes.len()).attach(bytes);
+    download.later = Some(stream::empty().boxed());
+    download.into_stream()
+}
+
+type Pieces = BoxStream<'static, Result<Bytes, CatError>>;
+
+struct Download<A> {
+    access: A,
+    budget: MemoryBudget,
+    root: Cid,
+    /// The bytes that the caller hasn't taken.
+    range: Range<u64>,
+    /// The first of them, and when they were read.
+    piece: Bytes,
+    read_at: Instant,
+    /// The bytes behind `piece`; `None` at first, and after a release.
+    later: Option<Pieces>,
+    pace: Pace,
+    /// The bytes of the blocks in a row that a slow client has taken quickly.
+    quick_bytes: usize,
+    turn: Option<OwnedSemaphorePermit>,
+}
+
+impl<A: BlockAccess + Clone + 'static> Download<A> {
+    fn new(access: A, root: Cid, range: Range<u64>) -> Self {
+        let (budget, piece, read_at) = (access.memory_budget(), Bytes::new(), Instant::now());
+        Self { access, budget, root, range, piece, read_at, later: None, pace: Pace::Fast, quick_bytes: 0, turn: None }
+    }
+
+    fn into_stream(self) -> Pieces {
+        let park = |download: Self| {
+            let (budget, since) = (download.budget.clone(), download.read_at);
+            budget.park(download, since, Self::release)
+        };
+        let pieces = stream::unfold(Some(park(self)), move |parked| async move {
+            let mut download = parked?.resume();
+            let next = download.next().await?;
+            let parked = next.is_ok().then(|| park(download));
+            Some((next, parked))
+        });
+        pieces.fuse().boxed()
+    }
+
+    fn release(&mut self) {
+        (self.piece, self.later, self.turn) = (Bytes::new(), None, None);
+        (self.pace, self.quick_bytes) = (Pace::Slow, 0);
+    }
+
+    async fn next(&mut self) -> Option<Result<Bytes, CatError>> {
+        if self.piece.is_empty() {
+            match self.read().await? {
+                Ok(piece) => (self.piece, self.read_at) = (piece, Instant::now()),
+                Err(error) => return Some(Err(error)),
+            }
+        }
+        // A slice would keep the whole block in memory until the client has taken it.
+        let length = self.piece.len();
+        let lent = if self.pace == Pace::Fast && COPY_BYTES < length { self.budget.lend(length) } else { None };
+        let piece = if let Some(lent) = lent {
+            lent.attach(std::mem::take(&mut self.piece))
+        } else {
+            let copy = Bytes::copy_from_slice(&self.piece.split_to(length.min(COPY_BYTES)));
+            self.budget.charge_buffer(copy.len()).attach(copy)
+        };
+        if self.piece.is_empty() {
+            // An empty slice keeps its block too.
+            self.piece = Bytes::new();
+        }
+        self.range.start += piece.len() as u64;
+        self.quick_bytes = self.quick_bytes.saturating_add(piece.len());
+        Some(Ok(piece))
+    }
+
+    async fn read(&mut self) -> Option<Result<Bytes, CatError>> {
+        if self.pace == Pace::Slow {
+            if self.range.is_empty() {
+                return None;
+            } else if self.later.is_none() {
+                self.turn = self.budget.reread_turn().await;
+            } else if SLOW_AFTER <= self.read_at.elapsed() {
+                self.quick_bytes = 0;
+            } else if RECOVERY_BYTES <= self.quick_bytes {
+                (self.pace, self.later, self.turn) = (Pace::Fast, None, None);
+            }
+        }
+        let later = self.later.get_or_insert_with(|| {
+            cat_at(self.pace, self.access.clone(), self.root.clone(), self.range.clone()).boxed()
+        });
+        later.next().await
+    }
+}
+
+/// The length of a piece that is copied out of its block.
+const COPY_BYTES: usize = 32 << 10;
+
+/// A slow client gets read-ahead again after it has quickly taken more than socket buffers hold.
+const RECOVERY_BYTES: usize = 8 << 20;
