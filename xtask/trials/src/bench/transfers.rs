@@ -26,17 +26,21 @@ use crate::bench::process_table::resident_mib_max;
 use crate::bench::row::{Row, table};
 use crate::bench::stage::START_TIME_MAX;
 
-/// Run 200 slow downloads and 200 uploads against one of three nodes, and check memory, /health and elections
-/// (needs micromamba and openssl)
+/// Run 200 slow downloads and 200 uploads against one of three nodes, and check memory, /health and elections.
+/// Then let slow clients take all that they may, and time another client (needs micromamba and openssl)
 #[derive(Debug, Args)]
 pub(crate) struct Transfers {
     /// Measure only this protocol
     #[arg(long, value_enum, value_name = "PROTOCOL")]
     only: Option<Protocol>,
 
-    /// The nodes' `transfer_memory_bytes`, in MiB; raise it to see the memory check fail
-    #[arg(long, default_value_t = 256)]
-    budget_mib: u32,
+    /// Measure only the client beside slow clients
+    #[arg(long)]
+    slow_clients: bool,
+
+    /// The nodes' `transfer_memory_bytes`, in MiB; by default 256, and for slow clients also 128
+    #[arg(long)]
+    budget_mib: Option<u32>,
 
     /// Create the working directory here instead of in the system's temporary directory
     #[arg(long, value_name = "DIR")]
@@ -60,10 +64,22 @@ impl Transfers {
         let programs = Programs::find_or_build(workspace, &self.choice, Profile::Dist)?;
         let mut exceeded = Vec::new();
         for (protocol, title) in [(Protocol::Http1, "HTTP/1.1"), (Protocol::Http2, "HTTP/2 with TLS")] {
-            if self.only.is_none_or(|only| only == protocol) {
-                println!("{TRANSFERS} slow downloads and {TRANSFERS} uploads over {title}");
+            if self.only.is_some_and(|only| only != protocol) {
+                continue;
+            }
+            let mut runs: Vec<(String, u32, Measure)> = Vec::new();
+            if !self.slow_clients {
+                let load = format!("{TRANSFERS} slow downloads and {TRANSFERS} uploads");
+                runs.push((load, self.budget_mib.unwrap_or(256), measure));
+            }
+            for budget_mib in self.budget_mib.map_or_else(|| vec![128, 256], |mib| vec![mib]) {
+                runs.push(("a client beside slow clients".to_owned(), budget_mib, measure_beside_slow_clients));
+            }
+            for (load, budget_mib, measure) in runs {
+                let title = format!("{load} over {title}, with {budget_mib} MiB");
+                println!("{title}");
                 let scratch = Scratch::claim(self.dir.as_deref(), "transfers")?;
-                let members = self.start(&programs, protocol, scratch.path())?;
+                let members = start(&programs, protocol, budget_mib, scratch.path())?;
                 let rows = measure(&members, protocol, &curl, scratch.path())?;
                 print!("{}", table(&rows));
                 let over = rows.iter().filter(|row| row.limit.is_some_and(|limit| limit < row.value));
@@ -73,24 +89,26 @@ impl Transfers {
         ensure!(exceeded.is_empty(), "over the limit: {}", exceeded.join("; "));
         Ok(())
     }
+}
 
-    fn start(&self, programs: &Programs, protocol: Protocol, directory: &Path) -> Result<Members> {
-        let mut members = Members::form(programs, &directory.join("cluster"), NODES, Lifetime::Ours)?;
-        let budget = format!("transfer_memory_bytes = {}\n", u64::from(self.budget_mib) << 20);
-        (0..NODES).try_for_each(|place| members.configure_http(place, &[API, GATEWAY], &budget))?;
-        if protocol == Protocol::Http2 {
-            tls::write_certificate(directory)?;
-            // A loopback listener would have no TLS. These listeners require a token.
-            let (api, gateway) = (members.api_address(0)?.port(), members.gateway_address(0)?.port());
-            let settings = format!(
-                "{budget}{API} = '0.0.0.0:{api}'\n{GATEWAY} = '0.0.0.0:{gateway}'\n\
+type Measure = fn(&Members, Protocol, &Path, &Path) -> Result<Vec<Row>>;
+
+fn start(programs: &Programs, protocol: Protocol, budget_mib: u32, directory: &Path) -> Result<Members> {
+    let mut members = Members::form(programs, &directory.join("cluster"), NODES, Lifetime::Ours)?;
+    let budget = format!("transfer_memory_bytes = {}\n", u64::from(budget_mib) << 20);
+    (0..NODES).try_for_each(|place| members.configure_http(place, &[API, GATEWAY], &budget))?;
+    if protocol == Protocol::Http2 {
+        tls::write_certificate(directory)?;
+        // A loopback listener would have no TLS. These listeners require a token.
+        let (api, gateway) = (members.api_address(0)?.port(), members.gateway_address(0)?.port());
+        let settings = format!(
+            "{budget}{API} = '0.0.0.0:{api}'\n{GATEWAY} = '0.0.0.0:{gateway}'\n\
                  http_certificate = '{0}/tls.crt'\nhttp_key = '{0}/tls.key'\n",
-                directory.display()
-            );
-            members.configure(0, &settings)?;
-        }
-        members.gather(START_TIME_MAX).map(|()| members)
+            directory.display()
+        );
+        members.configure(0, &settings)?;
     }
+    members.gather(START_TIME_MAX).map(|()| members)
 }
 
 /// Debian 12's curl spins while HTTP/2 flow control holds back an upload, which would starve the nodes.
@@ -106,15 +124,11 @@ fn install_curl() -> Result<PathBuf> {
 }
 
 fn measure(members: &Members, protocol: Protocol, program: &Path, directory: &Path) -> Result<Vec<Row>> {
-    let mut content = vec![0; DOWNLOAD_BYTES];
-    File::open("/dev/urandom")?.read_exact(&mut content)?;
+    let content = random(DOWNLOAD_BYTES)?;
     let file = directory.join("download");
     fs::write(&file, &content)?;
     let cid = members.blockraft(["add", "--quiet", &file.to_string_lossy()])?;
-    let token = members.blockraft(["token", "add", "transfers", "--scope", "admin"])?;
-    fs::write(directory.join("headers"), format!("Authorization: Bearer {}\nExpect:\n", token.trim()))?;
-    let client =
-        Client { program, protocol, directory, api: members.api_address(0)?, gateway: members.gateway_address(0)? };
+    let client = Client::new(members, protocol, program, directory, "transfers")?;
     client.health()?;
 
     let (first_term, started) = (term(members)?, Instant::now());
@@ -156,6 +170,90 @@ fn measure(members: &Members, protocol: Protocol, program: &Path, directory: &Pa
         Row::new(format!("slowest of {} health checks", health.len()), slowest * 1e3, "ms").within(HEALTH_MS_MAX),
         Row::new("elections", term(members)?.abs_diff(first_term) as f64, "terms").within(0.0),
     ];
+    rows.extend(peak_memory(members)?);
+    Ok(rows)
+}
+
+/// Slow clients take all request slots that they can get on both ports. Half of their downloads are paused.
+fn measure_beside_slow_clients(
+    members: &Members,
+    protocol: Protocol,
+    program: &Path,
+    directory: &Path,
+) -> Result<Vec<Row>> {
+    let add = |bytes: usize, profile: &str| -> Result<String> {
+        let file = directory.join("download");
+        fs::write(&file, random(bytes)?)?;
+        Ok(members.blockraft(["add", "--quiet", "--profile", profile, &file.to_string_lossy()])?.trim().to_owned())
+    };
+    let (large, small) = (add(SLOW_DOWNLOAD_BYTES, "unixfs-v1-2025")?, add(TIMED_BYTES, "kubo-v1")?);
+    let client = Client::new(members, protocol, program, directory, "fast")?;
+    let idle = client.median_seconds(&small)?;
+
+    let gateway = [format!("/ipfs/{large}"), format!("/ipfs/{large}?format=car")];
+    let api = [format!("/api/v0/cat?arg={large}"), format!("/api/v0/dag/export?arg={large}")];
+    let mut downloads = Vec::new();
+    for number in 1..=SLOW_CLIENTS {
+        let slow = Client::new(members, protocol, program, directory, &format!("slow-{number}"))?;
+        for (server, method, paths) in [(slow.gateway, "GET", &gateway), (slow.api, "POST", &api)] {
+            for path in paths.iter().cycle() {
+                let mut curl = slow.curl(server, path);
+                curl.args(["--interface", &format!("127.0.1.{number}"), "--request", method]);
+                let Some(mut download) = begin_download(&mut curl)? else { break };
+                if downloads.len() % 4 < 2 {
+                    read_slowly(&mut download)?;
+                }
+                downloads.push(download);
+            }
+        }
+    }
+    // The node first fills the socket buffers, at full speed.
+    wait::pause(FILL_TIME);
+    let beside = client.median_seconds(&small)?;
+
+    let running = downloads.iter_mut().map(Daemon::ended).filter(Option::is_none).count();
+    let mut rows = vec![Row::new("slow and paused downloads", running as f64, "requests")];
+    for ((name, idle), beside) in ["download", "upload"].into_iter().zip(idle).zip(beside) {
+        rows.push(Row::new(format!("{name} of 8 MiB, idle"), idle * 1e3, "ms"));
+        rows.push(
+            Row::new(format!("{name} of 8 MiB, beside them"), beside * 1e3, "ms").within(idle * 1e3 * SLOWDOWN_MAX),
+        );
+    }
+    rows.extend(peak_memory(members)?);
+    Ok(rows)
+}
+
+/// Starts a download, and waits for its first byte. `None` for status 429.
+fn begin_download(curl: &mut Command) -> Result<Option<Daemon>> {
+    let mut curl = Daemon::spawn(curl.stdout(Stdio::piped()).stderr(Stdio::piped()))?;
+    let errors = curl.child.stderr.take().context("standard error is not a pipe")?;
+    if curl.child.stdout.as_mut().context("standard output is not a pipe")?.read_exact(&mut [0]).is_ok() {
+        return Ok(Some(curl));
+    }
+    let error = io::read_to_string(errors)?;
+    ensure!(error.contains("error: 429"), "a slow download failed: {error}");
+    Ok(None)
+}
+
+/// Reads 16 KiB a second, until `curl` is dropped.
+fn read_slowly(curl: &mut Daemon) -> Result<()> {
+    let mut output = curl.child.stdout.take().context("standard output is not a pipe")?;
+    thread::spawn(move || {
+        while output.read_exact(&mut [0; 8 << 10]).is_ok() {
+            wait::pause(Duration::from_millis(500));
+        }
+    });
+    Ok(())
+}
+
+fn random(bytes: usize) -> Result<Vec<u8>> {
+    let mut content = vec![0; bytes];
+    File::open("/dev/urandom")?.read_exact(&mut content)?;
+    Ok(content)
+}
+
+fn peak_memory(members: &Members) -> Result<Vec<Row>> {
+    let mut rows = Vec::new();
     for (place, id) in members.ids().into_iter().enumerate() {
         let peak = resident_mib_max(id.context("a node isn't running")?)?;
         rows.push(Row::new(format!("peak resident memory of node {}", place + 1), peak, "MiB").within(MEMORY_MIB_MAX));
@@ -170,9 +268,43 @@ struct Client<'a> {
     directory: &'a Path,
     api: SocketAddr,
     gateway: SocketAddr,
+    /// The argument for the file with the client's token.
+    headers: String,
 }
 
-impl Client<'_> {
+impl<'a> Client<'a> {
+    /// A client with its own token, and so with its own share of the request slots.
+    fn new(members: &Members, protocol: Protocol, program: &'a Path, directory: &'a Path, name: &str) -> Result<Self> {
+        let token = members.blockraft(["token", "add", name, "--scope", "admin"])?;
+        fs::write(directory.join(name), format!("Authorization: Bearer {}\nExpect:\n", token.trim()))?;
+        let (api, gateway) = (members.api_address(0)?, members.gateway_address(0)?);
+        Ok(Self { program, protocol, directory, api, gateway, headers: format!("@{name}") })
+    }
+
+    /// The median seconds of a download of `cid`, and of an upload of new bytes.
+    fn median_seconds(&self, cid: &str) -> Result<[f64; 2]> {
+        let time = |curl: &mut Command| -> Result<f64> {
+            Ok(process::capture(curl.args(["--output", "/dev/null", "--write-out", "%{time_total}"]))?
+                .trim()
+                .parse()?)
+        };
+        let (mut downloads, mut uploads) = (Vec::new(), Vec::new());
+        for _ in 0..TIMED_ROUNDS {
+            downloads.push(time(&mut self.curl(self.gateway, &format!("/ipfs/{cid}")))?);
+            fs::write(self.directory.join("upload"), file_form(&random(TIMED_BYTES)?))?;
+            uploads.push(time(self.curl(self.api, "/api/v0/add").args([
+                "--header",
+                FORM,
+                "--data-binary",
+                "@upload",
+            ]))?);
+        }
+        Ok([downloads, uploads].map(|mut seconds| {
+            seconds.sort_by(f64::total_cmp);
+            seconds[TIMED_ROUNDS / 2]
+        }))
+    }
+
     fn download(&self, number: usize, cid: &str) -> Result<Daemon> {
         let mut curl = self.curl(self.gateway, &format!("/ipfs/{cid}"));
         Daemon::spawn(curl.args(["--interface", &format!("127.0.1.{}", number + 1)]).stdout(Stdio::piped()))
@@ -210,7 +342,7 @@ impl Client<'_> {
             "--max-time",
             "600",
             "--header",
-            "@headers",
+            &self.headers,
         ]);
         curl.args(options.split(' ')).arg(format!("{scheme}://{server}{path}"));
         curl
@@ -273,6 +405,13 @@ const DOWNLOAD_BYTES: usize = 12 << 20;
 const PIECE_BYTES: usize = 64 << 10;
 const PIECE_INTERVAL: Duration = Duration::from_millis(200);
 const UPLOAD_BYTES: usize = 4 << 20;
+
+const SLOW_CLIENTS: usize = 4;
+const SLOW_DOWNLOAD_BYTES: usize = 32 << 20;
+const FILL_TIME: Duration = Duration::from_secs(5);
+const TIMED_BYTES: usize = 8 << 20;
+const TIMED_ROUNDS: usize = 5;
+const SLOWDOWN_MAX: f64 = 3.0;
 
 const HEALTH_INTERVAL: Duration = Duration::from_millis(200);
 const HEALTH_MS_MAX: f64 = 1000.0;
