@@ -17,14 +17,14 @@ use blockraft_node::token::parse;
 use tokio::time::Instant;
 
 use crate::access::authorization::{bearer, may_be_of_owner, may_be_ours};
-use crate::admission::is_local;
 use crate::audit;
 use crate::caller::{Caller, Reach, is_forwarded};
-use crate::crowd::{Client, Crowd};
+use crate::connections::admission::is_local;
+use crate::connections::crowd::{Client, Crowd};
+use crate::connections::source::Source;
 use crate::owner_access::allows_route;
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
-use crate::source::Source;
 use crate::token::Token;
 
 mod authorization;
@@ -210,7 +210,7 @@ mod tests {
     use futures::{FutureExt, stream};
 
     use super::{DRAINS_MAX, refuse};
-    use crate::crowd::Crowd;
+    use crate::connections::crowd::Crowd;
 
     #[tokio::test]
     async fn stalled_uploads_beyond_the_share_of_an_address_are_refused_at_once() {

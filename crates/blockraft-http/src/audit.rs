@@ -5,7 +5,7 @@ use axum::http::{Extensions, Method, StatusCode};
 use blockraft_node::request_record::{Log, RequestRecord};
 
 use crate::caller::Caller;
-use crate::source::Source;
+use crate::connections::source::Source;
 use crate::token::Scope;
 
 /// A record for the request log; absent while that log is off.

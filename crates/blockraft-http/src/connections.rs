@@ -1,5 +1,18 @@
 //! Connections of HTTP clients, with bounds on their number, on headers, and on the patience with slow clients.
 
+pub(crate) mod admission;
+pub(crate) mod buffering;
+pub(crate) mod crowd;
+pub(crate) mod drain;
+mod header_timer;
+pub(crate) mod held;
+mod http2;
+pub(crate) mod patience;
+mod read_buffer;
+pub(crate) mod room;
+pub(crate) mod source;
+pub(crate) mod trusted_proxy;
+
 use std::future::{pending, poll_fn};
 use std::io;
 use std::pin::{Pin, pin};
@@ -27,19 +40,18 @@ use tokio::time::{Instant, Sleep, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use crate::caller::Reach;
-use crate::drain::{Drain, DrainedListener};
-use crate::header_timer::HeaderTimer;
-use crate::held::Held;
-use crate::http2;
-use crate::patience::{
+use crate::connections::drain::{Drain, DrainedListener};
+use crate::connections::header_timer::HeaderTimer;
+use crate::connections::held::Held;
+use crate::connections::patience::{
     HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES, WRITE_PATIENCE,
 };
-use crate::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
-use crate::room::{Allowance, Guest, Kind, Room};
+use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
+use crate::connections::room::{Allowance, Guest, Kind, Room};
+use crate::connections::source::Peer;
+use crate::connections::trusted_proxy::{TrustedProxy, is_trusted};
 use crate::served::HttpConfig;
-use crate::source::Peer;
 use crate::tls::{HTTP_2, Tls};
-use crate::trusted_proxy::{TrustedProxy, is_trusted};
 
 /// The kind of connections to an address.
 #[derive(Clone, Debug)]

@@ -15,8 +15,8 @@ use axum::{Extension, Router};
 use tokio::time::timeout;
 
 use crate::caller::Caller;
+use crate::connections::patience::ARGUMENT_PATIENCE;
 use crate::gateway::headers::disposition;
-use crate::patience::ARGUMENT_PATIENCE;
 use crate::served::Served;
 use crate::token::Scope;
 

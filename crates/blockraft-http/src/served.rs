@@ -17,6 +17,7 @@ use crate::active_denylist::ActiveDenylist;
 use crate::add_defaults::AddDefaults;
 use crate::api_origin::ApiOrigin;
 use crate::bandwidth::Bandwidth;
+use crate::connections::trusted_proxy::TrustedProxy;
 use crate::denylist::Denylist;
 use crate::directory_cache::DirectoryCache;
 use crate::gateway_url::GatewayUrl;
@@ -24,7 +25,6 @@ use crate::hosts::Hosts;
 use crate::pinning::filling::Filling;
 use crate::tls::Tls;
 use crate::traffic::Traffic;
-use crate::trusted_proxy::TrustedProxy;
 
 /// Where the server listens, and how it names itself.
 #[derive(Clone, Debug)]

@@ -14,22 +14,20 @@ use tokio::sync::watch;
 
 use crate::access::{Audience, guarded};
 use crate::active_denylist::ActiveDenylist;
-use crate::admission::{Purpose, Slots};
 use crate::api_origin::admitting;
 use crate::bandwidth::Bandwidth;
-use crate::buffering::Buffers;
 use crate::caller::Reach;
 use crate::connections::Door;
-use crate::drain::Drain;
+use crate::connections::admission::{self, Purpose, Slots};
+use crate::connections::buffering::Buffers;
+use crate::connections::drain::Drain;
 use crate::hosts::Hosts;
 use crate::no_quorum::with_verdict;
 use crate::position::{carried, told};
 use crate::served::{HttpConfig, Served};
 use crate::settings_gate::gated;
 use crate::traffic::Route;
-use crate::{
-    admission, connections, console, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc,
-};
+use crate::{connections, console, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc};
 
 /// A server with bound addresses.
 #[derive(Debug)]

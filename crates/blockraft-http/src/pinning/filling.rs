@@ -9,7 +9,7 @@ use blockraft_node::{Node, Owner, PinError, ReadError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 
-use crate::crowd::{Client, Counted, Crowd};
+use crate::connections::crowd::{Client, Counted, Crowd};
 
 /// The pins that this node works on, at most [`PINS_MAX`], shared among their owners.
 ///

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use axum::http::request::Parts;
 
-use crate::admission::is_local;
 use crate::caller::{Caller, is_forwarded, is_loopback};
+use crate::connections::admission::is_local;
 
 /// A client.
 #[derive(Clone, Copy, Debug)]

@@ -16,9 +16,9 @@ use futures::FutureExt;
 use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
+use crate::connections::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
 use crate::empty_folder::{self, ReadAccess};
 use crate::expiry;
-use crate::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
 use crate::rpc::audit::outcome;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::counterparts::NO_SWARM;

@@ -9,7 +9,7 @@ use futures::{Stream, StreamExt, stream};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
-use crate::patience::UPLOAD_RATE_MIN;
+use crate::connections::patience::UPLOAD_RATE_MIN;
 
 /// The client sends too little.
 #[derive(Debug, Error)]

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::HttpConfig;
 use crate::caller::Reach;
-use crate::patience::HEADER_PATIENCE;
+use crate::connections::patience::HEADER_PATIENCE;
 use crate::tests::client::{exchange, request};
 use crate::tests::secure::upload;
 use crate::tests::site::Site;

@@ -20,8 +20,8 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::caller::Reach;
+use crate::connections::drain::Drain;
 use crate::connections::{Door, serve};
-use crate::drain::Drain;
 use crate::tests::client::{Answer, Ending};
 use crate::tests::secure::{certificate, connect};
 use crate::tests::site::Site;

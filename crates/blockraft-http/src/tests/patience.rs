@@ -16,8 +16,8 @@ use tokio::time::timeout;
 
 use crate::HttpConfig;
 use crate::caller::Reach;
+use crate::connections::drain::Drain;
 use crate::connections::{Door, serve};
-use crate::drain::Drain;
 use crate::tests::client::request;
 use crate::tests::site::Site;
 

@@ -18,8 +18,8 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::caller::Reach;
+use crate::connections::drain::Drain;
 use crate::connections::{Door, serve};
-use crate::drain::Drain;
 use crate::tests::secure::{Secure, certificate, connect, token};
 use crate::{HttpConfig, Scope, Tls};
 

@@ -8,7 +8,7 @@ use blockraft_files::TreeOptions;
 use blockraft_node::{Account, Consistency, Owner, OwnerUpdate, PinExtent};
 
 use super::Adding;
-use crate::patience::UPLOAD_PATIENCE;
+use crate::connections::patience::UPLOAD_PATIENCE;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
 use crate::rpc::output::{Form, LateFailure, stream};

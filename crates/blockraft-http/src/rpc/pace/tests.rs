@@ -5,7 +5,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 use tokio::time::{Instant, interval};
 
-use crate::patience::UPLOAD_PATIENCE;
+use crate::connections::patience::UPLOAD_PATIENCE;
 use crate::rpc::pace::{is_too_slow, paced};
 
 /// A client that sends `bytes` after each `pause`.

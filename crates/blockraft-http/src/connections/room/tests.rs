@@ -3,7 +3,7 @@ use std::net::IpAddr;
 use futures::FutureExt;
 use futures::future::join;
 
-use crate::room::{Allowance, Kind, OWN_IDLE_MIN, Room, Seat};
+use crate::connections::room::{Allowance, Kind, OWN_IDLE_MIN, Room, Seat};
 
 /// The outcome for a connection that replaces no other.
 fn admit(room: &mut Room, client: &str) -> Option<Seat> {

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::crowd::{Usage, client_of};
+use crate::connections::crowd::{Usage, client_of};
 
 /// The connections to one address of the server.
 #[derive(Debug)]

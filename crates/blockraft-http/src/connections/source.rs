@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::http::{Extensions, Request};
 
 use crate::caller::Reach;
-use crate::trusted_proxy::{TrustedProxy, forwarded_address};
+use crate::connections::trusted_proxy::{TrustedProxy, forwarded_address};
 
 /// The other end of a connection.
 #[derive(Clone, Debug)]

@@ -23,10 +23,12 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::drain::Drain;
-use crate::patience::{HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, STREAM_BUFFER_BYTES, WRITE_PATIENCE};
-use crate::room::{Guest, Running};
-use crate::source::Peer;
+use crate::connections::drain::Drain;
+use crate::connections::patience::{
+    HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, STREAM_BUFFER_BYTES, WRITE_PATIENCE,
+};
+use crate::connections::room::{Guest, Running};
+use crate::connections::source::Peer;
 
 /// Serves a client until the client disconnects or sends no request for too long, or the server is drained.
 pub(crate) async fn converse<S>(

@@ -20,9 +20,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::coop::consume_budget;
 
 use crate::caller::is_forwarded;
+use crate::connections::held::Held;
+use crate::connections::patience::{LOCAL_READ_BYTES, REQUEST_BUFFER_BYTES};
 use crate::gateway::streamed::streamed;
-use crate::held::Held;
-use crate::patience::{LOCAL_READ_BYTES, REQUEST_BUFFER_BYTES};
 use crate::position::may_write;
 use crate::rpc::failure::Failure;
 

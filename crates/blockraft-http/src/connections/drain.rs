@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::room::Guest;
+use crate::connections::room::Guest;
 
 /// Drains the connections of a server. Only for `blockraft-server`.
 #[doc(hidden)]

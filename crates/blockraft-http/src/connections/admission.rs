@@ -14,12 +14,12 @@ use blockraft_catalog::imports::IMPORTS_MAX;
 use tokio::sync::Semaphore;
 
 use crate::caller::{Caller, is_loopback};
-use crate::crowd::{Client, Counted, Crowd};
-use crate::held::Held;
-use crate::patience::{Hurried, REQUEST_BUFFER_BYTES};
+use crate::connections::crowd::{Client, Counted, Crowd};
+use crate::connections::held::Held;
+use crate::connections::patience::{Hurried, REQUEST_BUFFER_BYTES};
+use crate::connections::source::Source;
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
-use crate::source::Source;
 
 /// The purpose of a group of routes with its own request slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,7 +141,7 @@ mod tests {
 
     use super::{DRAINS_MAX, affordable, imports_max, uploads_max};
     use crate::HttpConfig;
-    use crate::crowd::Usage;
+    use crate::connections::crowd::Usage;
 
     /// The slots that a client gets while it is alone.
     fn share(capacity: usize) -> usize {
