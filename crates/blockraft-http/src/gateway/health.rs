@@ -33,7 +33,8 @@ async fn dispatch(State((served, checks)): State<(Arc<Served>, Router)>, request
     }
     let (parts, body) = request.into_parts();
     if let Some(origin) = Origin::of(&parts, &served) {
-        let is_of_content = served.hosts().find(origin.authority.host()).map(|host| host != Host::Domain);
+        let (hosts, name) = (served.hosts(), origin.authority.host());
+        let is_of_content = hosts.find(name).map(|host| host != Host::Domain || hosts.site(name).is_some());
         let may_be_linked = served.node.swarm().is_some() && linked_domain(&origin, &parts).is_some();
         if is_of_content.unwrap_or(may_be_linked) {
             let response = next.run(Request::from_parts(parts.clone(), body)).await;

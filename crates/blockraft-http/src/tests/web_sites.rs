@@ -54,9 +54,10 @@ async fn a_domain_for_subdomains_can_have_a_site_and_keeps_the_paths_of_the_gate
     let mut config = config();
     config.hosts.add_domain("www.example.org").unwrap();
     let site = Site::of(1, config).await;
-    let root = site.add_folder(&[("index.html", "home")]).await;
+    let root = site.add_folder(&[("health", "a page"), ("index.html", "home")]).await;
     deploy(&site, None, &root).await;
     assert_eq!(site.get("/", &[HOST]).await.text(), "home");
+    assert_eq!(site.get("/health", &[HOST]).await.text(), "a page");
     assert_eq!(site.get(&format!("/ipfs/{root}/"), &[HOST]).await.status, 301);
 }
 
