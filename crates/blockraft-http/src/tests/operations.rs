@@ -101,7 +101,7 @@ async fn the_api_answers_to_names_of_this_machine_only() {
         assert_eq!(site.ask_api("/health", &[&format!("Host: {host}")]).await.status, 403, "{host}");
     }
     assert_eq!(site.ask_api("/ipfs/bafkqaaa", &[]).await.status, 404, "stored pages have an address of their own");
-    assert_eq!(site.get("/health", &[]).await.status, 404);
+    assert_eq!(site.get("/metrics", &[]).await.status, 404);
 }
 
 #[tokio::test]
