@@ -70,7 +70,8 @@ impl Refusal {
         let list = match denial.list.as_deref() {
             None => "this node's own list",
             Some("") => "http_denylist",
-            Some(key) => key,
+            // A list's appended rules and its own blocks are held under `KEY:PART`, which isn't a setting.
+            Some(key) => key.split_once(':').map_or(key, |(key, _)| key),
         };
         Self::new(status, format!("{text}\ndenied by {list}"))
     }

@@ -85,6 +85,9 @@ async fn a_refusal_names_its_list_and_caches_must_revalidate_it() {
         assert_eq!((got.status, got.header("cache-control")), (410, Some("public, no-cache")));
         assert!(got.text().ends_with("denied by http_denylist.public\n"), "{}", got.text());
     }
+    site.denylist.replace_named("http_denylist.a:appended", Some(format!("/ipfs/{cid}").parse().unwrap()));
+    let got = site.get(&format!("/ipfs/{cid}"), &[]).await;
+    assert!(got.text().ends_with("denied by http_denylist.a\n"), "{}", got.text());
 }
 
 #[test]
