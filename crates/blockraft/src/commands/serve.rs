@@ -276,8 +276,8 @@ Each setting of blockraft.toml has an environment variable that overrides it, su
 `blockraft config show` lists the settings, and `blockraft config check` validates them before a restart.
 
 On SIGINT, SIGTERM or SIGHUP, the node lets running requests finish for up to drain_timeout_seconds (20), transfers \
-leadership and stops. A second SIGINT or SIGTERM stops it at once. A supervisor should not restart a node \
-after these exit codes:
+leadership and stops. With shutdown_delay_seconds, it first keeps serving for that long while /ready fails. A second \
+SIGINT or SIGTERM stops it at once. A supervisor should not restart a node after these exit codes:
   6  the node was removed from its cluster (1 if too few members are up to confirm that)
   7  the data directory was restored from an old copy, or the disk lost synced writes
 
