@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::sync::Arc;
 
-use blockraft_blocks::{Cid, Codec};
+use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_client::{Client, ClientConfig, CollectPurpose, Consistency, GraphError, UnpinExtents, UnpinOptions};
@@ -29,6 +29,18 @@ const PUBLIC: &str = "http_denylist.public";
 /// A list of two chunks, with the rule in the second.
 fn large(rule: &str) -> String {
     format!("{}\n{rule}\n", "#".repeat(1 << 20))
+}
+
+/// Deletes the blocks of the only list, and returns their hashes.
+async fn lose_list_blocks(server: &Server, client: &Client) -> Vec<Multihash> {
+    let blocks = server.node().list(None, 10, blockraft_node::Consistency::Linearizable).await.unwrap().value.entries;
+    let options = UnpinOptions::new(UnpinExtents::Both).named(DENYLIST_PIN);
+    for (multihash, _) in &blocks {
+        client.pin_set().remove(&Cid::v1(Codec::DAG_CBOR, *multihash), &options).await.unwrap();
+    }
+    let names: Vec<_> = blocks.iter().map(|(multihash, _)| *multihash).collect();
+    assert!(client.delete_many(&names).await.iter().all(Result::is_ok));
+    names
 }
 
 #[tokio::test]
@@ -92,13 +104,7 @@ async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
     let client = admin(&server).await;
     set(&client, DENYLIST, &large(&denied)).await.unwrap();
     assert_eq!(status(&server, &denied).await, 410);
-    let blocks = server.node().list(None, 10, blockraft_node::Consistency::Linearizable).await.unwrap().value.entries;
-    let options = UnpinOptions::new(UnpinExtents::Both).named(DENYLIST_PIN);
-    for (multihash, _) in &blocks {
-        client.pin_set().remove(&Cid::v1(Codec::DAG_CBOR, *multihash), &options).await.unwrap();
-    }
-    let names: Vec<_> = blocks.iter().map(|(multihash, _)| *multihash).collect();
-    assert!(client.delete_many(&names).await.iter().all(Result::is_ok));
+    let names = lose_list_blocks(&server, &client).await;
     assert!(matches!(get(&client, DENYLIST).await, Err(ClusterSettingError::Foreign(_))));
     let owners = denylist_blocks(&client).await.unwrap();
     assert!(names.iter().all(|name| owners.get(name).is_some_and(|key| key == DENYLIST)), "{owners:?}");
@@ -121,6 +127,25 @@ async fn a_member_uses_its_copy_of_a_list_whose_blocks_are_lost() {
     assert_eq!(statuses(&server).await, [410, 410, 200]);
     set(&admin(&server).await, DENYLIST, &large(&added)).await.unwrap();
     assert_eq!(statuses(&server).await, [404, 410, 200]);
+    server.shutdown().await.unwrap();
+}
+
+/// A disk that was full for a while can leave the copy behind the member's other settings.
+#[tokio::test]
+async fn appended_rules_apply_beside_an_outdated_copy_of_a_list_whose_blocks_are_lost() {
+    let (folder, [(_, old), (_, added)]) = (tempfile::tempdir().unwrap(), ["old", "added"].map(block));
+    let server = lone(folder.path()).start().await.unwrap();
+    let (client, copy) =
+        (admin(&server).await, init::lone_data_dir(&folder.path().join("data")).join("cluster-denylist"));
+    set(&client, DENYLIST, &large(&old)).await.unwrap();
+    deny(&client, &added).await.unwrap();
+    until(|| fs::read_to_string(&copy).unwrap().contains(&added)).await;
+    lose_list_blocks(&server, &client).await;
+    server.shutdown().await.unwrap();
+
+    fs::write(&copy, large(&old)).unwrap();
+    let server = lone(folder.path()).start().await.unwrap();
+    assert_eq!([status(&server, &old).await, status(&server, &added).await], [410, 410]);
     server.shutdown().await.unwrap();
 }
 
