@@ -52,7 +52,8 @@ fn rules_count_as_people_write_them() {
         let text = text.replace('@', &format!("/ipfs/{ROOT}"));
         for list in [text.parse().unwrap(), Denylist::from_reader(text.as_bytes()).unwrap()] {
             assert_eq!(reason(&list, &format!("{ROOT}{path}")), Some(expected), "{text:?}");
-            assert_eq!(reason(&list, &format!("{ROOT}/other")), None, "{text:?}");
+            // A rule for the root directory covers every path below it.
+            assert_eq!(reason(&list, &format!("{ROOT}/other")), path.is_empty().then_some(expected), "{text:?}");
         }
     }
 }
