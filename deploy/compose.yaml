@@ -6,13 +6,16 @@ x-member: &member
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s
+  # Docker's default log has no size limit, and shares a disk with the volumes.
+  logging: {driver: local, options: {max-size: 20m, max-file: "5"}}
   secrets: [cluster]
   environment: &environment
     BLOCKRAFT_MEMBERS: node-1=node-1:4001,node-2=node-2:4001,node-3=node-3:4001
     BLOCKRAFT_SECRET_FILE: /run/secrets/cluster
     BLOCKRAFT_DATA: /data
     BLOCKRAFT_CLIENT: /data/client
-    # No TLS and no tokens: only this host and the containers of this project can reach the ports.
+    # No TLS and no tokens. The ports are published on 127.0.0.1, but before Docker Engine 28, other hosts on the same
+    # network segment can reach them too. On such an engine, use compose.tls.yaml or remove `ports`.
     # A certificate alone demands no tokens; compose.tls.yaml turns on both.
     BLOCKRAFT_HTTP_INSECURE: "true"
     BLOCKRAFT_HTTP_API: 0.0.0.0:5001

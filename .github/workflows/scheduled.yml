@@ -15,6 +15,36 @@ jobs:
     with:
       full: true
 
+  # `full` tests containers with a debug program. This job builds both stages of the real image, and tests its program.
+  containers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+
+      - run: docker build --file deploy/Containerfile --tag localhost/blockraft .
+
+      - name: Start the unchanged Compose file, and reach its published ports
+        working-directory: deploy
+        run: |
+          mkdir -m 700 secrets
+          docker run --rm --network none localhost/blockraft secret > secrets/cluster
+          chmod 644 secrets/cluster
+          docker compose up --detach --wait
+          curl --fail http://127.0.0.1:5001/ready http://127.0.0.1:5002/ready http://127.0.0.1:5003/ready
+          docker compose cp node-1:/usr/local/bin/blockraft "$RUNNER_TEMP"
+          docker compose down --volumes
+
+      - run: rustup toolchain install
+
+      - run: cargo xtask containers --programs "$RUNNER_TEMP"
+
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 20

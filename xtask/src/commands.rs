@@ -45,6 +45,8 @@ commands! {
     Drill(Trial),
     /// Restart three nodes behind nginx and HAProxy, and check that no request fails
     Restarts(Trial),
+    /// Build the image, run the manual's Compose commands on Docker, and inject faults during writes
+    Containers(Trial),
     Sim(sim::Sim),
     /// Measure speed and memory against baselines
     Bench(Trial),

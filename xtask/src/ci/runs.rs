@@ -83,6 +83,14 @@ pub(crate) fn restarts(workspace: &Workspace) -> Result<()> {
     trial(workspace, "restarts --control")
 }
 
+/// The command fails without an engine, but CI reports a missing tool as skipped.
+pub(crate) fn containers(workspace: &Workspace) -> Result<()> {
+    let has_engine = process::capture(Command::new("docker").arg("version")).is_ok();
+    ensure!(has_engine, Skipped("no Docker engine responds".to_owned()));
+    process::run_quoted(&mut command(workspace, "containers")?, 2 * LIMIT)?;
+    trial(workspace, "containers --control")
+}
+
 pub(crate) fn clients(workspace: &Workspace) -> Result<()> {
     trial(workspace, "clients")
 }

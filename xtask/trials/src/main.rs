@@ -4,6 +4,7 @@
 mod bench;
 mod clients;
 mod cluster;
+mod containers;
 mod drill;
 mod lines;
 mod restarts;
@@ -27,6 +28,7 @@ enum Command {
     Bench(Box<bench::Bench>),
     Drill(drill::Drills),
     Restarts(restarts::Restarts),
+    Containers(containers::Containers),
     Upkeep(bench::upkeep::Upkeep),
     Lines(lines::Lines),
     Transfers(bench::transfers::Transfers),
@@ -44,6 +46,7 @@ fn main() -> ExitCode {
         Command::Bench(bench) => bench.run(workspace),
         Command::Drill(drills) => drills.run(workspace),
         Command::Restarts(restarts) => restarts.run(workspace),
+        Command::Containers(containers) => containers.run(workspace),
         Command::Upkeep(upkeep) => upkeep.run(workspace),
         Command::Lines(lines) => lines.run(workspace),
         Command::Transfers(transfers) => transfers.run(workspace),
