@@ -216,13 +216,14 @@ fn the_manual_leads_from_a_backup_to_three_members() {
     let before = identity(&deployment).cluster;
     let page = include_str!("../../../../docs/setup/containers.md");
     let section = page.split("\n## ").find(|section| section.starts_with("Back up and restore")).unwrap();
-    for line in section.lines().filter_map(|line| line.strip_prefix("docker compose ")) {
+    let section = section.replace("\\\n    ", "");
+    for line in section.lines().filter_map(|line| line.strip_prefix("$ docker compose ")) {
         match line {
             "down --volumes" => (0..3).for_each(|number| deployment.wipe(number)),
             "up --detach" => (0..3).for_each(|number| deployment.start(number)),
             _ => {
                 let command = line.split_once(" node-1 ").unwrap().1.trim_start_matches("blockraft ");
-                let command = command.replace("/data", "volume-0").replace("/backups", "backups");
+                let command = command.replace("/data", "volume-0").replace("/backups", "backups").replace("/key/", "");
                 let redirected = command.strip_suffix(" > secrets/cluster");
                 let run = deployment.exec(0, redirected.unwrap_or(&command));
                 assert_eq!(run.code, 0, "{line}: {}", run.stderr);

@@ -18,8 +18,11 @@ pub(crate) fn interrupt(project: &mut Project) -> Result<()> {
                 ("pause".to_owned(), "unpause".to_owned()),
                 (format!("network disconnect {network}"), format!("network connect --alias {member} {network}")),
             ] {
-                println!("docker {fault} {container}");
+                println!("{member}: {}", fault.trim_end_matches(network).trim_end());
                 project.run(&format!("docker {fault} {container}"))?;
+                writer.wait_for_progress()?;
+                // The fault lasts until `status` has seen it: exit code 8 means degraded.
+                project.run("code=0; docker exec $RUN-writer blockraft status --check || code=$?; [ $code = 8 ]")?;
                 writer.wait_for_progress()?;
                 project.run(&format!("docker {repair} {container}"))?;
                 project.wait_until_healthy()?;
