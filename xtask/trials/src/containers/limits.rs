@@ -10,13 +10,7 @@ use crate::containers::engine;
 use crate::containers::project::Project;
 use crate::containers::{procedures, writes};
 
-/// Limits `node-2` to 1 GiB without swap, for the whole run.
-pub(crate) fn limit_memory(project: &Project) -> Result<()> {
-    let command = "    command: [serve, --name, node-2]\n";
-    project.edit(command, &format!("{command}    mem_limit: 1g\n    memswap_limit: 1g\n"))
-}
-
-/// Sends `node-2` more concurrent uploads and downloads than its memory could buffer.
+/// Sends `node-2`, which is limited to 1 GiB, more concurrent transfers than its memory could buffer.
 pub(crate) fn transfer(project: &mut Project) -> Result<()> {
     let metrics = project.run("docker compose exec node-2 curl --fail --silent http://127.0.0.1:5001/metrics")?;
     let budget = metrics.lines().find_map(|line| line.strip_prefix("blockraft_transfer_memory_limit_bytes "));

@@ -9,7 +9,7 @@ use xtask::workspace::Workspace;
 
 use crate::containers::engine::{self, Engine};
 use crate::containers::exits::Exits;
-use crate::containers::{image, isolation, limits, page};
+use crate::containers::{image, isolation, page};
 
 pub(crate) const MEMBERS: [&str; 3] = ["node-1", "node-2", "node-3"];
 
@@ -24,7 +24,7 @@ pub(crate) struct Project<'a> {
 }
 
 impl<'a> Project<'a> {
-    /// Copies the files, and verifies their isolation on containers that never start.
+    /// Copies the files, limits the memory of `node-2`, and verifies the isolation on containers that never start.
     pub(crate) fn prepare(workspace: &Workspace, engine: &'a Engine) -> Result<Self> {
         let (source, directory) = (workspace.root().join("deploy"), engine.directory.join("deploy"));
         fs::create_dir(&directory)?;
@@ -35,7 +35,8 @@ impl<'a> Project<'a> {
         let project = Self { engine, exits: Exits::watch(engine)?, acknowledged: Vec::new(), directory, page };
         project.edit("\nname: blockraft\n", &format!("\nname: {}\n", engine.name))?;
         project.edit("localhost/blockraft", &engine.name)?;
-        limits::limit_memory(&project)?;
+        let command = "    command: [serve, --name, node-2]\n";
+        project.edit(command, &format!("{command}    mem_limit: 1g\n    memswap_limit: 1g\n"))?;
         project.select(image::OLD)?;
 
         project.run("mkdir -p secrets/tls && touch secrets/cluster")?;
