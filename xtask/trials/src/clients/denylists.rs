@@ -94,7 +94,7 @@ fn compare(cases: &BTreeMap<u64, DenylistCase>, kubo: SocketAddr, node: SocketAd
             match verdict {
                 Ok(kind) => *counts.entry(kind).or_default() += 1,
                 Err(failure) => {
-                    failures.push(format!("seed {seed}: {failure} {} under {:?}", request.to_kubo, case.rules))
+                    failures.push(format!("seed {seed}: {failure} {} under {:?}", request.to_kubo, case.rules));
                 }
             }
         }
