@@ -24,6 +24,8 @@ pub use blockraft_types::{
     Role, Term,
 };
 pub use blockraft_wire::EncodeError;
+#[doc(hidden)]
+pub use blockraft_wire::client::SettingStatus;
 pub use blockraft_wire::client::graph::{Note, Vertex};
 pub use blockraft_wire::client::{
     Connection, DumpAnswer, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
