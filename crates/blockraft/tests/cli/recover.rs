@@ -277,7 +277,10 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
         let outcomes: Vec<_> = trio.done(&lift).iter().map(|line| line["outcome"].clone()).collect();
         assert_eq!(outcomes, [json!(outcome), json!(outcome)]);
     }
-    (2..=3).for_each(|node| trio.serve(node));
+    for node in [2, 3] {
+        trio.serve(node);
+        trio.line_with(node, " serving node=");
+    }
     let put = trio.run_with(&["put", "--node", "2", "--timeout", "60"], b"after the undo");
     assert_eq!(put.code, 0, "{}", put.stderr);
 }
