@@ -192,14 +192,14 @@ impl Follower {
             return;
         };
         let (mut kept, is_latest) = (Kept::clone(&self.known.kept), pending.load.placeholder == load.placeholder);
-        let has_version = loaded.is_ok() || kept.values.get(key) == Some(&load.placeholder);
         pending.holds_requests &= !is_latest;
         pending.problem = loaded.as_ref().err().cloned();
         if is_latest {
             // An attempt may parse most of the list before it fails.
             pending.due = Instant::now() + took.saturating_mul(4).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         }
-        if has_version && is_latest {
+        // The member's copy may be outdated, so the appended rules stay in force beside it.
+        if loaded.is_ok() && is_latest {
             self.pending.remove(key);
             kept.values.remove(&interim_key(key));
         } else {
