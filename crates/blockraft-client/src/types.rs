@@ -9,6 +9,8 @@ pub use blockraft_blocks::hash::UnsupportedHash;
 pub use blockraft_blocks::multihash::ParseMultihashError;
 pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
 pub use blockraft_files::{AccessError, BlockAccess, Keeper};
+#[doc(hidden)]
+pub use blockraft_health::{Names, Verdict};
 pub use blockraft_transport::PeerAddress;
 pub use blockraft_transport::address::ParseAddressError;
 pub use blockraft_transport_quic::pki::authority::Validity;
