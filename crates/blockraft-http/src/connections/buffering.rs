@@ -21,7 +21,7 @@ use tokio::task::coop::consume_budget;
 
 use crate::caller::is_forwarded;
 use crate::connections::held::Held;
-use crate::connections::patience::{LOCAL_READ_BYTES, REQUEST_BUFFER_BYTES};
+use crate::connections::patience::REQUEST_BUFFER_BYTES;
 use crate::gateway::streamed::streamed;
 use crate::position::may_write;
 use crate::rpc::failure::Failure;
@@ -67,10 +67,8 @@ impl Buffers {
             let effect = if may_write(&request) { Effect::Writes } else { Effect::Reads };
             let is_upload = effect == Effect::Writes && !request.body().is_end_stream();
             let waits = request.version() <= Version::HTTP_10 || (is_upload && is_proxied(request.headers()));
-            let buffer_bytes =
-                if request.version() == Version::HTTP_2 { REQUEST_BUFFER_BYTES } else { LOCAL_READ_BYTES };
             let mut charge =
-                buffers.budget.charge_buffer(if request.body().is_end_stream() { 0 } else { buffer_bytes });
+                buffers.budget.charge_buffer(if request.body().is_end_stream() { 0 } else { REQUEST_BUFFER_BYTES });
             let buffers = waits.then(|| buffers.clone());
             async move {
                 let response = next.run(request).await;
@@ -78,7 +76,7 @@ impl Buffers {
                     Some(buffers) => buffers.measure(response, effect).await,
                     None => response,
                 };
-                charge.resize(buffer_bytes);
+                charge.resize(REQUEST_BUFFER_BYTES);
                 response.map(|body| Body::new(Held { body, _until_end: charge }))
             }
         }))
