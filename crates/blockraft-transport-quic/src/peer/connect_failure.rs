@@ -11,9 +11,11 @@ use crate::trust::{HandshakeFailure, Trust};
 pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -> Option<ConnectFailure> {
     use ConnectFailure::{NotAdmitted, Other};
     use DialError::{RefusedByPeer, RefusedByUs};
+    let another_node = || Some(Other(format!("another node responds at {address}")));
     let cause = match error {
         DialError::Lookup(_) | DialError::NoHost => "its name doesn't resolve",
         DialError::NotAdmitted => return Some(NotAdmitted),
+        DialError::AddressReused => return another_node(),
         DialError::Connect(_) => return Some(Other(format!("this node's socket can't send to {address}"))),
         DialError::TimedOut | DialError::Connection(ConnectionError::TimedOut) => {
             return Some(Other(format!("no response over UDP at {address}")));
@@ -31,9 +33,7 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
             (Refusal::Settled | Refusal::Replaced, _) => return None,
             (Refusal::Closing, _) => "it is stopping",
             (Refusal::NoCommonVersion, _) => "its release has no protocol version in common with this node's",
-            (Refusal::UnexpectedNode | Refusal::Ourselves, _) => {
-                return Some(Other(format!("another node responds at {address}")));
-            }
+            (Refusal::UnexpectedNode | Refusal::Ourselves, _) => return another_node(),
             (Refusal::LostKey, true) => "it reports this node's key as revoked",
             (Refusal::LostKey, false) => "its key was revoked",
             (Refusal::OtherIncarnation, false) => "it runs on another data directory than the member's",

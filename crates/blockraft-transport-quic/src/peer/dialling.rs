@@ -130,9 +130,12 @@ impl Dialling<'_> {
                     Ok(Subject::Node { node: found, .. }) if found == node => return Ok(connection),
                     // A member listens under the id 0 until it has an identity, and reports a long wait itself.
                     Ok(Subject::Node { node: NodeId(0), .. }) => {
-                        Refusal::Closing.close(&connection);
-                        self.refusals.note(Refusal::Closing, remote, &node);
+                        self.give_up(&connection, node);
                         return Err(DialError::NotAdmitted);
+                    }
+                    Ok(Subject::Node { node: found, .. }) if self.is_successor(found, node) => {
+                        self.give_up(&connection, node);
+                        return Err(DialError::AddressReused);
                     }
                     // Another node may have the address by now. Our Hello would replace the live connection to that node.
                     Ok(Subject::Node { .. }) => Refusal::UnexpectedNode,
@@ -144,6 +147,19 @@ impl Dialling<'_> {
         };
         let DialConfigs { control, bulk } = self.configs.lock().clone();
         tokio::try_join!(lane(control), lane(bulk))
+    }
+
+    /// Whether `found` is a later member with the address of `dialled`. The members dial a replaced node for a while
+    /// after its removal, and its successor does until it has caught up.
+    fn is_successor(&self, found: NodeId, dialled: NodeId) -> bool {
+        let address = |node| self.connections.address(node);
+        dialled < found && (found == self.ourselves.peer.node || address(found) == address(dialled))
+    }
+
+    /// Closes a dial to `node` without a warning at either end.
+    fn give_up(&self, connection: &quinn::Connection, node: NodeId) {
+        Refusal::Closing.close(connection);
+        self.refusals.note(Refusal::Closing, connection.remote_address(), &node);
     }
 
     async fn greet(
@@ -188,8 +204,10 @@ const fn progress(error: &DialError) -> u8 {
     match error {
         DialError::Lookup(_) | DialError::NoHost | DialError::Connect(_) => 0,
         DialError::TimedOut => 1,
-        DialError::Connection(_) | DialError::NotAdmitted | DialError::RefusedByPeer(_) | DialError::RefusedByUs(_) => {
-            2
-        }
+        DialError::Connection(_)
+        | DialError::NotAdmitted
+        | DialError::AddressReused
+        | DialError::RefusedByPeer(_)
+        | DialError::RefusedByUs(_) => 2,
     }
 }

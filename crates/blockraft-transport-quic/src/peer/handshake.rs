@@ -54,6 +54,8 @@ pub(crate) enum DialError {
     RefusedByUs(Refusal),
     #[error("the process at the address has no identity yet")]
     NotAdmitted,
+    #[error("a later member has the address")]
+    AddressReused,
     #[error("no answer in time")]
     TimedOut,
 }

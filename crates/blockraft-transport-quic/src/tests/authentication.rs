@@ -18,7 +18,7 @@ use crate::pki::authority::{Authority, Validity};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::{IdentityPolicy, IdentityRefusal};
 use crate::refusal::Refusal;
-use crate::tests::harness::{CLUSTER, Cluster, Node, loopback, peer, soon, start, subject};
+use crate::tests::harness::{CLUSTER, Cluster, Node, failure, loopback, peer, soon, start, subject};
 use crate::tls;
 use crate::transport::{BindError, QuicTransport};
 
@@ -114,16 +114,21 @@ async fn the_dialler_refuses_another_node_than_the_expected_one() {
 }
 
 #[tokio::test]
-async fn dialling_the_former_holder_of_an_address_leaves_the_connection_to_its_successor() {
+async fn dialling_a_replaced_member_is_no_fault_and_keeps_the_connection_to_its_successor() {
     let cluster = Cluster::new();
     let (node, successor) = (cluster.start(peer(1, 1)), cluster.start(peer(4, 1)));
     node.dial(&successor, 4);
     node.expect(Incoming::Connected(peer(4, 1))).await;
     successor.expect(Incoming::Connected(peer(1, 1))).await;
-    node.dial(&successor, 3);
-    node.refuses(Refusal::UnexpectedNode).await;
+    for dialler in [&node, &successor] {
+        dialler.dial(&successor, 3);
+        assert_eq!(failure(dialler, 3).await, format!("another node responds at {}", successor.address()));
+    }
     node.transport.send(NodeId(4), "x".into()).expect("still connected");
     successor.expect(Incoming::Message { from: peer(1, 1), frame: "x".into() }).await;
+    for refusals in [node.transport.refusals(), successor.transport.refusals()] {
+        assert!(!refusals.keys().any(|refusal| refusal.is_fault()), "{refusals:?}");
+    }
 }
 
 #[tokio::test]
