@@ -346,9 +346,9 @@ Examples:
 The verdict comes first, on standard error, with the number of voter failures that the cluster
 tolerates, and the next step:
   healthy    every member responds, follows the same leader and is up to date
-  degraded   there is a quorum, but a member is unreachable, is far behind, lacks blocks, or has a disk
-             or clock problem; or a removed member still runs, the catalogs are inconsistent, or the
-             bucket needs attention
+  degraded   there is a quorum, but a member is unreachable, is far behind, lacks blocks, or has a
+             disk or clock problem; or a removed member still runs, the catalogs are inconsistent,
+             or the bucket needs attention
   no quorum  no member that this client reaches knows a leader with a majority of the voters
 Warnings about settings and expiring certificates do not change the verdict.
 
