@@ -34,7 +34,7 @@ pub(crate) struct Containers {
     /// Don't try to pull the base image: make one from Debian's packages, which needs root once
     #[arg(long)]
     no_pull: bool,
-    /// Negative control: delete an acknowledged block and kill a member, and succeed only if both are detected
+    /// Negative control: succeed only if a damaged copy, a missing pin, a deleted block and a kill are detected
     #[arg(long)]
     control: bool,
     /// Put the `blockraft` of this directory into the image, instead of building it
@@ -89,16 +89,31 @@ fn run_stages(project: &mut Project) -> Result<()> {
 fn control(project: &mut Project) -> Result<()> {
     procedures::first_start(project)?;
     writes::read_back(project)?;
-    let cid = project.acknowledged.first().context("no block was acknowledged")?;
+    project.run(DAMAGE)?;
+    expect_failure(writes::read_back(project), "a member needed repairs")?;
+    let cid = project.acknowledged.first().context("no block was acknowledged")?.clone();
+    project.pinned.push(cid.clone());
+    expect_failure(writes::read_back(project), &format!("the pin of {cid} is lost"))?;
+    project.pinned.clear();
     project.run(&format!("docker compose exec node-1 blockraft rm {cid}"))?;
-    let lost = writes::read_back(project).err().context("the deleted block was not detected")?;
-    ensure!(format!("{lost:#}").contains(cid), "the check failed for another reason: {lost:#}");
+    expect_failure(writes::read_back(project), &cid)?;
     project.run("docker compose kill node-2")?;
-    let killed = project.stop().err().context("the killed member was not detected")?;
-    ensure!(format!("{killed:#}").contains("node-2 die 137"), "the check failed for another reason: {killed:#}");
+    expect_failure(project.stop(), "node-2 die 137")?;
     println!("the control failed, as it must");
     Ok(())
 }
+
+fn expect_failure(outcome: Result<()>, expected: &str) -> Result<()> {
+    let error = outcome.err().with_context(|| format!("the check passed, and should have reported {expected:?}"))?;
+    ensure!(format!("{error:#}").contains(expected), "the check failed for another reason: {error:#}");
+    Ok(())
+}
+
+/// Overwrites 4 KiB of the blocks of `node-2`.
+const DAMAGE: &str = r#"docker compose exec node-2 sh -ec '
+    segment=$(find /data -name "*.segment" -size +64k | head -1)
+    dd if=/dev/zero of="$segment" bs=4k seek=4 count=1 conv=notrunc
+'"#;
 
 type Stage = fn(&mut Project) -> Result<()>;
 

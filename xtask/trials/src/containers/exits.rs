@@ -14,7 +14,7 @@ use crate::containers::engine::Engine;
 pub(crate) struct Exits {
     _events: Daemon,
     log: PathBuf,
-    /// The members that the test killed on purpose, in order.
+    /// The members that the test killed on purpose, once for each kill.
     pub(crate) killed: Vec<&'static str>,
 }
 
@@ -28,8 +28,10 @@ impl Exits {
     pub(crate) fn check(&self) -> Result<()> {
         let events = fs::read_to_string(&self.log)?;
         let is_normal = |line: &str| line.ends_with(" die 0") || line.ends_with(" start");
-        let found: Vec<&str> = events.lines().map(str::trim).filter(|line| !is_normal(line)).collect();
-        let expected: Vec<String> = self.killed.iter().map(|member| format!("{member} die 137")).collect();
+        let mut found: Vec<&str> = events.lines().map(str::trim).filter(|line| !is_normal(line)).collect();
+        let mut expected: Vec<String> = self.killed.iter().map(|member| format!("{member} die 137")).collect();
+        found.sort_unstable();
+        expected.sort_unstable();
         ensure!(found == expected, "the engine reports {found:?}, and the test caused {expected:?}");
         Ok(())
     }

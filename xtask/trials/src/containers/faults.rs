@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use crate::containers::project::{MEMBERS, Project};
 use crate::containers::{isolation, writes};
 
-/// Kills, pauses and disconnects each member in turn.
+/// Kills, pauses and disconnects each member in turn. Then kills all at once, because they share a host.
 pub(crate) fn interrupt(project: &mut Project) -> Result<()> {
     writes::during(project, |project, writer| {
         for member in MEMBERS {
@@ -28,7 +28,10 @@ pub(crate) fn interrupt(project: &mut Project) -> Result<()> {
                 project.wait_until_healthy()?;
             }
         }
-        Ok(())
+        println!("all members: kill");
+        project.exits.killed.extend(MEMBERS);
+        let containers = MEMBERS.map(|member| format!("$RUN-{member}-1")).join(" ");
+        project.run(&format!("docker kill {containers} && docker start {containers}")).map(drop)
     })
     .map(drop)
 }

@@ -19,6 +19,7 @@ pub(crate) fn transfer(project: &mut Project) -> Result<()> {
         let mut client = project.shell(r#"docker compose run --rm -T --entrypoint sh node-1 -ec "$SCRIPT""#);
         let (cids, _) = engine::finish(client.env("SCRIPT", TRANSFER), "the transfers")?;
         project.acknowledged.extend(cids.lines().map(str::to_owned));
+        project.pinned.extend(cids.lines().filter(|cid| cid.starts_with("bafy")).map(str::to_owned));
         let peak = project.run("docker compose exec node-2 grep VmHWM /proc/1/status")?;
         println!("node-2 peaked at {}", peak.trim_start_matches("VmHWM:").trim());
         Ok(())

@@ -19,6 +19,8 @@ pub(crate) struct Project<'a> {
     pub(crate) exits: Exits,
     /// The CIDs of all blocks that the cluster has acknowledged.
     pub(crate) acknowledged: Vec<String>,
+    /// The roots of all pins that the cluster has acknowledged.
+    pub(crate) pinned: Vec<String>,
     directory: PathBuf,
     page: String,
 }
@@ -32,7 +34,8 @@ impl<'a> Project<'a> {
         let compose = isolation::apply(&fs::read_to_string(source.join("compose.yaml"))?)?;
         fs::write(directory.join("compose.yaml"), compose)?;
         let page = fs::read_to_string(workspace.root().join(page::PATH))?;
-        let project = Self { engine, exits: Exits::watch(engine)?, acknowledged: Vec::new(), directory, page };
+        let exits = Exits::watch(engine)?;
+        let project = Self { engine, exits, acknowledged: Vec::new(), pinned: Vec::new(), directory, page };
         project.edit("\nname: blockraft\n", &format!("\nname: {}\n", engine.name))?;
         project.edit("localhost/blockraft", &engine.name)?;
         let command = "    command: [serve, --name, node-2]\n";

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 use xtask::live::daemon::Daemon;
 use xtask::live::wait;
@@ -59,9 +59,18 @@ pub(crate) fn all_succeed(
     Ok(())
 }
 
-/// Reads every acknowledged block through each member. `get` verifies the bytes, and a healthy member lacks no block.
+/// Reads every acknowledged block through each member, and looks for every pin. `get` verifies the bytes. It would also
+/// repair a member's copy unnoticed, so a scrub checks the disks first.
 pub(crate) fn read_back(project: &Project) -> Result<()> {
     project.wait_until_healthy()?;
+    let scrub = project.run("docker compose exec node-1 blockraft scrub --json")?;
+    let reports = scrub.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let intact = reports.filter(|report| report["repaired"] == 0).count();
+    ensure!(intact == MEMBERS.len(), "a member needed repairs:\n{scrub}");
+    let pins = project.run("docker compose exec node-1 blockraft pin ls --quiet")?;
+    if let Some(root) = project.pinned.iter().find(|root| !pins.contains(*root)) {
+        bail!("the pin of {root} is lost");
+    }
     fs::write(project.engine.directory.join("cids"), project.acknowledged.join("\n"))?;
     for member in MEMBERS {
         let get = format!("xargs blockraft get --node {member} --consistency linearizable");
