@@ -8,8 +8,9 @@ use std::time::Duration;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::KeyFingerprint;
 use blockraft_transport_quic::pki::authority::Validity;
-use futures::FutureExt;
-use futures::future::{BoxFuture, Shared, select_ok};
+use futures::future::{BoxFuture, Shared};
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -319,9 +320,10 @@ impl Slot {
         let (dialer, places, trip_micros) =
             (Arc::clone(&self.dialer), Arc::clone(&self.places), Arc::clone(&self.trip_micros));
         let (candidates, dial_failure) = (self.candidates(), Arc::clone(&self.dial_failure));
+        let configured = self.member.clone();
         let dialing = async move {
             let begun = Instant::now();
-            let dialled = dial_one_of(&*dialer, candidates).await;
+            let dialled = dial_one_of(&*dialer, candidates, &configured).await;
             *dial_failure.lock() = dialled.as_ref().err().map(|trouble| (Instant::now(), trouble.clone()));
             let (link, place) = dialled?;
             places.lock().reached = place;
@@ -348,18 +350,29 @@ impl Slot {
     }
 }
 
-/// Dials all addresses, each a little after the one before, and keeps the first connection.
-async fn dial_one_of(dialer: &dyn Dialer, places: Vec<Member>) -> Result<(Arc<dyn Link>, Member), Trouble> {
-    let dials = (0..).zip(places).map(|(turn, place)| {
-        async move {
-            if 0 < turn {
-                sleep(HEAD_START * turn).await;
-            }
-            dialer.dial(&place).await.map(|link| (link, place))
+/// Dials all addresses, each a little after the one before, and keeps the first connection or else the last failure.
+async fn dial_one_of(
+    dialer: &dyn Dialer,
+    places: Vec<Member>,
+    configured: &Member,
+) -> Result<(Arc<dyn Link>, Member), Trouble> {
+    let dial = |(turn, place)| async move {
+        if 0 < turn {
+            sleep(HEAD_START * turn).await;
         }
-        .boxed()
-    });
-    select_ok(dials).await.map(|(reached, _given_up)| reached)
+        (dialer.dial(&place).await, place)
+    };
+    let mut dials: FuturesUnordered<_> = (0..).zip(places).map(dial).collect();
+    let mut failure = Trouble::Connecting;
+    while let Some((outcome, place)) = dials.next().await {
+        match outcome {
+            Ok(link) => return Ok((link, place)),
+            // A stopped container's IP address goes to the next container, whose state says nothing about this member.
+            Err(Trouble::OtherNode { .. }) if place != *configured => {}
+            Err(trouble) => failure = trouble,
+        }
+    }
+    Err(failure)
 }
 
 fn micros(time: Duration) -> u64 {

@@ -102,3 +102,40 @@ async fn a_slow_name_does_not_make_a_connected_member_look_dead() {
         assert_eq!(timeout(LIMIT, slot.until_dead(&*link, wait, wait)).await.is_ok(), looks_dead);
     }
 }
+
+/// Only a member on an empty volume runs, at these addresses.
+#[derive(Debug)]
+struct EmptyVolumeAt(Vec<&'static str>);
+
+#[async_trait]
+impl Dialer for EmptyVolumeAt {
+    async fn dial(&self, member: &Member) -> Result<Arc<dyn Link>, Trouble> {
+        Err(if self.0.contains(&member.address.as_str()) {
+            Trouble::OtherNode { found: NodeId(0) }
+        } else {
+            Trouble::NobodyListens
+        })
+    }
+
+    async fn knock(&self, _: &Member, _: Duration) -> Pulse {
+        Pulse::Gone
+    }
+
+    async fn until_gone(&self, _: &Member) {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_empty_volume_at_the_former_ip_address_of_a_stopped_member_is_not_taken_for_that_member() {
+    let (name, former_ip) = ("db.test:4001", "192.0.2.1:4001");
+    let slot = |empty| Slot::new(Member { node: NodeId(1), address: name.parse().unwrap() }, Arc::new(empty));
+
+    let stopped = slot(EmptyVolumeAt(vec![former_ip]));
+    stopped.learn(former_ip.parse().unwrap());
+    let trouble = stopped.link(LIMIT).await.unwrap_err();
+    assert!(matches!(trouble, Trouble::NobodyListens), "{trouble}");
+
+    let wiped = slot(EmptyVolumeAt(vec![name, former_ip]));
+    wiped.learn(former_ip.parse().unwrap());
+    let trouble = wiped.link(LIMIT).await.unwrap_err();
+    assert!(matches!(trouble, Trouble::OtherNode { found: NodeId(0) }), "{trouble}");
+}
