@@ -56,12 +56,13 @@ fn of_file(package: &str, file: &Path, text: &str, seeds: Seeds) -> Result<Vec<T
                 functions.push(TestFunction { package, file, name, is_sized: has_sized_config });
             }
         }
-        if !grows(item.code, seeds) || WITHOUT_SIZES.contains(&package) {
+        // A run with few seeds must also refuse what would stop a run with all.
+        if !grows(item.code, Seeds::All) || WITHOUT_SIZES.contains(&package) {
             continue;
         }
         match functions.last_mut() {
-            _ if item.code.starts_with("#![proptest_config") => has_sized_config = true,
-            Some(test) if is_in_test => test.is_sized = true,
+            _ if item.code.starts_with("#![proptest_config") => has_sized_config |= grows(item.code, seeds),
+            Some(test) if is_in_test => test.is_sized |= grows(item.code, seeds),
             _ => bail!(
                 "{}: `{}` is outside of a test function, so CI can't tell which test to repeat at full size\n  Fix: \
                  choose the size in the test, and pass it to the helper.",
@@ -128,5 +129,6 @@ mod tests {
     fn a_size_in_a_helper_is_refused() {
         let error = found(&["#[test]", "fn test() {}", "fn seeds() -> u64 {", "sized(1, 2)", "}"]).unwrap_err();
         assert!(error.contains("`sized(1, 2)` is outside of a test function"), "{error}");
+        of_file("a", "a.rs".as_ref(), "fn seeds() -> u64 {\nrounds(1, 2)\n}", Seeds::Few).unwrap_err();
     }
 }

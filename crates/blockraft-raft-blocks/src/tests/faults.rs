@@ -23,7 +23,7 @@ use crate::tests::store::{Cids, Store, delete, put};
 
 #[test]
 pub(super) fn no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete() {
-    for seed in seeds() {
+    for seed in seeds(rounds(8, 50)) {
         println!("seed {seed}");
         run(seed);
     }
@@ -38,8 +38,8 @@ fn the_simulation_of_the_testkit_finds_no_difference_between_members() {
     assert!(0 < simulation.seeds(0..rounds(1, 5)).check().unwrap().acknowledged_commands);
 }
 
-fn seeds() -> Range<u64> {
-    let Ok(text) = env::var("BLOCKRAFT_SEEDS") else { return 0..rounds(8, 50) };
+fn seeds(default_count: u64) -> Range<u64> {
+    let Ok(text) = env::var("BLOCKRAFT_SEEDS") else { return 0..default_count };
     let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
     range.expect("BLOCKRAFT_SEEDS must be a range, such as 0..2000")
 }
