@@ -36,8 +36,9 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let target = seeded::build_with(&mut build, workspace)?;
     process::run(&mut build, LIMIT)?;
     let mut worlds = Command::new(target.join("debug/blockraft-sim"));
-    worlds.args(["--seeded-bugs", "--seconds", "60"]).env(RECORD, records.path()).env("CARGO_PKG_NAME", "worlds");
-    process::run(&mut worlds, Duration::from_secs(15 * 60))?;
+    // A search ends at its first finding, and the rarest bug needs over a thousand seeds.
+    worlds.args(["--seeded-bugs", "--seconds", "600"]).env(RECORD, records.path()).env("CARGO_PKG_NAME", "worlds");
+    process::run(&mut worlds, LIMIT)?;
 
     let known = sources::known(workspace)?;
     all_were_made(&known, records.path())?;
