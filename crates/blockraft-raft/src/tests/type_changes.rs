@@ -260,3 +260,17 @@ async fn a_program_may_try_an_item_that_an_older_snapshot_lacks() {
     let node = single(Extended(Program::default()), &storage).start().await.unwrap();
     assert_eq!(node.read(|app| app.0.0).await.unwrap(), 1);
 }
+
+#[cfg(seeded_bugs)]
+#[test]
+fn each_injected_bug_of_the_type_check_is_caught() {
+    let bugs: [(&str, fn()); 3] = [
+        ("StoredTypesUnchecked", an_inserted_variant_is_refused_and_the_old_program_still_starts),
+        ("RemovedVariantForgotten", a_rollback_starts_but_frees_no_position),
+        ("ReceivedItemsUnchecked", a_new_member_refuses_other_commands_and_other_items),
+    ];
+    for (bug, test) in bugs {
+        crate::planted::choose(Some(bug));
+        assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {bug}");
+    }
+}
