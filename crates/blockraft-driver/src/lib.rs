@@ -197,6 +197,7 @@ mod raft_stats;
 mod ranges;
 mod retention;
 mod stuck;
+mod timed_log;
 mod writes;
 
 pub use blockraft_core::ready::{ChangeAnswer, ChangeOutcome, InForce, Standing};
@@ -225,6 +226,8 @@ pub use restore::{ReconcileError, Reconciled, Remains, RestoreFailure, reconcile
 pub use state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 pub use status::{DriverStatus, RoleStatus};
 pub use stop::{StopReason, Stopped};
+#[doc(hidden)]
+pub use timed_log::{TimedLog, WriteTimer};
 
 #[cfg(test)]
 mod tests;

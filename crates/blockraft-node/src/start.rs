@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU64;
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter};
-use blockraft_driver::{DriverConfig, DriverParts};
+use blockraft_driver::{DriverConfig, DriverParts, TimedLog};
 use blockraft_exchange::{Input, Status};
 use blockraft_log::LogStore;
 use blockraft_member::applied_feed::AppliedFeed;
@@ -80,7 +80,6 @@ use crate::work_tracker::WorkToken;
 use crate::write::distance::Distance;
 use crate::write::put_timer::{PutTimer, trace_times};
 use crate::write::register::OwnSession;
-use crate::write::timed_log::TimedLog;
 use crate::write::verifier::Verifier;
 use crate::write::writer::{Writer, batch_commands};
 
@@ -285,7 +284,7 @@ impl Wiring {
             status: assembly.exchange_status,
             named: assembly.named,
         };
-        let log = Box::new(TimedLog { log, timer: Arc::clone(&self.put_timer) });
+        let log = Box::new(TimedLog::new(log, Arc::clone(&self.put_timer)));
         let parts = DriverParts {
             node: self.identity.node,
             group: self.group,

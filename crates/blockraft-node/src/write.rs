@@ -7,6 +7,5 @@ pub(crate) mod put_timer;
 pub(crate) mod register;
 pub(crate) mod rounds;
 pub mod session;
-pub(crate) mod timed_log;
 pub mod verifier;
 pub(crate) mod writer;

@@ -115,7 +115,6 @@ mod storage;
 mod tasks;
 #[cfg(test)]
 mod tests;
-mod timed_log;
 mod transfer;
 mod upgrade;
 mod versions;

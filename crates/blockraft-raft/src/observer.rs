@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::panic::catch_unwind;
 use std::sync::OnceLock;
 
-use blockraft_driver::RaftStats;
+use blockraft_driver::{RaftStats, WriteTimer};
 use blockraft_types::{LogIndex, Role};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -148,6 +148,13 @@ impl Observer {
         if let Some(function) = self.function.get() {
             let _shown_by_the_panic_hook = catch_unwind(AssertUnwindSafe(|| function(measurement)));
         }
+    }
+}
+
+impl WriteTimer for Observer {
+    fn time_write<R>(&self, write: impl FnOnce() -> R) -> R {
+        let _timer = self.time(Measurement::LogSync);
+        write()
     }
 }
 

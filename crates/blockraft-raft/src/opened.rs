@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use blockraft_driver::high_water::HighWaterMarks;
-use blockraft_driver::{LogThread, reconcile};
+use blockraft_driver::{LogThread, TimedLog, reconcile};
 use blockraft_log::{LogState, LogStore};
 use blockraft_peers::fence_file;
 use blockraft_peers::known_members::membership_at_start;
@@ -23,7 +23,6 @@ use crate::state::Replica;
 use crate::storage::checked_file::unreadable;
 use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, SNAPSHOT, WITNESS, if_found};
 use crate::storage::identity::{GROUP, Identity};
-use crate::timed_log::TimedLog;
 use crate::{backup, recovery, versions};
 
 /// How a member may come to have a group of its own.
@@ -183,7 +182,7 @@ impl<A: App> Opened<A> {
         let Self { app, applied, log, files, .. } = self;
         let applied = applied.unwrap_or_else(|| Applied::new(genesis));
         let in_force = log_state.memberships.last().map_or(&applied.membership, |(_, newest)| newest).clone();
-        let log = Box::new(TimedLog { log, observer });
+        let log = Box::new(TimedLog::new(log, observer));
         let log = if files.blocks() { LogThread::start(log) } else { LogThread::start_in_loop(log) };
         let log = log.map_err(failed(format!("opening the log in {files}")))?;
         Ok(Joined { replica: Replica { app, applied }, log, log_state, in_force, marks: marks_of(files.read(WITNESS)) })

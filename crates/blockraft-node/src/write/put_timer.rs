@@ -6,6 +6,7 @@ use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
+use blockraft_driver::WriteTimer;
 use blockraft_wire::client::{Histogram, PutTimes, StageTimes};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info};
@@ -79,6 +80,15 @@ impl PutTimer {
         let of_stage =
             |(stage, counts): (&str, &Counts)| StageTimes { stage: stage.to_owned(), times: counts.histogram() };
         PutTimes { stages: stages.into_iter().map(of_stage).collect() }
+    }
+}
+
+impl WriteTimer for PutTimer {
+    fn time_write<R>(&self, write: impl FnOnce() -> R) -> R {
+        let begun = Instant::now();
+        let written = write();
+        self.log_write.end(begun);
+        written
     }
 }
 

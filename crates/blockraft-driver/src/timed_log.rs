@@ -1,5 +1,6 @@
 //! A log store that reports the time of its synced writes.
 
+use core::fmt::Debug;
 use std::sync::Arc;
 
 use blockraft_log::{
@@ -8,17 +9,30 @@ use blockraft_log::{
 };
 use blockraft_types::{GroupId, LogIndex, PersistReceipt};
 
-use crate::observer::{Measurement, Observer};
-
+/// Wraps a log store, and has a [`WriteTimer`] measure each call of `persist` that writes something.
 #[derive(Debug)]
-pub(crate) struct TimedLog {
-    pub(crate) log: Box<dyn LogStore>,
-    pub(crate) observer: Arc<Observer>,
+pub struct TimedLog<T> {
+    log: Box<dyn LogStore>,
+    timer: Arc<T>,
+}
+
+/// Measures the writes of a [`TimedLog`] with a clock of its own, which may be virtual.
+pub trait WriteTimer: Debug + Send + Sync + 'static {
+    /// Runs `write` and records its duration. Called on the thread that writes the log, so it must not wait for a write.
+    fn time_write<R>(&self, write: impl FnOnce() -> R) -> R;
+}
+
+impl<T: WriteTimer> TimedLog<T> {
+    /// Reports the writes of `log` to `timer`.
+    #[must_use]
+    pub fn new(log: Box<dyn LogStore>, timer: Arc<T>) -> Self {
+        Self { log, timer }
+    }
 }
 
 // A default method that isn't forwarded would hide the store's own.
 #[warn(clippy::missing_trait_methods)]
-impl LogStore for TimedLog {
+impl<T: WriteTimer> LogStore for TimedLog<T> {
     fn groups(&self) -> Vec<GroupId> {
         self.log.groups()
     }
@@ -32,8 +46,10 @@ impl LogStore for TimedLog {
     }
 
     fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
-        let _timer = (!batches.is_empty()).then(|| self.observer.time(Measurement::LogSync));
-        self.log.persist(batches)
+        if batches.is_empty() {
+            return self.log.persist(batches);
+        }
+        self.timer.time_write(|| self.log.persist(batches))
     }
 
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
