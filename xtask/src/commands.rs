@@ -48,13 +48,16 @@ commands! {
     /// Build the image, run the manual's Compose commands on Docker, and inject faults during writes
     Containers(Trial),
     Sim(sim::Sim),
-    /// Measure speed and memory against baselines
+    /// Measure speed and memory, also during maintenance, over slow links and under many transfers
     Bench(Trial),
-    /// Measure backups, scrubs, joins and restarts
+    /// An alias of `bench upkeep`
+    #[command(hide = true)]
     Upkeep(Trial),
-    /// Put and get blocks over slow and lossy links
+    /// An alias of `bench lines`
+    #[command(hide = true)]
     Lines(Trial),
-    /// Measure memory and health checks under many HTTP downloads and uploads
+    /// An alias of `bench transfers`
+    #[command(hide = true)]
     Transfers(Trial),
     Dist(dist::Dist),
     Manifests(manifests::Manifests),

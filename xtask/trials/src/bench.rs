@@ -18,6 +18,7 @@ mod imports;
 mod jobs;
 mod kind;
 mod leader_kills;
+mod lines;
 mod memory;
 mod pairs;
 mod pins;
@@ -31,11 +32,12 @@ mod samples;
 mod serial;
 mod stage;
 mod stall;
+pub(crate) mod subcommand;
 mod svg;
 mod threads;
 mod timed;
-pub(crate) mod transfers;
-pub(crate) mod upkeep;
+mod transfers;
+mod upkeep;
 
 use std::fs;
 use std::path::PathBuf;
@@ -56,11 +58,16 @@ use crate::bench::imports::Imports;
 use crate::bench::jobs::Jobs;
 use crate::bench::row::{Row, table};
 use crate::bench::stage::Stage;
+use crate::bench::subcommand::Subcommand;
 use crate::clients::kubo;
 
 /// Benchmark a cluster, and compare it with baselines on the same machine
 #[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 pub(crate) struct Bench {
+    #[command(subcommand)]
+    subcommand: Option<Subcommand>,
+
     /// Write the rows to this file too; unless a part or a comparison is chosen, measure the parts from puts to stall
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -210,6 +217,9 @@ impl Part {
 
 impl Bench {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
+        if let Some(subcommand) = self.subcommand {
+            return subcommand.run(workspace);
+        }
         if self.rafts {
             return rafts::run(workspace);
         }

@@ -35,7 +35,9 @@ Examples:
   cargo xtask bench --hosts --mtu 9000 --only serial
       Measure the CPU time of the consensus loop and the other serial parts, with jumbo frames.
   cargo xtask bench --only puts --json out.json
-      Measure one part in depth.";
+      Measure one part in depth.
+  cargo xtask bench upkeep --only backup
+      Measure backups and restores. Each subcommand has its own options and --help.";
 
 pub(crate) const CLIENTS: &str = "\
 Examples:

@@ -6,13 +6,13 @@ mod clients;
 mod cluster;
 mod containers;
 mod drill;
-mod lines;
 mod restarts;
 mod s3;
 
 mod examples;
 mod proxy;
 
+use std::env;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -29,9 +29,6 @@ enum Command {
     Drill(drill::Drills),
     Restarts(restarts::Restarts),
     Containers(containers::Containers),
-    Upkeep(bench::upkeep::Upkeep),
-    Lines(lines::Lines),
-    Transfers(bench::transfers::Transfers),
     #[command(after_help = examples::CLIENTS)]
     Clients(clients::Clients),
     S3(s3::S3),
@@ -40,18 +37,22 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let command = Command::parse();
+    let mut arguments = env::args_os().collect();
+    if let Some(notice) = bench::subcommand::expand_alias(&mut arguments) {
+        eprintln!("{notice}");
+    }
+    let command = Command::parse_from(arguments);
     commands::in_workspace(|workspace| match command {
         Command::Cluster(cluster) => cluster.run(workspace),
         Command::Bench(bench) => bench.run(workspace),
         Command::Drill(drills) => drills.run(workspace),
         Command::Restarts(restarts) => restarts.run(workspace),
         Command::Containers(containers) => containers.run(workspace),
-        Command::Upkeep(upkeep) => upkeep.run(workspace),
-        Command::Lines(lines) => lines.run(workspace),
-        Command::Transfers(transfers) => transfers.run(workspace),
         Command::Clients(clients) => clients.run(workspace),
         Command::S3(s3) => s3.run(workspace),
         Command::Janitor(janitor) => janitor.run(workspace),
     })
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,4 +1,4 @@
-//! `cargo xtask transfers`: memory, health checks and elections while one node serves many downloads and uploads.
+//! `cargo xtask bench transfers`: memory, health checks and elections while one node serves many downloads and uploads.
 //!
 //! Each transfer is a `curl` process with its own connection and loopback address. A download is slow because its pipe is
 //! read slowly: curl's `--limit-rate` reads in bursts of megabytes over HTTP/1.1, and is expensive over HTTP/2.

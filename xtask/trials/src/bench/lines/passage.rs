@@ -4,8 +4,8 @@ use core::fmt::Write as _;
 use std::time::Duration;
 use xtask::live::words;
 
-use crate::lines::between::Between;
-use crate::lines::line::Line;
+use crate::bench::lines::between::Between;
+use crate::bench::lines::line::Line;
 
 /// A row of the table: all commands over a line.
 #[derive(Clone, Debug)]
@@ -75,8 +75,8 @@ mod tests {
     use std::time::Duration;
 
     use super::{Passage, Trip, table};
-    use crate::lines::between::Between;
-    use crate::lines::line::LINES;
+    use crate::bench::lines::between::Between;
+    use crate::bench::lines::line::LINES;
 
     #[test]
     fn a_row_tells_the_throughput_beside_the_lines_limit_and_what_failed() {

@@ -11,7 +11,7 @@ use xtask::live::programs::Programs;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::lines::passage::Trip;
+use crate::bench::lines::passage::Trip;
 
 /// A user's client folder, with a folder for the transferred files.
 #[derive(Debug)]

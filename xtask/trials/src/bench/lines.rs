@@ -1,4 +1,4 @@
-//! `cargo xtask lines`: transfers blocks of 2 MiB over slow and lossy network lines.
+//! `cargo xtask bench lines`: transfers blocks of 2 MiB over slow and lossy network lines.
 //!
 //! The result shows the throughput beside the capacity of each line. The nodes are real processes, and the blocks go
 //! through the command line as users run it, with its usual time-out. Each line is tried in two places: between the
@@ -22,10 +22,10 @@ use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::workspace::Workspace;
 
-use crate::lines::between::Between;
-use crate::lines::line::{LINES, Line};
-use crate::lines::passage::{Passage, table};
-use crate::lines::user::User;
+use crate::bench::lines::between::Between;
+use crate::bench::lines::line::{LINES, Line};
+use crate::bench::lines::passage::{Passage, table};
+use crate::bench::lines::user::User;
 
 /// Put and get 2 MiB blocks over emulated network links, and print the throughput
 ///
