@@ -11,13 +11,11 @@ use anyhow::{Context, Result};
 use blockraft_history::commands::{Cluster, HistoryCommand};
 use blockraft_load::car::Leaves;
 use blockraft_load::crowd::Manner;
-use blockraft_load::disks::Storage;
 use blockraft_load::files::{self, FilesOptions, SiteOptions};
 use blockraft_load::kind::Kind;
 use blockraft_load::line::LineOptions;
 use blockraft_load::measure::{LoadOptions, Preparation};
 use blockraft_load::pins::PinOptions;
-use blockraft_load::pipe::Pipe;
 use blockraft_load::relay::{Relay, Route};
 use blockraft_load::report::Event;
 use blockraft_load::target::Target;
@@ -173,18 +171,6 @@ enum Command {
         #[arg(long, default_value_t = 2)]
         seconds: u64,
     },
-    /// Receive puts on three disks without any consensus, until killed
-    #[command(hide = true)]
-    Pipe {
-        /// The folder for the stores and the client folder
-        #[arg(long)]
-        dir: PathBuf,
-        #[arg(long, default_value_t = 3)]
-        receivers: u64,
-        /// Store each block in a log in RocksDB and again in a store in RocksDB
-        #[arg(long)]
-        naive: bool,
-    },
     /// Forward datagrams on loopback as a slow or lossy line would, until killed
     #[command(hide = true)]
     Relay {
@@ -327,13 +313,6 @@ impl Cli {
             Command::Crowd { manner, address, connections } => crowd::run(address, manner, connections).await,
             Command::DamageCatalog { catalog, multihash } => damage::remove_share(&catalog, &multihash),
             Command::Floors { dir, seconds } => floors::run(&dir, Duration::from_secs(seconds)).await,
-            Command::Pipe { dir, receivers, naive } => {
-                let storage = if naive { Storage::Naive } else { Storage::Segments };
-                let pipe = Pipe::open_with(&dir, receivers, storage).await?;
-                Event::Started { bytes: 0 }.tell();
-                pipe.serve().await;
-                Ok(())
-            }
             Command::Relay { routes, line } => {
                 let relay = Relay::open(&routes, line.options())?;
                 Event::Started { bytes: 0 }.tell();

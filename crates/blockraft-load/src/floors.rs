@@ -115,7 +115,7 @@ async fn quic_bulk(time: Duration) -> Result<f64> {
 }
 
 /// A transport on loopback, on a free port.
-pub(crate) fn bind(authority: &Authority, cluster: ClusterId, node: NodeId) -> Result<(QuicTransport, ClientListener)> {
+fn bind(authority: &Authority, cluster: ClusterId, node: NodeId) -> Result<(QuicTransport, ClientListener)> {
     let incarnation = Incarnation::from_bytes([node.0 as u8; 16]);
     Ok(QuicTransport::bind(QuicConfig {
         listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),

@@ -150,7 +150,7 @@ const FAILED: u8 = 5;
 const BODY_BYTES_MAX: u32 = 8 << 20;
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use std::collections::BTreeMap;
 
     use blockraft_blocks::HashCode;
@@ -173,12 +173,17 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn concurrent_puts_are_stored_and_a_refusal_is_an_error() {
+    /// Starts a server that keeps blocks in memory, and connects to it.
+    pub(crate) async fn client_of_new_server() -> Framed {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = Framed::connect(listener.local_addr().unwrap()).await.unwrap();
         tokio::spawn(serve(listener, Arc::new(Map::default())));
+        client
+    }
 
+    #[tokio::test]
+    async fn concurrent_puts_are_stored_and_a_refusal_is_an_error() {
+        let client = client_of_new_server().await;
         let refused = Block::hash(HashCode::Sha2_256, "refused");
         assert!(client.put(&refused).await.unwrap_err().to_string().ends_with("the disk is full"));
         assert_eq!(client.get(refused.multihash()).await.unwrap(), None);

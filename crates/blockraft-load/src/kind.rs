@@ -166,10 +166,8 @@ const PUTS_MAX: usize = 64;
 mod tests {
     use std::collections::BTreeSet;
 
-    use blockraft_client::{Client, ClientConfig};
-
     use super::{Connection, Kind, Operation, Operations, material, premade_blocks, premake, stock_blocks};
-    use crate::pipe::Pipe;
+    use crate::framed::tests::client_of_new_server;
 
     #[test]
     fn the_stock_is_bounded_in_bytes_and_blocks() {
@@ -234,11 +232,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_that_contradicts_what_was_put_is_a_failure() {
-        let folder = tempfile::tempdir().unwrap();
-        let pipe = Pipe::open(folder.path(), 1).await.unwrap();
-        tokio::spawn(pipe.serve());
-        let client = Client::connect(ClientConfig::load(&folder.path().join("client")).unwrap()).await.unwrap();
-        let connection = Connection::Cluster(client);
+        let connection = Connection::Framed(vec![client_of_new_server().await]);
         let block = material::block(1, 1, 32);
         let name = *block.multihash();
         Operation::Miss(name).run(&connection).await.unwrap();

@@ -5,15 +5,14 @@
 //!
 //! - [`blockraft_history`] has the workload and the checker for blocks; [`files`] has those for files, pins and
 //!   references. The checkers use no server code.
-//! - [`measure`] benchmarks a cluster or etcd. [`pipe`] is the baseline: a node's network and block store without
-//!   consensus. The example `block_member` serves a replicated block store to it, over the protocol of [`framed`].
+//! - [`measure`] benchmarks a cluster or etcd. The example `block_member` serves a replicated block store to it, over
+//!   the protocol of [`framed`].
 //! - [`relay`] sits between a cluster and its clients, and turns loopback into a slow or lossy [`line`](mod@line).
 
 pub mod car;
 pub mod crowd;
 pub mod damage;
 pub mod dataset;
-pub mod disks;
 pub mod etcd;
 pub mod files;
 pub mod floors;
@@ -23,7 +22,6 @@ pub mod kind;
 pub mod line;
 pub mod measure;
 pub mod pins;
-pub mod pipe;
 mod protobuf;
 pub mod relay;
 pub mod target;

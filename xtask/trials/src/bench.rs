@@ -3,7 +3,7 @@
 //! All numbers of a run come from the same machine and the same minutes. A floor is measured before and after each
 //! repetition of its row: a number says little without the limit of the machine, or without its spread. Each part has
 //! its own clusters, and a failed part doesn't cost the rows of the others. Unless parts are named, the command
-//! compares puts with those of other systems.
+//! measures puts, beside those of the systems that the user names.
 
 mod bucket;
 mod catch_up;
@@ -39,8 +39,8 @@ mod timed;
 mod transfers;
 mod upkeep;
 
-use std::fs;
 use std::path::PathBuf;
+use std::{fs, mem};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
@@ -56,6 +56,7 @@ use crate::bench::compare::block_store::BlockStore;
 use crate::bench::far_bucket::FarBucket;
 use crate::bench::imports::Imports;
 use crate::bench::jobs::Jobs;
+use crate::bench::kind::Kind;
 use crate::bench::row::{Row, table};
 use crate::bench::stage::Stage;
 use crate::bench::subcommand::Subcommand;
@@ -133,6 +134,15 @@ pub(crate) struct Bench {
     #[arg(long, exclusive = true)]
     rafts: bool,
 
+    /// An alias of [`GOALS_OPTIONS`]
+    #[arg(long, hide = true)]
+    #[arg(conflicts_with_all = ["hosts", "beside", "minutes", "operations", "block_kib", "block_bytes", "clients"])]
+    goals: bool,
+
+    /// An alias of [`NAIVE_OPTIONS`]
+    #[arg(long, hide = true, conflicts_with = "hosts")]
+    naive: bool,
+
     #[command(flatten)]
     choice: Choice,
 
@@ -160,7 +170,7 @@ pub(crate) struct Bench {
 enum Part {
     /// Puts, gets and catch-up of the replicated block stores, compared with etcd and with no Raft (only if named)
     BlockStore,
-    /// Puts of three block sizes, compared with a baseline without consensus and with the systems that you name
+    /// Puts of three block sizes, compared with the systems that you name
     Compare,
     /// Throughput, latency and disk writes of puts, compared with the baselines
     Puts,
@@ -216,12 +226,15 @@ impl Part {
 }
 
 impl Bench {
-    pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
+    pub(crate) fn run(mut self, workspace: &Workspace) -> Result<()> {
         if let Some(subcommand) = self.subcommand {
             return subcommand.run(workspace);
         }
         if self.rafts {
             return rafts::run(workspace);
+        }
+        for notice in self.expand_aliases() {
+            eprintln!("{notice}");
         }
         self.check()?;
         let programs = self.programs(workspace)?;
@@ -258,6 +271,22 @@ impl Bench {
             bail!("not measured: {}", failed.join("; "));
         }
         Ok(())
+    }
+
+    /// Replaces the hidden flags with the options that they stand for. Returns a notice for the user about each.
+    fn expand_aliases(&mut self) -> Vec<String> {
+        let mut notices = Vec::new();
+        if mem::take(&mut self.goals) {
+            self.compare.peers = true;
+            self.compare.operations = vec![Kind::Put, Kind::Duplicate, Kind::Get];
+            self.compare.minutes = 60;
+            notices.push(format!("--goals is an alias of `{GOALS_OPTIONS}`, which prints figures but no verdicts"));
+        }
+        if mem::take(&mut self.naive) {
+            self.only.extend([Part::Compare, Part::BlockStore]);
+            notices.push(format!("--naive is an alias of `{NAIVE_OPTIONS}`, whose baselines are stores without Raft"));
+        }
+        notices
     }
 
     /// Finds or builds the programs, before the machine's network is left.
@@ -393,11 +422,14 @@ impl Bench {
     }
 }
 
+const GOALS_OPTIONS: &str = "--peers --operations put,duplicate,get --minutes 60";
+const NAIVE_OPTIONS: &str = "--only compare --only block-store";
+
 #[cfg(test)]
 mod tests {
     use clap::Parser;
 
-    use super::{Bench, Part, ValueEnum};
+    use super::{Bench, GOALS_OPTIONS, NAIVE_OPTIONS, Part, ValueEnum};
 
     #[derive(Debug, Parser)]
     struct Line {
@@ -405,9 +437,14 @@ mod tests {
         bench: Bench,
     }
 
-    fn parts(line: &str) -> Option<Vec<Part>> {
+    fn parse(line: &str) -> Option<Bench> {
         let words = ["bench"].into_iter().chain(line.split_whitespace());
-        let Line { bench } = Line::try_parse_from(words).ok()?;
+        Line::try_parse_from(words).ok().map(|line| line.bench)
+    }
+
+    fn parts(line: &str) -> Option<Vec<Part>> {
+        let mut bench = parse(line)?;
+        bench.expand_aliases();
         bench.check().ok()?;
         Some(Part::value_variants().iter().copied().filter(|part| bench.wants(*part)).collect())
     }
@@ -447,6 +484,23 @@ mod tests {
     }
 
     #[test]
+    fn a_hidden_flag_becomes_the_options_that_its_notice_names() {
+        for (flag, options) in [("--goals", GOALS_OPTIONS), ("--naive", NAIVE_OPTIONS)] {
+            for others in ["", "--only kills --seconds 2 --json rows.json"] {
+                let mut alias = parse(&format!("{others} {flag}")).unwrap();
+                let notices = alias.expand_aliases();
+                assert!(matches!(&notices[..], [notice] if notice.starts_with(flag) && notice.contains(options)));
+
+                let mut replacement = parse(&format!("{others} {options}")).unwrap();
+                assert!(replacement.expand_aliases().is_empty());
+                assert_eq!(format!("{alias:?}"), format!("{replacement:?}"));
+            }
+        }
+        assert_eq!(parts("--goals --only jobs"), Some(vec![Part::Compare, Part::Jobs]));
+        assert_eq!(parts("--goals --naive"), Some(vec![Part::BlockStore, Part::Compare]));
+    }
+
+    #[test]
     fn what_could_not_be_measured_is_refused_at_once() {
         for line in [
             "--minutes 0",
@@ -463,6 +517,7 @@ mod tests {
             "--store-systems etcd",
             "--hosts --only kills",
             "--hosts --goals",
+            "--hosts --naive",
             "--fill-blocks 5",
             "--mtu 9000",
             "--hosts --mtu 1000",

@@ -26,7 +26,9 @@ Examples:
 pub(crate) const BENCH: &str = "\
 Examples:
   cargo xtask bench
-      Compare puts with the same client, network and disks without consensus. Takes at most ten minutes.
+      Measure the puts of three IPFS nodes; --peers compares them with etcd. Takes at most ten minutes.
+  cargo xtask bench --only block-store
+      Compare the replicated block stores with etcd, and with the same stores without Raft.
   cargo xtask bench --operations get,delete --beside ../older
       Compare gets and deletes, also with an older release.
   cargo xtask bench --hosts --peers --plot results.svg

@@ -1,15 +1,10 @@
 //! Compares puts and other operations on several systems, measured in turn.
-//!
-//! The result shows the cost of consensus, and the performance of other systems.
 
 pub(crate) mod block_store;
-mod busy;
 pub(crate) mod contestant;
 pub(crate) mod etcd;
-mod goals;
 mod method;
 pub(crate) mod nodes;
-mod pipe;
 mod plan;
 mod plot;
 mod rounds;
@@ -27,7 +22,6 @@ use xtask::live::words;
 use crate::bench::compare::contestant::Contestant;
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::nodes::Nodes;
-use crate::bench::compare::pipe::Pipe;
 use crate::bench::compare::plan::{Cell, Plan};
 use crate::bench::compare::rounds::Rounds;
 use crate::bench::compare::score::Compared;
@@ -38,13 +32,9 @@ use crate::bench::stage::Stage;
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Comparison")]
 pub(crate) struct Compare {
-    /// Check the project's performance goals: compare their workloads with the baseline `pipe`, etcd and --naive
-    #[arg(long, conflicts_with_all = ["beside", "minutes", "operations", "block_kib", "block_bytes", "clients"])]
-    goals: bool,
-
     /// Measure the parts compare, jobs and growth under real conditions: servers on hosts of their own,
     /// filled stores, rounds of 10 seconds. Compares blocks of 1 and 256 KiB with 1 and 64 clients, unless told otherwise
-    #[arg(long, conflicts_with_all = ["goals", "naive", "minutes"])]
+    #[arg(long, conflicts_with = "minutes")]
     pub(crate) hosts: bool,
 
     /// With --hosts: the MTU of the network, such as 9000 for jumbo frames
@@ -66,15 +56,11 @@ pub(crate) struct Compare {
     /// How long the comparison may take in minutes, from the first start to the last end; measurements get shorter to
     /// fit
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1_440))]
-    minutes: u64,
-
-    /// Also compare with naive replication without consensus, which writes to a RocksDB log and then to a RocksDB store
-    #[arg(long)]
-    naive: bool,
+    pub(crate) minutes: u64,
 
     /// The operations to compare
     #[arg(long, value_enum, value_delimiter = ',', default_value = "put")]
-    operations: Vec<Kind>,
+    pub(crate) operations: Vec<Kind>,
 
     /// The block sizes, in KiB
     #[arg(long, value_delimiter = ',', default_value = "1,256,1024", default_value_if("hosts", "true", "1,256"), value_parser = clap::value_parser!(u64).range(1..=4_096))]
@@ -97,15 +83,12 @@ impl Compare {
 
     /// Whether an option was given that neither the jobs nor the growth use.
     pub(crate) fn is_special(&self) -> bool {
-        self.goals || self.naive || self.operations != [Kind::Put] || !self.block_bytes.is_empty()
+        self.operations != [Kind::Put] || !self.block_bytes.is_empty()
     }
 
     /// Measures each contestant `rounds` times in each cell, for at most `seconds_max`, and prints a table for every
     /// cell.
     pub(crate) fn measure(&self, stage: &mut Stage, seconds_max: u64, rounds: u32) -> Result<Compared> {
-        if self.goals {
-            return goals::measure(stage, seconds_max, rounds);
-        }
         let limit = Duration::from_secs(60 * self.minutes);
         let end = Instant::now() + limit;
         let contestants = self.contestants(stage)?;
@@ -138,7 +121,7 @@ impl Compare {
                 continue;
             };
             eprintln!("{} of {}: {cell}, {seconds} s each; {} left", number + 1, plan.cells.len(), words::time(left));
-            let mut measured = Rounds::begin(stage, &contestants, cell, rounds::BYTES_MAX, end)?;
+            let mut measured = Rounds::begin(stage, &contestants, cell, end)?;
             (0..rounds).for_each(|_| measured.measure(seconds));
             let (scores, failed) = measured.end()?;
             plan.took(seconds, begun.elapsed());
@@ -167,8 +150,7 @@ impl Compare {
             self.fill_blocks
         );
         let warm_up = Cell { kind: Kind::Put, block_bytes: SMALL_BYTES, clients: 16 };
-        let mut measured =
-            Rounds::begin(stage, contestants, warm_up, rounds::BYTES_MAX, Instant::now() + FILLED_TIME_MAX)?;
+        let mut measured = Rounds::begin(stage, contestants, warm_up, Instant::now() + FILLED_TIME_MAX)?;
         measured.fill(self.fill_blocks);
         let mut compared = Compared::default();
         for cell in self.cells() {
@@ -213,13 +195,6 @@ impl Compare {
     fn contestants(&self, stage: &Stage) -> Result<Vec<Box<dyn Contestant>>> {
         let programs = &stage.programs;
         let mut contestants: Vec<Box<dyn Contestant>> = vec![Box::new(Nodes::present(programs))];
-        // The receivers of the pipe share a process, and so a host.
-        if !self.hosts {
-            contestants.insert(0, Box::new(Pipe::new(&programs.load)));
-        }
-        if self.naive {
-            contestants.push(Box::new(Pipe::naive(&programs.load)));
-        }
         for folder in &self.beside {
             contestants.push(Box::new(Nodes::beside(folder, programs)?));
         }

@@ -9,17 +9,10 @@ use std::path::Path;
 use anyhow::Result;
 use xtask::live::network::Network;
 
-use crate::bench::kind::Kind;
-
 /// A system with servers that can be started again and again.
 pub(crate) trait Contestant: Debug {
     /// The name in tables.
     fn name(&self) -> &str;
-
-    /// Whether the system supports the operation.
-    fn takes(&self, _kind: Kind) -> bool {
-        true
-    }
 
     /// Starts fresh servers that write only to `folder`, which doesn't exist yet. The servers may need time to take
     /// puts.

@@ -20,9 +20,6 @@ pub(crate) fn words(stage: &Stage, rounds: u32) -> String {
          A lone client talks to a follower, the other follower and the leader, a round each.\n\
          From any member, blockraft's client sends deletes and puts of up to 4 KiB straight to the leader, over a further \
          connection; with few requests on a connection, puts of up to 16 KiB too. etcd's clients don't.\n\
-         pipe: the same client, QUIC and stores as blockraft, three receivers in one process, no consensus.\n\
-         naive: the same, but for the stores: a log in RocksDB, synced, and a store in RocksDB, both with all bytes; what its \
-         memtables hold at the end isn't counted.\n\
          etcd: gRPC without TLS, its own settings but for the limits of request and store. Its gets are linearizable; \
          blockraft's are as the client asks by default, and may miss a delete of the last moments.\n\
          Costs are those of one operation: processor time of the three servers, flushes of the disk, bytes that each \

@@ -11,7 +11,6 @@ use xtask::live::network::Network;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::bench::compare::busy::Ticks;
 use crate::bench::compare::contestant::{Contestant, Servers};
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::score::{Round, Score};
@@ -35,73 +34,33 @@ pub(crate) struct Rounds<'a> {
 }
 
 impl<'a> Rounds<'a> {
-    /// Starts all contestants and warms them up for a second. A warm-up of puts also ends after `warm_up_bytes`.
+    /// Starts all contestants and warms them up for a second.
     pub(crate) fn begin(
         stage: &'a mut Stage,
         contestants: &[&dyn Contestant],
         cell: Cell,
-        warm_up_bytes: u64,
         end: Instant,
     ) -> Result<Self> {
+        let folder = stage.folder().join(FOLDER);
         let mut rounds = Self { stage, cell, end, entrants: Vec::new(), count: 0, failed: Vec::new() };
-        let mut scores = Vec::new();
-        for (place, contestant) in contestants.iter().enumerate() {
-            if contestant.takes(cell.kind) {
-                scores.push((place, Score::of(contestant.name())));
-            } else {
-                eprintln!("{} takes no part: it has no {}s", contestant.name(), cell.kind.name());
-            }
-        }
-        rounds.start(contestants, scores, warm_up_bytes)?;
-        Ok(rounds)
-    }
-
-    /// Replaces all servers by new ones with empty folders, as in [`begin`](Self::begin). The scores stay.
-    pub(crate) fn renew(&mut self, contestants: &[&dyn Contestant], warm_up_bytes: u64) -> Result<()> {
-        let scores = self.stop()?;
-        self.start(contestants, scores, warm_up_bytes)
-    }
-
-    fn start(
-        &mut self,
-        contestants: &[&dyn Contestant],
-        scores: Vec<(usize, Score)>,
-        warm_up_bytes: u64,
-    ) -> Result<()> {
-        let (cell, end, folder) = (self.cell, self.end, self.stage.folder().join(FOLDER));
         fs::create_dir(&folder).with_context(|| format!("can't create {}", folder.display()))?;
-        for (place, score) in scores {
-            match contestants[place].start(&folder.join(place.to_string()), self.stage.network) {
-                Ok(started) => self.entrants.push((place, started, score)),
-                Err(error) => self.failed.push(format!("{}, {cell}: {error:#}", score.name)),
+        for (place, contestant) in contestants.iter().enumerate() {
+            match contestant.start(&folder.join(place.to_string()), rounds.stage.network) {
+                Ok(started) => rounds.entrants.push((place, started, Score::of(contestant.name()))),
+                Err(error) => rounds.failed.push(format!("{}, {cell}: {error:#}", contestant.name())),
             }
         }
-        self.each(|stage, started, _| {
+        rounds.each(|stage, started, _| {
             let mut last = None;
             let warm = wait::until(START_TIME_MAX, || {
                 let warmed =
-                    measure(stage, started, cell, 1, warm_up_bytes, end).and_then(|round| Score::default().add(&round));
+                    measure(stage, started, cell, 1, BYTES_MAX, end).and_then(|round| Score::default().add(&round));
                 last = warmed.err();
                 last.is_none().then_some(())
             });
             warm.ok_or_else(|| last.take().expect("whoever isn't warm failed")).context("it takes no load")
         });
-        Ok(())
-    }
-
-    /// Ends the servers and removes their files. Returns the places and scores.
-    fn stop(&mut self) -> Result<Vec<(usize, Score)>> {
-        let scores = self.entrants.drain(..).map(|(place, _, score)| (place, score)).collect();
-        let folder = self.stage.folder().join(FOLDER);
-        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
-        Ok(scores)
-    }
-
-    /// Lets each contestant take enough puts to go through several files of its log. A new log lengthens a file with
-    /// every sync, which costs a lone client more than in a server that has run for a minute.
-    pub(crate) fn age(&mut self) {
-        let (cell, end) = (Cell { kind: Kind::Put, block_bytes: 16 << 10, clients: 2 }, self.end);
-        self.each(|stage, started, _| measure(stage, started, cell, AGEING_SECONDS_MAX, AGEING_BYTES, end).map(drop));
+        Ok(rounds)
     }
 
     /// Puts so many small blocks into each contestant.
@@ -147,7 +106,9 @@ impl<'a> Rounds<'a> {
     /// Ends the servers and removes their files. Returns the scores, and the contestants that dropped out.
     pub(crate) fn end(mut self) -> Result<(Vec<Score>, Vec<String>)> {
         let scores = self.take_scores();
-        self.stop()?;
+        self.entrants.clear();
+        let folder = self.stage.folder().join(FOLDER);
+        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
         Ok(scores)
     }
 
@@ -201,22 +162,16 @@ pub(super) fn measure(
     let first = run.next(left());
     let ids = started.processes();
     let before = Counters::read(&ids, &folder)?;
-    let (first_ticks, mut last_ticks) = (Ticks::read(run.id()), None);
     let mut events = Vec::new();
     while let Next::Event(event) = run.next(left()) {
-        // The last progress comes before the idle time of closing the connections.
-        if matches!(event, Event::Progress { .. }) {
-            last_ticks = Ticks::read(run.id());
-        }
         events.push(event);
     }
     events.extend(run.finish(left())?);
-    let busy = first_ticks.zip(last_ticks).and_then(|(first, last)| first.until(&last));
     let after = Counters::settled(&ids, &folder)?;
     if !matches!(first, Next::Event(Event::Started { .. })) {
         bail!("the load generator did not start");
     }
-    Ok(Round { events, before, after, busy })
+    Ok(Round { events, before, after })
 }
 
 const FOLDER: &str = "compare";
@@ -230,10 +185,6 @@ const PREMADE_BYTES_PER_SECOND: u64 = 250 << 20;
 
 /// The most bytes that a measurement may put, however fast the disk.
 pub(crate) const BYTES_MAX: u64 = 1 << 30;
-
-/// Three of blockraft's memtables, whose write-ahead files are then reused.
-const AGEING_BYTES: u64 = 24 << 20;
-const AGEING_SECONDS_MAX: u64 = 5;
 
 /// How long a contestant may take until it accepts puts.
 const START_TIME_MAX: Duration = Duration::from_secs(30);

@@ -5,8 +5,6 @@ use core::fmt::Write as _;
 use anyhow::{Result, bail};
 use xtask::live::event::Event;
 
-use crate::bench::compare::busy::Busy;
-use crate::bench::compare::pipe;
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::spent::{COSTS, Cost, Counters, Spent};
 use crate::bench::row::Row;
@@ -28,7 +26,6 @@ pub(crate) struct Score {
     throughput: Vec<f64>,
     latency_ms: Vec<f64>,
     spent: Vec<Spent>,
-    busy: Vec<Busy>,
     failed: f64,
 }
 
@@ -38,20 +35,6 @@ pub(crate) struct Round {
     pub(crate) events: Vec<Event>,
     pub(crate) before: Counters,
     pub(crate) after: Counters,
-    pub(crate) busy: Option<Busy>,
-}
-
-/// The medians of a contestant's rounds; `None` for a number that wasn't measured.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Medians {
-    pub(crate) throughput: Option<f64>,
-    pub(crate) latency_ms: Option<f64>,
-    pub(crate) cpu_seconds_per_gib: Option<f64>,
-    pub(crate) device_kib: Option<f64>,
-    pub(crate) cores_busy: Option<f64>,
-    pub(crate) client_busy: Option<f64>,
-    /// Whether an operation of any round got no acknowledgement.
-    pub(crate) has_failures: bool,
 }
 
 impl Score {
@@ -60,7 +43,7 @@ impl Score {
     }
 
     /// Adds a round. A round without an answered operation is an error.
-    pub(crate) fn add(&mut self, Round { events, before, after, busy }: &Round) -> Result<()> {
+    pub(crate) fn add(&mut self, Round { events, before, after }: &Round) -> Result<()> {
         let value = |wanted: &str| {
             events.iter().find_map(|event| match event {
                 Event::Measured { name, value, .. } if name == wanted => Some(*value),
@@ -76,7 +59,6 @@ impl Score {
         self.throughput.push(throughput);
         self.latency_ms.push(latency_ms);
         self.spent.push(before.until(after, value("acknowledged blocks").unwrap_or(1.0)));
-        self.busy.extend(busy);
         self.failed += value("puts without acknowledgement").unwrap_or_default();
         Ok(())
     }
@@ -84,19 +66,6 @@ impl Score {
     /// The median throughput of the rounds.
     pub(crate) fn median_throughput(&self) -> f64 {
         samples(&self.throughput).spread().map_or(0.0, |spread| spread.median)
-    }
-
-    pub(crate) fn medians(&self, cell: Cell) -> Medians {
-        let median = |samples: Samples| samples.spread().map(|spread| spread.median);
-        Medians {
-            throughput: median(samples(&self.throughput)),
-            latency_ms: median(samples(&self.latency_ms)),
-            cpu_seconds_per_gib: median(self.cpu_seconds_per_gib(cell)),
-            device_kib: median(self.spent.iter().filter_map(|spent| spent.device_kib).collect()),
-            cores_busy: median(self.busy.iter().map(|busy| busy.cores).collect()),
-            client_busy: median(self.busy.iter().map(|busy| busy.client).collect()),
-            has_failures: 0.0 < self.failed,
-        }
     }
 
     /// The servers' processor time for a GiB of payload, round by round; empty for operations without payload.
@@ -115,23 +84,16 @@ impl Score {
         let kib = self.spent.iter().filter_map(|spent| spent.network_kib).filter(|_| cell.kind.has_payload());
         kib.map(|kib| kib * 1_024.0 / cell.block_bytes as f64).collect()
     }
-
-    /// The throughput as a share of the floor's in the same round: if the machine is slow for a while, both are.
-    fn shares(&self, floor: &Self) -> Samples {
-        self.throughput.iter().zip(&floor.throughput).map(|(own, floor)| own / floor).collect()
-    }
 }
 
 /// The scores of a cell as rows for programs.
 pub(crate) fn rows(cell: Cell, scores: &[Score]) -> Vec<Row> {
-    let floor = floor(scores);
     let of = |score: &Score| {
         let title = format!("{}, {}", cell.load(), score.name);
         let kind = cell.kind.name();
         let throughput = Row::of(format!("{kind} throughput, {title}"), &samples(&score.throughput), "blocks/s");
         let throughput = throughput.map(|row| row.drawn(&format!("{kind}, {}", cell.load()), &score.name));
         let latency = Row::of(format!("median {kind} latency, {title}"), &samples(&score.latency_ms), "ms");
-        let share = Row::of(format!("{kind} throughput as a share of pipe's, {title}"), &score.shares(&floor), "share");
         let failed =
             Row::new(format!("{kind}s without acknowledgement, {title}"), score.failed, "operations").within(0.0);
         let costs = COSTS
@@ -139,20 +101,18 @@ pub(crate) fn rows(cell: Cell, scores: &[Score]) -> Vec<Row> {
             .map(|cost| Row::of(format!("{} for each {kind}, {title}", cost.name), &score.costs(cost), cost.unit));
         let wire = Row::of(format!("{WIRE_BYTES} of a {kind}, {title}"), &score.wire_bytes(cell), "bytes");
         let cpu = Row::of(format!("{CPU_PER_GIB} of {kind}s, {title}"), &score.cpu_seconds_per_gib(cell), "s");
-        [share, throughput, latency, Some(failed), wire, cpu].into_iter().chain(costs).flatten().collect::<Vec<Row>>()
+        [throughput, latency, Some(failed), wire, cpu].into_iter().chain(costs).flatten().collect::<Vec<Row>>()
     };
     scores.iter().flat_map(of).collect()
 }
 
 /// The scores of a cell as text for people.
 pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
-    let floor = floor(scores);
     let width = scores.iter().map(|score| score.name.len()).max().unwrap_or(0).max(cell.to_string().len());
-    let mut text = format!("{:<width$}  {:<24}{:<30}median latency, ms\n", cell.to_string(), "of pipe", "blocks/s");
+    let mut text = format!("{:<width$}  {:<30}median latency, ms\n", cell.to_string(), "blocks/s");
     for score in scores {
-        let share = spread(&score.shares(&floor), 2);
         let (throughput, latency) = (spread(&samples(&score.throughput), 0), spread(&samples(&score.latency_ms), 1));
-        write!(text, "{:<width$}  {share:<24}{throughput:<30}{latency}", score.name).expect("a string takes any text");
+        write!(text, "{:<width$}  {throughput:<30}{latency}", score.name).expect("a string takes any text");
         if 0.0 < score.failed {
             write!(text, "  {} FAILED", score.failed).expect("a string takes any text");
         }
@@ -180,10 +140,6 @@ pub(crate) fn table(cell: Cell, scores: &[Score]) -> String {
 const WIRE_BYTES: &str = "bytes on the wire per byte";
 const CPU_PER_GIB: &str = "processor seconds per GiB";
 const COST_WIDTH: usize = 30;
-
-fn floor(scores: &[Score]) -> Score {
-    scores.iter().find(|score| score.name == pipe::NAME).cloned().unwrap_or_default()
-}
 
 fn samples(values: &[f64]) -> Samples {
     values.iter().copied().collect()
@@ -225,25 +181,18 @@ mod tests {
     fn processor_time_is_scaled_to_a_gib_of_payload() {
         let spent = [9.0, 500.0, 250.0].map(|cpu_ms| Spent { cpu_ms, ..Spent::default() });
         let score = Score { spent: spent.to_vec(), ..Score::default() };
-        assert_eq!(score.medians(Cell { block_bytes: 1 << 20, ..CELL }).cpu_seconds_per_gib, Some(256.0));
-        assert_eq!(score.medians(Cell { kind: Kind::Delete, ..CELL }).cpu_seconds_per_gib, None);
+        let median = |cell| score.cpu_seconds_per_gib(cell).spread().map(|spread| spread.median);
+        assert_eq!(median(Cell { block_bytes: 1 << 20, ..CELL }), Some(256.0));
+        assert_eq!(median(Cell { kind: Kind::Delete, ..CELL }), None);
     }
 
     #[test]
-    fn shares_are_taken_round_by_round() {
-        // The machine was half as fast in the second round; the quotient of the medians would be 0.375.
-        let scores = [score("pipe", &[400.0, 200.0, 400.0]), score("other", &[200.0, 100.0, 150.0])];
+    fn throughput_is_the_median_of_the_rounds_with_its_extremes() {
+        let scores = [score("one", &[400.0]), score("other", &[200.0, 100.0, 150.0])];
         let rows = rows(CELL, &scores);
-        let share = rows.iter().find(|row| row.name.ends_with("share of pipe's, 1 KiB, 16 clients, other")).unwrap();
-        assert_eq!((share.value, share.min, share.max), (0.5, Some(0.375), Some(0.5)));
-        assert!(table(CELL, &scores).contains("0.50 (0.38 to 0.50)"));
-    }
-
-    #[test]
-    fn without_the_floor_there_are_no_shares() {
-        let scores = [score("other", &[200.0])];
-        assert!(rows(CELL, &scores).iter().all(|row| row.unit != "share"));
-        assert!(table(CELL, &scores).contains("-  "));
+        let row = rows.iter().find(|row| row.name == "put throughput, 1 KiB, 16 clients, other").unwrap();
+        assert_eq!((row.value, row.min, row.max), (150.0, Some(100.0), Some(200.0)));
+        assert!(table(CELL, &scores).contains("150 (100 to 200)"));
     }
 
     #[test]
