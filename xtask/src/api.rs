@@ -133,8 +133,8 @@ fn stored_path(workspace: &Workspace) -> PathBuf {
     workspace.root().join(format!("tests/released/{LAST_RELEASE}-api.json"))
 }
 
-/// Release 0.5.0.
-const LAST_RELEASE: &str = "2b6153d4";
+/// Release 0.6.0.
+const LAST_RELEASE: &str = "eb1c6fc1";
 
 const SAVE: &str = "Fix: run `cargo xtask api --save`.";
 
