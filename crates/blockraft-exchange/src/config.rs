@@ -27,6 +27,9 @@ pub struct Config {
     /// Staged payload bytes: stored or being written on this node, but named by no entry and no row. Beyond the limit,
     /// pushes are refused and the oldest staged blocks are evicted. Puts of this node (at most `put_bytes_max`) and
     /// payloads fetched for entries at the gate come on top.
+    ///
+    /// Stored blocks that lose their entry, or are found after a restart, count only as far as they fit. The others block
+    /// no put, and are evicted after `evict_ticks_min`, or after `grace_ticks` if the sweep found them.
     pub staged_bytes_max: u64,
     /// Number of staged blocks; the same rules apply (puts may add up to `puts_max`).
     pub staged_blocks_max: usize,

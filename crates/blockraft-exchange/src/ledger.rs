@@ -6,6 +6,7 @@
 
 mod outcomes;
 pub(crate) mod record;
+mod staging;
 mod superseded;
 mod watch;
 
@@ -19,6 +20,7 @@ use crate::cursor_map::CursorMap;
 use crate::effect::{Effect, Space, StoreIntent};
 use crate::input::StoreFailure;
 use crate::ledger::record::{Grace, Holder, Record, Row, State, Waiter, count};
+use crate::ledger::staging::{Location, Staging};
 use crate::payload::{Named, Payload};
 use crate::room::Room;
 use crate::status::LeaseCounts;
@@ -59,8 +61,7 @@ pub(crate) struct Ledger<P> {
     completed: VecDeque<Completed>,
     changed: VecDeque<Multihash>,
     leases: LeaseCounts,
-    staged_blocks: usize,
-    staged_bytes: u64,
+    staging: Staging,
     /// Bytes of payloads being written or waiting for another operation on their block.
     storing_bytes: u64,
     /// The number of payload writes in progress.
@@ -90,8 +91,7 @@ impl<P: Payload> Ledger<P> {
             completed: VecDeque::new(),
             changed: VecDeque::new(),
             leases: LeaseCounts::default(),
-            staged_blocks: 0,
-            staged_bytes: 0,
+            staging: Staging::new(config),
             storing_bytes: 0,
             writes: 0,
             write_moved_at: 0,
@@ -372,6 +372,7 @@ impl<P: Payload> Ledger<P> {
         if !self.listed(named.name) {
             let mut record = Record::new();
             record.is_suspected = true;
+            record.grace = Grace::Orphan;
             record.length = named.length;
             record.staged_since = Some(self.now);
             self.records.get_or_insert(named.name, || record);
@@ -430,6 +431,9 @@ impl<P: Payload> Ledger<P> {
         for (_, name) in &self.due {
             let Some(record) = self.records.get(name) else { continue };
             if record.staged_since.is_some_and(|since| since.saturating_add(self.evict_ticks_min) > self.now) {
+                if record.awaits_eviction() {
+                    continue;
+                }
                 break;
             }
             victims.push(*name);
@@ -476,7 +480,11 @@ impl<P: Payload> Ledger<P> {
     }
 
     pub(crate) const fn staged(&self) -> (usize, u64) {
-        (self.staged_blocks, self.staged_bytes)
+        (self.staging.blocks, self.staging.bytes)
+    }
+
+    pub(crate) const fn staged_and_surplus_blocks(&self) -> usize {
+        self.staging.blocks + self.staging.surplus_blocks
     }
 
     pub(crate) const fn storing_bytes(&self) -> u64 {
@@ -533,15 +541,12 @@ impl<P: Payload> Ledger<P> {
         let takes_room = matches!(record.state, State::Durable | State::Storing(..))
             || (record.state == State::Unknown && record.is_suspected);
         let staged = takes_room && !logged && record.row != Row::Visible;
-        if record.is_counted {
-            self.staged_blocks -= 1;
-            self.staged_bytes -= record.counted_as_staged;
-        }
-        record.is_counted = staged && record.staged_since.is_some();
-        if record.is_counted {
-            record.counted_as_staged = u64::from(record.length);
-            self.staged_blocks += 1;
-            self.staged_bytes += record.counted_as_staged;
+        if staged && record.staged_since.is_some() {
+            let location =
+                if matches!(record.state, State::Storing(..)) { Location::Arriving } else { Location::Stored };
+            record.charge = Some(self.staging.charge(record.charge, record.length, location));
+        } else {
+            self.staging.refund(record.charge.take());
         }
 
         let busy = matches!(record.state, State::Statting | State::Storing(..) | State::Reclaiming);
@@ -555,10 +560,9 @@ impl<P: Payload> Ledger<P> {
         let candidate = !busy && !used && there && record.row != Row::Visible;
         let held_back = record.held_until > self.compacted && record.row == Row::Absent;
         let due = if candidate && !held_back {
-            Some(match (record.grace, record.staged_since) {
-                (Grace::Granted, Some(since)) => since.saturating_add(self.grace_ticks),
-                (Grace::Granted, None) | (Grace::Forfeited, _) => self.now,
-            })
+            let ticks = if record.awaits_eviction() { self.evict_ticks_min } else { self.grace_ticks };
+            let since = record.staged_since.filter(|_| record.grace != Grace::Forfeited);
+            Some(since.map_or(self.now, |since| since.saturating_add(ticks)))
         } else {
             record.check = None;
             None

@@ -97,7 +97,7 @@ impl Reclamation {
             && until <= now
             && self.lost.is_none()
             && !self.is_lent
-            && ledger.staged().0 < config.staged_blocks_max
+            && ledger.staged_and_surplus_blocks() < config.staged_blocks_max
         {
             self.sweep = Sweep::Page { again: None };
             out.push(Effect::ListStore { after, limit: config.sweep_page });

@@ -20,7 +20,8 @@ pub struct Status {
     pub log_names: usize,
     /// Leases by holder.
     pub leases: LeaseCounts,
-    /// Blocks stored or being written without an entry or a row.
+    /// Blocks stored or being written without an entry or a row, as far as they count towards
+    /// [`Config::staged_blocks_max`].
     pub staged_blocks: usize,
     /// Bytes of staged blocks.
     pub staged_bytes: u64,

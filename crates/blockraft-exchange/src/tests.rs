@@ -10,6 +10,7 @@ mod reclaiming;
 mod reserving;
 mod simulation;
 mod snapshots;
+mod staging;
 mod stale;
 mod stalled_peers;
 mod troubled_store;

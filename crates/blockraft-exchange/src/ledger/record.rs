@@ -5,6 +5,7 @@ use smallvec::SmallVec;
 
 use crate::effect::{Space, StoreIntent};
 use crate::inline::InlinePlace;
+use crate::ledger::staging::Charge;
 use crate::status::LeaseCounts;
 use crate::ticket::CheckTicket;
 
@@ -56,8 +57,8 @@ pub(super) struct Record<P> {
     pub(super) waiters: SmallVec<[Waiter; 1]>,
     pub(super) check: Option<CheckTicket>,
     pub(super) due: Option<u64>,
-    pub(super) counted_as_staged: u64,
-    pub(super) is_counted: bool,
+    /// Set while the block is staged.
+    pub(super) charge: Option<Charge>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,7 +81,10 @@ pub(super) enum Row {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Grace {
+    /// The grace period, or only the minimum age for an eviction if the block is surplus.
     Granted,
+    /// The grace period, even if the block is surplus. A node that catches up may be about to need the orphans in its store.
+    Orphan,
     /// Evicted, because the space is needed.
     Forfeited,
 }
@@ -102,9 +106,13 @@ impl<P> Record<P> {
             waiters: SmallVec::new(),
             check: None,
             due: None,
-            counted_as_staged: 0,
-            is_counted: false,
+            charge: None,
         }
+    }
+
+    /// Whether the block is evicted as soon as it is old enough, because the staging area has no space for it.
+    pub(super) fn awaits_eviction(&self) -> bool {
+        self.grace == Grace::Granted && self.charge == Some(Charge::Surplus)
     }
 
     /// How the next write treats an existing copy: a copy known to be damaged is overwritten.
