@@ -12,7 +12,7 @@ use crate::happening::What;
 use crate::marks::Mark;
 use crate::member::Member;
 use crate::place::{genesis, node_at};
-use crate::real::running::FailingDisk;
+use crate::real::running::{FailingDisk, Running};
 use crate::shadow::is_quorum;
 use crate::stage::Stage;
 use crate::testimony::Relapse;
@@ -162,7 +162,7 @@ impl Nemesis {
                 _ => members[node].back_up(stage),
             },
             Fault::ForcedRecovery => self.force_recovery(stage, members, node),
-            Fault::Shutdown => members[node].running.iter().for_each(|running| running.terminate.notify_one()),
+            Fault::Shutdown => members[node].running.iter_mut().for_each(Running::terminate),
             Fault::Loss
             | Fault::Garbling
             | Fault::Duplication

@@ -203,7 +203,23 @@ fn quorum_alone(world: &mut World, chance: &mut Chance) -> Result<(), Breach> {
     for place in places {
         members[place].start_after(stage, 1_000);
     }
+    await_shutdowns(world)?;
     put_probe(world, "a healed quorum")
+}
+
+/// Demands that every requested shutdown ends.
+///
+/// A shutdown can't be cancelled. The node looks healthy while it saves to the bucket and finishes its requests, and then
+/// exits. So the cluster is healed only after that exit.
+pub(crate) fn await_shutdowns(world: &mut World) -> Result<(), Breach> {
+    let terminating = |world: &World| {
+        world.members.iter().position(|member| member.running.as_ref().is_some_and(|running| running.is_terminating))
+    };
+    let deadline = world.stage.now + patience(world) + SHUTDOWN_TIMEOUTS * world.stage.weather.patience;
+    world.run(deadline, |world| terminating(world).is_none())?;
+    let Some(place) = terminating(world) else { return Ok(()) };
+    let what = format!("node {} doesn't finish its shutdown", place + 1);
+    Err(Breach { law: Law::Progress, at: world.stage.now, what })
 }
 
 /// Puts blocks beside the log until a put is acknowledged: commits alone don't prove that payloads spread.
@@ -341,7 +357,11 @@ fn read_probe(world: &mut World, place: usize, name: Multihash) -> Result<(), Br
     for _ in 0..READ_TRIES {
         let (id, _) = world.clients.probe();
         let listener = usize::MAX - 1;
-        world.members[place].ask(&mut world.stage, id, listener, Wanted::Read(name, Consistency::Linearizable));
+        let read = Wanted::Read(name, Consistency::Linearizable);
+        if !world.members[place].ask(&mut world.stage, id, listener, read) {
+            let what = format!("node {} is down although everything is healed", place + 1);
+            return Err(Breach { law: Law::Progress, at: world.stage.now, what });
+        }
         let deadline = world.stage.now + 2 * world.stage.weather.patience;
         if world.run_until_heard(deadline, listener)?.is_some_and(End::is_answer) {
             return Ok(());
@@ -362,6 +382,9 @@ const PROGRESS_ENTRIES: usize = 3;
 
 /// Microseconds between two puts of a probe, without latencies.
 const PROBE_MICROS: u64 = 150_000;
+
+/// The request timeouts that a shutdown may wait for: one to save to the bucket, and one to finish requests.
+const SHUTDOWN_TIMEOUTS: u64 = 2;
 
 /// How often an unanswered read is tried.
 const READ_TRIES: usize = 4;

@@ -36,8 +36,9 @@ pub(crate) struct Running {
     pub(crate) endpoint: Arc<Endpoint>,
     /// Set when the node has started.
     pub(crate) host: Arc<OnceLock<Host>>,
-    /// Asks for a graceful shutdown.
-    pub(crate) terminate: Arc<Notify>,
+    terminate: Arc<Notify>,
+    /// Whether a graceful shutdown was requested.
+    pub(crate) is_terminating: bool,
     log_faults: LogFaults,
 }
 
@@ -65,6 +66,7 @@ impl Running {
             endpoint: Arc::new(endpoint),
             host,
             terminate,
+            is_terminating: false,
             log_faults,
         };
         running.process.set_label(boot.place);
@@ -121,6 +123,12 @@ impl Running {
             let exit = Box::new(serve.await);
             boot.stage(|stage| stage.after(0, boot.place, Some(boot.number), What::Exit(exit)));
         });
+    }
+
+    /// Asks for a graceful shutdown, which may take several request timeouts.
+    pub(crate) fn terminate(&mut self) {
+        self.is_terminating = true;
+        self.terminate.notify_one();
     }
 
     /// Begins a client's request; `false` if the node hasn't started yet.

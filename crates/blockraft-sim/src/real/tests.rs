@@ -21,6 +21,7 @@ use crate::place::node_at;
 use crate::real::blocks::CheckedStore;
 use crate::real::host::Host;
 use crate::replica_checks::judge_bounds;
+use crate::run::await_shutdowns;
 use crate::trace::Lines;
 use crate::wanted::Wanted;
 use crate::world::World;
@@ -115,6 +116,23 @@ fn a_node_that_stops_without_a_fault_is_a_violation() {
     };
     assert_eq!(stops(StopReason::Shutdown), None);
     assert_eq!(stops(StopReason::Cancelled), Some(Law::NoPanic));
+}
+
+#[test]
+fn healing_waits_for_a_requested_shutdown_and_one_that_never_ends_is_a_violation() {
+    let shuts_down = |is_stuck: bool| {
+        World::simulate(1, fair(), Lines::Dropped, |mut world| {
+            let place = leader(&mut world).unwrap();
+            let running = world.members[place].running.as_mut().unwrap();
+            running.terminate();
+            if is_stuck {
+                running.process.pause();
+            }
+            await_shutdowns(&mut world).map(|()| world.members[place].is_up()).map_err(|breach| breach.law)
+        })
+    };
+    assert_eq!(shuts_down(false), Ok(false));
+    assert_eq!(shuts_down(true), Err(Law::Progress));
 }
 
 #[test]

@@ -109,6 +109,16 @@ fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
 }
 
 #[test]
+fn a_restart_with_many_deleted_blocks_in_the_log_keeps_the_staging_limit() {
+    assert_eq!(campaign(1_520_290, 1_520_291, Times::Once).run(|_| {}).failures, []);
+}
+
+#[test]
+fn a_shutdown_that_outlasts_the_faults_ends_before_the_final_reads() {
+    assert_eq!(campaign(1_500_334, 1_500_335, Times::Once).run(|_| {}).failures, []);
+}
+
+#[test]
 fn a_seed_takes_the_same_way_each_time() {
     let sum = campaign(200, 220, Times::Twice).run(|_| {});
     assert_eq!(sum.failures, []);
