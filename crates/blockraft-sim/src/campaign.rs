@@ -173,7 +173,8 @@ pub fn shrink(seed: u64, limits: Limits, planted: Planted, breach: &Breach) -> (
     let still =
         |limits: &Limits| run(seed, limits, planted, Lines::Dropped).breach.filter(|found| found.law == breach.law);
     let mut best = (limits, breach.clone());
-    let trouble = breach.at.0 + 1;
+    // The command that replays the run takes whole milliseconds.
+    let trouble = (breach.at.0 + 1).next_multiple_of(1_000);
     let mut candidates = vec![Limits { trouble: Some(trouble), ..limits }];
     while let Some(candidate) = candidates.pop() {
         if let Some(found) = still(&candidate) {

@@ -1,6 +1,8 @@
 //! The simulator's command line: runs many seeds, or traces a single seed.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool talks to its terminal")]
 
+use std::hash::{BuildHasher, RandomState};
+use std::num::ParseIntError;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -24,14 +26,14 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 /// Runs real nodes in one thread with virtual time and faults, one cluster per seed, and checks their behaviour
 #[derive(Debug, Parser)]
-#[command(name = "blockraft-sim")]
+#[command(name = "blockraft-sim", after_help = "For the Raft library, see `cargo xtask sim --raft --help`.")]
 struct Cli {
     /// Number of seeds to run
     #[arg(long, default_value_t = 1_000)]
     seeds: u64,
 
-    /// The first seed
-    #[arg(long, default_value_t = 0)]
+    /// The first seed, or `random`
+    #[arg(long, default_value_t = 0, value_parser = first_seed)]
     from: u64,
 
     /// End of the seeds, exclusive; replaces --seeds
@@ -119,6 +121,11 @@ struct Cli {
     seeded_bugs: bool,
 }
 
+/// Parses `--from`. Random seeds have at most nine digits, so that they are easy to copy.
+fn first_seed(text: &str) -> Result<u64, ParseIntError> {
+    if text == "random" { Ok(RandomState::new().hash_one(()) % 1_000_000_000) } else { text.parse() }
+}
+
 fn main() -> ExitCode {
     // A panic in a node is a finding, reported with its seed and not as a panic of this program.
     std::panic::set_hook(Box::new(|_| {}));
@@ -158,6 +165,7 @@ impl Cli {
             planted,
             times: if self.twice { Times::Twice } else { Times::Once },
         };
+        eprintln!("running: cargo xtask sim --from {} --to {}{limits}", campaign.from, campaign.to);
         let bar = progress_bar(campaign.to.saturating_sub(campaign.from), "seeds");
         let sum = campaign.run(|ran| bar.set_position(ran));
         bar.finish_and_clear();
@@ -466,12 +474,14 @@ fn report(seed: u64, failure: &Failure, limits: Limits, planted: Planted) {
     match failure {
         Failure::Differs { hashes } => {
             println!("two runs of it differ: {:016x} and {:016x}", hashes.0, hashes.1);
+            println!("replay with: cargo xtask sim --from {seed} --seeds 1 --twice{limits}");
         }
         Failure::Broke(breach) => {
             println!("{breach}");
+            println!("replay with: cargo xtask sim --seed {seed} --trace{limits}");
             let (smaller, breach) = shrink(seed, limits, planted, breach);
             println!("made smaller: {breach}");
-            println!("replay with: cargo xtask sim --seed {seed} --trace{smaller}");
+            println!("replay the smaller run with: cargo xtask sim --seed {seed} --trace{smaller}");
         }
     }
 }
