@@ -7,8 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, Stat, mkdirat, openat, renameat, statat, unlinkat};
 use rustix::io::Errno;
-use rustix::process::{FlockType, fcntl_getlk};
 
+use crate::file_system::FileSystem;
+use crate::layout::{LOST_AND_FOUND, SHARDING, TEMPORARY, check_writable, spans_volumes};
+use crate::page_cache::PageCache;
+use crate::repo_lock::{IfAbsent, RepoLock};
 use crate::sharding::{DEFAULT_SHARDING, Place, Sharding};
 
 #[derive(Debug)]
@@ -17,7 +20,10 @@ pub(crate) struct Directory {
     /// Holds the lock. `syncfs` reports the write errors since it was opened.
     pub(crate) handle: File,
     pub(crate) sharding: Sharding,
-    access: Access,
+    pub(crate) access: Access,
+    pub(crate) file_system: FileSystem,
+    pub(crate) page_cache: PageCache,
+    _repo_locks: Vec<RepoLock>,
     was_changed: AtomicBool,
     temporary_files: AtomicU64,
 }
@@ -26,6 +32,22 @@ pub(crate) struct Directory {
 pub(crate) enum Access {
     ReadOnly,
     ReadWrite,
+}
+
+/// The content of a block's file.
+#[derive(Debug)]
+pub(crate) struct Content {
+    pub(crate) bytes: Vec<u8>,
+    /// Whether the bytes may come from a cache that has kept them after a failed write.
+    pub(crate) is_suspect: bool,
+}
+
+/// When a written file is synced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Durability {
+    AtFlush,
+    /// For replacing a file that may be durable, which a power cut must not tear.
+    BeforeRename,
 }
 
 impl Directory {
@@ -41,12 +63,20 @@ impl Directory {
             }
             TryLockError::Error(error) => error,
         })?;
-        let sharding = prepare(&path, &handle, access).inspect_err(|_| drop(handle.unlock()))?;
+        let checks = || {
+            let repo_locks = lock_repositories(&path, access)?;
+            let sharding = prepare(&path, &handle, access)?;
+            Ok::<_, io::Error>((repo_locks, sharding, examine(&path, &handle, sharding, access)?))
+        };
+        let (repo_locks, sharding, file_system) = checks().inspect_err(|_| drop(handle.unlock()))?;
         Ok(Self {
             path,
             handle,
             sharding,
             access,
+            file_system,
+            page_cache: PageCache::new(),
+            _repo_locks: repo_locks,
             was_changed: AtomicBool::new(false),
             temporary_files: AtomicU64::new(0),
         })
@@ -57,30 +87,38 @@ impl Directory {
         found(statat(&self.handle, &place.file, AtFlags::empty()))?.as_ref().map(file_length).transpose()
     }
 
-    pub(crate) fn read(&self, place: &Place) -> io::Result<Option<Vec<u8>>> {
+    pub(crate) fn read(&self, place: &Place) -> io::Result<Option<Content>> {
         // Without `NONBLOCK`, a named pipe in place of the file would block the call.
         let open = |flags| openat(&self.handle, &place.file, flags | OFlags::CLOEXEC | OFlags::NONBLOCK, Mode::empty());
         // Only a file's owner may skip the update of its access time.
         let file = open(OFlags::RDONLY | NO_ACCESS_TIME)
             .or_else(|error| if error == Errno::PERM { open(OFlags::RDONLY) } else { Err(error) });
-        let Some(file) = found(file)? else { return Ok(None) };
-        let length = file_length(&rustix::fs::fstat(&file)?)?;
+        let Some(mut file) = found(file)?.map(File::from) else { return Ok(None) };
+        let metadata = file.metadata()?;
+        if !metadata.is_file() {
+            return Err(not_a_file());
+        }
+        let length = metadata.len();
         if BLOCK_BYTES_MAX < length {
             return Err(io::Error::new(ErrorKind::InvalidData, format!("{length} bytes are too many for a block")));
         }
+        let mut is_suspect = self.page_cache.is_inherited(metadata.modified()?);
+        if is_suspect && self.page_cache.evict_once(place, &file) {
+            // Other file systems may have a second cache behind the kernel's.
+            is_suspect = self.file_system == FileSystem::Other;
+        }
         let mut bytes = vec![0; length as usize];
-        File::from(file).read_exact(&mut bytes)?;
-        Ok(Some(bytes))
+        file.read_exact(&mut bytes)?;
+        Ok(Some(Content { bytes, is_suspect }))
     }
 
-    /// Replaces a block's file atomically, without a sync.
-    pub(crate) fn write(&self, place: &Place, bytes: &[u8]) -> io::Result<()> {
+    /// Replaces a block's file atomically.
+    pub(crate) fn write(&self, place: &Place, bytes: &[u8], durability: Durability) -> io::Result<()> {
         self.announce_change()?;
         let temporary = format!("{TEMPORARY}/{}", self.temporary_files.fetch_add(1, Ordering::Relaxed));
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
         let file = self.within(TEMPORARY, || openat(&self.handle, &temporary, flags, Mode::from_raw_mode(0o666)))?;
-        let written = File::from(file).write_all(bytes);
-        written
+        fill(File::from(file), bytes, durability)
             .and_then(|()| self.within(&place.shard, || renameat(&self.handle, &temporary, &self.handle, &place.file)))
             // If this fails too, the next open deletes the file.
             .inspect_err(|_| drop(self.unlink(&temporary)))
@@ -126,12 +164,26 @@ impl Drop for Directory {
     }
 }
 
+fn fill(mut file: File, bytes: &[u8], durability: Durability) -> io::Result<()> {
+    file.write_all(bytes)?;
+    match durability {
+        Durability::AtFlush => Ok(()),
+        Durability::BeforeRename => file.sync_all(),
+    }
+}
+
+fn lock_repositories(path: &Path, access: Access) -> io::Result<Vec<RepoLock>> {
+    let if_absent = match access {
+        Access::ReadOnly => IfAbsent::Skip,
+        Access::ReadWrite => IfAbsent::Create,
+    };
+    // The two parents differ if `path` is a symbolic link.
+    let parents = path.parent().map(Path::to_owned).into_iter().chain([path.join("..")]);
+    parents.filter_map(|parent| RepoLock::acquire(&parent, if_absent).transpose()).collect()
+}
+
 /// Reads or creates `SHARDING`, and deletes temporary files. An existing store needs no free space for this.
 fn prepare(path: &Path, handle: &File, access: Access) -> io::Result<Sharding> {
-    // The two parents differ if `path` is a symbolic link.
-    if path.parent().is_some_and(is_used_by_kubo) || is_used_by_kubo(&path.join("..")) {
-        return Err(io::Error::new(ErrorKind::ResourceBusy, "Kubo holds `repo.lock`: stop its daemon first"));
-    }
     if !path.join(SHARDING).try_exists()? {
         if access == Access::ReadOnly {
             let text = "the directory has no SHARDING file: use the `blocks` directory of a Kubo repository";
@@ -155,10 +207,19 @@ fn prepare(path: &Path, handle: &File, access: Access) -> io::Result<Sharding> {
     }
 }
 
-/// Kubo holds a POSIX lock on the file. The file alone proves nothing, since a crash leaves it behind.
-fn is_used_by_kubo(repository: &Path) -> bool {
-    File::open(repository.join("repo.lock"))
-        .is_ok_and(|file| matches!(fcntl_getlk(file, &FlockType::WriteLock.into()), Ok(Some(_))))
+/// Refuses a store in which a write or a flush would fail, and finds out how to flush it.
+fn examine(path: &Path, handle: &File, sharding: Sharding, access: Access) -> io::Result<FileSystem> {
+    let file_system = FileSystem::of(handle)?;
+    if access == Access::ReadOnly {
+        // `syncfs` covers one volume.
+        return Ok(if spans_volumes(path, handle, sharding)? { FileSystem::Other } else { file_system });
+    }
+    check_writable(path, handle, sharding)?;
+    if file_system == FileSystem::Other {
+        let explain = |error: io::Error| io::Error::new(error.kind(), format!("can't sync the directory: {error}"));
+        handle.sync_all().map_err(explain)?;
+    }
+    Ok(file_system)
 }
 
 /// Accepts an empty directory, and the remains of an interrupted creation.
@@ -188,23 +249,19 @@ fn found<T>(result: Result<T, Errno>) -> io::Result<Option<T>> {
 
 fn file_length(stat: &Stat) -> io::Result<u64> {
     if FileType::from_raw_mode(stat.st_mode) != FileType::RegularFile {
-        return Err(io::Error::new(ErrorKind::InvalidData, "not a regular file"));
+        return Err(not_a_file());
     }
     Ok(stat.st_size.unsigned_abs())
 }
 
-/// Adds the path to an error's message.
-pub(crate) fn at(path: &Path, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+pub(crate) fn not_a_file() -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, "not a regular file")
 }
 
 /// The largest block of any blockraft store. Kubo exchanges blocks of up to 2 MiB.
 pub(crate) const BLOCK_BYTES_MAX: u64 = 64 << 20;
-pub(crate) const TEMPORARY: &str = ".temp";
-pub(crate) const LOST_AND_FOUND: &str = "lost+found";
-const SHARDING: &str = "SHARDING";
 const UNFINISHED: &str = "SHARDING.new";
-pub(crate) const DISK_USAGE: &str = "diskUsage.cache";
+const DISK_USAGE: &str = "diskUsage.cache";
 const SHARDING_BYTES_MAX: u64 = 256;
 #[cfg(target_os = "linux")]
 const NO_ACCESS_TIME: OFlags = OFlags::NOATIME;

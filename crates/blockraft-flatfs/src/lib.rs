@@ -30,25 +30,44 @@
 //! ```
 //!
 //! Kubo has used multihashes as keys since version 0.12. CIDs with the same multihash share one file. All shard
-//! directories must be on the same volume as `SHARDING`.
+//! directories must be writable, and on the same mount as `SHARDING`. [`Flatfs::open`] checks that.
 //!
 //! # Durability
 //!
 //! Puts and deletes don't sync. After a power cut, a block that wasn't flushed may be absent, or its file may have the
-//! wrong content. The store doesn't verify hashes, so `has` and `get` report such a file as it is, and another put of
-//! the block replaces it.
+//! wrong content. An empty file counts as absent, unless its name is the hash of no bytes or uses a hash function that
+//! isn't built in. So does a file that is shorter than its identity CID. Other damage shows only in the hash, which the
+//! store doesn't verify: `has` and `get` report such a file as it is. Another put of the block replaces it.
 //!
-//! `flush` makes the whole directory durable, including files that other programs wrote before it was opened. On Linux
-//! it is one `syncfs`, which also waits for all other unsynced data on the volume, and reports write errors only since
-//! Linux 5.8. Elsewhere the first flush syncs every file, and later ones sync those that changed. After a failed flush,
-//! all later flushes fail until the store is reopened.
+//! `flush` makes all blocks durable, including those that other programs wrote before the store was opened.
+//!
+//! | file system | a flush is |
+//! |---|---|
+//! | ext4, XFS, Btrfs, F2FS or tmpfs on Linux | one `syncfs`. It also waits for all other unsynced data on the volume, and reports write errors only since Linux 5.8. |
+//! | any other, such as FUSE, NFS, ZFS or OverlayFS | one `fsync` for each changed file and directory, which the file system must honour. The first flush after an open syncs every block, so its time grows with the store. |
+//!
+//! # After a failed flush
+//!
+//! All later flushes fail until the store is reopened. The system may still have the unwritten bytes in its cache, so a
+//! file that reads back intact needn't be on the disk. The store therefore distrusts every file from before the open:
+//!
+//! - On Linux, the first read of such a file evicts it from the page cache, so that `get` and `put_many` see the disk.
+//! - On the file systems of the second row, a put also writes the file again, and syncs it before it replaces the old one.
+//!   A `get` may still be served from a cache that the store can't reach, such as that of the disk below a FUSE mount.
+//!   Remount that disk before you reopen the store.
 
+mod changes;
 mod directory;
+mod file_system;
 mod flusher;
+mod layout;
 mod listing;
+mod page_cache;
+mod repo_lock;
 mod sharding;
 mod space;
 mod store;
+mod truncation;
 
 pub use store::Flatfs;
 

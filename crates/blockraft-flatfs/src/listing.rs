@@ -5,31 +5,33 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use cid::Cid;
+use rustix::fs::Access;
 
-use crate::directory::{DISK_USAGE, LOST_AND_FOUND, TEMPORARY, at};
+use crate::directory::not_a_file;
+use crate::layout::{at, check_access, is_ignored, is_shard};
 use crate::sharding::{EXTENSION, Sharding, decode};
+use crate::truncation::is_truncated;
 
 #[derive(Debug)]
 pub(crate) struct Listing {
     root: PathBuf,
     sharding: Sharding,
-    /// The directory to open next.
-    pending: Option<PathBuf>,
+    has_started: bool,
     /// The root, and then at most one shard directory.
     open: Vec<(PathBuf, ReadDir)>,
 }
 
 impl Listing {
     pub(crate) fn new(root: PathBuf, sharding: Sharding) -> Self {
-        Self { pending: Some(root.clone()), root, sharding, open: Vec::new() }
+        Self { root, sharding, has_started: false, open: Vec::new() }
     }
 
     fn advance(&mut self) -> io::Result<Option<Cid>> {
+        if !self.has_started {
+            self.has_started = true;
+            self.enter(self.root.clone())?;
+        }
         loop {
-            if let Some(path) = self.pending.take() {
-                let entries = fs::read_dir(&path).map_err(|error| at(&path, &error))?;
-                self.open.push((path, entries));
-            }
             let Some((directory, entries)) = self.open.last_mut() else { return Ok(None) };
             let entry = match entries.next().transpose().map_err(|error| at(directory, &error)) {
                 Ok(Some(entry)) => entry,
@@ -39,17 +41,31 @@ impl Listing {
                     continue;
                 }
             };
-            let (name, path) = (entry.file_name(), entry.path());
-            if let Some(key) = name.to_string_lossy().strip_suffix(EXTENSION) {
-                return self.check(key, &path).map(Some);
+            let name = entry.file_name();
+            let name = name.to_string_lossy();
+            if is_ignored(&name) {
+                continue;
             }
-            // A concurrent put may delete the cache file at any moment.
-            let may_be_shard =
-                self.open.len() == 1 && [TEMPORARY, LOST_AND_FOUND, DISK_USAGE].iter().all(|other| name != *other);
-            if may_be_shard && fs::metadata(&path).map_err(|error| at(&path, &error))?.is_dir() {
-                self.pending = Some(path);
+            let path = entry.path();
+            if let Some(key) = name.strip_suffix(EXTENSION) {
+                let cid = self.check(key, &path)?;
+                if is_present(&cid, &path).map_err(|error| at(&path, &error))? {
+                    return Ok(Some(cid));
+                }
+            } else if self.open.len() == 1 {
+                // Other entries are only searched for misplaced blocks, so they needn't be readable directories.
+                let entered = self.enter(path);
+                if is_shard(&name, self.sharding) {
+                    entered?;
+                }
             }
         }
+    }
+
+    fn enter(&mut self, path: PathBuf) -> io::Result<()> {
+        let entries = fs::read_dir(&path).map_err(|error| at(&path, &error))?;
+        self.open.push((path, entries));
+        Ok(())
     }
 
     fn check(&self, key: &str, path: &Path) -> io::Result<Cid> {
@@ -65,6 +81,17 @@ impl Listing {
             return Err(invalid(&format!("the file is in the wrong directory: move it to {}", expected.display())));
         }
         Ok(cid)
+    }
+}
+
+/// Agrees with `has`, and fails if `get` would be refused.
+fn is_present(cid: &Cid, path: &Path) -> io::Result<bool> {
+    match fs::metadata(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(error),
+        Ok(found) if !found.is_file() => Err(not_a_file()),
+        Ok(found) if is_truncated(cid, found.len()) => Ok(false),
+        Ok(_) => check_access(path, Access::READ_OK).map(|()| true),
     }
 }
 

@@ -30,6 +30,11 @@ impl Sharding {
         Some(Self { function, width: width.parse::<u8>().ok().filter(|width| *width != 0)?.into() })
     }
 
+    /// Whether `name` has the length and the alphabet of this function's directories.
+    pub(crate) fn may_yield(self, name: &str) -> bool {
+        name.len() == self.width && name.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'2'..=b'7' | b'_'))
+    }
+
     pub(crate) fn place(self, cid: &Cid) -> Place {
         let key = encode(cid);
         let width = self.width;

@@ -9,11 +9,13 @@ use bytes::Bytes;
 use cid::Cid;
 use tokio::runtime::Handle;
 
-use crate::directory::{Access, BLOCK_BYTES_MAX, Directory, at};
+use crate::directory::{Access, BLOCK_BYTES_MAX, Directory, Durability};
 use crate::flusher::Flusher;
+use crate::layout::at;
 use crate::listing::Listing;
 use crate::sharding::{Place, RAW};
 use crate::space::{Space, Volume};
+use crate::truncation::is_truncated;
 
 /// A block store in the layout of Kubo's `blocks` directory. Clones share the directory and its lock.
 ///
@@ -21,9 +23,9 @@ use crate::space::{Space, Volume};
 /// calling thread, and need no runtime. Every error is an [`io::Error`]. A block has at most 64 MiB, and a larger file
 /// is an error.
 ///
-/// A put doesn't rewrite a file that already has the block's bytes. It fails with [`ErrorKind::StorageFull`] if the
-/// volume or a quota is full, or if it would use the [reserve](Self::with_reserve). Earlier blocks of that batch stay,
-/// and no partial file does.
+/// A put doesn't rewrite a file that already has the block's bytes, unless [a failed write](crate#after-a-failed-flush)
+/// can't be ruled out. It fails with [`ErrorKind::StorageFull`] if the volume or a quota is full, or if it would use the
+/// [reserve](Self::with_reserve). Earlier blocks of that batch stay, and no partial file does.
 #[derive(Clone, Debug)]
 pub struct Flatfs {
     shared: Arc<Shared>,
@@ -39,12 +41,15 @@ struct Shared {
 impl Flatfs {
     /// Opens a store, or creates one if the directory is empty or doesn't exist. No block file is read or changed.
     ///
-    /// The directory stays locked until the last clone is dropped. Kubo doesn't check that lock: don't start it
-    /// meanwhile.
+    /// The directory stays locked until the last clone is dropped. In a Kubo repository, so does `repo.lock`, which keeps
+    /// Kubo from starting. That file is created if necessary, and stays. Kubo isn't kept out if the file can't be opened
+    /// or created, or once other code in this process has opened and closed it, which releases a POSIX lock.
     ///
     /// # Errors
     /// `ResourceBusy` if the directory is already open, or if Kubo is running in its parent directory. `InvalidData` if
-    /// the directory has files but no `SHARDING`, or an unknown shard function. Otherwise the error of the file system.
+    /// the directory has files but no `SHARDING`, or an unknown shard function. `CrossesDevices` if a shard directory is
+    /// on another volume or mount. Otherwise the error of the file system, also if the directory or one of its shard
+    /// directories isn't writable.
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         Self::open_with(path.as_ref(), Access::ReadWrite)
     }
@@ -52,15 +57,28 @@ impl Flatfs {
     /// Opens an existing store, and never changes its directory. A put or delete that would change it fails with
     /// `PermissionDenied`, which stops a member.
     ///
+    /// This doesn't create `repo.lock` either, so it keeps Kubo out only if that file exists. Kubo deletes it when it
+    /// exits: run `touch repo.lock` as Kubo's user first.
+    ///
     /// # Errors
-    /// As [`open`](Self::open), and also if the directory is empty or doesn't exist.
+    /// As [`open`](Self::open), and also if the directory is empty or doesn't exist. Shard directories needn't be
+    /// writable, and may be on other volumes.
     pub fn open_read_only(path: impl AsRef<Path>) -> io::Result<Self> {
         Self::open_with(path.as_ref(), Access::ReadOnly)
     }
 
     fn open_with(path: &Path, access: Access) -> io::Result<Self> {
-        let directory = Directory::open(path, access).map_err(|error| at(path, &error))?;
-        Ok(Self { shared: Arc::new(Shared { directory, flusher: Flusher::default() }), reserve: None })
+        Directory::open(path, access).map(Self::new).map_err(|error| at(path, &error))
+    }
+
+    pub(crate) fn new(directory: Directory) -> Self {
+        let flusher = Flusher::new(directory.file_system);
+        Self { shared: Arc::new(Shared { directory, flusher }), reserve: None }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn directory(&self) -> &Directory {
+        &self.shared.directory
     }
 
     /// Sets the free space that puts through this handle and its later clones must leave on the volume.
@@ -79,11 +97,13 @@ impl Flatfs {
 
     /// Lists all blocks as raw version 1 CIDs, as `ipfs refs local` does, in no particular order and in constant memory.
     ///
-    /// The iterator waits for the disk. Blocks that are put or deleted meanwhile may or may not be listed.
+    /// The iterator waits for the disk. Blocks that are put or deleted meanwhile may or may not be listed. It skips
+    /// [truncated files](crate#durability), names that begin with a dot, `lost+found`, and files without the extension
+    /// `.data`.
     ///
     /// # Errors
-    /// An item is an error if a directory can't be read, or if a `.data` file isn't named after a multihash or is in
-    /// the wrong directory. The message says what to do, and the iterator continues with the other files.
+    /// An item is an error if a shard directory or a block's file can't be read, or if a `.data` file isn't named after a
+    /// multihash or is in the wrong directory. The message names the file, and the iterator continues with the others.
     pub fn cids(&self) -> impl Iterator<Item = io::Result<Cid>> + Send + use<> {
         Listing::new(self.shared.directory.path.clone(), self.shared.directory.sharding)
     }
@@ -102,7 +122,8 @@ impl Flatfs {
     }
 
     fn read(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
-        Ok(self.on_file(cid, Directory::read)?.map(Bytes::from))
+        let bytes = self.on_file(cid, Directory::read)?.map(|content| Bytes::from(content.bytes));
+        Ok(bytes.filter(|bytes| !is_truncated(cid, bytes.len() as u64)))
     }
 
     fn put(&self, place: &Place, bytes: &[u8], space: &mut Space) -> io::Result<()> {
@@ -110,13 +131,21 @@ impl Flatfs {
         if BLOCK_BYTES_MAX < length {
             return Err(io::Error::new(ErrorKind::InvalidInput, format!("{length} bytes are too many for a block")));
         }
+        let mut durability = Durability::AtFlush;
         if directory.length(place)? != Some(length) {
             space.take(length)?;
-        } else if directory.read(place).is_ok_and(|stored| stored.as_deref() == Some(bytes)) {
+        } else if let Ok(Some(stored)) = directory.read(place)
             // The length alone isn't enough: a put is also how a damaged block is repaired.
-            return Ok(());
+            && stored.bytes == bytes
+        {
+            if !stored.is_suspect || directory.access == Access::ReadOnly {
+                // A concurrent put may have written the file, and not have recorded it yet.
+                self.shared.flusher.note(place);
+                return Ok(());
+            }
+            durability = Durability::BeforeRename;
         }
-        directory.write(place, bytes).map_err(|error| match error.kind() {
+        directory.write(place, bytes, durability).map_err(|error| match error.kind() {
             ErrorKind::QuotaExceeded => io::Error::new(ErrorKind::StorageFull, error),
             _ => error,
         })?;
@@ -143,7 +172,7 @@ impl CidStore for Flatfs {
     }
 
     async fn has(&self, cid: &Cid) -> StoreResult<bool> {
-        Ok(self.on_file(cid, Directory::length)?.is_some())
+        Ok(self.on_file(cid, Directory::length)?.is_some_and(|length| !is_truncated(cid, length)))
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {

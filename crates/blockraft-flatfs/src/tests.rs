@@ -2,6 +2,8 @@
 
 mod blocks;
 mod conformance;
+mod flushes;
+mod kubo;
 mod layout;
 mod opening;
 mod sample;

@@ -5,13 +5,15 @@ use std::io::ErrorKind;
 use std::os::unix::fs::{MetadataExt, symlink};
 
 use blockraft_raft_blocks::CidStore;
+use cid::Cid;
+use cid::multihash::Multihash;
 use futures::executor::block_on;
 
-use crate::flusher::portable::Changes;
-use crate::sharding::{DEFAULT_SHARDING, Sharding};
+use crate::file_system::FileSystem;
+use crate::sharding::{DEFAULT_SHARDING, RAW};
 use crate::space::{Space, Volume};
 use crate::store::Flatfs;
-use crate::tests::sample::{FILE, kind, new_store, put, raw, sample, write};
+use crate::tests::sample::{FILE, kind, new_store, place, put, raw, sample, write};
 
 #[test]
 fn cids_with_one_multihash_share_a_block_until_it_is_deleted() {
@@ -56,7 +58,10 @@ fn only_a_change_touches_a_block_file_or_deletes_the_size_that_kubo_cached() {
         let (before, cid) = (stamp(), sample().0);
         let store = Flatfs::open(&directory).unwrap().with_reserve(0);
         assert!(block_on(store.has(&cid)).unwrap() && block_on(store.get(&cid)).unwrap().is_some());
-        put(&store, sample()).unwrap();
+        // Other file systems need the put to rewrite a file from before the open.
+        if store.directory().file_system == FileSystem::Local {
+            put(&store, sample()).unwrap();
+        }
         block_on(store.flush()).unwrap();
         assert_eq!(stamp(), before);
         assert!(directory.path().join("diskUsage.cache").exists());
@@ -131,19 +136,22 @@ fn the_reserve_adapts_to_the_volume_and_covers_inodes() {
 }
 
 #[test]
-fn the_portable_flush_visits_all_files_first_and_later_the_changed_ones() {
-    let directory = tempfile::tempdir().unwrap();
-    let (changes, file) = (Changes::default(), directory.path().join(FILE));
-    let place = Sharding::parse(DEFAULT_SHARDING).unwrap().place(&sample().0);
-    write(&directory, FILE, b"");
-    changes.sync(directory.path()).unwrap();
-    fs::remove_file(&file).unwrap();
-    changes.note(&place);
-    changes.sync(directory.path()).unwrap();
-    // A link to itself can't be opened, which shows whether a flush visits it.
-    symlink(&file, &file).unwrap();
-    changes.sync(directory.path()).unwrap();
-    changes.note(&place);
-    changes.sync(directory.path()).unwrap_err();
-    Changes::default().sync(directory.path()).unwrap_err();
+fn a_truncated_file_is_absent_but_an_empty_block_is_present() {
+    let (directory, store) = new_store();
+    let with_hash = |code, digest: &[u8]| Cid::new_v1(RAW, Multihash::wrap(code, digest).unwrap());
+    for (cid, content, is_present) in [
+        (raw(b"block").0, &b""[..], false),
+        (with_hash(0x1e, &[7; 32]), b"", false),
+        (with_hash(0, b"inline"), b"in", false),
+        (with_hash(0, b"inline"), b"inline", true),
+        (with_hash(0, b""), b"", true),
+        (raw(b"").0, b"", true),
+        // This may be the SHA-1 hash of no bytes.
+        (with_hash(0x11, &[7; 20]), b"", true),
+    ] {
+        write(&directory, &place(&cid).file, content);
+        assert_eq!(block_on(store.has(&cid)).unwrap(), is_present, "{cid}");
+        assert_eq!(block_on(store.get(&cid)).unwrap().is_some(), is_present, "{cid}");
+        assert_eq!(store.cids().any(|listed| listed.unwrap() == cid), is_present, "{cid}");
+    }
 }

@@ -1,7 +1,9 @@
 //! File names, and the listing.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::Path;
 
 use blockraft_test_inputs::check_parser;
 use cid::Cid;
@@ -48,6 +50,10 @@ fn the_listing_has_every_block_and_skips_other_files() {
     for other in ["_README", "diskUsage.cache", "X3/put-123", ".temp/A.data", "lost+found/A.data"] {
         write(&directory, other, b"");
     }
+    for hidden in [format!("X3/._{KEY}.data"), format!("._{KEY}.data"), format!(".Trash/{KEY}.data")] {
+        write(&directory, &hidden, b"attributes");
+    }
+    symlink("nowhere", directory.path().join("backup")).unwrap();
     let mut listed: Vec<Cid> = store.cids().map(Result::unwrap).collect();
     listed.sort();
     assert_eq!(listed, Vec::from_iter(blocks.iter().map(|(cid, _)| *cid).collect::<BTreeSet<_>>()));
@@ -68,6 +74,27 @@ fn the_listing_reports_a_misnamed_or_misplaced_file_and_continues() {
         assert_eq!((cids.len(), errors.len()), (1, 1));
         let message = errors[0].as_ref().unwrap_err().to_string();
         assert!(message.contains(&file) && message.contains(advice), "{message}");
+    }
+}
+
+#[test]
+fn the_listing_reports_a_block_exactly_if_it_cannot_be_read() {
+    let obstacles: [fn(&Path); 3] = [
+        // This is no obstacle for root.
+        |file| fs::set_permissions(file, Permissions::from_mode(0o000)).unwrap(),
+        |file| fs::remove_file(file).and_then(|()| fs::create_dir(file)).unwrap(),
+        |file| fs::remove_file(file).and_then(|()| symlink(file, file)).unwrap(),
+    ];
+    for obstruct in obstacles {
+        let (directory, store) = new_store();
+        put(&store, raw(b"intact")).unwrap();
+        put(&store, sample()).unwrap();
+        let file = directory.path().join(FILE);
+        obstruct(&file);
+        let errors = Vec::from_iter(store.cids().filter_map(Result::err));
+        assert_eq!(errors.len(), usize::from(fs::read(&file).is_err()));
+        assert!(errors.iter().all(|error| error.to_string().contains(FILE)));
+        assert_eq!(store.cids().count(), 2);
     }
 }
 

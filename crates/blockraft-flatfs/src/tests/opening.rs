@@ -1,16 +1,14 @@
 //! Which directories open, and for whom.
 
-use std::env;
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, ErrorKind, Read};
-use std::process::{Command, Stdio};
+use std::fs::{self, Permissions};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{PermissionsExt, symlink};
 
 use blockraft_raft_blocks::{Bytes, CidStore, cid_of};
 use futures::executor::block_on;
-use rustix::fs::{FlockOperation, fcntl_lock};
 
 use crate::store::Flatfs;
-use crate::tests::sample::{new_store, write};
+use crate::tests::sample::{new_store, put, sample, write};
 
 #[test]
 fn a_foreign_directory_is_refused_and_left_unchanged() {
@@ -67,28 +65,50 @@ fn a_directory_is_locked_until_the_last_clone_is_dropped_and_then_loses_its_temp
     assert!(!directory.path().join(".temp/0").exists());
 }
 
-/// A process never conflicts with its own POSIX locks, so this test starts itself again to take Kubo's lock.
 #[test]
-fn the_directory_of_a_running_kubo_is_refused() {
-    if let Some(path) = env::var_os("BLOCKRAFT_TEST_REPO_LOCK") {
-        let file = File::create(path).unwrap();
-        fcntl_lock(&file, FlockOperation::LockExclusive).unwrap();
-        eprintln!("locked");
-        io::stdin().read_to_end(&mut Vec::new()).unwrap();
-        return;
+fn a_shard_directory_that_would_refuse_a_put_is_named_at_the_start() {
+    for (target, kind) in [
+        ("/dev", ErrorKind::CrossesDevices),
+        ("unmounted", ErrorKind::NotFound),
+        ("SHARDING", ErrorKind::NotADirectory),
+    ] {
+        let (directory, store) = new_store();
+        drop(store);
+        // No block belongs in this one.
+        symlink(target, directory.path().join("x3.old")).unwrap();
+        Flatfs::open(&directory).unwrap();
+        let shard = directory.path().join("X3");
+        symlink(target, &shard).unwrap();
+        let error = Flatfs::open(&directory).unwrap_err();
+        assert!(error.kind() == kind && error.to_string().contains(shard.to_str().unwrap()), "{error}");
+        Flatfs::open_read_only(&directory).unwrap();
     }
-    let repository = tempfile::tempdir().unwrap();
-    let mut kubo = Command::new(env::current_exe().unwrap())
-        .args(["the_directory_of_a_running_kubo_is_refused", "--nocapture"])
-        .env("BLOCKRAFT_TEST_REPO_LOCK", repository.path().join("repo.lock"))
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let is_locked = BufReader::new(kubo.stderr.as_mut().unwrap()).lines().any(|line| line.unwrap() == "locked");
-    let refused = Flatfs::open(repository.path().join("blocks"));
-    assert!(kubo.wait().unwrap().success() && is_locked);
-    assert!(refused.unwrap_err().to_string().contains("stop its daemon"));
-    Flatfs::open(repository.path().join("blocks")).unwrap();
+}
+
+#[test]
+fn a_shard_directory_may_be_a_link_within_the_volume() {
+    let (directory, store) = new_store();
+    drop(store);
+    let target = tempfile::tempdir().unwrap();
+    symlink(&target, directory.path().join("X3")).unwrap();
+    let store = Flatfs::open(&directory).unwrap().with_reserve(0);
+    put(&store, sample()).unwrap();
+    assert_eq!(store.cids().map(Result::unwrap).count(), 1);
+}
+
+#[test]
+fn a_store_opens_exactly_if_its_directories_are_writable() {
+    for name in [".", "X3"] {
+        let (directory, store) = new_store();
+        put(&store, sample()).unwrap();
+        drop(store);
+        fs::remove_dir(directory.path().join(".temp")).unwrap();
+        let path = directory.path().join(name);
+        fs::set_permissions(&path, Permissions::from_mode(0o555)).unwrap();
+        // Root may still write.
+        let expected = fs::write(path.join("probe"), "").map_err(|error| error.kind());
+        assert_eq!(Flatfs::open(&directory).map(drop).map_err(|error| error.kind()), expected);
+        Flatfs::open_read_only(&directory).unwrap();
+        fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
+    }
 }

@@ -1,0 +1,111 @@
+//! Flushes with one `fsync` per file, where `syncfs` can't be relied on.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::panic::resume_unwind;
+use std::path::Path;
+use std::thread;
+
+use parking_lot::Mutex;
+use rustix::fs::{Mode, OFlags};
+
+use crate::directory::{Access, Directory};
+use crate::layout::{SHARDING, at, is_ignored, shards};
+use crate::sharding::{EXTENSION, Place};
+
+/// The files and shard directories that changed since the last flush. `None` stands for all.
+#[derive(Debug, Default)]
+pub(crate) struct Changes(Mutex<Option<BTreeSet<String>>>);
+
+impl Changes {
+    pub(crate) fn note(&self, place: &Place) {
+        let mut changes = self.0.lock();
+        changes.take_if(|paths| PATHS_MAX <= paths.len());
+        if let Some(paths) = changes.as_mut() {
+            paths.extend([place.file.clone(), place.shard.clone()]);
+        }
+    }
+
+    pub(crate) fn sync(&self, directory: &Directory) -> io::Result<()> {
+        let changes = self.0.lock().replace(BTreeSet::new());
+        match changes {
+            Some(paths) => {
+                in_parallel(&Vec::from_iter(paths), |path| sync_one(&directory.path.join(path), directory.access))?;
+            }
+            None => sync_everything(directory)?,
+        }
+        // On macOS, only this call empties the drive's cache. It does so for all the files above.
+        unless_unwritable(directory.handle.sync_all(), directory.access)
+    }
+}
+
+fn sync_everything(directory: &Directory) -> io::Result<()> {
+    let root = &directory.path;
+    in_parallel(&shards(root, directory.sharding)?, |shard| unless_unreadable(sync_shard(shard, directory.access)))?;
+    sync_one(&root.join(SHARDING), directory.access)?;
+    // This process or an earlier one may have created the parents, unless it can't read or write them.
+    root.ancestors().skip(1).try_for_each(|parent| unless_unreadable(sync_one(parent, Access::ReadOnly)))
+}
+
+fn sync_shard(shard: &Path, access: Access) -> io::Result<()> {
+    for entry in fs::read_dir(shard).map_err(|error| at(shard, &error))? {
+        let entry = entry?;
+        if entry.file_name().to_str().is_some_and(|name| name.ends_with(EXTENSION) && !is_ignored(name)) {
+            unless_unreadable(sync_one(&entry.path(), access))?;
+        }
+    }
+    sync_one(shard, access)
+}
+
+fn sync_one(path: &Path, access: Access) -> io::Result<()> {
+    let sync = || {
+        // Without `NONBLOCK`, a named pipe would block the call.
+        let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
+        let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+        let found = file.metadata()?;
+        if found.is_file() || found.is_dir() {
+            unless_unwritable(rustix::fs::fsync(file).map_err(io::Error::from), access)?;
+        }
+        Ok::<_, io::Error>(())
+    };
+    match sync() {
+        // Syncing its directory covers a deleted file.
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        result => result.map_err(|error| at(path, &error)),
+    }
+}
+
+/// What this process can't open, it has neither written nor verified.
+fn unless_unreadable(result: io::Result<()>) -> io::Result<()> {
+    match result.as_ref().map_err(io::Error::kind) {
+        Err(ErrorKind::PermissionDenied | ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(()),
+        _ => result,
+    }
+}
+
+/// File systems that can't be written, such as SquashFS, refuse to sync.
+fn unless_unwritable(result: io::Result<()>, access: Access) -> io::Result<()> {
+    match result.as_ref().map_err(io::Error::kind) {
+        Err(ErrorKind::ReadOnlyFilesystem | ErrorKind::InvalidInput) if access == Access::ReadOnly => Ok(()),
+        _ => result,
+    }
+}
+
+/// Concurrent syncs share the commits of a journal, and overlap the round trips to a server.
+fn in_parallel<T: Sync>(items: &[T], sync: impl Fn(&T) -> io::Result<()> + Sync) -> io::Result<()> {
+    let sync_all = &|part: &[T]| part.iter().try_for_each(&sync);
+    thread::scope(|scope| {
+        let mut threads = Vec::new();
+        for part in items.chunks(items.len().div_ceil(THREADS_MAX).max(1)) {
+            match thread::Builder::new().spawn_scoped(scope, move || sync_all(part)) {
+                Ok(thread) => threads.push(thread),
+                Err(_) => sync_all(part)?,
+            }
+        }
+        threads.into_iter().try_for_each(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
+}
+
+const PATHS_MAX: usize = 1 << 18;
+const THREADS_MAX: usize = 16;
