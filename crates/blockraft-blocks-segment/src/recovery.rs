@@ -11,8 +11,9 @@
 //! A file that ends before its synced end takes no more records, so that every later opening sees where it ends. Blocks
 //! that the index places in a gap or beyond the end of a file count as damaged without a read.
 //!
-//! Intact records behind the synced end are written once more before the next sync. After a failed sync, the system
-//! takes the unwritten pages for clean: it returns them to readers, but never writes them.
+//! After a failed sync, the system takes the unwritten pages for clean: it returns them to readers, but never writes them.
+//! Recovery therefore first reconciles the last segment with the disk. Since not every system or [`Disk`] can do that,
+//! intact records behind the synced end are also written once more before the next sync.
 //!
 //! The synced end may lag by one group commit. If the last commit before a crash was acknowledged and then damaged on
 //! disk, recovery takes the damage for a torn tail. An application that must not miss such a loss needs a list of
@@ -252,6 +253,11 @@ impl Opening {
         for number in numbers {
             let name = file_name(number);
             let file = self.disk.open(&name).map_err(Failure::to(|| reading(number)))?;
+            if Some(number) == last {
+                // Every other segment was synced before its successor was created.
+                let synced = if self.covered.up_to.segment == number { self.covered.up_to.offset } else { 0 };
+                file.reconcile(synced).map_err(Failure::to(|| format!("sync segment {number}")))?;
+            }
             match read_any_header(&Retrying::new(file.clone())).map_err(Failure::to(|| reading(number)))? {
                 HeaderFound::Current(header) if header.number == number => {
                     self.reader.files().add(number, file);

@@ -2,7 +2,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 2. It implements the traits of `blockraft-log`. Pass [`RedbLog::opener`] to a `RaftNode`.
+//! Layer 3. It implements the traits of `blockraft-log`. Pass [`RedbLog::opener`] to a `RaftNode`.
 //!
 //! # Example
 //!
@@ -20,7 +20,8 @@
 //! # Guarantees
 //!
 //! 1. A receipt means that the batch is on disk. All batches of a call form one synced transaction.
-//! 2. A failed write or sync is fatal. The store and its readers then return `Poisoned`.
+//! 2. A failed write or sync is fatal. The store and its readers then return `Poisoned`. Opening again is safe: on
+//!    Linux, it first writes the cached pages that the disk lacks (see `blockraft-page-cache`).
 //! 3. Corruption is reported. Opening verifies every page and entry, and each later read from the file is verified again.
 //! 4. Lost transactions are detected. After a crash, redb can't tell a damaged last transaction from a torn one, and
 //!    discards it. So a *watermark* file counts the acknowledged transactions, and a database with fewer never opens.
@@ -32,9 +33,9 @@
 //! # Limits
 //!
 //! The cache takes at most 16 MiB, and page digests about 1 % of the file's size. One process per directory. Opening
-//! reads the whole log. New entries reuse the space of compacted ones. The disk must write a sector of 512 bytes
-//! atomically. There is no repair, and no conversion from or to a RocksDB log: replace the member instead. The members
-//! of a group may use different log engines.
+//! reads the whole log, on Linux three times. New entries reuse the space of compacted ones. The disk must write a sector
+//! of 512 bytes atomically. There is no repair, and no conversion from or to a RocksDB log: replace the member instead.
+//! The members of a group may use different log engines.
 //!
 //! redb doubles the length of its file when the file is full, up to 4 GiB, and then adds 4 GiB at a time. The unused
 //! part is a hole, so measure a log with `du`, not with `ls -l`.

@@ -10,6 +10,7 @@ use blockraft_log::{
     Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
+use blockraft_page_cache::reconcile;
 use blockraft_types::{GroupId, HardState, LogIndex, PersistReceipt};
 use redb::StorageBackend;
 use redb::backends::FileBackend;
@@ -47,8 +48,13 @@ impl RedbLog {
     /// # Errors
     /// See [`OpenError`].
     pub fn open(directory: impl AsRef<Path>) -> Result<Self, OpenError> {
-        let file = || File::options().read(true).write(true).open(directory.as_ref().join(DATABASE));
-        Self::open_with(directory.as_ref(), || file().map(FileBackend::new), CACHE_BYTES)
+        let backend = || {
+            let file = File::options().read(true).write(true).open(directory.as_ref().join(DATABASE))?;
+            // A transaction whose sync failed would pass all checks in the page cache.
+            reconcile(&file, ..)?;
+            Ok(FileBackend::new(file))
+        };
+        Self::open_with(directory.as_ref(), backend, CACHE_BYTES)
     }
 
     pub(crate) fn open_with<F: StorageBackend>(

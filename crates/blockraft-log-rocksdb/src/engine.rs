@@ -49,6 +49,8 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
     // Recycled files would sync faster. But a replay reads the rest of their earlier contents as records or as damage,
     // and then drops acknowledged writes, or fails.
     options.set_recycle_log_file_num(0);
+    // `avoid_flush_during_recovery` and `reuse_manifest_on_open` must stay off. After a failed sync, the old files may be
+    // intact only in the page cache, so an opening has to copy what it replays into new files.
     options.set_write_buffer_size(config.memtable_bytes);
     options.set_max_write_buffer_number(MEMTABLES_MAX);
     // Merging tables would write entries a second and a third time, only to drop them after the log's compaction. So

@@ -5,7 +5,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 2. It implements the traits of `blockraft-log` and depends on no other adapter. Use it with `blockraft-node`,
+//! Layer 3. It implements the traits of `blockraft-log` and depends on no other adapter. Use it with `blockraft-node`,
 //! or pass [`RocksLog::opener`] to a `RaftNode`.
 //!
 //! # Example

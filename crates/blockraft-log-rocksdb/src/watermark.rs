@@ -15,6 +15,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use blockraft_page_cache::reconcile;
 use blockraft_types::{GroupId, HardState, LogIndex, LostTail, Position, Term};
 
 use crate::record::{Damage, put_hard_state, take, take_hard_state, take_u64};
@@ -121,8 +122,8 @@ impl Watermark {
     /// Opens an existing watermark, and leaves `mark` in both slots, synced.
     pub(crate) fn open(directory: &Path, group: GroupId, mark: Mark) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).open(path(directory, group))?;
-        // Writes of the last process may still be in the page cache only. From here on both slots are on the device.
-        file.sync_data()?;
+        // A slot may be in the page cache only, because it is unsynced or its write failed.
+        reconcile(&file, ..)?;
         let slots = read_slots(&file, group)?;
         let [first, second] = slots.map(|content| match content {
             Content::Mark(sequence, _) => sequence,

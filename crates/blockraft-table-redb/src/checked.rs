@@ -169,5 +169,7 @@ const CHECKSUM_BYTES: usize = 8;
 /// Fixed by redb's file format, like the page size.
 const HEADER_BYTES: usize = 320;
 const PAGE_BYTES: u64 = 4096;
+/// The file offset at which the header's page ends.
+pub(crate) const HEADER_END: u64 = page_offset(1);
 const GROUP_PAGES: u64 = PAGE_BYTES / CHECKSUM_BYTES as u64;
 const GROUP_BYTES: u64 = (1 + GROUP_PAGES) * PAGE_BYTES;

@@ -5,6 +5,10 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{self, Path};
 
+use blockraft_page_cache::reconcile;
+
+use crate::checked::HEADER_END;
+
 /// An open file that nobody else can lock.
 #[derive(Debug)]
 pub(crate) struct Locked(File);
@@ -28,6 +32,8 @@ impl Locked {
             }
         }
         let file = Self::lock(File::options().read(true).write(true).open(&path)?)?;
+        // A commit syncs its pages before the header refers to them, so only the header can read back without being durable.
+        reconcile(&file.0, ..HEADER_END)?;
         // At every start, since the process that created the file may have been killed before these syncs.
         sync_with_ancestors(directory)?;
         Ok(file)

@@ -2,7 +2,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 2. It implements the `Table` trait of `blockraft-table`.
+//! Layer 3. It implements the `Table` trait of `blockraft-table`.
 //!
 //! # Example
 //!
@@ -26,6 +26,8 @@
 //! 3. Every page has a checksum, which is verified whenever the page is read from the file. Damage is an
 //!    [`io::Error`](std::io::Error) of kind `InvalidData`, from the first call that reads the damaged page. Later calls
 //!    may fail too, until the table is reopened.
+//! 4. Reopening after a failed flush is safe. On Linux, opening drops the file from the page cache (see
+//!    `blockraft-page-cache`), so the first reads come from the disk.
 //!
 //! The checksums can't detect that the file was replaced by an older copy, or that the disk lost a synced write of the
 //! header, or of both a page and its checksum. The disk must write a sector of 512 bytes atomically. There is no repair.

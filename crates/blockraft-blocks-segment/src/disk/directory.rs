@@ -155,6 +155,10 @@ impl DiskFile for RealFile {
         Ok(())
     }
 
+    fn reconcile(&self, synced: u64) -> io::Result<()> {
+        blockraft_page_cache::reconcile(&self.file, synced..)
+    }
+
     fn start_writeback(&self, offset: u64, length: u64) {
         write_out_or_evict(&self.file, offset..offset + length);
     }

@@ -118,6 +118,19 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// The system's error. A failed sync must never be tried again.
     fn sync_data(&self) -> io::Result<()>;
 
+    /// Makes later reads return only durable bytes, even after a failed sync in an earlier process. The store calls it for
+    /// its last segment before recovery. The bytes before `synced` are known to be durable. The default does
+    /// nothing.
+    ///
+    /// # Errors
+    ///
+    /// The system's error.
+    #[doc(hidden)]
+    fn reconcile(&self, synced: u64) -> io::Result<()> {
+        let _ = synced;
+        Ok(())
+    }
+
     /// Lets the device begin with the written bytes `offset..offset + length`, so that the next sync is shorter.
     ///
     /// Doesn't wait, and makes nothing durable. The default does nothing.

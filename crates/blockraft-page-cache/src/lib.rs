@@ -1,0 +1,50 @@
+//! Reconciles a file's cached pages with the disk, so that a restart after a failed sync is safe.
+//!
+//! When Linux fails to write a page, it reports the error once, marks the page as clean, and keeps it cached. A restarted
+//! process can then read the page, and its own syncs succeed, although the disk lacks the data. Anything that it builds
+//! on that page is lost at the next reboot.
+//!
+//! If you implement a `LogStore` or a `Database`, call [`reconcile`](fn@reconcile) for each file that your engine appends to or
+//! overwrites after a restart. Do so at every start, after locking the file and before the engine reads it. A file that
+//! is synced under a temporary name and then renamed doesn't need the call.
+//!
+//! # Dependencies
+//!
+//! Layer 2. The storage adapters of blockraft call it themselves.
+//!
+//! # Example
+//!
+//! ```
+//! use std::fs::File;
+//! use std::io::Read;
+//!
+//! # let directory = tempfile::tempdir()?;
+//! # let path = directory.path().join("journal");
+//! # std::fs::write(&path, "a record")?;
+//! let mut journal = File::options().read(true).write(true).open(path)?;
+//! journal.try_lock()?;
+//! blockraft_page_cache::reconcile(&journal, ..)?;
+//! let mut records = String::new();
+//! journal.read_to_string(&mut records)?;
+//! assert_eq!(records, "a record");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Limits
+//!
+//! After a failed sync, remount the volume before the restart if any of these applies:
+//!
+//! - Another process maps the file or is reading it. Linux keeps pages that are in use, and doesn't report that.
+//! - The system isn't Linux, or a sandbox forbids `posix_fadvise`. The file is then only synced.
+//! - There is another cache below the kernel's, such as the files behind a FUSE daemon.
+//!
+//! If the kernel has already dropped a failed page, for example under memory pressure, ext4 may fail to read it until the
+//! next mount. Recovery then reports a read error.
+
+#[cfg(any(target_os = "linux", target_os = "android"))]
+mod cached_file;
+mod reconcile;
+#[cfg(any(target_os = "linux", target_os = "android"))]
+mod rewrite;
+
+pub use reconcile::reconcile;
