@@ -227,7 +227,14 @@ impl DataDir {
             .map_err(|source| DataDirError::Format { path: blocks, source: Box::new(source) })?;
         let text = toml::to_string(identity)
             .map_err(|source| DataDirError::Format { path: path.join("node.toml"), source: Box::new(source) })?;
-        secret("node.toml", text.as_bytes())
+        // Under its final name, a file whose sync failed would read back until the next reboot, and the node would start.
+        secret("node.toml.new", text.as_bytes())?;
+        let finished = path.join("node.toml");
+        durable_file::rename(&path.join("node.toml.new"), &finished).map_err(|source| DataDirError::Io {
+            attempt: "writing",
+            path: finished,
+            source,
+        })
     }
 
     /// Opens a directory and takes its lock.
@@ -247,6 +254,12 @@ impl DataDir {
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => DataDirError::Locked { path: path.to_owned() },
             TryLockError::Error(source) => failed(source),
+        })?;
+        // A killed process may have left a rename or a removal that a power cut would still undo.
+        File::open(path).and_then(|directory| directory.sync_all()).map_err(|source| DataDirError::Io {
+            attempt: "syncing",
+            path: path.to_owned(),
+            source,
         })?;
         let credentials = read_credentials(path)?;
         let reset_path = path.join("reset.key");
