@@ -409,7 +409,7 @@ impl Bench {
                 serial::measure(stage, &releases, self.seconds, self.repeats)
             }
             Part::RaftNode => {
-                raft_node::measure(stage, &raft_node::program(workspace, &self.choice)?, self.seconds, self.repeats)
+                raft_node::measure(stage, &BlockStore::program(workspace, &self.choice)?, self.seconds, self.repeats)
             }
             Part::Stall => match disk::lacking() {
                 None => stall::measure(stage, self.stall_seconds),

@@ -1,4 +1,5 @@
-//! A member of a replicated block store, or a store without Raft, for `cargo xtask bench --only block-store`.
+//! A member of a replicated block store, or a store without Raft, for the parts `block-store` and `raft-node` of
+//! `cargo xtask bench`.
 //!
 //! It serves puts and gets with [`blockraft_load::framed`]. Like a user's program, it has the default settings and the
 //! system's allocator. It responds to each line of its input with a line:
@@ -7,44 +8,62 @@
 //! |---|---|
 //! | `ping` | nothing |
 //! | `check` | the number and the bytes of the puts that it acknowledged, after reading each of them back |
-//! | `count` | the number of replicated blocks, once its store has them all |
+//! | `count` | the number of replicated blocks, once its store has them all; or the number of keys |
 //! | `leads` | whether it is the leader |
 //! | `snapshot` | nothing, once the log can be compacted |
 //! | `add ID ADDRESS` | nothing, once the new member has all blocks and votes |
+//! | `load CLIENTS VALUE_BYTES SECONDS` | with `--store key-value`, the number and the rate of the writes of its built-in clients |
 //!
-//! A store without Raft knows only the first two.
+//! A store without Raft knows only the first two. The subcommand `large-commands` runs a whole group in one process instead.
 #![expect(clippy::print_stdout, reason = "the responses are the output")]
 
+mod key_value;
+mod large_commands;
+mod raft;
 mod system;
 
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use blockraft_blocks::Multihash;
 use blockraft_load::framed::{self, Service};
 use bytes::Bytes;
-use clap::Parser;
+use clap::{Parser, Subcommand};
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
 
+use crate::large_commands::LargeCommands;
 use crate::system::{Options, System};
 
 #[derive(Parser)]
+#[command(args_conflicts_with_subcommands = true)]
 struct Arguments {
-    /// The TCP address for clients
-    #[arg(long)]
-    listen: SocketAddr,
+    #[command(subcommand)]
+    command: Option<Command>,
     #[command(flatten)]
-    options: Options,
+    options: Option<Options>,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Write commands of 256 KiB to three durable members in this process, and fail if that causes an election
+    LargeCommands(LargeCommands),
 }
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let Arguments { listen, options } = Arguments::parse();
+    let Arguments { command, options } = Arguments::parse();
     tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::stderr).init();
+    match command {
+        Some(Command::LargeCommands(load)) => load.run().await,
+        None => serve(options.context("expected the options of a member")?).await,
+    }
+}
+
+async fn serve(options: Options) -> Result<()> {
+    let listen = options.listen;
     let member = Arc::new(Member { system: System::start(options).await?, acknowledged: Mutex::default() });
     let server = tokio::spawn(framed::serve(TcpListener::bind(listen).await?, Arc::clone(&member)));
 
@@ -62,8 +81,9 @@ async fn main() -> Result<()> {
             ("count", System::Blocks(node)) => {
                 node.wait_for(|blocks| (blocks.missing_blocks()? == 0).then(|| blocks.count().to_string())).await?
             }
-            (request, System::CidBlocks(node)) => system::operate(node, request).await?,
-            (request, System::Blocks(node)) => system::operate(node, request).await?,
+            (request, System::CidBlocks(node)) => raft::operate(node, request).await?,
+            (request, System::Blocks(node)) => raft::operate(node, request).await?,
+            (request, System::KeyValue(node)) => key_value::respond(node, request).await?,
             (request, _) => bail!("`{request}` needs Raft"),
         };
         println!("{response}");

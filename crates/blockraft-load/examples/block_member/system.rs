@@ -1,5 +1,6 @@
-//! The measured stores, with and without Raft. Each verifies the blocks that it receives and reads.
+//! The measured stores, with and without Raft. Each block store verifies the blocks that it receives and reads.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::{env, thread};
@@ -8,8 +9,6 @@ use anyhow::{Context, Result, anyhow, bail};
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash};
 use blockraft_blocks_segment::SegmentStore;
 use blockraft_flatfs::Flatfs;
-use blockraft_log_redb::RedbLog;
-use blockraft_log_rocksdb::RocksLog;
 use blockraft_raft::{App, NodeId, RaftNode};
 use blockraft_raft_blocks::{BlockNode, Blocks, Cid, CidBlocks, CidCommand, CidStore, Command};
 use blockraft_table_redb::RedbTable;
@@ -19,8 +18,14 @@ use clap::{Args, ValueEnum};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
+use crate::key_value::KeyValue;
+use crate::raft::Log;
+
 #[derive(Args)]
 pub(crate) struct Options {
+    /// The TCP address for clients
+    #[arg(long)]
+    pub(crate) listen: SocketAddr,
     #[arg(long)]
     store: Store,
     /// The engine of the Raft log. Without it, the store isn't replicated
@@ -39,17 +44,14 @@ pub(crate) struct Options {
 enum Store {
     Flatfs,
     Segments,
-}
-
-#[derive(Clone, Copy, ValueEnum)]
-enum Log {
-    Redb,
-    Rocksdb,
+    /// A map in memory, which only the request `load` writes to
+    KeyValue,
 }
 
 pub(crate) enum System {
     CidBlocks(RaftNode<CidBlocks<Flatfs>>),
     Blocks(RaftNode<Blocks>),
+    KeyValue(RaftNode<KeyValue>),
     Flatfs(Flatfs, mpsc::Sender<Put>),
     Segments(SegmentStore),
 }
@@ -68,6 +70,10 @@ impl System {
             }
             (Store::Segments, Some(log)) => {
                 Self::Blocks(replicate(Blocks::on_disk(Arc::new(segments()?), list()?)?, log, &options).await?)
+            }
+            (Store::KeyValue, log) => {
+                let log = log.context("--store key-value needs --log")?;
+                Self::KeyValue(replicate(KeyValue::default(), log, &options).await?)
             }
             (Store::Flatfs, None) => {
                 let (store, (sender, puts)) = (Flatfs::open(&path)?, mpsc::channel(BATCH_BLOCKS_MAX));
@@ -88,6 +94,7 @@ impl System {
             Self::Blocks(node) => {
                 node.append_entry(Command::Put(Block::verify(multihash, bytes)?)).await?;
             }
+            Self::KeyValue(_) => bail!(NO_BLOCKS),
             Self::Flatfs(_, puts) => {
                 let block = (raw_cid(multihash)?, Block::verify(multihash, bytes)?.into_bytes());
                 let (sender, flushed) = oneshot::channel();
@@ -106,6 +113,7 @@ impl System {
         let block = match self {
             Self::CidBlocks(node) => return Ok(node.get(&raw_cid(multihash)?).await?),
             Self::Blocks(node) => node.read(|blocks| blocks.fetch(multihash)).await?.await?,
+            Self::KeyValue(_) => bail!(NO_BLOCKS),
             Self::Flatfs(store, _) => {
                 let bytes = store.get(&raw_cid(multihash)?).await.map_err(|error| anyhow!(error))?;
                 bytes.map(|bytes| Block::verify(multihash, bytes)).transpose()?
@@ -124,22 +132,7 @@ async fn replicate<A: App>(app: A, log: Log, options: &Options) -> Result<RaftNo
     let quic = Quic::from_secret(env::var("SECRET").context("set SECRET to the group's secret")?)?;
     let members = options.members.as_deref().unwrap_or_default();
     let builder = RaftNode::builder(NodeId(options.id), app).members(members).transport(quic);
-    let builder = match log {
-        Log::Redb => builder.on_disk(options.dir.join("raft"), RedbLog::opener()),
-        Log::Rocksdb => builder.on_disk(options.dir.join("raft"), RocksLog::opener()),
-    };
-    Ok(builder.start().await?)
-}
-
-/// Responds to a request that concerns only Raft.
-pub(crate) async fn operate<A: App>(node: &RaftNode<A>, request: &str) -> Result<String> {
-    match Vec::from_iter(request.split(' '))[..] {
-        ["leads"] => return Ok(node.is_leader().to_string()),
-        ["snapshot"] => node.snapshot().await.map(drop)?,
-        ["add", id, address] => node.add_member(NodeId(id.parse()?), address).await?,
-        _ => bail!("unknown request `{request}`"),
-    }
-    Ok(String::new())
+    log.start(builder, options.dir.join("raft")).await
 }
 
 /// Group commit: without a log, a put is durable only after a flush, which all waiting puts share.
@@ -165,3 +158,5 @@ fn raw_cid(multihash: Multihash) -> Result<Cid> {
 const RAW_CID_PREFIX: &[u8] = &[0x01, 0x55];
 
 const BATCH_BLOCKS_MAX: usize = 1_024;
+
+const NO_BLOCKS: &str = "the key-value map stores no blocks";

@@ -4,38 +4,24 @@
 //! load generator, and reach the leader over gRPC.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use xtask::live::event::value_of;
-use xtask::live::programs::{self, Choice};
-use xtask::process;
-use xtask::workspace::Workspace;
 
+use crate::bench::compare::block_store::group::Group;
 use crate::bench::compare::contestant::Contestant;
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::row::Row;
 use crate::bench::samples::Samples;
 use crate::bench::stage::{LOAD_TIME_MAX, PutLoad, Stage};
-use crate::cluster::key_value::group::{Group, Route};
-
-/// The example `write_load` below the chosen directory. Without a choice, builds it.
-pub(crate) fn program(workspace: &Workspace, choice: &Choice) -> Result<PathBuf> {
-    let build = || {
-        let arguments = ["build", "--locked", "--profile=dist", "--package=blockraft-raft", "--example=write_load"];
-        process::run(workspace.cargo().args(arguments), LOAD_TIME_MAX)?;
-        programs::target(workspace).map(|target| target.join("dist"))
-    };
-    let path = choice.programs.clone().map_or_else(build, Ok)?.join("examples/write_load");
-    path.canonicalize().with_context(|| format!("can't find {}", path.display()))
-}
 
 /// The systems take turns, and each round starts with empty stores.
 pub(crate) fn measure(stage: &mut Stage, program: &Path, seconds: u64, repeats: u32) -> Result<Vec<Row>> {
     let (etcd, folder) = (Etcd::find_or_fetch()?.at_leader(), stage.folder().join("raft-node"));
     let (mut ours, mut theirs) = (Samples::default(), Samples::default());
     for _ in 0..repeats {
-        ours.push(rate_of_raft_node(program, &folder, seconds)?);
+        ours.push(rate_of_raft_node(stage, program, &folder, seconds)?);
         fs::remove_dir_all(&folder)?;
         theirs.push(rate_of_etcd(stage, &etcd, &folder, seconds)?);
         fs::remove_dir_all(&folder)?;
@@ -47,17 +33,11 @@ pub(crate) fn measure(stage: &mut Stage, program: &Path, seconds: u64, repeats: 
     Ok(rows.into_iter().flatten().collect())
 }
 
-fn rate_of_raft_node(program: &Path, folder: &Path, seconds: u64) -> Result<f64> {
-    let mut group = Group::new(program, folder.to_owned())?;
-    group.start(&[1, 2, 3], &[1, 2, 3], Route::Direct)?;
-    let leader = &group[group.leader()?];
-    leader.send(&format!("load {CLIENTS} {VALUE_BYTES} {seconds}"))?;
-    let answer = leader.answer_within(LOAD_TIME_MAX)?.context("the load didn't end")?;
-    let (writes, rate) = answer.split_once(' ').context("the load reported no rate")?;
-    for member in group.members.values() {
-        let keys = member.ask("count")?;
-        ensure!(keys == writes, "{writes} writes were acknowledged, but a member has {keys} keys");
-    }
+fn rate_of_raft_node(stage: &Stage, program: &Path, folder: &Path, seconds: u64) -> Result<f64> {
+    let group = Group::start(program, "key-value", Some("redb"), folder, stage.network)?;
+    let response = group.ask_leader(&format!("load {CLIENTS} {VALUE_BYTES} {seconds}"))?;
+    let (writes, rate) = response.split_once(' ').context("the load reported no rate")?;
+    group.check_counts(writes.parse()?)?;
     Ok(rate.parse()?)
 }
 

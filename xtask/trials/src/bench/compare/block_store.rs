@@ -2,7 +2,7 @@
 //!
 //! One load generator drives all systems in the same way. The systems take turns, and each turn starts with empty stores.
 
-mod group;
+pub(crate) mod group;
 mod results;
 mod system;
 

@@ -19,7 +19,7 @@ use crate::bench::stage::{LOAD_TIME_MAX, START_TIME_MAX};
 use crate::cluster::key_value::member::Member;
 
 /// When dropped, prints the members' warnings and kills them.
-pub(super) struct Group {
+pub(crate) struct Group {
     members: Vec<Member>,
     /// The addresses for Raft and for clients, including those of a fourth member.
     peers: Vec<SocketAddr>,
@@ -44,7 +44,7 @@ pub(super) struct Stored {
 
 impl Group {
     /// Returns once all members accept puts.
-    pub(super) fn start(
+    pub(crate) fn start(
         program: &Path,
         store: &'static str,
         log: Option<&'static str>,
@@ -101,12 +101,13 @@ impl Group {
         if self.log.is_none() {
             return Ok(Stored { blocks: stored.blocks / MEMBERS as u64, bytes: stored.bytes / MEMBERS as u64 });
         }
-        self.check_counts(stored).map(|()| stored)
+        self.check_counts(stored.blocks).map(|()| stored)
     }
 
-    fn check_counts(&self, Stored { blocks, .. }: Stored) -> Result<()> {
+    /// Each member must have a block or a key for each acknowledged put.
+    pub(crate) fn check_counts(&self, puts: u64) -> Result<()> {
         for count in self.ask_all("count")? {
-            ensure!(count == blocks.to_string(), "{blocks} puts were acknowledged, but a member has {count} blocks");
+            ensure!(count == puts.to_string(), "{puts} puts were acknowledged, but a member has {count}");
         }
         Ok(())
     }
@@ -124,7 +125,14 @@ impl Group {
         self.members[leader].send(&format!("add {} {}", MEMBERS + 1, self.peers[MEMBERS]))?;
         self.members[leader].answer_within(LOAD_TIME_MAX)?.context("the new member didn't catch up")?;
         let time = begun.elapsed();
-        self.check_counts(stored).map(|()| Some(time))
+        self.check_counts(stored.blocks).map(|()| Some(time))
+    }
+
+    /// The leader's response to a request that may take as long as a load.
+    pub(crate) fn ask_leader(&self, request: &str) -> Result<String> {
+        let leader = &self.members[self.leader()?];
+        leader.send(request)?;
+        leader.answer_within(LOAD_TIME_MAX)?.with_context(|| format!("`{request}` timed out"))
     }
 
     fn leader(&self) -> Result<usize> {
