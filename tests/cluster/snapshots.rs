@@ -4,8 +4,8 @@ use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_exchange::Config;
 use blockraft_node::{Consistency, Node, NodeConfig};
-use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
+use blockraft_tests::tuning::{calm, settle_timeout};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, WATCHDOG, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 /// Logs of a few entries, chunks of a few rows, and few fetches at a time.
@@ -46,7 +46,7 @@ async fn put_all(cluster: &Cluster, numbers: core::ops::Range<u32>) {
 /// Waits until every running member has compacted half of the applied entries.
 async fn compacted(cluster: &Cluster) {
     let applied = cluster.node(cluster.leader().await).status().last_applied().index;
-    eventually("the others compact what the member lacks", PATIENCE, || {
+    eventually("the others compact what the member lacks", settle_timeout(), || {
         let anchor = |node: &Node| node.status().driver.core.anchor.index;
         cluster.running().all(|node| applied.0 / 2 < anchor(node).0).then_some(())
     })
@@ -71,7 +71,7 @@ async fn a_member_that_is_far_behind_catches_up_by_a_snapshot_while_others_write
         leader.delete(*block(number).multihash()).await.expect("delete");
     }
     compacted(&cluster).await;
-    eventually("the leader counts the whole state, since its log begins too late", PATIENCE, || {
+    eventually("the leader counts the whole state, since its log begins too late", WATCHDOG, || {
         let status = leader.status();
         (debt_of(late, leader)? == status.catalog.bytes).then_some(())
     })
@@ -80,7 +80,7 @@ async fn a_member_that_is_far_behind_catches_up_by_a_snapshot_while_others_write
     put_all(&cluster, 120..180).await;
     cluster.level().await;
     let leader = cluster.node(cluster.leader().await);
-    eventually("the debt is paid", PATIENCE, || (debt_of(late, leader)? == 0).then_some(())).await;
+    eventually("the debt is paid", WATCHDOG, || (debt_of(late, leader)? == 0).then_some(())).await;
     for number in 0..180 {
         let name = *block(number).multihash();
         let deleted = number < 120 && number % 10 == 0;
@@ -91,7 +91,7 @@ async fn a_member_that_is_far_behind_catches_up_by_a_snapshot_while_others_write
     }
     // The status of the data plane is some ticks old.
     let imported = || (0 < cluster.node(late).status().exchange.imported_names).then_some(());
-    eventually("the member tells that names came by a snapshot", PATIENCE, imported).await;
+    eventually("the member tells that names came by a snapshot", WATCHDOG, imported).await;
     cluster.stop().await;
 }
 

@@ -5,8 +5,8 @@ use core::time::Duration;
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
 use blockraft_exchange::status::StoreStatus;
 use blockraft_node::{Consistency, NodeConfig, Obstacle, StopReason, WriteError};
-use blockraft_tests::tuning::{STALL, calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
+use blockraft_tests::tuning::{STALL, calm, impatient, settle_timeout};
+use blockraft_tests::{Cluster, PATIENCE, Trouble, WATCHDOG, eventually, virtual_time};
 use blockraft_types::{NodeId, Turns};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
@@ -31,7 +31,7 @@ async fn put_all(cluster: &Cluster, through: NodeId, blocks: &[Block]) {
 async fn holds_all(cluster: &Cluster, id: NodeId, blocks: &[Block]) {
     let names: Vec<_> = blocks.iter().map(|block| *block.multihash()).collect();
     let store = &cluster.member(id).blocks;
-    eventually("every payload is in the member's own store", PATIENCE, || {
+    eventually("every payload is in the member's own store", settle_timeout(), || {
         let found = futures::executor::block_on(store.get_many(&names)).ok()?;
         found.iter().all(|lookup| matches!(lookup, Lookup::Present(_))).then_some(())
     })
@@ -412,7 +412,7 @@ async fn a_node_whose_store_stalls_can_still_be_stopped() {
     cluster.member(stalled).store.set(Trouble::Stalled);
     let blocks: Vec<Block> = (0..20).map(|seed| block(seed, 3_000)).collect();
     put_all(&cluster, leader, &blocks).await;
-    let reason = timeout(PATIENCE, cluster.node(stalled).shutdown()).await.expect("the stop takes a bounded time");
+    let reason = timeout(WATCHDOG, cluster.node(stalled).shutdown()).await.expect("the stop takes a bounded time");
     assert!(matches!(reason, StopReason::Shutdown), "{reason:?}");
     cluster.stop().await;
 }

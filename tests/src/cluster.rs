@@ -18,9 +18,9 @@ use tokio::time::{Instant, sleep_until};
 use crate::aged_transport::{AgedTransport, Versions};
 use crate::bucket::TestBucket;
 use crate::distant_transport::{Delays, DistantTransport};
-use crate::settle::{PATIENCE, eventually};
+use crate::settle::eventually;
 use crate::troubled_store::{Trouble, TroubledStore};
-use crate::tuning::calm;
+use crate::tuning::{calm, settle_timeout};
 use crate::virtual_time::runtime::delay;
 
 /// A cluster of nodes with ids from 1.
@@ -186,7 +186,7 @@ impl Cluster {
     /// # Panics
     /// If the wait takes too long.
     pub async fn leader(&self) -> NodeId {
-        eventually("a leader stands", PATIENCE, || {
+        eventually("a leader stands", settle_timeout(), || {
             let leaders = self.running().filter(|node| node.is_leader());
             let newest = leaders.max_by_key(|node| node.current_term())?;
             let leader = newest.status().node();
@@ -214,7 +214,7 @@ impl Cluster {
         let leader = self.leader().await;
         let index = self.node(leader).status().last_applied().index;
         let behind = |node: &Node| node.status().last_applied().index < index;
-        eventually("every node has applied what the leader has", PATIENCE, || {
+        eventually("every node has applied what the leader has", settle_timeout(), || {
             (!self.running().any(behind)).then_some(())
         })
         .await;

@@ -21,5 +21,5 @@ pub mod virtual_time;
 
 pub use aged_transport::Versions;
 pub use cluster::{Cluster, Member};
-pub use settle::{PATIENCE, eventually, settle, until};
+pub use settle::{PATIENCE, WATCHDOG, eventually, settle, until};
 pub use troubled_store::{Trouble, TroubledStore};

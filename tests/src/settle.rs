@@ -37,3 +37,6 @@ pub fn until(mut holds: impl AsyncFnMut() -> bool) -> impl Future<Output = ()> {
 
 /// How long a cluster may take to settle.
 pub const PATIENCE: Duration = Duration::from_secs(20);
+
+/// Turns a hang in real time into a failure. No test comes near this limit, even on a busy machine.
+pub const WATCHDOG: Duration = Duration::from_secs(120);

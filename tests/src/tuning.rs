@@ -6,8 +6,11 @@ use blockraft_core::{Config, Options};
 use blockraft_node::NodeConfig;
 use blockraft_node::simulation::Process;
 
+use crate::settle::{PATIENCE, WATCHDOG};
+
 /// Election timeouts of half a second to a second in virtual time, where only a fault such as a [`STALL`] causes an
-/// election. On real threads they are six times as long, to outlast the stalls of a busy machine.
+/// election. On real threads they are six times as long, to outlast the stalls of a busy machine, and requests
+/// may take until the [`WATCHDOG`].
 ///
 /// # Panics
 /// Never: the times fit together.
@@ -17,6 +20,15 @@ pub fn calm(config: &mut NodeConfig) {
     let options =
         Options { election_ticks_min: 50 * scale, election_ticks_max: 100 * scale, commit_stall_ticks, ..usual };
     config.driver.replica.core = Config::new(options).expect("heartbeats are more frequent than elections");
+    if Process::current().is_none() {
+        config.limits.request_timeout = WATCHDOG;
+    }
+}
+
+/// How long a cluster may take to settle: [`PATIENCE`] in virtual time, and [`WATCHDOG`] on real threads.
+#[must_use]
+pub fn settle_timeout() -> Duration {
+    if Process::current().is_some() { PATIENCE } else { WATCHDOG }
 }
 
 /// Requests that give up soon, for tests of requests that can't succeed.
