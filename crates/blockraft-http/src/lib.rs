@@ -46,6 +46,7 @@ mod position;
 mod quorum_failure;
 mod read_ahead;
 mod references;
+mod response_timeouts;
 mod routing;
 mod rpc;
 mod settings_gate;

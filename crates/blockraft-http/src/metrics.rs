@@ -8,7 +8,6 @@ mod usage;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
@@ -29,16 +28,17 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 
 async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
     let node = &served.node;
+    let time_max = served.config.response_timeouts.catalog;
     let verdict = node.cluster_health().await.verdict.clone();
     let measured = Measured {
         has_spare_voter: has_spare_voter(node, &verdict),
         verdict,
         put_times: node.put_times(),
         scrub: node.scrub_status(),
-        audit: timeout(DISK_PATIENCE, node.catalog_audit()).await.ok().and_then(Result::ok),
+        audit: timeout(time_max, node.catalog_audit()).await.ok().and_then(Result::ok),
         gets: node.gets(),
-        last_backup: last_backup(node).await,
-        is_expiry_paused: timeout(DISK_PATIENCE, node.is_pin_expiry_paused()).await.ok().and_then(Result::ok),
+        last_backup: last_backup(node, time_max).await,
+        is_expiry_paused: timeout(time_max, node.is_pin_expiry_paused()).await.ok().and_then(Result::ok),
         bucket: node.bucket_status(),
         swarm: node.swarm().map(|swarm| (swarm.status(), node.fetch_counts())),
         health: node.health().await,
@@ -48,11 +48,8 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         overloads: served.overloads.load(Ordering::Relaxed),
         memory_budget: node.memory_budget().clone(),
         traffic: Arc::clone(&served.traffic),
-        pins: timeout(DISK_PATIENCE, PinCount::of(node)).await.ok().flatten(),
+        pins: timeout(time_max, PinCount::of(node)).await.ok().flatten(),
     };
     let page = page(env!("CARGO_PKG_VERSION"), &node.status(), &measured);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)
 }
-
-/// How long a scrape waits for the catalog.
-const DISK_PATIENCE: Duration = Duration::from_millis(500);

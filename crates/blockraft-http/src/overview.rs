@@ -32,11 +32,12 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 
 async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extension<Caller>) -> Response {
     let node = &served.node;
+    let time_max = served.config.response_timeouts.catalog;
     let (health, last_backup, cluster, is_expiry_paused) = tokio::join!(
         node.health(),
-        last_backup(node),
+        last_backup(node, time_max),
         node.cluster_health(),
-        timeout(READ_TIMEOUT, node.is_pin_expiry_paused())
+        timeout(time_max, node.is_pin_expiry_paused())
     );
     let seen =
         if caller.may(Scope::Admin) { cluster.observations.clone() } else { cluster.observations.without_causes() };
@@ -93,8 +94,8 @@ pub(crate) fn has_spare_voter(node: &Node, verdict: &Verdict) -> Option<bool> {
 }
 
 /// The time of the last backup, in seconds since 1970.
-pub(crate) async fn last_backup(node: &Node) -> Option<u64> {
-    let read = timeout(READ_TIMEOUT, node.reference(Label::new(LAST_BACKUP).ok()?, Consistency::Local)).await;
+pub(crate) async fn last_backup(node: &Node, time_max: Duration) -> Option<u64> {
+    let read = timeout(time_max, node.reference(Label::new(LAST_BACKUP).ok()?, Consistency::Local)).await;
     read.ok()?.ok()?.value?.target.record().ok()
 }
 
@@ -153,6 +154,3 @@ fn members(served: &Served, status: &Status, seen: &Observations) -> Vec<Value> 
     };
     ids.into_iter().map(member).collect()
 }
-
-/// A slow disk must not hold up diagnostics.
-const READ_TIMEOUT: Duration = Duration::from_millis(500);

@@ -194,7 +194,7 @@ async fn answer(
         && let Some(work) = served.filling.begin(&served.node, id, entry.pin.owner.as_ref())
     {
         // The work goes on behind the answer.
-        let ended = timeout(PATIENCE, work).await;
+        let ended = timeout(served.config.response_timeouts.pin, work).await;
         entry = Entry::read(&served.node, pins, id).await?;
         if let Ok(Ok(Err(error))) = ended
             && error.is_unfit()
@@ -212,9 +212,6 @@ async fn answer(
     }
     Ok(json(code, &told))
 }
-
-/// How long an answer waits for a pin. Most pins are complete by then.
-const PATIENCE: Duration = Duration::from_secs(1);
 
 /// The longest description of a pin.
 const BODY_BYTES_MAX: usize = 64 << 10;

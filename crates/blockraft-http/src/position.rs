@@ -1,7 +1,6 @@
 //! The position in the log that an answer reflects. Clients carry positions from node to node, and never go back in time.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::extract::Request;
@@ -20,7 +19,9 @@ use crate::served::Served;
 use crate::token::Scope;
 
 /// Tells the position in every answer, except to clients without access. A read costs a look at the node's memory.
-pub(crate) fn told(router: Router, node: Node) -> Router {
+pub(crate) fn told(router: Router, served: &Served) -> Router {
+    let node = served.node.clone();
+    let time_max = served.config.response_timeouts.position;
     router.layer(from_fn(move |request: Request, next: Next| {
         let (node, may_write) = (node.clone(), may_write(&request));
         let is_asked = request.headers().contains_key(POSITION);
@@ -34,7 +35,7 @@ pub(crate) fn told(router: Router, node: Node) -> Router {
             let has_run = status.is_success() || (is_asked && status == StatusCode::INTERNAL_SERVER_ERROR);
             // A write can be answered before this node has applied the entry. No position is better than an older one.
             let consistency = if may_write && has_run { Consistency::Linearizable } else { Consistency::Local };
-            if let Ok(Ok(reflected)) = timeout(PATIENCE, node.count(consistency)).await
+            if let Ok(Ok(reflected)) = timeout(time_max, node.count(consistency)).await
                 && let Ok(position) = HeaderValue::try_from(reflected.position.to_string())
             {
                 response.headers_mut().insert(POSITION, position);
@@ -91,9 +92,6 @@ fn parse(text: &str) -> Option<Position> {
 
 /// The header of requests and of answers.
 const POSITION: HeaderName = HeaderName::from_static("blockraft-position");
-
-/// How long the answer to a write waits for a position. The answer then leaves without one.
-const PATIENCE: Duration = Duration::from_secs(2);
 
 #[cfg(test)]
 mod tests {

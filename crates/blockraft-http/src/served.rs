@@ -23,6 +23,7 @@ use crate::directory_cache::DirectoryCache;
 use crate::gateway_url::GatewayUrl;
 use crate::hosts::Hosts;
 use crate::pinning::filling::Filling;
+use crate::response_timeouts::ResponseTimeouts;
 use crate::tls::Tls;
 use crate::traffic::Traffic;
 
@@ -72,6 +73,7 @@ pub struct HttpConfig {
     pub add_defaults: AddDefaults,
     /// The most connections of each listener, without the overflow connections.
     pub(crate) connections_max: usize,
+    pub(crate) response_timeouts: ResponseTimeouts,
 }
 
 /// What every handler works with.
@@ -154,6 +156,7 @@ impl HttpConfig {
             api_origins: Vec::new(),
             add_defaults: AddDefaults::default(),
             connections_max: 896,
+            response_timeouts: ResponseTimeouts::default(),
         }
     }
 }

@@ -180,8 +180,7 @@ impl Server {
 
     /// Serves until the node stops.
     pub async fn run(self) {
-        let [api, gateway] =
-            [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, self.served.node.clone()));
+        let [api, gateway] = [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, &self.served));
         let api = admitting(api, &self.served.config.api_origins);
         let traffic = &self.served.traffic;
         let (api, gateway) = (traffic.around(api, Route::at_api), traffic.around(gateway, |_| Route::Gateway));

@@ -6,7 +6,7 @@ mod audit;
 mod bucket;
 pub(crate) mod client;
 mod cold_reads;
-mod cold_site;
+pub(crate) mod cold_site;
 mod console;
 mod content;
 mod crowd;
@@ -40,9 +40,10 @@ mod routing;
 pub(crate) mod secure;
 #[path = "../../../tests/src/settle.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]
-mod settle;
+pub(crate) mod settle;
 pub(crate) mod site;
 mod stale_tokens;
+pub(crate) mod stopped_clock;
 mod subdomains;
 mod swarm;
 mod tls;

@@ -11,7 +11,7 @@ use blockraft_objects::{FaultyObjects, MemoryObjects, ObjectError, ObjectStore};
 use crate::HttpConfig;
 use crate::caller::Reach;
 use crate::tests::client::{Answer, ask};
-use crate::tests::settle::settle;
+use crate::tests::settle::{WATCHDOG, settle};
 use crate::tests::site::{Site, node_with};
 
 pub(crate) struct ColdSite {
@@ -83,13 +83,13 @@ impl ColdSite {
 }
 
 pub(crate) async fn until(mut holds: impl AsyncFnMut() -> bool) {
-    settle("the condition holds", Duration::from_secs(60), async || holds().await.then_some(())).await;
+    settle("the condition holds", WATCHDOG, async || holds().await.then_some(())).await;
 }
 
-/// The first scrape that contains `text`. A scrape leaves out the catalog's metrics while reading them is slow.
+/// The first scrape that contains `text`.
 pub(crate) async fn metrics_with(site: &Site, text: &str) -> String {
     let scrape = async || Some(site.ask_api("/metrics", &[]).await.text().to_owned());
-    settle(text, Duration::from_secs(30), async || scrape().await.filter(|page| page.contains(text))).await
+    settle(text, WATCHDOG, async || scrape().await.filter(|page| page.contains(text))).await
 }
 
 pub(crate) fn policy(local_bytes: Option<u64>) -> ColdPolicy {

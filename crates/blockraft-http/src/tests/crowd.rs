@@ -7,35 +7,42 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
-use tokio::time::timeout;
+use tokio::time::{advance, timeout};
 
 use crate::HttpConfig;
 use crate::caller::Reach;
 use crate::connections::patience::HEADER_PATIENCE;
 use crate::tests::client::{exchange, request};
 use crate::tests::secure::upload;
+use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
+use crate::tests::stopped_clock::with_stopped_clock;
 
 #[tokio::test]
 async fn ten_thousand_idle_connections_crowd_out_no_honest_client() {
     let site = Site::new().await;
-    let mut earlier = TcpStream::connect(site.gateway).await.unwrap();
-    ask(&mut earlier).await;
-    let flood = async {
+    site.add(b"elected").await;
+    // Otherwise the header timeout would close the idle connections, and make room for the honest client.
+    let kept = with_stopped_clock(async {
+        let mut earlier = TcpStream::connect(site.gateway).await.unwrap();
+        ask(&mut earlier).await;
+        let count = idle_connections();
         let mut idle = Vec::new();
-        for number in 0..idle_connections() {
+        for number in 0..count {
+            if number == count / 2 {
+                // From now on, an address may also replace its own older connections.
+                advance(HEADER_PATIENCE / 2).await;
+            }
             // The honest client has another address.
             idle.push(connect_from([127, 0, 1, (number % 8) as u8 + 1].into(), site.gateway).await);
         }
         let mut new = TcpStream::connect(site.gateway).await.unwrap();
         ask(&mut new).await;
         ask(&mut earlier).await;
-        idle
-    };
-    // Idle connections end by themselves after that time.
-    let idle = timeout(HEADER_PATIENCE, flood).await.expect("an answer while the idle connections could last");
-    let kept = idle.iter().filter(|connection| is_open(connection)).count();
-    assert!(kept <= ALL_CONNECTIONS - 2, "{kept} idle connections");
+        idle.iter().filter(|connection| is_open(connection)).count()
+    })
+    .await;
+    assert!((ALL_CONNECTIONS / 2..=ALL_CONNECTIONS - 2).contains(&kept), "{kept} idle connections");
 }
 
 #[tokio::test]
@@ -49,7 +56,7 @@ async fn slow_uploads_of_two_addresses_crowd_out_no_honest_client() {
         let mut client = TcpStream::from_std(connect_from([127, 0, 1, number % 2 + 1].into(), site.api).await).unwrap();
         client.write_all(request("POST", "/api/v0/block/put", &form).as_bytes()).await.unwrap();
         // The server asks for the upload, or refuses the request.
-        timeout(Duration::from_secs(30), client.read_u8()).await.unwrap().unwrap();
+        timeout(WATCHDOG, client.read_u8()).await.unwrap().unwrap();
         slow.push(client);
     }
     let honest = TcpStream::connect(site.api).await.unwrap();
@@ -70,13 +77,13 @@ async fn stalled_uploads_on_loopback_leave_places_and_soon_give_more_back() {
         let mut client = TcpStream::from_std(connect_from(address, site.api).await).unwrap();
         client.write_all(request("POST", "/api/v0/block/put", &form).as_bytes()).await.unwrap();
         // The server asks for the upload, or refuses the request.
-        timeout(Duration::from_secs(30), client.read_u8()).await.unwrap().unwrap();
+        timeout(WATCHDOG, client.read_u8()).await.unwrap().unwrap();
         slow.push(client);
     }
     let (mut honest, mut status) =
         (TcpStream::from_std(connect_from([127, 0, 1, 1].into(), site.api).await).unwrap(), [0; 12]);
     honest.write_all(request("POST", "/api/v0/version", &[]).as_bytes()).await.unwrap();
-    timeout(Duration::from_secs(30), honest.read_exact(&mut status)).await.unwrap().unwrap();
+    timeout(WATCHDOG, honest.read_exact(&mut status)).await.unwrap().unwrap();
     assert_eq!(&status, b"HTTP/1.1 200");
 
     tokio::time::pause();
@@ -87,19 +94,16 @@ async fn stalled_uploads_on_loopback_leave_places_and_soon_give_more_back() {
 
 /// Asks for a file, and leaves the connection open.
 async fn ask(client: &mut TcpStream) {
-    let answered = async {
-        client.write_all(b"GET /ipfs/bafkqaaa HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
-        let mut status = [0; 12];
-        client.read_exact(&mut status).await.unwrap();
-        assert_eq!(&status, b"HTTP/1.1 200");
-        // The rest of the headers; the file is empty.
-        let mut end = [0; 4];
-        while end != *b"\r\n\r\n" {
-            end.rotate_left(1);
-            end[3] = client.read_u8().await.unwrap();
-        }
-    };
-    timeout(Duration::from_secs(2), answered).await.expect("a quick answer");
+    client.write_all(b"GET /ipfs/bafkqaaa HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
+    let mut status = [0; 12];
+    client.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 200");
+    // The rest of the headers; the file is empty.
+    let mut end = [0; 4];
+    while end != *b"\r\n\r\n" {
+        end.rotate_left(1);
+        end[3] = client.read_u8().await.unwrap();
+    }
 }
 
 /// The number that the system's limit of open files allows, since both ends are in this process.

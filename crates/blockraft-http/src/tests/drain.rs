@@ -25,6 +25,7 @@ use crate::connections::{Door, serve};
 use crate::tests::client::{Answer, Ending};
 use crate::tests::secure::{certificate, connect};
 use crate::tests::site::Site;
+use crate::tests::stopped_clock::with_stopped_clock;
 use crate::tests::tls::converse;
 use crate::{HttpConfig, Tls};
 
@@ -87,20 +88,24 @@ async fn a_running_request_finishes_while_new_connections_are_refused() {
 
 #[tokio::test]
 async fn requests_on_idle_and_queued_connections_are_served_and_told_to_close() {
-    let (address, drain) = echo_server(None).await;
-    let (mut kept_alive, _) = begin(address, COMPLETE, "one").await;
-    // The blocking call keeps the server from accepting this connection before the drain.
-    let queued = std::net::TcpStream::connect(address).unwrap();
-    let mut drained = pin!(drain.run(NO_TIMEOUT));
-    assert!(poll!(&mut drained).is_pending());
-    io::Write::write_all(&mut &queued, COMPLETE.as_bytes()).unwrap();
-    kept_alive.write_all(COMPLETE.as_bytes()).await.unwrap();
-    queued.set_nonblocking(true).unwrap();
-    for stream in [kept_alive, TcpStream::from_std(queued).unwrap()] {
-        let response = rest(stream, Vec::new()).await;
-        assert_eq!((response.text(), response.header("connection")), ("one", Some("close")));
-    }
-    drained.await;
+    // The grace period for idle connections must not expire.
+    with_stopped_clock(async {
+        let (address, drain) = echo_server(None).await;
+        let (mut kept_alive, _) = begin(address, COMPLETE, "one").await;
+        // The blocking call keeps the server from accepting this connection before the drain.
+        let queued = std::net::TcpStream::connect(address).unwrap();
+        let mut drained = pin!(drain.run(NO_TIMEOUT));
+        assert!(poll!(&mut drained).is_pending());
+        io::Write::write_all(&mut &queued, COMPLETE.as_bytes()).unwrap();
+        kept_alive.write_all(COMPLETE.as_bytes()).await.unwrap();
+        queued.set_nonblocking(true).unwrap();
+        for stream in [kept_alive, TcpStream::from_std(queued).unwrap()] {
+            let response = rest(stream, Vec::new()).await;
+            assert_eq!((response.text(), response.header("connection")), ("one", Some("close")));
+        }
+        drained.await;
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -69,6 +69,11 @@ impl FakeSwarm {
         key.clone()
     }
 
+    /// Whether a fetch is waiting for blocks.
+    pub(crate) fn is_asked(&self) -> bool {
+        0 < self.source.blocks.receiver_count()
+    }
+
     pub(crate) fn origins(&self) -> Vec<String> {
         self.source.origins.lock().clone()
     }

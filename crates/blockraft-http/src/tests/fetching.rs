@@ -17,6 +17,7 @@ use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::machine::Machine;
 use crate::tests::pinning::{get, order, outlast, read, send, with_body};
 use crate::tests::secure::{Secure, token};
+use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 
 fn target(told: &Value) -> String {
@@ -38,7 +39,7 @@ async fn until(site: &Site, pin: &Value, passes: impl Fn(&Value) -> bool) -> Val
             assert_ne!(told["status"], "failed", "{told}");
         }
     };
-    timeout(PATIENCE, asked).await.unwrap()
+    timeout(WATCHDOG, asked).await.unwrap()
 }
 
 #[tokio::test]
@@ -135,7 +136,7 @@ async fn a_replaced_pin_goes_soon_after_the_fetch_without_a_request() {
     assert_eq!(get(&site, &target(&first)).await["status"], "pinned");
     swarm.supply("far");
     let gone = async { while pins.get(id, Consistency::Linearizable).await.unwrap().is_some() {} };
-    timeout(PATIENCE, gone).await.unwrap();
+    timeout(BEFORE_NEXT_SWEEP, gone).await.unwrap();
     assert_eq!(get(&site, &target(&second)).await["status"], "pinned");
 }
 
@@ -180,11 +181,11 @@ async fn the_callers_quota_pays_for_a_fetch() {
     let target = target(&first);
     let failed =
         async { while !secure.ask(secure.site.api, "GET", &target, &[&bearer]).await.text().contains("quota") {} };
-    timeout(PATIENCE, failed).await.unwrap();
+    timeout(WATCHDOG, failed).await.unwrap();
     assert_eq!(secure.bytes().await, 0);
 }
 
 const ORIGIN: &str = "/ip4/192.0.2.7/tcp/4001/p2p/Alice";
 
 /// Shorter than the pause between two sweeps of all pins.
-const PATIENCE: Duration = Duration::from_secs(30);
+const BEFORE_NEXT_SWEEP: Duration = Duration::from_secs(30);

@@ -6,13 +6,14 @@ use std::time::Duration;
 use rustls::version::{TLS12, TLS13};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{advance, pause, resume, timeout};
+use tokio::time::{advance, timeout};
 
 use crate::HttpConfig;
 use crate::caller::Reach;
 use crate::tests::client::{ask, request};
 use crate::tests::secure::{Secure, connect_with};
 use crate::tests::site::Site;
+use crate::tests::stopped_clock::with_stopped_clock;
 use crate::tests::tls::{self, asked, converse};
 
 /// Starts an upload that never ends, and returns the first status.
@@ -37,11 +38,9 @@ async fn probe(client: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
 
 /// Moves the clock in steps, so that the server reads what was sent before its timers expire.
 async fn pass(seconds: u32) {
-    pause();
     for _ in 0..seconds * 20 {
         advance(Duration::from_millis(50)).await;
     }
-    resume();
 }
 
 #[tokio::test]
@@ -75,26 +74,29 @@ async fn an_overflow_connection_with_http_2_serves_a_health_check_and_closes() {
 #[tokio::test]
 async fn idle_connections_outlast_a_minute_but_slow_headers_dont() {
     let secure = Secure::new(|_| {}).await;
-    let (http_2, _connection) = converse(secure.connect(secure.site.api, "h2").await).await;
-    assert_eq!(tls::ask(&http_2, asked("/health")).await.unwrap().status(), 200);
-    let mut clients = Vec::new();
-    for _ in 0..2 {
-        let mut client = secure.connect(secure.site.api, "http/1.1").await;
-        probe(&mut client).await;
-        clients.push(client);
-    }
-    pass(62).await;
-    assert_eq!(tls::ask(&http_2, asked("/health")).await.unwrap().status(), 200);
-    for client in &mut clients {
-        probe(client).await;
-    }
+    with_stopped_clock(async {
+        let (http_2, _connection) = converse(secure.connect(secure.site.api, "h2").await).await;
+        assert_eq!(tls::ask(&http_2, asked("/health")).await.unwrap().status(), 200);
+        let mut clients = Vec::new();
+        for _ in 0..2 {
+            let mut client = secure.connect(secure.site.api, "http/1.1").await;
+            probe(&mut client).await;
+            clients.push(client);
+        }
+        pass(62).await;
+        assert_eq!(tls::ask(&http_2, asked("/health")).await.unwrap().status(), 200);
+        for client in &mut clients {
+            probe(client).await;
+        }
 
-    clients[0].write_all(b"GET /health HTTP/1.1\r\nHost: local").await.unwrap();
-    clients[0].flush().await.unwrap();
-    for (client, seconds) in clients.iter_mut().zip([12, 65]) {
-        pass(seconds).await;
-        assert!(timeout(Duration::from_secs(30), client.read_u8()).await.expect("a closed connection").is_err());
-    }
+        clients[0].write_all(b"GET /health HTTP/1.1\r\nHost: local").await.unwrap();
+        clients[0].flush().await.unwrap();
+        for (client, seconds) in clients.iter_mut().zip([12, 65]) {
+            pass(seconds).await;
+            client.read_u8().await.expect_err("a closed connection");
+        }
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -1,12 +1,11 @@
 //! The gateway of a node whose cluster has lost its majority.
 
-use std::time::Duration;
-
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_transport::Network;
 use tokio::time::timeout;
 
 use crate::tests::machine::Machine;
+use crate::tests::settle::WATCHDOG;
 
 #[tokio::test]
 async fn without_a_majority_the_gateway_serves_the_blocks_of_its_node() {
@@ -27,7 +26,7 @@ async fn without_a_majority_the_gateway_serves_the_blocks_of_its_node() {
     first.access.node.shutdown().await;
     second.access.node.shutdown().await;
     let mut roles = third.access.node.roles();
-    let alone = timeout(Duration::from_secs(30), roles.wait_for(|role| role.leader.is_none())).await;
+    let alone = timeout(WATCHDOG, roles.wait_for(|role| role.leader.is_none())).await;
     assert!(alone.is_ok_and(|role| role.is_ok()), "there is no leader without a majority");
 
     let served = third.get(&file, &[]).await;

@@ -1,7 +1,5 @@
 //! Owners: their tokens, their pins and their quotas.
 
-use std::time::Duration;
-
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{ClusterVersion, Label, ReferenceChange};
 use blockraft_node::{Account, Consistency, Node, Owner, OwnerError, OwnerUpdate};
@@ -18,6 +16,7 @@ use crate::tests::cold_site::until;
 use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::pinning::{read, with_body};
 use crate::tests::secure::upload;
+use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 use crate::{Scope, Token, TokenName};
 
@@ -65,7 +64,7 @@ impl<'a> User<'a> {
     pub(super) async fn until(&self, id: &str, text: &str) {
         let target = format!("/pins/{id}");
         let asking = async { while !self.send("GET", &target, &Value::Null).await.text().contains(text) {} };
-        timeout(Duration::from_secs(60), asking).await.expect(text);
+        timeout(WATCHDOG, asking).await.expect(text);
     }
 
     async fn used(&self) -> Value {

@@ -20,6 +20,7 @@ use crate::connections::drain::Drain;
 use crate::connections::{Door, serve};
 use crate::tests::client::request;
 use crate::tests::site::Site;
+use crate::tests::stopped_clock::with_stopped_clock;
 
 async fn connect(router: Router) -> TcpStream {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -33,6 +34,14 @@ async fn connect(router: Router) -> TcpStream {
     TcpStream::connect(address).await.unwrap()
 }
 
+/// Pauses the clock only after the election, which runs on a thread in real time.
+async fn paused_site() -> Site {
+    let site = Site::new().await;
+    site.add(b"elected").await;
+    tokio::time::pause();
+    site
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_request_that_never_ends_loses_its_connection() {
     let mut client = connect(Router::new()).await;
@@ -43,9 +52,9 @@ async fn a_request_that_never_ends_loses_its_connection() {
     assert!(!answer.starts_with(b"HTTP/1.1 200"));
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn an_order_without_its_body_is_given_up() {
-    let site = Site::new().await;
+    let site = paused_site().await;
     let mut client = TcpStream::connect(site.api).await.unwrap();
     let head = request("POST", "/pins", &["Content-Length: 99"]);
     client.write_all(head.as_bytes()).await.unwrap();
@@ -54,9 +63,9 @@ async fn an_order_without_its_body_is_given_up() {
     assert!(answer.starts_with(b"HTTP/1.1 408"), "{}", String::from_utf8_lossy(&answer));
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn an_upload_of_a_byte_a_minute_is_given_up() {
-    let site = Site::new().await;
+    let site = paused_site().await;
     let mut client = TcpStream::connect(site.api).await.unwrap();
     let form = ["Content-Length: 9999", "Content-Type: multipart/form-data; boundary=line"];
     // The node's own work would be too late whenever the clock jumps.
@@ -94,9 +103,9 @@ async fn a_client_that_takes_no_bytes_loses_its_connection() {
     assert!(got.len() < LENGTH);
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn arguments_that_dont_come_are_given_up() {
-    let site = Site::new().await;
+    let site = paused_site().await;
     let mut client = TcpStream::connect(site.api).await.unwrap();
     let form = ["Content-Length: 99", "Content-Type: multipart/form-data; boundary=line"];
     client.write_all(request("POST", "/api/v0/cat", &form).as_bytes()).await.unwrap();
@@ -107,13 +116,15 @@ async fn arguments_that_dont_come_are_given_up() {
 
 #[tokio::test]
 async fn a_client_that_uploads_behind_its_refusal_gets_no_reset_until_the_time_limit() {
-    let mut client = connect(Router::new()).await;
-    client.write_all(request("POST", "/", &["Content-Length: 3000000000"]).as_bytes()).await.unwrap();
-    let (mut answer, piece) = (Vec::new(), vec![0; 8 << 20]);
-    client.read_to_end(&mut answer).await.unwrap();
-    assert!(answer.starts_with(b"HTTP/1.1 404"));
-    client.write_all(&piece).await.expect("an open connection");
-    tokio::time::pause();
-    tokio::time::advance(Duration::from_secs(6)).await;
-    tokio::io::copy(&mut tokio::io::repeat(0).take(1 << 30), &mut client).await.expect_err("a closed connection");
+    with_stopped_clock(async {
+        let mut client = connect(Router::new()).await;
+        client.write_all(request("POST", "/", &["Content-Length: 3000000000"]).as_bytes()).await.unwrap();
+        let (mut answer, piece) = (Vec::new(), vec![0; 8 << 20]);
+        client.read_to_end(&mut answer).await.unwrap();
+        assert!(answer.starts_with(b"HTTP/1.1 404"));
+        client.write_all(&piece).await.expect("an open connection");
+        tokio::time::advance(Duration::from_secs(6)).await;
+        tokio::io::copy(&mut tokio::io::repeat(0).take(1 << 30), &mut client).await.expect_err("a closed connection");
+    })
+    .await;
 }

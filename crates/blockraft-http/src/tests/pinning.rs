@@ -3,7 +3,6 @@
 #![expect(deprecated, reason = "these tests also cover the released ways to pin")]
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{Label, Notes, PinMode, Vertex};
@@ -16,6 +15,7 @@ use crate::Scope;
 use crate::tests::client::{Answer, Ending, exchange, request};
 use crate::tests::machine::Machine;
 use crate::tests::secure::{Secure, token};
+use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 
 pub(super) async fn send(site: &Site, method: &str, target: &str, body: &Value) -> Answer {
@@ -26,7 +26,7 @@ pub(super) async fn send(site: &Site, method: &str, target: &str, body: &Value) 
 /// Repeats a request until the answer has another status.
 pub(super) async fn outlast(site: &Site, method: &str, target: &str, body: &Value, status: u16) {
     let asked = async { while send(site, method, target, body).await.status == status {} };
-    timeout(Duration::from_secs(30), asked).await.unwrap();
+    timeout(WATCHDOG, asked).await.unwrap();
 }
 
 pub(super) fn with_body(method: &str, target: &str, headers: &[&str], body: &Value) -> Vec<u8> {
@@ -265,8 +265,7 @@ async fn cids_come_back_as_they_were_and_pins_of_other_commands_are_listed() {
         assert_eq!(order(&site, json!({ "cid": cid.to_string(), "name": name })).await["pin"]["cid"], cid.to_string());
     }
     let raw = Vertex::of(&site.add_block(Codec::RAW, "x").await).unwrap();
-    let second = Duration::from_secs(1);
-    site.access.node.pin_named(raw, PinMode::Recursive, Label::new("other").unwrap(), second).await.unwrap();
+    site.access.node.pin_named(raw, PinMode::Recursive, Label::new("other").unwrap(), WATCHDOG).await.unwrap();
     assert_eq!(names(&site, "name=other&after=2020-01-01T00:00:00Z").await.1, 1);
     // The command of earlier releases records no time.
     let opened = site.access.node.open_pin(raw, PinMode::Recursive, Label::new("older").unwrap(), Notes::default());
@@ -403,7 +402,7 @@ async fn an_order_without_a_name_leaves_the_pin_of_the_operator_alone() {
     let cid = site.add_block(Codec::RAW, "x").await;
     let (node, root) = (&site.access.node, Vertex::of(&cid).unwrap());
     let own = node.open_pin(root, PinMode::Recursive, Label::default(), Notes::default()).await.unwrap().pin;
-    node.advance_pin(own, Duration::from_secs(10)).await.unwrap();
+    node.advance_pin(own, WATCHDOG).await.unwrap();
     let ordered = order(&site, json!({ "cid": cid.to_string() })).await;
     assert!(ordered["pin"]["name"].is_null());
     assert_eq!(get(&site, "/pins?status=queued,pinning,pinned").await["count"], 1);
@@ -424,7 +423,7 @@ async fn replaced_pins_go_when_the_blocks_of_the_last_replacement_come() {
     }
     site.add_block(Codec::RAW, "later").await;
     let pinned = async { while get(&site, &pins[2]).await["status"] != "pinned" {} };
-    timeout(Duration::from_secs(30), pinned).await.unwrap();
+    timeout(WATCHDOG, pinned).await.unwrap();
     for replaced in &pins[..2] {
         outlast(&site, "GET", replaced, &Value::Null, 200).await;
     }
@@ -452,7 +451,7 @@ async fn a_pin_that_is_ordered_again_outlasts_its_replacement() {
     }
     site.add_block(Codec::RAW, "later").await;
     let pinned = async { while get(&site, &new).await["status"] != "pinned" {} };
-    timeout(Duration::from_secs(30), pinned).await.unwrap();
+    timeout(WATCHDOG, pinned).await.unwrap();
     assert_eq!(get(&site, &old).await["status"], "pinned");
     assert_eq!(address_of(&read(&send(&site, "POST", &new, &first).await, 202)), old, "the way back stays open");
 }
@@ -465,5 +464,5 @@ async fn a_failed_pin_gets_other_metadata() {
     let pin = json!({ "cid": cid, "name": "x", "meta": { "version": "2" } });
     assert_eq!(read(&send(&site, "POST", &address_of(&old), &pin).await, 202)["pin"], pin);
     let alone = async { while names(&site, "status=queued,pinning,failed").await.0 != ["x"] {} };
-    timeout(Duration::from_secs(30), alone).await.unwrap();
+    timeout(WATCHDOG, alone).await.unwrap();
 }

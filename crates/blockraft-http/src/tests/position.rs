@@ -1,7 +1,5 @@
 //! Positions that clients carry from node to node.
 
-use std::time::Duration;
-
 use blockraft_transport::Network;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -10,6 +8,7 @@ use crate::HttpConfig;
 use crate::tests::client::{Answer, exchange};
 use crate::tests::machine::Machine;
 use crate::tests::secure::upload;
+use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 
 async fn put(site: &Site, position: &str, bytes: &[u8]) -> Answer {
@@ -36,7 +35,7 @@ async fn a_follower_answers_as_of_the_position_that_a_client_saw() {
             tokio::task::yield_now().await;
         }
     };
-    let leader = timeout(Duration::from_secs(30), elected).await.expect("a leader");
+    let leader = timeout(WATCHDOG, elected).await.expect("a leader");
     let (leader, follower) = (&sites[leader], &sites[(leader + 1) % 3]);
     let written = put(leader, "0.0", b"one").await;
     assert_eq!(written.status, 200, "{}", written.text());

@@ -13,6 +13,7 @@ use crate::tests::client::{Ending, exchange};
 use crate::tests::cold_site::until;
 use crate::tests::pinning::with_body;
 use crate::tests::secure::{Secure, token, upload};
+use crate::tests::settle::WATCHDOG;
 use crate::{Scope, Token, TokenName};
 
 /// What the cluster remembers as stored with the token.
@@ -67,7 +68,7 @@ async fn the_removal_of_a_token_ends_its_stalled_upload_and_the_import() {
     let mut stream = secure.connect(secure.site.api, "http/1.1").await;
     stream.write_all(&request[..request.len() - 120]).await.unwrap();
     stream.flush().await.unwrap();
-    timeout(Duration::from_secs(15), until_imports(1)).await.expect("the upload opens an import");
+    until_imports(1).await;
 
     let name = "ci".parse::<TokenName>().unwrap().token_label();
     let expected = node.reference(name.clone(), Consistency::Local).await.unwrap().value.map(|known| known.target);
@@ -102,7 +103,7 @@ async fn a_long_upload_stops_at_the_quota() {
     assert_eq!((&last["Type"], &last["Code"]), (&json!("error"), &json!(0)));
     assert!(last["Message"].as_str().unwrap().contains("quota of 3145728 bytes is used up"), "{last}");
     // Blocks that were under way arrive behind the answer.
-    let stored = timeout(Duration::from_secs(60), async {
+    let stored = timeout(WATCHDOG, async {
         loop {
             let stored = secure.bytes().await;
             if used(&secure, "ci").await == stored {

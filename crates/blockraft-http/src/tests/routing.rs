@@ -1,7 +1,6 @@
 //! Where clients are told to find blocks.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use blockraft_blocks::Codec;
 use blockraft_node::{Consistency, Node};
@@ -12,6 +11,7 @@ use tokio::time::timeout;
 
 use crate::tests::client::ask;
 use crate::tests::machine::Machine;
+use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 use crate::{GatewayUrl, HttpConfig, Server};
 
@@ -61,7 +61,7 @@ async fn named(gateway: SocketAddr, headers: &[&str]) -> Vec<String> {
 }
 
 async fn until_named(gateway: SocketAddr, headers: &[&str], expected: &[&str]) {
-    let waited = timeout(Duration::from_secs(30), async { while named(gateway, headers).await != expected {} }).await;
+    let waited = timeout(WATCHDOG, async { while named(gateway, headers).await != expected {} }).await;
     assert!(waited.is_ok(), "{:?} is not {expected:?}", named(gateway, headers).await);
 }
 

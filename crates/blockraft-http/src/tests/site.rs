@@ -17,7 +17,9 @@ use blockraft_transport::{Network, Peer};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
 use crate::caller::Reach;
+use crate::response_timeouts::ResponseTimeouts;
 use crate::tests::client::{Answer, ask};
+use crate::tests::settle::WATCHDOG;
 use crate::{ActiveDenylist, HttpConfig, NodeAccess, Server};
 
 /// A node in memory with a server.
@@ -51,6 +53,7 @@ impl Site {
     pub(crate) async fn serve(node: Node, reach: Reach, mut config: HttpConfig) -> Self {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
         (config.api, config.gateway) = (Some(loopback), Some(loopback));
+        config.response_timeouts = COMPLETE_RESPONSES;
         let server = Server::bind_as(node.clone(), config, |_| reach).await.unwrap();
         let (api, gateway) = (server.api_address().unwrap(), server.gateway_address().unwrap());
         let denylist = server.denylist();
@@ -136,10 +139,8 @@ pub(crate) async fn node_with(voters: u8, blocks: Arc<MemoryStore>) -> Node {
         table: Arc::new(MemoryTable::new()),
     };
     let mut config = NodeConfig::new(identity, Membership::of_voters((1..=voters).map(member)));
-    if 1 < voters {
-        // Nobody answers in any case.
-        config.limits.request_timeout = Duration::from_millis(100);
-    }
+    // With more voters, nobody answers in any case.
+    config.limits.request_timeout = if 1 < voters { Duration::from_millis(100) } else { WATCHDOG };
     blockraft_node::start(config, parts).await.unwrap()
 }
 
@@ -160,6 +161,10 @@ pub(crate) fn read_car(bytes: &[u8]) -> (Vec<Cid>, Vec<Cid>) {
     decoder.finish().unwrap();
     (roots, cids)
 }
+
+/// A response has all its optional parts, however slow the machine is.
+pub(crate) const COMPLETE_RESPONSES: ResponseTimeouts =
+    ResponseTimeouts { position: WATCHDOG, pin: WATCHDOG, catalog: WATCHDOG };
 
 /// Deep graphs from few bytes.
 pub(crate) const SMALL: Profile = Profile { chunk_bytes: 10, links_per_node: 3, ..Profile::KUBO_CID_V1 };

@@ -1,7 +1,5 @@
 //! Host names that stand for references.
 
-use std::time::Duration;
-
 use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_transport::Network;
@@ -10,6 +8,7 @@ use tokio::time::timeout;
 use crate::caller::Reach;
 use crate::tests::machine::Machine;
 use crate::tests::secure::token;
+use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 use crate::{HttpConfig, Scope};
 
@@ -105,7 +104,7 @@ async fn all_nodes_serve_a_deployment_at_once_and_the_last_one_without_a_majorit
     sites[0].access.node.shutdown().await;
     sites[1].access.node.shutdown().await;
     let mut roles = sites[2].access.node.roles();
-    let alone = timeout(Duration::from_secs(30), roles.wait_for(|role| role.leader.is_none())).await;
+    let alone = timeout(WATCHDOG, roles.wait_for(|role| role.leader.is_none())).await;
     assert!(alone.is_ok_and(|role| role.is_ok()), "there is no leader without a majority");
     assert_eq!(sites[2].get("/", &[HOST]).await.text(), "5");
 }

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use crate::served::HttpConfig;
 use crate::server::Server;
 use crate::tests::client::{self, Ending};
-use crate::tests::site::node_with;
+use crate::tests::site::{COMPLETE_RESPONSES, node_with};
 
 /// A served node.
 pub(crate) struct Served {
@@ -43,6 +43,7 @@ pub(crate) async fn serve_from(blocks: Arc<MemoryStore>) -> Served {
 pub(crate) async fn serve_with(node: Node, mut config: HttpConfig) -> Served {
     config.release_for_kubo = Some("0.40.1".to_owned());
     config.api = Some("127.0.0.1:0".parse().unwrap());
+    config.response_timeouts = COMPLETE_RESPONSES;
     let server = Server::bind(node.clone(), config).await.unwrap();
     let address = server.api_address().unwrap();
     tokio::spawn(server.run());

@@ -8,10 +8,13 @@ use blockraft_node::swarm::{FetchRequest, Resolved, SwarmErrorKind};
 use blockraft_node::{Consistency, PinOptions};
 use futures::FutureExt;
 use serde_json::json;
-use tokio::time::timeout;
+use tokio::time::{advance, timeout};
 
 use crate::rpc::tests::client::{Served, serve};
+use crate::tests::cold_site::until;
 use crate::tests::fake_swarm::{FakeSwarm, key, remote};
+use crate::tests::settle::WATCHDOG;
+use crate::tests::stopped_clock::with_stopped_clock;
 
 async fn target(served: &Served, name: &str) -> Option<String> {
     let found = served.node.reference(Label::new(name).unwrap(), Consistency::Linearizable).await.unwrap();
@@ -30,7 +33,7 @@ async fn until_ordered(served: &Served, root: &Cid) {
             }
         }
     };
-    timeout(Duration::from_secs(30), ordered).await.unwrap();
+    timeout(WATCHDOG, ordered).await.unwrap();
 }
 
 #[tokio::test]
@@ -74,7 +77,12 @@ async fn a_failed_fetch_names_the_block_and_who_was_asked() {
 async fn a_timeout_says_that_the_fetch_goes_on() {
     let (served, cid) = (serve().await, remote("far"));
     let swarm = FakeSwarm::attach(&served.node);
-    let failure = served.post(&format!("pin/add?arg={cid}&timeout=3s")).await.failure();
+    let command = format!("pin/add?arg={cid}&timeout={}s", WATCHDOG.as_secs());
+    let expire = async {
+        until(async || swarm.is_asked()).await;
+        with_stopped_clock(advance(WATCHDOG)).await;
+    };
+    let failure = tokio::join!(served.post(&command), expire).0.failure();
     assert!(failure.starts_with(&format!("context deadline exceeded: the fetch of {cid} continues")), "{failure}");
     swarm.supply("far");
     let pins = served.node.pin_set();
@@ -97,7 +105,7 @@ async fn a_stopping_node_says_that_the_fetch_goes_on() {
         until_ordered(&served, &cid).await;
         served.node.finish(Duration::ZERO).await;
     };
-    let (answer, ()) = tokio::join!(timeout(Duration::from_secs(30), served.post(&command)), stop);
+    let (answer, ()) = tokio::join!(timeout(WATCHDOG, served.post(&command)), stop);
     let failure = answer.unwrap().failure();
     assert!(failure.contains("the node is stopping; the fetch goes on"), "{failure}");
 }

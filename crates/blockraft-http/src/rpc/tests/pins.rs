@@ -2,14 +2,13 @@
 
 #![expect(deprecated, reason = "these tests also cover the released ways to pin")]
 
-use std::time::Duration;
-
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, Notes, PinMode, Vertex};
 use blockraft_node::{Consistency, PinError};
 use serde_json::json;
 
 use crate::rpc::tests::client::{Served, serve};
+use crate::tests::settle::WATCHDOG;
 
 /// Adds a file of several blocks without a pin, and tells the root and a block below.
 async fn add(served: &Served, bytes: &[u8]) -> (String, String) {
@@ -68,7 +67,7 @@ async fn a_block_is_pinned_through_the_oldest_complete_pin_without_a_walk() {
     served.post(&format!("block/rm?arg={}", lost.as_str().unwrap())).await.json();
     let incomplete = served.node.open_pin(vertex(&gap), PinMode::Recursive, Label::default(), Notes::default());
     let incomplete = incomplete.await.unwrap().pin;
-    let advanced = served.node.advance_pin(incomplete, Duration::from_secs(10)).await;
+    let advanced = served.node.advance_pin(incomplete, WATCHDOG).await;
     assert!(matches!(advanced, Err(PinError::Incomplete { .. })), "{advanced:?}");
 
     let mut roots = [add(&served, b"a file of few words").await.0, add(&served, b"a file of many words").await.0];

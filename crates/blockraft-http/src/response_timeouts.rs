@@ -1,0 +1,20 @@
+//! How long a response waits for its optional parts.
+
+use std::time::Duration;
+
+/// After each of these timeouts, the response is sent with what is known by then.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ResponseTimeouts {
+    /// For the `Blockraft-Position` header.
+    pub(crate) position: Duration,
+    /// For a pin of the Pinning Service API to complete. Most pins do so in time.
+    pub(crate) pin: Duration,
+    /// For each catalog read of `/metrics` and `/overview`. A slow disk must not hold up diagnostics.
+    pub(crate) catalog: Duration,
+}
+
+impl Default for ResponseTimeouts {
+    fn default() -> Self {
+        Self { position: Duration::from_secs(2), pin: Duration::from_secs(1), catalog: Duration::from_millis(500) }
+    }
+}
