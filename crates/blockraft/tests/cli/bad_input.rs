@@ -1,4 +1,4 @@
-use crate::harness::{LoneNode, run_in};
+use crate::harness::{LoneNode, PATIENCE, run_in};
 
 #[test]
 fn what_is_no_cid_or_no_word_is_a_matter_of_usage() {
@@ -33,15 +33,15 @@ fn a_missing_folder_is_named_and_what_to_do_is_told() {
 }
 
 #[test]
-fn a_dead_cluster_is_exit_code_5_and_soon() {
+fn a_dead_cluster_is_exit_code_5_without_waiting_for_the_timeout() {
     let mut node = LoneNode::start();
     let address = node.announced["address"].as_str().unwrap().to_owned();
     node.kill();
     let begun = std::time::Instant::now();
-    let run = node.run(&["status"]);
+    let run = node.run(&["status", "--timeout", &(2 * PATIENCE).as_secs().to_string()]);
     assert_eq!(run.code, 5, "{}", run.stderr);
     assert!(run.stderr.contains(&address) && run.stderr.contains("nobody listens"), "{}", run.stderr);
-    assert!(begun.elapsed().as_secs() < 5, "took {:?}", begun.elapsed());
+    assert!(begun.elapsed() < PATIENCE, "took {:?}", begun.elapsed());
 }
 
 #[test]

@@ -20,10 +20,15 @@ pub(crate) struct Dev {
 impl Dev {
     /// Starts the cluster with the UDP and RPC ports from `port`, and the gateways from `port + 3`.
     pub(crate) fn start(dir: &Path, port: u16) -> Self {
+        Self::start_with(dir, port, &[])
+    }
+
+    /// Starts the cluster with environment variables, which its nodes inherit.
+    pub(crate) fn start_with(dir: &Path, port: u16, variables: &[(&str, &str)]) -> Self {
         let ports = format!("--base-port={port} --api-port={port} --gateway-port={}", port + 3);
-        let mut process =
-            Daemon::spawn(program(dir).arg("dev").args(ports.split(' ')).process_group(0).stdout(Stdio::piped()))
-                .unwrap();
+        let mut command = program(dir);
+        command.arg("dev").args(ports.split(' ')).envs(variables.iter().copied());
+        let mut process = Daemon::spawn(command.process_group(0).stdout(Stdio::piped())).unwrap();
         let printed = process.read_until("Ctrl-C").unwrap();
         process.child.stdout = None;
         Self { process, printed }

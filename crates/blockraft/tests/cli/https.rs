@@ -4,7 +4,6 @@ use std::fs;
 use std::io::{BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use rustls::crypto::ring;
@@ -12,7 +11,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use xtask::live::reply::{Reply, connect, request_head};
 
-use crate::harness::LoneNode;
+use crate::harness::{LoneNode, PATIENCE};
 
 /// The response to a request such as `GET /ready`.
 pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, token: Option<&str>) -> Reply {
@@ -23,7 +22,7 @@ pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, 
         builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
     let connection = ClientConnection::new(Arc::new(config), ServerName::try_from("localhost").unwrap()).unwrap();
     let server = ([127, 0, 0, 1], port).into();
-    let mut stream = StreamOwned::new(connection, connect(server, Duration::from_secs(30)).unwrap());
+    let mut stream = StreamOwned::new(connection, connect(server, PATIENCE).unwrap());
     let token = token.map(|token| format!(" | Authorization: Bearer {token}")).unwrap_or_default();
     stream.write_all(request_head(server, &format!("{line} | Host: localhost{token}"), 0).as_bytes()).unwrap();
     Reply::next(&mut BufReader::new(stream)).unwrap()

@@ -41,7 +41,7 @@ fn follow(page: &str) -> Result<usize, String> {
         let expected = rest.split_once("```text\n").map_or("", |(_, text)| text.split_once("```").unwrap().0);
         let printed = if commands == "blockraft dev" {
             first_terminal.take().into_iter().for_each(Dev::press_ctrl_c);
-            first_terminal.insert(Dev::start(dir.path(), port)).printed.clone()
+            first_terminal.insert(Dev::start_with(dir.path(), port, LONG_ELECTION_TIMEOUTS)).printed.clone()
         } else {
             second_terminal.run(commands)?
         };
@@ -113,6 +113,10 @@ impl Drop for Terminal {
 }
 
 const PAGE: &str = include_str!("../../../../docs/tutorial.md");
+
+/// The page shows the members' roles, so a busy machine must not cause an election.
+const LONG_ELECTION_TIMEOUTS: &[(&str, &str)] =
+    &[("BLOCKRAFT_ELECTION_MIN_MS", "1500"), ("BLOCKRAFT_ELECTION_MAX_MS", "2500")];
 
 /// The working directory in the page's output.
 const HOME: &str = "/tmp/tutorial";
