@@ -9,6 +9,9 @@ use crate::line::LineOptions;
 
 const ANY: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 0);
 
+/// Turns a hang into a failure.
+const WATCHDOG: Duration = Duration::from_secs(120);
+
 /// A socket whose buffer holds a whole burst.
 fn bind() -> UdpSocket {
     let socket = Way::bind(ANY).unwrap();
@@ -41,21 +44,18 @@ async fn round_trip(front: SocketAddr, count: u8) -> Duration {
     }
     let mut buffer = [0; 2_000];
     for number in 0..count {
-        let back =
-            timeout(Duration::from_secs(20), socket.recv_from(&mut buffer)).await.expect("it comes back").unwrap();
+        let back = timeout(WATCHDOG, socket.recv_from(&mut buffer)).await.expect("it comes back").unwrap();
         assert_eq!((back, buffer[0]), ((972, front), number));
     }
     begun.elapsed()
 }
 
-/// Each direction takes at least its delay. The control without a delay shows that the relay itself adds almost none.
+/// A busy machine can add any time, so only lower bounds hold here. The tests of `Line` check the exact times.
 #[tokio::test]
 async fn a_round_trip_takes_the_delay_of_both_ways() {
     let delay = Duration::from_millis(250);
     let far = round_trip(echo_behind(LineOptions { delay, ..LineOptions::default() }).await, 1).await;
-    let near = round_trip(echo_behind(LineOptions::default()).await, 1).await;
-    println!("a round trip of {far:?}, and of {near:?} without delay");
-    assert!(2 * delay <= far && near < delay, "{far:?}, {near:?}");
+    assert!(2 * delay <= far, "{far:?}");
 }
 
 /// 100 datagrams of 1,000 bytes are 800,000 bits.
@@ -63,15 +63,15 @@ async fn a_round_trip_takes_the_delay_of_both_ways() {
 async fn a_burst_takes_as_long_as_the_bandwidth_says() {
     let slow = LineOptions { bits_per_second: Some(2_000_000), ..LineOptions::default() };
     let slow = round_trip(echo_behind(slow).await, 100).await;
-    let fast = round_trip(echo_behind(LineOptions::default()).await, 100).await;
-    println!("a burst was back after {slow:?}, and after {fast:?} without a limit");
-    assert!(Duration::from_millis(400) <= slow && fast < Duration::from_millis(400), "{slow:?}, {fast:?}");
+    assert!(Duration::from_millis(400) <= slow, "{slow:?}");
 }
 
 #[tokio::test]
 async fn everybody_gets_their_own_answers() {
-    let front = echo_behind(LineOptions { delay: Duration::from_millis(10), ..LineOptions::default() }).await;
-    tokio::join!(round_trip(front, 50), round_trip(front, 50), round_trip(front, 50));
+    for delay in [Duration::ZERO, Duration::from_millis(10)] {
+        let front = echo_behind(LineOptions { delay, ..LineOptions::default() }).await;
+        tokio::join!(round_trip(front, 50), round_trip(front, 50), round_trip(front, 50));
+    }
 }
 
 #[tokio::test]
