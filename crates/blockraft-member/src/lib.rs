@@ -74,6 +74,8 @@ pub mod pin_course;
 pub mod read_course;
 #[doc(hidden)]
 pub mod settings_store;
+#[cfg(test)]
+mod testing;
 pub mod write_batch;
 pub mod write_course;
 

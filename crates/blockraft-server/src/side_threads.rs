@@ -82,18 +82,18 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(2);
 #[cfg(test)]
 mod tests {
     use std::sync::mpsc;
-    use std::time::Duration;
 
     use tokio::sync::oneshot;
 
     use super::SideThreads;
+    use crate::tests::settle::WATCHDOG;
 
     #[tokio::test]
     async fn the_only_thread_of_a_node_goes_on_while_a_request_holds_its_thread() {
         let ((begin, begun), (beat, beaten), (end, ended)) = (oneshot::channel(), mpsc::channel(), oneshot::channel());
         let request = async move {
             begin.send(()).unwrap();
-            end.send(beaten.recv_timeout(Duration::from_secs(20))).unwrap();
+            end.send(beaten.recv_timeout(WATCHDOG)).unwrap();
         };
         let threads = SideThreads::run(async { tokio::spawn(request).await.unwrap() }).unwrap();
         begun.await.unwrap();
@@ -109,7 +109,7 @@ mod tests {
         let server = async move {
             tokio::spawn(async move {
                 begin.send(()).unwrap();
-                end.send(responded.recv_timeout(Duration::from_secs(20))).unwrap();
+                end.send(responded.recv_timeout(WATCHDOG)).unwrap();
             });
             begun.await.unwrap();
             respond.send("healthy").unwrap();

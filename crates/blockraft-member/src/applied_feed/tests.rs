@@ -1,6 +1,5 @@
 //! Row look-ups concurrent with the apply thread.
 
-use core::time::Duration;
 use std::sync::{Arc, mpsc as blocking};
 use std::thread;
 
@@ -14,6 +13,7 @@ use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, Grou
 use super::*;
 use crate::inline_pending::InlinePending;
 use crate::machine::CatalogMachine;
+use crate::testing::WATCHDOG;
 
 /// A table in which one read takes as long as the test wants: the first read after a [`Wait`] is set.
 #[derive(Debug)]
@@ -82,12 +82,12 @@ fn entries_are_applied_while_rows_are_looked_up() {
         let (look_up, end) = blocking::channel();
         *wait.lock() = Some(Wait { begun, end });
         scope.spawn(|| told.check_rows(&rows, ticket, vec![name]));
-        has_begun.recv_timeout(PATIENCE).expect("the look-up reads");
+        has_begun.recv_timeout(WATCHDOG).expect("the look-up reads");
 
         let (applied, is_applied) = blocking::channel();
         let entry = put(genesis, name);
         scope.spawn(move || applied.send(machine.apply(&[entry]).is_ok()));
-        assert_eq!(is_applied.recv_timeout(PATIENCE), Ok(true), "applying waits for no look-up");
+        assert_eq!(is_applied.recv_timeout(WATCHDOG), Ok(true), "applying waits for no look-up");
         drop(look_up);
     });
 
@@ -104,6 +104,3 @@ fn put(genesis: ChainDigest, multihash: Multihash) -> Entry {
     let digest = BodyDigest::of(&body);
     Entry { head: EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest), body }
 }
-
-/// How long a test waits for an expected event.
-const PATIENCE: Duration = Duration::from_secs(10);

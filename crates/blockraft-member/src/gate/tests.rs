@@ -10,6 +10,7 @@ use blockraft_exchange::{Config, Identity};
 use blockraft_types::{BodyDigest, BootNonce, EntryKind, Incarnation, NodeId, Term};
 
 use super::*;
+use crate::testing::WATCHDOG;
 
 fn gate(inline: &Arc<InlinePending>) -> NodeGate {
     let identity = Identity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
@@ -52,7 +53,7 @@ fn the_end_of_the_loop_ends_the_wait_for_room() {
         done.send(()).expect("the test waits");
     });
     drop(gate);
-    went_on.recv_timeout(core::time::Duration::from_secs(10)).expect("the apply thread goes on");
+    went_on.recv_timeout(WATCHDOG).expect("the apply thread goes on");
 }
 
 #[test]
@@ -154,7 +155,7 @@ fn applying_never_waits_for_a_full_store() {
         done.send(()).expect("the test waits");
     });
     drop(gate.tick());
-    went_on.recv_timeout(core::time::Duration::from_secs(10)).expect("the apply thread goes on");
+    went_on.recv_timeout(WATCHDOG).expect("the apply thread goes on");
 }
 
 /// Waiting entries are checked again at each arrival: without the cache, the loop's thread would hash up to 8 MiB each

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 use super::start;
 use crate::node::Node;
 use crate::parts::Parts;
-use crate::testing::settle::eventually;
+use crate::testing::settle::{WATCHDOG, eventually};
 use crate::testing::virtual_time;
 
 /// The storage of a lone node between its runs.
@@ -73,7 +73,7 @@ impl Kept {
             node.put(Block::hash(HashCode::Blake3, vec![seed; 300])).await.expect("put");
         }
         let compacted = || Some(node.status()).filter(|status| status.log_entries() < status.commit_index().0);
-        eventually("the log keeps four entries", Duration::from_secs(20), compacted).await;
+        eventually("the log keeps four entries", WATCHDOG, compacted).await;
         node.shutdown().await;
         kept
     }

@@ -13,13 +13,14 @@ use tokio::time::timeout;
 use crate::node::Node;
 use crate::start::tests::{Kept, lone};
 use crate::tasks::Tasks;
+use crate::testing::settle::WATCHDOG;
 
 async fn started() -> Node {
     Kept::nothing().start(lone(1, 1)).await.unwrap()
 }
 
 async fn cause_of_stop(node: &Node) -> String {
-    timeout(PATIENCE, node.stopped()).await.unwrap().source().unwrap().to_string()
+    timeout(WATCHDOG, node.stopped()).await.unwrap().source().unwrap().to_string()
 }
 
 #[tokio::test]
@@ -56,7 +57,7 @@ async fn expected_ends_stop_nothing() {
 #[tokio::test]
 async fn a_task_may_end_while_the_last_restore_point_is_saved() {
     let node = started().await;
-    assert!(node.save_to_bucket(PATIENCE).await);
+    assert!(node.save_to_bucket(WATCHDOG).await);
     node.task_watch().endless("refused", async {}).await;
     assert!(matches!(node.shutdown().await, StopReason::Shutdown));
 }
@@ -67,9 +68,7 @@ async fn a_leader_raises_the_cluster_version_unasked() {
     let driver = &node.shared.driver;
     let mut applied = driver.applied_index();
     while node.cluster_version() < ClusterVersion::NEWEST {
-        applied = timeout(PATIENCE, driver.wait_applied(applied.next())).await.unwrap().unwrap();
+        applied = timeout(WATCHDOG, driver.wait_applied(applied.next())).await.unwrap().unwrap();
     }
     node.shutdown().await;
 }
-
-const PATIENCE: Duration = Duration::from_secs(20);

@@ -3,7 +3,6 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_log::LogStore;
@@ -15,7 +14,7 @@ use blockraft_types::{GroupId, Incarnation};
 use crate::data_dir::DataDir;
 use crate::init::{Formed, InitOptions, run};
 use crate::location::{LONE_ADDRESS, free_port};
-use crate::tests::settle::eventually;
+use crate::tests::settle::{WATCHDOG, eventually};
 use crate::{ErrorKind, Server};
 
 fn form(dir: &Path) -> Formed {
@@ -138,7 +137,7 @@ async fn a_node_whose_write_ahead_log_was_cut_makes_that_good_and_its_vote_count
     nodes.sort_by_key(|running| running.node.is_leader());
     let [unlucky, other, leader] = nodes;
     let last = leader.node.status().commit_index();
-    eventually("the follower has all", Duration::from_secs(30), || {
+    eventually("the follower has all", WATCHDOG, || {
         (last <= unlucky.node.status().driver.core.durable_index).then_some(())
     })
     .await;
@@ -154,7 +153,7 @@ async fn a_node_whose_write_ahead_log_was_cut_makes_that_good_and_its_vote_count
     assert!(cut.lost_tail.is_some_and(|lost| cut.last.position.index < lost.index), "{cut:?}");
 
     let unlucky = serve(&data_dir).await;
-    eventually("its log is made good", Duration::from_secs(30), || {
+    eventually("its log is made good", WATCHDOG, || {
         unlucky.node.status().driver.core.lost_tail.is_none().then_some(())
     })
     .await;

@@ -4,7 +4,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use blockraft_blocks::{Cid, Codec, HashCode, MemoryStore, Multihash};
 use blockraft_catalog::MemoryTable;
@@ -18,6 +18,7 @@ use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use super::{Addresses, Certificate, bind_free, check};
 use crate::server::Server;
 use crate::settings::Beside;
+use crate::tests::settle::WATCHDOG;
 
 /// Writes a new certificate, and its key for its owner alone.
 fn write(folder: &Path) -> Beside {
@@ -125,7 +126,7 @@ async fn a_running_gateway_obeys_the_settings_and_a_changed_denylist() {
     fs::write(&list, "/ipfs/bafkqaaton4").unwrap();
     let begun = Instant::now();
     while !get("bafkqaaton4.ipfs.a.example", "/").starts_with("HTTP/1.1 410") {
-        assert!(begun.elapsed() < Duration::from_secs(30), "the new list isn't obeyed");
+        assert!(begun.elapsed() < WATCHDOG, "the new list isn't obeyed");
     }
     server.shutdown().await.unwrap();
 }

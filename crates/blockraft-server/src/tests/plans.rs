@@ -3,13 +3,14 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use blockraft_transport_quic::ClientConnection;
 
 use crate::certificates::AuthorityFolder;
 use crate::data_dir::NodeFile;
 use crate::location::lasting_address;
+use crate::tests::settle::WATCHDOG;
 use crate::{ClusterPlan, ClusterSecret, ErrorKind, SecretError, Server};
 
 #[test]
@@ -125,7 +126,7 @@ async fn the_overview_names_the_members() {
     let server = builder.start().await.expect("started");
     let (begun, mut response) = (Instant::now(), String::new());
     while !response.contains(r#""name":"db-3""#) {
-        assert!(begun.elapsed() < Duration::from_secs(30), "{response}");
+        assert!(begun.elapsed() < WATCHDOG, "{response}");
         let mut stream = TcpStream::connect(server.http_api().expect("bound")).expect("connected");
         write!(stream, "GET /overview HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").expect("sent");
         response.clear();

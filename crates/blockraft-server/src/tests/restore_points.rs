@@ -16,6 +16,7 @@ use super::stored_cluster::{StoredCluster, files, stop, until};
 use crate::Server;
 use crate::backup::{RestoreOptions, Takeover, restore};
 use crate::location::lasting_address;
+use crate::tests::settle::WATCHDOG;
 
 /// Only restore points keep old packs.
 fn tune(server: &Server) {
@@ -53,7 +54,7 @@ async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments
     put(&servers[0], blocks(21..22)).await;
     stop(servers.pop()).await;
     put(&servers[0], blocks(22..23)).await;
-    assert!(servers[1].node().save_to_bucket(Duration::from_secs(20)).await);
+    assert!(servers[1].node().save_to_bucket(WATCHDOG).await);
     // No point would have this write: the quorum is about to end.
     let late = timeout(Duration::from_millis(500), servers[0].node().put_many_once(blocks(23..24))).await;
     assert!(!late.is_ok_and(|written| written[0].is_ok()));
