@@ -11,14 +11,13 @@ use tokio::task::JoinSet;
 use crate::client::connection::{ClientConnection, ConnectError};
 use crate::endpoint::{self, Purpose, ResetKey};
 use crate::hello::{Hello, Lane};
-use crate::limits::QuicLimits;
 use crate::peer::handshake::{Half, SERVER_NAME};
 use crate::peer::pairing::Pairing;
 use crate::pki::authority::{Authority, Validity};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::{IdentityPolicy, IdentityRefusal};
 use crate::refusal::Refusal;
-use crate::tests::harness::{CLUSTER, Cluster, Node, failure, loopback, peer, soon, start, subject};
+use crate::tests::harness::{CLUSTER, Cluster, Node, failure, limits, loopback, peer, soon, start, subject};
 use crate::tls;
 use crate::transport::{BindError, QuicTransport};
 
@@ -29,7 +28,7 @@ async fn raw(
     protocol: &[u8],
 ) -> Result<(quinn::Endpoint, quinn::Connection), quinn::ConnectionError> {
     let tls = tls::config::client(credentials, CLUSTER, protocol).unwrap();
-    let config = endpoint::client_config(tls, Purpose::Bulk, &QuicLimits::default()).unwrap();
+    let config = endpoint::client_config(tls, Purpose::Bulk, &limits()).unwrap();
     raw_with(node, config).await
 }
 
@@ -37,7 +36,7 @@ async fn raw_with(
     node: &Node,
     config: quinn::ClientConfig,
 ) -> Result<(quinn::Endpoint, quinn::Connection), quinn::ConnectionError> {
-    let limits = QuicLimits::default();
+    let limits = limits();
     let endpoint = endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), None, &limits).unwrap().0;
     let connecting = endpoint.connect_with(config, node.transport.local_address(), SERVER_NAME).unwrap();
     let connection = soon("an answer", connecting).await?;
@@ -195,7 +194,7 @@ async fn a_dialler_that_waits_for_the_answer_no_more_is_not_blamed() {
 
 #[tokio::test]
 async fn a_lone_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
-    let (cluster, limits) = (Cluster::new(), QuicLimits::default());
+    let (cluster, limits) = (Cluster::new(), limits());
     let bind = |server| endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), server, &limits).unwrap().0;
     let server = tls::config::server(&cluster.credentials(peer(1, 1)), CLUSTER).unwrap();
     let (server, dialler) = (bind(Some(endpoint::server_config(server, &limits).unwrap())), bind(None));
@@ -249,7 +248,7 @@ async fn a_nodes_certificate_is_refused_on_the_clients_lane() {
 #[tokio::test]
 async fn a_server_with_a_clients_certificate_is_refused_by_who_dials_it() {
     let cluster = Cluster::new();
-    let limits = QuicLimits::default();
+    let limits = limits();
     let tls = tls::config::server(&cluster.client("mallory"), CLUSTER).unwrap();
     let server = endpoint::server_config(tls, &limits).unwrap();
     let false_node = endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), Some(server), &limits).unwrap().0;
@@ -270,7 +269,7 @@ async fn whoever_shows_no_certificate_is_refused() {
     let with = tls::config::client(&cluster.credentials(peer(2, 1)), CLUSTER, tls::config::PEER_ALPN).unwrap();
     let mut without = with.clone();
     without.client_auth_cert_resolver = Arc::new(NoCertificate);
-    let config = endpoint::client_config(without, Purpose::Control, &QuicLimits::default()).unwrap();
+    let config = endpoint::client_config(without, Purpose::Control, &limits()).unwrap();
     if let Ok((_endpoint, connection)) = raw_with(&node, config).await {
         assert_eq!(Refusal::of(&soon("a close", connection.closed()).await), Some(Refusal::Handshake));
     }
@@ -490,9 +489,9 @@ async fn early_data_and_resumption_are_refused_on_a_second_connection_too() {
     // A client that tries to resume and to send early data.
     eager.enable_early_data = true;
     eager.resumption = rustls::client::Resumption::in_memory_sessions(8);
-    let config = endpoint::client_config(eager, Purpose::Control, &QuicLimits::default()).unwrap();
+    let config = endpoint::client_config(eager, Purpose::Control, &limits()).unwrap();
     for _ in 0..2 {
-        let limits = QuicLimits::default();
+        let limits = limits();
         let endpoint = endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), None, &limits).unwrap().0;
         let connecting = endpoint.connect_with(config.clone(), node.transport.local_address(), SERVER_NAME).unwrap();
         let Err(connecting) = connecting.into_0rtt() else { panic!("early data was possible") };

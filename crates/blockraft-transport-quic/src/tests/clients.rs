@@ -52,8 +52,8 @@ async fn a_client_whose_address_changes_stays_connected() {
         client.request("one".into(), Bytes::new()).await.unwrap();
         let before = client.bytes_received();
         client.change_address();
-        let answer = timeout(Duration::from_secs(5), client.request("two".into(), Bytes::new())).await;
-        assert_eq!(answer.expect("at once"), Ok(("two".into(), Bytes::new())));
+        let answer = soon("an answer", client.request("two".into(), Bytes::new())).await;
+        assert_eq!(answer, Ok(("two".into(), Bytes::new())));
         assert!(before < client.bytes_received());
     };
     tokio::select! {
@@ -254,8 +254,9 @@ async fn requests_that_never_come_hold_up_nobody() {
     let asking = async {
         let body = Bytes::from(vec![1; 1 << 20]);
         for asker in [&bob, &idle] {
-            let answer = timeout(Duration::from_secs(10), asker.request("put".into(), body.clone())).await;
-            assert!(answer.is_ok_and(|answer| answer.is_ok()), "others wait for bytes that never come");
+            let answer =
+                soon("nobody waits for bytes that never come", asker.request("put".into(), body.clone())).await;
+            assert_eq!(answer.err(), None);
         }
         let refused = announced[0].1.read_chunk(1, true).await;
         let busy = quinn::ReadError::Reset(StreamCode::Busy.code());

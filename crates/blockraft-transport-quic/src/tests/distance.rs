@@ -1,39 +1,67 @@
 //! Nodes and clients with a long line in between.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use blockraft_transport::{Incoming, Transport};
+use blockraft_transport::{Incoming, SendError, Transport};
 use blockraft_types::NodeId;
 use bytes::Bytes;
+use tokio::net::UdpSocket;
 use tokio::sync::Semaphore;
 
 use crate::client::connection::{ClientConnection, RequestError};
-use crate::tests::harness::{CLUSTER, Cluster, Node, peer, soon};
-use crate::tests::line::far;
+use crate::tests::harness::{CLUSTER, Cluster, Node, loopback, peer, soon};
+use crate::tests::line::{far, line};
 
 /// All frames for a peer share one stream, whose credit bounds the bytes per round trip. The credit is configured
-/// separately for the dialled and the dialling end.
+/// separately for the dialled and the dialling end. On a cut line no credit returns, so the frames that leave the send
+/// queue show how much there is.
+#[tokio::test]
+async fn each_end_may_send_eight_mebibytes_of_frames_in_a_round_trip() {
+    let cluster = Cluster::new();
+    let one = cluster.start(peer(1, 1));
+    let two = cluster.start(peer(2, 1));
+    let front = UdpSocket::bind(loopback()).await.unwrap();
+    two.transport.set_peer(NodeId(1), Some(front.local_addr().unwrap().into()));
+    let relay = tokio::spawn(line(front, one.transport.local_address(), Duration::ZERO));
+    one.expect(Incoming::Connected(peer(2, 1))).await;
+    two.expect(Incoming::Connected(peer(1, 1))).await;
+    // The dialled end announces its full credit only after the Hello.
+    one.transport.send(NodeId(2), "after the credit".into()).unwrap();
+    assert!(matches!(two.next().await, Incoming::Message { .. }));
+    relay.abort();
+    assert!(relay.await.unwrap_err().is_cancelled());
+
+    let frame = Bytes::from(vec![7; FRAME_BYTES]);
+    for (from, to) in [(&two, NodeId(1)), (&one, NodeId(2))] {
+        let sending = async {
+            // The stream takes eight frames, and a part of the ninth.
+            for _ in 0..9 + QUEUED_FRAMES_MAX {
+                while let Err(error) = from.transport.send(to, frame.clone()) {
+                    assert_eq!(error, SendError::QueueFull { peer: to });
+                    tokio::task::yield_now().await;
+                }
+            }
+        };
+        soon("the stream has credit for eight frames", sending).await;
+        assert_eq!(from.transport.send(to, frame.clone()), Err(SendError::QueueFull { peer: to }));
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_long_line_carries_more_than_two_mebibytes_of_frames_in_a_round_trip() {
+async fn a_long_line_carries_more_frames_than_the_credit_in_both_directions() {
     let cluster = Cluster::new();
     let (one, two) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)));
     two.transport.set_peer(NodeId(1), Some(far(one.transport.local_address(), ROUND_TRIP / 2).into()));
     one.expect(Incoming::Connected(peer(2, 1))).await;
     two.expect(Incoming::Connected(peer(1, 1))).await;
-    for (from, to, id) in [(&two, &one, 1), (&one, &two, 2)] {
-        let time = soon("all frames", carry(from, to, NodeId(id))).await;
-        let per_round_trip = FRAMES as f64 * FRAME_BYTES as f64 / (time.as_secs_f64() / ROUND_TRIP.as_secs_f64());
-        println!("{:.1} MiB in a round trip to node {id}", per_round_trip / f64::from(1 << 20));
-        assert!(f64::from(2 << 20) < per_round_trip, "{per_round_trip} bytes in a round trip to node {id}");
-    }
+    carry(&two, &one, NodeId(1)).await;
+    carry(&one, &two, NodeId(2)).await;
 }
 
-/// The time until all frames have arrived.
-async fn carry(from: &Node, to: &Node, id: NodeId) -> Duration {
-    let begun = Instant::now();
+/// Returns when all frames have arrived.
+async fn carry(from: &Node, to: &Node, id: NodeId) {
     let frame = Bytes::from(vec![7; FRAME_BYTES]);
-    // The queue of a peer holds 7 frames.
-    let room = Semaphore::new(7);
+    let room = Semaphore::new(QUEUED_FRAMES_MAX);
     let sending = async {
         for _ in 0..FRAMES {
             room.acquire().await.unwrap().forget();
@@ -47,7 +75,6 @@ async fn carry(from: &Node, to: &Node, id: NodeId) -> Duration {
         }
     };
     tokio::join!(sending, receiving);
-    begun.elapsed()
 }
 
 /// An answer leaves in several round trips. Closing the transport at once cuts the answer off, as the control shows.
@@ -95,6 +122,9 @@ async fn answer_of_a_node_that_closes(closing: Closing) -> Result<(Bytes, Bytes)
 
 const ROUND_TRIP: Duration = Duration::from_millis(100);
 
-const FRAMES: usize = 64;
+const FRAMES: usize = 24;
+
+/// The capacity of a peer's send queue.
+const QUEUED_FRAMES_MAX: usize = 7;
 
 const FRAME_BYTES: usize = 1 << 20;

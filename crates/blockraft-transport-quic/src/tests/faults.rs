@@ -21,16 +21,20 @@ use crate::endpoint::{self, ResetKey};
 use crate::limits::MTU_BYTES_MAX;
 use crate::limits::{QuicLimits, STREAMS_MAX};
 use crate::refusal::Refusal;
-use crate::tests::harness::{CLUSTER, Cluster, Node, loopback, peer, soon};
+use crate::tests::harness::{CLUSTER, Cluster, NEVER, Node, limits, loopback, peer, soon, start};
 use crate::tests::line::line;
-use crate::transport::SocketFailed;
+use crate::transport::{QuicConfig, SocketFailed};
 
 async fn connected(cluster: &Cluster) -> (Node, Node) {
     let (one, two) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)));
-    two.dial(&one, 1);
+    connect(&one, &two).await;
+    (one, two)
+}
+
+async fn connect(one: &Node, two: &Node) {
+    two.dial(one, 1);
     one.expect(Incoming::Connected(peer(2, 1))).await;
     two.expect(Incoming::Connected(peer(1, 1))).await;
-    (one, two)
 }
 
 /// A node that is dialled before it listens gets the first datagram up to a second later, when the dialling end repeats
@@ -144,18 +148,19 @@ impl UdpPoller for Broken {
 /// answered with a reset. Without the key the silence lasts for the whole idle timeout, as the control shows.
 #[tokio::test]
 async fn a_peer_restarted_with_its_reset_key_is_noticed_long_before_the_idle_timeout() {
-    let noticed = noticed_after(ResetKey::from_bytes([1; 64])).await.expect("the restart was never noticed");
-    assert!(noticed < QuicLimits::default().idle_time_max / 4, "noticed after {noticed:?}");
-    println!("a restart was noticed after {noticed:?}");
+    let (two, _restarted) = after_a_restart_with(ResetKey::from_bytes([1; 64])).await;
+    two.expect(Incoming::Disconnected(NodeId(1))).await;
 }
 
 #[tokio::test]
 async fn a_peer_restarted_with_another_reset_key_goes_unnoticed_for_a_while() {
-    assert_eq!(noticed_after(ResetKey::from_bytes([0x55; 64])).await, None);
+    let (two, _restarted) = after_a_restart_with(ResetKey::from_bytes([0x55; 64])).await;
+    let event = timeout(Duration::from_millis(2_500), two.transport.receive()).await;
+    assert!(event.is_err(), "{event:?}");
 }
 
-/// How long node 2 takes to notice that an endpoint with `key` has replaced node 1, up to 2.5 s.
-async fn noticed_after(key: ResetKey) -> Option<Duration> {
+/// Node 2, which has just sent a frame to node 1, and the endpoint with `key` that has replaced node 1.
+async fn after_a_restart_with(key: ResetKey) -> (Node, quinn::Endpoint) {
     let cluster = Arc::new(Cluster::new());
     // Node 1 has its own runtime. Ending the runtime ends the node without a close.
     let machine = runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
@@ -165,56 +170,46 @@ async fn noticed_after(key: ResetKey) -> Option<Duration> {
     two.dial(&one, 1);
     two.expect(Incoming::Connected(peer(1, 1))).await;
     let address = one.transport.local_address();
-    machine.shutdown_background();
-    drop(one);
+    tokio::task::spawn_blocking(move || drop((machine, one))).await.unwrap();
 
-    let limits = QuicLimits::default();
-    let begun = Instant::now();
-    let reborn = loop {
-        match endpoint::endpoint(address, &key, None, &limits) {
-            Ok((endpoint, _released)) => break endpoint,
-            Err(_still_bound) => tokio::task::yield_now().await,
-        }
-        assert!(begun.elapsed() < Duration::from_secs(5), "the port is never free");
-    };
-    let begun = Instant::now();
+    let (restarted, _released) = endpoint::endpoint(address, &key, None, &limits()).unwrap();
     two.transport.send(NodeId(1), "are you there?".into()).unwrap();
-    let event = timeout(Duration::from_millis(2_500), two.transport.receive()).await;
-    drop(reborn);
-    event.ok().map(|event| {
-        assert_eq!(event, Some(Incoming::Disconnected(NodeId(1))));
-        begun.elapsed()
-    })
+    (two, restarted)
 }
 
-/// Node 1 takes no transfers while node 2 sends 64 at a time, of 1 MiB each. Meanwhile frames make their round trips
-/// within a fraction of a heartbeat interval, as without the transfers.
+/// Node 1 takes no transfers while node 2 sends 64 at a time, of 1 MiB each. No transfer is refused or times out, so a
+/// frame that waited behind one would never arrive.
 #[tokio::test]
 async fn bulk_that_nobody_reads_delays_no_frame() {
     let cluster = Cluster::new();
-    let (one, two) = connected(&cluster).await;
-    let quiet = slowest_round_trip(&one, &two, 200).await;
+    let limits = QuicLimits { bulk_patience: NEVER, ..limits() };
+    let [one, two] = [1, 2].map(|id| start(QuicConfig { limits, ..cluster.config(peer(id, 1)) }));
+    connect(&one, &two).await;
     let rain = async {
         let body = Bytes::from(vec![7; 1 << 20]);
         let transfers: Vec<_> = (0..64)
             .map(|_| async {
                 loop {
                     let transfer = Bulk { header: Bytes::new(), body: body.clone() };
-                    match two.transport.bulk(NodeId(1), transfer).await {
-                        Ok(()) | Err(BulkError::Refused { .. }) => {}
-                        Err(error) => panic!("{error}"),
-                    }
+                    two.transport.bulk(NodeId(1), transfer).await.unwrap();
                 }
             })
             .collect();
         all(transfers).await;
     };
-    let loaded = tokio::select! {
-        () = rain => unreachable!("the rain never ends"),
-        slowest = slowest_round_trip(&one, &two, 2_000) => slowest,
+    let frames = async {
+        let filling = async {
+            while two.transport.peers()[0].bulks_sent < 15 {
+                round_trips(&one, &two, 1).await;
+            }
+        };
+        soon("the receiver's buffer fills", filling).await;
+        round_trips(&one, &two, 2_000).await;
     };
-    println!("slowest round trip of a frame: {quiet:?} alone, {loaded:?} beside unread bulk");
-    assert!(loaded < Duration::from_secs(1), "a frame took {loaded:?}");
+    tokio::select! {
+        () = rain => unreachable!("the rain never ends"),
+        () = frames => {}
+    }
     let status = &two.transport.peers()[0];
     assert_eq!(status.connected, Some(peer(1, 1)));
     assert!(status.bulks_sent <= 16, "{} MiB were received without a reader", status.bulks_sent);
@@ -251,7 +246,7 @@ async fn the_stream_of_a_transfer_is_reset_only_with_the_next_transfer() {
     let resets = || two.transport.bulk_stats(NodeId(1)).frame_tx.reset_stream;
     soon("a transfer", transfer(&two, &one)).await;
     // The round trip gives the bulk connection time to send a reset.
-    slowest_round_trip(&one, &two, 1).await;
+    round_trips(&one, &two, 1).await;
     assert_eq!(resets(), 0);
     soon("the next transfer", transfer(&two, &one)).await;
     assert_ne!(resets(), 0);
@@ -266,6 +261,7 @@ async fn transfers_that_wait_for_a_stream_need_no_later_transfer() {
 
 #[tokio::test]
 async fn the_path_grows_to_large_datagrams_and_is_told_in_the_status() {
+    let begun = Instant::now();
     let cluster = Cluster::new();
     let (one, two) = connected(&cluster).await;
     let grown = async {
@@ -281,21 +277,17 @@ async fn the_path_grows_to_large_datagrams_and_is_told_in_the_status() {
     };
     let path = soon("the path grows", grown).await;
     println!("path: {path:?}");
-    assert!(path.round_trip < Duration::from_secs(1));
+    assert!(!path.round_trip.is_zero() && path.round_trip < begun.elapsed());
 }
 
-async fn slowest_round_trip(one: &Node, two: &Node, rounds: u32) -> Duration {
-    let mut slowest = Duration::ZERO;
+async fn round_trips(one: &Node, two: &Node, rounds: u32) {
     for number in 0..rounds {
         let frame = Bytes::copy_from_slice(&number.to_be_bytes());
-        let begun = Instant::now();
         two.transport.send(NodeId(1), frame.clone()).unwrap();
         one.expect(Incoming::Message { from: peer(2, 1), frame: frame.clone() }).await;
         one.transport.send(NodeId(2), frame.clone()).unwrap();
         two.expect(Incoming::Message { from: peer(1, 1), frame }).await;
-        slowest = slowest.max(begun.elapsed());
     }
-    slowest
 }
 
 async fn all(futures: Vec<impl Future<Output = ()>>) {

@@ -55,7 +55,7 @@ impl Cluster {
             reset_key: ResetKey::from_bytes([peer.node.0 as u8; 64]),
             wire_versions: 1..=1,
             policy: Arc::new(AdmitAll),
-            limits: QuicLimits::default(),
+            limits: limits(),
         }
     }
 
@@ -106,6 +106,18 @@ pub(crate) async fn failure(node: &Node, peer: u64) -> String {
     soon("a dial fails", known).await
 }
 
+/// The default limits, but no handshake, connection, transfer or request times out while a test waits.
+pub(crate) fn limits() -> QuicLimits {
+    QuicLimits {
+        handshake_time_max: NEVER,
+        idle_time_max: NEVER,
+        bulk_transfer_time_max: NEVER,
+        client_request_time_max: NEVER,
+        client_answer_time_max: NEVER,
+        ..QuicLimits::default()
+    }
+}
+
 pub(crate) fn start(config: QuicConfig) -> Node {
     let (transport, clients) = QuicTransport::bind(config).unwrap();
     Node { transport, clients }
@@ -127,4 +139,8 @@ pub(crate) async fn soon<T>(expected: &str, future: impl Future<Output = T>) -> 
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("expected within {PATIENCE:?}: {expected}"))
 }
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+/// Only turns a hang into a failure.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// A timeout that outlasts every wait of a test.
+pub(crate) const NEVER: Duration = Duration::from_secs(3_600);

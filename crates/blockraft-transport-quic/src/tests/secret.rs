@@ -10,7 +10,7 @@ use tokio::runtime;
 use tokio::time::timeout;
 
 use super::faults::Broken;
-use super::harness::{loopback, peer, soon, start};
+use super::harness::{limits, loopback, peer, soon, start};
 use crate::client::connection::{ClientConnection, ConnectError};
 use crate::endpoint;
 use crate::opener::Quic;
@@ -18,7 +18,7 @@ use crate::pki::authority::Authority;
 use crate::policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
 use crate::refusal::Refusal;
 use crate::subject::Subject;
-use crate::transport::QuicTransport;
+use crate::transport::{QuicConfig, QuicTransport};
 
 fn quic() -> Quic {
     Quic::from_secret(SECRET).unwrap()
@@ -110,10 +110,12 @@ async fn a_failed_socket_ends_both_lanes() {
 
 #[tokio::test]
 async fn a_restart_ends_the_dead_connection_before_the_idle_timeout() {
+    let without_timeouts =
+        |id| start(QuicConfig { limits: limits(), ..quic().config(&binding(id)).unwrap() }).transport;
     // Ending its runtime ends node 1 without a close.
     let machine = runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let one = machine.spawn(async { quic().bind(&binding(1)).unwrap() }).await.unwrap();
-    let (two, address) = (quic().bind(&binding(2)).unwrap(), one.local_address());
+    let one = machine.spawn(async move { without_timeouts(1) }).await.unwrap();
+    let (two, address) = (without_timeouts(2), one.local_address());
     two.set_peer(NodeId(1), Some(address.into()));
     assert_eq!(soon("the member", two.receive()).await, Some(Incoming::Connected(peer(1, 1))));
     tokio::task::spawn_blocking(move || drop((machine, one))).await.unwrap();
@@ -121,8 +123,7 @@ async fn a_restart_ends_the_dead_connection_before_the_idle_timeout() {
     let config = quic().config(&Binding::new(peer(1, 2), address.into(), Arc::new(AdmitAll))).unwrap();
     let _restarted = endpoint::endpoint(config.listen, &config.reset_key, None, &config.limits).unwrap();
     two.send(NodeId(1), "are you there?".into()).unwrap();
-    let noticed = timeout(config.limits.idle_time_max / 2, two.receive()).await;
-    assert_eq!(noticed, Ok(Some(Incoming::Disconnected(NodeId(1)))));
+    assert_eq!(soon("a reset", two.receive()).await, Some(Incoming::Disconnected(NodeId(1))));
 }
 
 #[tokio::test]
