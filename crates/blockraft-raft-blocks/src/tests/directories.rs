@@ -9,13 +9,13 @@ use blockraft_blocks::{HashCode, Multihash};
 use blockraft_raft::NodeId;
 use cid::Cid;
 
-use crate::tests::group::{Group, soon, until};
+use crate::tests::group::{Group, PATIENCE, soon, until};
 use crate::tests::store::{Change, Cids, RAW, cid, cid_with};
 
 fn on_disk(size: u64) -> (Group, PathBuf) {
     let (mut group, directory) = (Group::planned(size), tempfile::tempdir().unwrap());
     let backup = directory.path().join("backup");
-    (group.config.request_timeout, group.directory) = (Duration::from_secs(600), Some(directory));
+    (group.config.request_timeout, group.directory) = (PATIENCE, Some(directory));
     (group, backup)
 }
 
@@ -38,7 +38,8 @@ async fn add(group: &mut Group, id: u64, blocks: Cids) {
 
 #[tokio::test]
 async fn directories_hold_no_blocks_and_damage_fails_no_transfer_or_backup() {
-    let ((mut group, backup), mut source) = (on_disk(1), Group::of(1, 0).await);
+    let (mut group, backup) = on_disk(1);
+    let mut source = Group { config: group.config, ..Group::planned(1) }.started(0).await;
     let puts = (0..BLOCKS).map(|byte| {
         Change::put(cid_with(RAW, Multihash::of(HashCode::Sha2_256, &[byte; 1024]).as_bytes()), vec![byte; 1024])
     });

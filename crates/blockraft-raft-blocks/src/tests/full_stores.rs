@@ -1,7 +1,6 @@
 //! A full store refuses puts, and a slow flush holds up no read.
 
 use core::sync::atomic::{AtomicBool, Ordering};
-use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_raft::ErrorKind;
@@ -13,7 +12,7 @@ use tokio::sync::{Notify, Semaphore};
 use crate::calls::BlockNode;
 use crate::cid_blocks::CidBlocks;
 use crate::cid_store::{CidStore, StoreResult};
-use crate::tests::group::{Group, assert_says, pass, soon, until};
+use crate::tests::group::{Group, PATIENCE, assert_says, pass, soon, until};
 use crate::tests::store::{Fate, Store, data, delete, put};
 
 #[tokio::test(start_paused = true)]
@@ -133,7 +132,7 @@ async fn puts_and_reads_continue_during_a_flush_and_during_a_compaction() {
     let check = async |by_size: bool| {
         let store = SlowStore(Store::default(), Arc::new((false.into(), Notify::new(), Semaphore::new(0))));
         let mut group = Group::planned(2);
-        (group.config.request_timeout, group.directory) = (Duration::from_secs(60), Some(tempfile::tempdir().unwrap()));
+        (group.config.request_timeout, group.directory) = (PATIENCE, Some(tempfile::tempdir().unwrap()));
         for (id, store) in [(1, store.clone()), (2, SlowStore(Store::default(), Arc::clone(&store.1)))] {
             group.start_app(id, CidBlocks::on_disk(store, MemoryTable::new()).unwrap()).await.unwrap();
         }

@@ -248,7 +248,7 @@ impl Hooks for Link {
 }
 
 pub(super) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    timeout(Duration::from_secs(100), future).await.expect("an end")
+    timeout(PATIENCE, future).await.expect("an end")
 }
 
 pub(super) async fn until(holds: impl AsyncFn() -> bool) {
@@ -269,3 +269,6 @@ pub(super) async fn pass(milliseconds: u64) {
 pub(super) fn assert_says(error: &impl Display, words: &str) {
     assert!(error.to_string().contains(words), "{error}");
 }
+
+/// Only turns a hang into a failure. In real time, it is also the request timeout.
+pub(super) const PATIENCE: Duration = Duration::from_secs(100);

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::error::ErrorKind;
 use crate::storage::checked_file;
 use crate::storage::identity::Identity;
-use crate::tests::group::{Group, assert_error};
+use crate::tests::group::{Group, PATIENCE, assert_error};
 use crate::tests::list::Command;
 use crate::{App, MemoryStorage, Network, RaftNode, Snapshot, SnapshotReader};
 
@@ -246,7 +246,10 @@ async fn a_failed_backup_keeps_the_earlier_one_and_the_member() {
 #[tokio::test]
 async fn a_member_on_disk_restores_a_backup_and_writes_two_at_once() {
     let directory = TempDir::new().unwrap();
-    let (mut group, path) = (Group::of(1).await, directory.path().join("backup"));
+    let path = directory.path().join("backup");
+    let mut group = Group::planned(1);
+    group.config.request_timeout = PATIENCE;
+    let mut group = group.started().await;
     let restored = group[1].backup(&path).await.unwrap();
     group.wipe(1).await;
     let log = MemoryDisk::new();

@@ -2,7 +2,6 @@
 
 use core::pin::pin;
 use core::task::{Context, Waker};
-use core::time::Duration;
 use std::fs;
 use std::sync::{Arc, mpsc};
 
@@ -14,7 +13,7 @@ use crate::applied::Applied;
 use crate::error::{Error, ErrorKind};
 use crate::state::{Replica, State};
 use crate::storage::identity::GROUP;
-use crate::tests::group::{Group, assert_error, pass, soon, until};
+use crate::tests::group::{Group, PATIENCE, assert_error, pass, soon, until};
 use crate::tests::list::{Command, List};
 
 struct Disk {
@@ -28,7 +27,7 @@ impl Disk {
     }
 
     async fn start(&self, group: &mut Group, id: u64) -> Result<(), Error> {
-        group.config.request_timeout = Duration::from_secs(100);
+        group.config.request_timeout = PATIENCE;
         let log = self.log.clone();
         let builder = group.builder(id).on_disk(self.folder.path().join("new/data"), move |_| Ok(log.open()));
         group.nodes.insert(id, builder.start().await?);
@@ -159,7 +158,7 @@ fn a_read_that_nobody_polls_does_not_stop_the_apply_thread() {
         state.change(|_| Ok(())).unwrap();
         done.send((during, is_ready())).unwrap();
     });
-    assert_eq!(ended.recv_timeout(Duration::from_secs(20)), Ok((false, true)));
+    assert_eq!(ended.recv_timeout(PATIENCE), Ok((false, true)));
 }
 
 #[tokio::test]

@@ -189,7 +189,7 @@ async fn write_next(node: &RaftNode<List>, written: &Mutex<u64>) -> Result<(), E
 }
 
 pub(super) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    timeout(Duration::from_secs(200), future).await.expect("an end")
+    timeout(PATIENCE, future).await.expect("an end")
 }
 
 pub(super) async fn until(holds: impl Fn() -> bool) {
@@ -210,6 +210,9 @@ pub(super) async fn pass(milliseconds: u64) {
 pub(super) fn assert_error(error: &Error, kind: ErrorKind, words: &str) {
     assert!(error.kind() == kind && error.to_string().contains(words), "{error:?}");
 }
+
+/// Only turns a hang into a failure. In real time, it is also the request timeout.
+pub(super) const PATIENCE: Duration = Duration::from_secs(200);
 
 /// So many writes make every log drop the earlier entries.
 pub(super) const MANY: u64 = 50;

@@ -1,6 +1,5 @@
 //! An application whose snapshots fail, or that blocks or panics.
 
-use core::time::Duration;
 use std::io;
 use std::sync::{Arc, mpsc};
 
@@ -11,6 +10,7 @@ use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
+use tokio::time;
 
 use crate::app::App;
 use crate::builder::Builder;
@@ -18,7 +18,7 @@ use crate::error::ErrorKind;
 use crate::node::RaftNode;
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::memory::MemoryStorage;
-use crate::tests::group::{MANY, assert_error, pass, soon, until};
+use crate::tests::group::{MANY, PATIENCE, assert_error, pass, soon, until};
 
 struct Sum(u64, Arc<Mutex<Snapshots>>);
 
@@ -98,17 +98,24 @@ async fn a_panic_in_apply_is_reported_with_its_entry_and_message() {
 #[tokio::test]
 async fn a_blocking_read_leaves_the_runtime_free_and_is_named_when_commands_time_out() {
     let directory = TempDir::new().unwrap();
-    let builder = builder(&Arc::default()).config(RaftConfig::default().with_request_timeout(Duration::from_secs(5)));
+    let builder = builder(&Arc::default()).config(RaftConfig::default().with_request_timeout(PATIENCE));
     let node = builder.on_disk(directory.path(), |_| Ok(MemoryDisk::new().open())).start().await.unwrap();
     soon(node.wait_for(|_| Some(()))).await.unwrap();
     let ((reading, is_reading), (release, released)) = (oneshot::channel(), mpsc::channel());
     let read = node.read_blocking(move |sum| {
         reading.send(()).unwrap();
-        released.recv_timeout(Duration::from_secs(100)).map(|()| sum.0)
+        released.recv_timeout(PATIENCE).map(|()| sum.0)
     });
     let write = async {
         is_reading.await.unwrap();
-        assert_error(&node.append_entry(7).await.unwrap_err(), ErrorKind::Unknown, "state machine has been busy");
+        let expire = async {
+            until(|| node.if_running().unwrap().state.busy_for().is_some()).await;
+            time::pause();
+            time::advance(PATIENCE).await;
+            time::resume();
+        };
+        let (appended, ()) = tokio::join!(node.append_entry(7), expire);
+        assert_error(&appended.unwrap_err(), ErrorKind::Unknown, "state machine has been busy");
         release.send(()).unwrap();
     };
     assert_eq!(tokio::join!(read, write).0.unwrap(), Ok(0));
