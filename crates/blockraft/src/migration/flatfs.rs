@@ -2,6 +2,7 @@
 //!
 //! The pins of the repository are in a database that only Kubo reads.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -105,8 +106,11 @@ fn files_of(shard: &Path) -> io::Result<Vec<PathBuf>> {
     if fs::metadata(shard)?.is_dir() { entries(shard) } else { Ok(Vec::new()) }
 }
 
+/// Leaves out what holds no blocks, as `blockraft-flatfs` does: hidden entries, and the `lost+found` of a volume.
 fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut entries = fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    let is_ignored = |name: &OsStr| name.as_encoded_bytes().starts_with(b".") || name == "lost+found";
+    entries.retain(|entry| !entry.file_name().is_some_and(is_ignored));
     entries.sort_unstable();
     Ok(entries)
 }
@@ -149,13 +153,23 @@ async fn read(name: Multihash, file: &Path, block_max: usize) -> Result<Block, S
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::path::Path;
 
     use blockraft_blocks::{Block, Codec, HashCode};
     use blockraft_test_inputs::check_parser;
     use multibase::Base;
 
-    use super::name_of;
+    use super::{entries, name_of};
+
+    #[test]
+    fn hidden_entries_and_lost_and_found_are_not_read() {
+        let directory = tempfile::tempdir().unwrap();
+        for name in ["lost+found", ".temp", "._CIQA.data", "X3"] {
+            fs::create_dir(directory.path().join(name)).unwrap();
+        }
+        assert_eq!(entries(directory.path()).unwrap(), [directory.path().join("X3")]);
+    }
 
     #[test]
     fn mutated_block_file_names_end_with_their_multihash() {
