@@ -36,6 +36,10 @@ pub trait CidStore: Send + Sync + 'static {
     ///
     /// That includes blocks that were in the store when it was opened, since a member that finds an intact copy fetches none. A
     /// durable store is flushed before the log is compacted, and in the background after every 8 MiB or 8,192 blocks.
+    ///
+    /// An error stops the member, and its restart puts the unflushed blocks again. Linux may still serve them from its cache
+    /// although the disk lacks them. A store that skips the put of a present block must therefore evict its files from the
+    /// page cache when it is opened.
     fn flush(&self) -> impl Future<Output = StoreResult<()>> + Send;
 
     /// Adds hash functions: returns the digest of `bytes`, or `None` if you don't know the multihash `code` either.
