@@ -3,8 +3,9 @@
 //! The demo takes a minute or two. Three processes form a cluster. A tree of files goes in as blocks and comes back
 //! from another node. In the middle of writing, the leader is killed, and the writes go on without it. The node comes
 //! back and catches up, and at the end every acknowledged block is read from every node. No process is left running
-//! unless `--keep` is given.
+//! unless `--keep` is given. With `--library`, the members are `RaftNode`s instead of IPFS nodes.
 
+pub(crate) mod library;
 mod report;
 mod scene;
 mod screen;
@@ -15,6 +16,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
+use crate::demo::library::{LibraryDemo, Log};
 use crate::demo::scene::Scene;
 use crate::demo::screen::Screen;
 use crate::live::members::{Lifetime, Members};
@@ -25,17 +27,25 @@ use crate::workspace::Workspace;
 /// Start a cluster, store real files, kill the leader, and verify that no block is lost
 #[derive(Debug, Args)]
 pub(crate) struct Demo {
-    /// Leave the cluster running and say how to use it
+    /// Run the Raft library's replicated block store, which needs only Rust and a C compiler, instead of the IPFS node
+    #[arg(long)]
+    library: bool,
+
+    /// With --library, the Raft log [default: redb]
+    #[arg(long, requires = "library")]
+    log: Option<Log>,
+
+    /// Leave the cluster running and say how to use it; with --library, keep only the members' data
     #[arg(long)]
     keep: bool,
 
-    /// The files to store, instead of the sources of this project's dependencies
+    /// The files to store, instead of the sources of this project's dependencies; they are only read
     #[arg(long, value_name = "DIR")]
     tree: Option<PathBuf>,
 
-    /// How much of the files to store, in MiB
-    #[arg(long, default_value_t = 128)]
-    mib: u64,
+    /// How much of the files to store, in MiB [default: 128, or 32 with --library]
+    #[arg(long)]
+    mib: Option<u64>,
 
     /// Create the cluster's directory here instead of in the system's temporary directory
     #[arg(long, value_name = "DIR")]
@@ -51,6 +61,17 @@ impl Demo {
             Some(tree) => fs::canonicalize(tree).with_context(|| format!("can't read {}", tree.display()))?,
             None => sources_of_dependencies(workspace)?,
         };
+        if self.library {
+            let demo = LibraryDemo {
+                log: self.log.unwrap_or(Log::Redb),
+                tree,
+                mib: self.mib.unwrap_or(32),
+                parent: self.dir,
+                keep: self.keep,
+                programs: self.choice.programs,
+            };
+            return demo.run(workspace);
+        }
         let programs = Programs::for_demo(workspace, &self.choice)?;
         let scratch = Scratch::claim(self.dir.as_deref(), "demo")?;
         let folder = scratch.path().join("cluster");
@@ -59,7 +80,7 @@ impl Demo {
         screen.title("A cluster of three nodes on this machine");
         let lifetime = if self.keep { Lifetime::ItsOwn } else { Lifetime::Ours };
         let members = Members::form(&programs, &folder, 3, lifetime)?;
-        let mut scene = Scene { screen, members, tree, bytes_max: self.mib << 20 };
+        let mut scene = Scene { screen, members, tree, bytes_max: self.mib.unwrap_or(128) << 20 };
         let played = scene.play();
         let Scene { screen, mut members, .. } = scene;
         let report = match played {

@@ -108,10 +108,11 @@ fn heavy(tree: &str) -> Vec<&str> {
         .collect()
 }
 
-const BUDGETS: [Budget; 5] = [
+const BUDGETS: [Budget; 6] = [
     Budget { name: "blockraft-raft", packages_max: 60, banned: &["cc", "cid"] },
     Budget { name: "blockraft-log-redb", packages_max: usize::MAX, banned: &["cc", "cid"] },
     Budget { name: "blockraft-raft-blocks", packages_max: usize::MAX, banned: &["librocksdb-sys"] },
+    Budget { name: "library-demo", packages_max: 200, banned: &NEED_CPP },
     Budget {
         name: "blockraft-sim",
         packages_max: usize::MAX,
