@@ -48,9 +48,10 @@ fn is_keyword(word: &str) -> bool {
 }
 
 fn is_internal(tree: &Tree, member: &Member) -> bool {
-    let sections = tree.file(TABLE).into_iter().flat_map(|table| table.text.split("\n## "));
+    let sections = tree.file(TABLE).into_iter().flat_map(|table| table.text.split("\n#"));
     let row = format!("| `{}` |", member.name);
-    sections.filter(|section| section.starts_with("Internal crates")).any(|section| section.contains(&row))
+    let mut internal = sections.filter(|section| section.trim_start_matches(['#', ' ']).starts_with("Internal crates"));
+    internal.any(|section| section.contains(&row))
 }
 
 /// A registry resolves relative links against the manifest's `repository`, and ours have none.
