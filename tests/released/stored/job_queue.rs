@@ -1,4 +1,4 @@
-//! The data directories and backups that the example `job-queue` of releases 0.4.0 and 0.5.0 left when it was killed.
+//! The data directories and backups that the example `job-queue` of releases 0.4.0 to 0.6.0 left when it was killed.
 //!
 //! Job N has the payload `job N` and the request id `kN`, for N from 1 to 100. The databases hold about half of the
 //! jobs, and the redb logs hold the rest.
@@ -26,6 +26,11 @@ async fn the_job_queue_of_2b6153d4_keeps_its_jobs_and_request_ids() {
 }
 
 #[tokio::test]
+async fn the_job_queue_of_eb1c6fc1_keeps_its_jobs_and_request_ids() {
+    assert_members_keep_their_jobs(&RELEASE_0_6).await;
+}
+
+#[tokio::test]
 async fn the_job_queue_backup_of_6716dd11_restores_its_jobs_and_request_ids() {
     assert_backup_restores_the_jobs(&RELEASE_0_4).await;
 }
@@ -35,11 +40,16 @@ async fn the_job_queue_backup_of_2b6153d4_restores_its_jobs_and_request_ids() {
     assert_backup_restores_the_jobs(&RELEASE_0_5).await;
 }
 
-struct Sample {
-    commit: &'static str,
-    backup: &'static str,
+#[tokio::test]
+async fn the_job_queue_backup_of_eb1c6fc1_restores_its_jobs_and_request_ids() {
+    assert_backup_restores_the_jobs(&RELEASE_0_6).await;
+}
+
+pub(super) struct Sample {
+    pub(super) commit: &'static str,
+    pub(super) backup: &'static str,
     /// The stored addresses. The network is in memory, so no port is opened.
-    members: &'static str,
+    pub(super) members: &'static str,
 }
 
 async fn assert_members_keep_their_jobs(sample: &Sample) {
@@ -109,6 +119,12 @@ const RELEASE_0_4: Sample = Sample {
 const RELEASE_0_5: Sample = Sample {
     commit: "2b6153d4",
     backup: "job-queue/data-1/backups/1798952254719.backup",
+    members: "1=127.0.0.1:20061,2=127.0.0.1:20062,3=127.0.0.1:20063",
+};
+
+pub(super) const RELEASE_0_6: Sample = Sample {
+    commit: "eb1c6fc1",
+    backup: "job-queue/data-1/backups/1799084197007.backup",
     members: "1=127.0.0.1:20061,2=127.0.0.1:20062,3=127.0.0.1:20063",
 };
 

@@ -1,4 +1,4 @@
-//! Data stored by the program of commit 868a06d, and by the `RaftNode` of 0.4.0 and 0.5.0, opened by the current code.
+//! Data stored by the program of commit 868a06d, and by the `RaftNode` of 0.4.0 to 0.6.0, opened by the current code.
 //!
 //! The certificates of the clusters expire in December 2031. By then the authority in each cluster's folder has to
 //! issue new ones.
@@ -11,6 +11,7 @@ mod cluster;
 mod job_queue;
 mod process;
 mod raft_blocks;
+mod type_records;
 
 use blockraft_blocks::{Block, HashCode};
 

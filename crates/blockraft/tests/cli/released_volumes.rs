@@ -7,9 +7,11 @@
 //! The logs name fixed ports and an S3 bucket. So the members run in this process, over a network in memory, and get a
 //! folder as their bucket.
 
+mod denylists_and_keys;
 mod release_0_3;
 mod release_0_4;
 mod release_0_5;
+mod release_0_6;
 mod sample;
 
 use std::fs;
@@ -142,7 +144,12 @@ impl Archive {
     /// Compares a server with the responses that releases record since 0.3.0. `list_pins` printed `pins.json`.
     fn assert_recorded_responses(&self, server: &Server, client: &str, list_pins: &str) {
         let run = |line: &str| self.run(&format!("{line} --client {client} --node {}", server.id().0));
-        assert_eq!(self.state(server, client) + &added_state(&run), self.text("state.txt"), "node {}", server.id());
+        let mut expected = self.text("state.txt");
+        // A restored cluster has a new CA, and so lists no revoked key.
+        if client == "restored/client" {
+            expected = expected.replace("# lost-key ls (count)\n1\n", "# lost-key ls (count)\n0\n");
+        }
+        assert_eq!(self.state(server, client) + &added_state(&run), expected, "node {}", server.id());
         let parse = |line: &str| serde_json::from_str::<serde_json::Map<String, Value>>(line).unwrap();
         let mut owners = Vec::from_iter(run("owner ls --json").text().lines().map(parse));
         let recorded = Vec::from_iter(self.text("owners.json").lines().map(parse));

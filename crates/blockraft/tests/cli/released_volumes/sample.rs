@@ -1,4 +1,4 @@
-//! The checks that the archives of releases 0.4.0 and 0.5.0 share.
+//! The checks that the archives of releases 0.4.0 to 0.6.0 share.
 //!
 //! Each cluster has two owners with pins of one root, a pin that was changed in place, an unpinned upload, paused expiry,
 //! a site, MFS and a denylist. `state.txt`, `owners.json` and `pins.json` hold its responses from before all members
