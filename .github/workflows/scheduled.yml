@@ -10,6 +10,7 @@ permissions:
   contents: read
 
 jobs:
+  # The step `random` simulates new seeds every week. Its log has the first seeds, and the command that replays a failure.
   full:
     uses: ./.github/workflows/ci.yml
     with:

@@ -3,22 +3,25 @@
 //! The simulator is a separate program, `blockraft-sim`, with the same arguments. For `--seeded-bugs` and `--bug` it is
 //! built with known mistakes that can be switched on, in a separate target folder.
 
+pub(crate) mod raft;
+
 use std::time::Duration;
 
 use anyhow::Result;
-use clap::Args;
+use clap::{Args, Parser};
 
 use crate::live::programs;
 use crate::process;
 use crate::seeded;
 use crate::setup;
+use crate::sim::raft::RaftSim;
 use crate::workspace::Workspace;
 
 /// Simulate clusters under faults in virtual time, one run per seed; a failure prints the command that repeats it
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
 pub(crate) struct Sim {
-    /// Arguments for the simulator
+    /// Arguments for the simulator of the IPFS node; with --raft, for the simulations of the Raft library
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }
@@ -26,6 +29,9 @@ pub(crate) struct Sim {
 impl Sim {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         setup::ensure(workspace)?;
+        if self.arguments.iter().any(|argument| argument == "--raft") {
+            return RaftSim::parse_from(self.arguments.iter().filter(|argument| *argument != "--raft")).run(workspace);
+        }
         let plants = self.arguments.iter().any(|argument| argument == "--seeded-bugs" || argument == "--bug");
         let mut cargo = workspace.cargo();
         cargo.args(["build", "--locked", "--workspace", "--bin=blockraft-sim"]);

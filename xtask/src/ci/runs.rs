@@ -6,9 +6,11 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use clap::Parser;
 
 use crate::live::programs;
 use crate::process;
+use crate::sim::raft::RaftSim;
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 
@@ -99,6 +101,13 @@ pub(crate) fn clients(workspace: &Workspace) -> Result<()> {
 pub(crate) fn sim(workspace: &Workspace, arguments: &str) -> Result<()> {
     let mut simulator = Command::new(build(workspace)?.join("blockraft-sim"));
     process::run_quoted(simulator.args(arguments.split(' ')), 8 * LIMIT)
+}
+
+/// Runs both simulators from a random first seed, which each prints. A failure of one doesn't hide a failure of the other.
+pub(crate) fn random_seeds(workspace: &Workspace) -> Result<()> {
+    let of_node = sim(workspace, "--from random --seeds 500");
+    let of_library = RaftSim::try_parse_from(["--from", "random", "--seeds", "200"])?.run(workspace);
+    of_node.and(of_library)
 }
 
 fn trial(workspace: &Workspace, arguments: &str) -> Result<()> {

@@ -122,6 +122,8 @@ pub(crate) const STEPS: &[Step] = &[
     })
     .after(Queue::Idle)
     .only(Tier::Full),
+    Step::new("random", "both simulators violate no invariant from a random first seed", runs::random_seeds)
+        .only(Tier::Full),
     Step::new("seeded", "tests and simulated clusters detect every injected bug", seeded::check).only(Tier::Full),
     Step::new(
         "dependents",

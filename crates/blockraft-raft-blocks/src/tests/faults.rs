@@ -1,16 +1,13 @@
 //! Seeded simulations: clients put, delete and read blocks during faults of members, links and stores.
 //!
-//! `BLOCKRAFT_SEEDS=100..200` chooses the seeds. The last lines of a failed test's output name its seed and its faults.
+//! `cargo xtask sim --raft` runs other seeds. The last lines of a failed test's output name its seed and its faults.
 
 mod checks;
 mod clients;
 mod nemesis;
 mod replacements;
 
-use core::ops::Range;
-use std::env;
-
-use blockraft_test_inputs::rounds;
+use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use blockraft_testkit::Simulation;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::{Rng, SeedableRng};
@@ -23,8 +20,8 @@ use crate::tests::store::{Cids, Store, delete, put};
 
 #[test]
 pub(super) fn no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete() {
-    for seed in seeds(rounds(8, 50)) {
-        println!("seed {seed}");
+    for seed in seeds(0..rounds(8, 50)) {
+        println!("{}", replay_hint(seed));
         run(seed);
     }
 }
@@ -36,12 +33,6 @@ fn the_simulation_of_the_testkit_finds_no_difference_between_members() {
         |blocks: &Cids| Vec::from_iter(blocks.list(None).map(|cid| (cid, block_on(blocks.get(&cid)).unwrap())));
     let simulation = Simulation::with_fingerprint(|| Cids::volatile(Store::default()), command, content);
     assert!(0 < simulation.seeds(0..rounds(1, 5)).check().unwrap().acknowledged_commands);
-}
-
-fn seeds(default_count: u64) -> Range<u64> {
-    let Ok(text) = env::var("BLOCKRAFT_SEEDS") else { return 0..default_count };
-    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    range.expect("BLOCKRAFT_SEEDS must be a range, such as 0..2000")
 }
 
 /// Each seed has its own runtime, which ends the members that still run.

@@ -3,7 +3,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_raft::{App, Database, LogIndex, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
-use blockraft_test_inputs::rounds;
+use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use blockraft_transport::{Binding, Transport, TransportOpener};
 use rand::Rng;
 use rand::rngs::StdRng;
@@ -159,6 +159,16 @@ fn a_sound_application_breaks_no_law_and_meets_every_situation() {
     assert_eq!(unmet(|half| format!("{:?}", queue_simulation(None).seeds(half).check().unwrap())), "");
     let without_database = unmet(|half| format!("{:?}", simulation(None).seeds(half).check().unwrap()));
     assert_eq!(without_database, "shared_transactions reopened_databases interrupted_transactions");
+}
+
+/// `cargo xtask sim --raft` chooses the seeds, which may be too few to meet every situation.
+#[test]
+fn chosen_seeds_violate_no_invariant() {
+    for simulation in [simulation(None), queue_simulation(None)] {
+        if let Err(failure) = simulation.seeds(seeds(1_000..1_001)).check() {
+            panic!("{failure}\n{}", replay_hint(failure.seed()));
+        }
+    }
 }
 
 #[test]
