@@ -51,7 +51,7 @@ async fn main() -> Result<()> {
     let (sender, mut lines) = tokio::sync::mpsc::channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|line| sender.blocking_send(line)));
     while let Some(line) = tokio::select! { line = lines.recv() => line, reason = node.stopped() => bail!(reason) } {
-        println!("{}", respond(&node, &store, &line?).await.unwrap_or_else(|error| format!("error: {error}")));
+        println!("{}", respond(&node, &store, &line?).await.unwrap_or_else(|error| describe(&error)));
     }
     node.shutdown().await;
     Ok(())
@@ -73,6 +73,14 @@ async fn respond(node: &RaftNode<CidBlocks<Arc<Store>>>, store: &Store, line: &s
         ["stats"] => format!("state: {:?}", node.stats().state),
         _ => bail!("expected `put`, `delete`, `get`, `stored`, `missing`, `add`, `remove` or `stats`, with arguments"),
     })
+}
+
+/// The kind tells the checker whether a failed write may have taken effect.
+fn describe(error: &Error) -> String {
+    match error.downcast_ref::<blockraft_raft::Error>() {
+        Some(error) => format!("error: kind={:?}: {error}", error.kind()),
+        None => format!("error: {error}"),
+    }
 }
 
 /// Adds the bug for `--control skipped-flush` to a store.

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, env, io, thread};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Error, Result, bail};
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{App, NodeId, RaftConfig, RaftNode, Snapshot, SnapshotReader};
 use blockraft_transport_quic::Quic;
@@ -26,7 +26,7 @@ async fn main() -> Result<()> {
     let (sender, mut lines) = tokio::sync::mpsc::channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|line| sender.blocking_send(line)));
     while let Some(line) = tokio::select! { line = lines.recv() => line, reason = node.stopped() => bail!(reason) } {
-        println!("{}", respond(&node, &line?).await.unwrap_or_else(|error| format!("error: {error}")));
+        println!("{}", respond(&node, &line?).await.unwrap_or_else(|error| describe(&error)));
     }
     node.shutdown().await;
     Ok(())
@@ -41,6 +41,14 @@ async fn respond(node: &RaftNode<Store>, line: &str) -> Result<String> {
         ["stats"] => format!("state: {:?}", node.stats().state),
         _ => bail!("expected `set KEY VALUE`, `get KEY`, `add ID HOST:PORT`, `remove ID` or `stats`"),
     })
+}
+
+/// The kind tells the checker whether a failed write may have taken effect.
+fn describe(error: &Error) -> String {
+    match error.downcast_ref::<blockraft_raft::Error>() {
+        Some(error) => format!("error: kind={:?}: {error}", error.kind()),
+        None => format!("error: {error}"),
+    }
 }
 
 #[derive(Default)]

@@ -5,11 +5,10 @@ use std::{collections::BTreeMap, env, io, sync::Arc, thread};
 
 use anyhow::{Context, Result, bail};
 use blockraft_log_rocksdb::RocksLog;
-use blockraft_raft::{App, NodeId, RaftNode, Snapshot, SnapshotReader};
+use blockraft_raft::{App, Error, ErrorKind, NodeId, RaftNode, Snapshot, SnapshotReader};
 use blockraft_transport_quic::Quic;
 
 struct Store(BTreeMap<String, Arc<str>>); // A snapshot clones the map, and shares the values.
-
 impl App for Store {
     type Command = (String, String);
     type Reply = Option<Arc<str>>;
@@ -35,11 +34,12 @@ async fn main() -> Result<()> {
     let quic = Quic::from_secret(env::var("SECRET").context(USAGE)?)?;
     let builder = RaftNode::builder(NodeId(id.parse().context(USAGE)?), Store(BTreeMap::new())).members(members);
     let node = builder.bootstrap().on_disk(directory, RocksLog::opener()).transport(quic).start().await?;
-
+    let kind = |error: &anyhow::Error| error.downcast_ref().map_or(ErrorKind::Invalid, Error::kind);
+    let describe = |error| format!("error: kind={:?}: {error}", kind(&error));
     let (sender, mut lines) = tokio::sync::mpsc::channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|line| sender.blocking_send(line)));
     while let Some(line) = tokio::select! { line = lines.recv() => line, reason = node.stopped() => bail!(reason) } {
-        println!("{}", answer(&node, line?.trim()).await.unwrap_or_else(|error| format!("error: {error}")));
+        println!("{}", answer(&node, line?.trim()).await.unwrap_or_else(describe));
     }
     node.shutdown().await;
     Ok(())

@@ -1,8 +1,9 @@
 //! `cargo xtask cluster --key-value`: processes of the example `key_value`, used only through their input and output.
 
 mod cases;
+mod failure;
 pub(crate) mod group;
-mod judge;
+pub(crate) mod judge;
 pub(crate) mod member;
 mod presence;
 pub(crate) mod protocol;

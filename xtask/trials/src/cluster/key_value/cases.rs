@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use xtask::live::wait;
 
 use crate::bench::process_table::{forget_resident_bytes_max, resident_bytes_max};
+use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::group::Group;
 use crate::cluster::key_value::group::Route::{Direct, Relayed};
 use crate::cluster::key_value::member::{Member, PATIENCE};
@@ -30,7 +31,9 @@ pub(crate) fn large(group: &mut Group) -> Result<String> {
     for members in [FIRST, &[1, 2]] {
         group.members.retain(|id, _| members.contains(id));
         for member in group.members.values() {
-            member.check(&too_large, "error: the command has")?;
+            let response = member.ask(&too_large)?;
+            let kind = Failure::parse(&response).and_then(|failure| failure.kind);
+            ensure!(kind == Some("TooLarge"), "a command of 5 MiB got `{response:.300}`");
             member.check(&largest, "was ")?;
             member.check("set case large", "was Some(\"xxx")?;
         }

@@ -9,6 +9,7 @@ use multihash_codetable::{Code, MultihashDigest};
 use xtask::live::wait;
 
 use crate::cluster::dice::Dice;
+use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::judge::{self, Operation};
 use crate::cluster::key_value::member::{Member, PATIENCE};
 use crate::cluster::key_value::presence;
@@ -41,7 +42,7 @@ impl Protocol {
     pub(crate) fn found(self, written: Option<u64>, response: &str) -> Option<u64> {
         // Nobody writes the largest number, so the checker flags a garbled response.
         Some(match (self, written, response.trim_start_matches("was ")) {
-            (_, _, error) if error.starts_with("error: ") => return None,
+            (_, _, error) if Failure::parse(error).is_some() => return None,
             (Self::Keys, _, "None") | (Self::Blocks, None, "None") => 0,
             (Self::Keys, _, some) => {
                 some.trim_start_matches("Some(\"").trim_end_matches("\")").parse().unwrap_or(u64::MAX)
@@ -96,19 +97,20 @@ impl Protocol {
         leader.check(&self.get(SHARED), "None")
     }
 
-    /// Checks that a member has all inserted keys, and none of the deleted ones.
+    /// Checks that a member has all inserted keys, and none of the deleted or refused ones.
     pub(crate) fn check_contents(self, id: usize, member: &Member, contents: &Contents) -> Result<()> {
         for &key in &contents.inserted {
             // The store comes first, because a read repairs it.
             let own = (self == Self::Blocks).then(|| member.ask(&stored(key))).transpose()?;
             let (request, value) = (self.get(key), self.value(key));
             let (response, is_stored) = (member.ask(&request)?, own.is_none_or(|own| own == value));
-            ensure!(!is_stored || !response.starts_with("error: "), "a read failed without a fault: {response}");
+            ensure!(!is_stored || Failure::parse(&response).is_none(), "a read failed without a fault: {response}");
             ensure!(response == value, LostWrite { id, request, response });
             ensure!(is_stored, "the store of member {id} had no intact copy of {} before a read", cid(key));
         }
-        let stays_deleted = |key: &u64| member.check(&self.get(*key), "None");
-        contents.deleted.iter().try_for_each(stays_deleted).context("a deleted block must stay deleted")
+        let is_absent = |key: &u64| member.check(&self.get(*key), "None");
+        contents.deleted.iter().try_for_each(is_absent).context("a deleted block must stay deleted")?;
+        contents.refused.iter().try_for_each(is_absent).context("a refused write must have no effect")
     }
 }
 
@@ -117,6 +119,8 @@ impl Protocol {
 pub(crate) struct Contents {
     pub(crate) inserted: Vec<u64>,
     pub(crate) deleted: Vec<u64>,
+    /// The keys whose only write was refused.
+    pub(crate) refused: Vec<u64>,
 }
 
 /// Waits until a member has checked its block store, and then up to `limit` for the repair. Returns whether that ended.

@@ -11,6 +11,7 @@ use xtask::live::signal::{self, Signal};
 use xtask::live::wait;
 
 use crate::cluster::dice::Dice;
+use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::group::{Group, Route};
 use crate::cluster::key_value::judge::Operation;
 use crate::cluster::key_value::member::{Member, PATIENCE};
@@ -38,7 +39,8 @@ pub(crate) fn under_faults(
     group.ids().into_iter().try_for_each(|id| clients.check_contents(group, id))?;
     group.protocol.check_history(&history).context("not linearizable")?;
     let answered = history.iter().filter(|operation| operation.found.is_some()).count();
-    let (Contents { inserted, deleted }, errors) = (&*clients.contents(), clients.errors.load(SeqCst));
+    let Contents { inserted, deleted, .. } = &*clients.contents();
+    let errors = clients.errors.load(SeqCst);
     let contents = match group.protocol {
         Protocol::Keys => format!("{} keys", inserted.len()),
         Protocol::Blocks => format!("{} blocks in its store; {} stay deleted", inserted.len(), deleted.len()),
@@ -273,8 +275,8 @@ impl Clients {
                 break;
             }
             let (operation, answer) = self.request(member, request);
-            // After this error, a command must never take effect.
-            if !answer.as_ref().is_ok_and(|answer| answer.starts_with("error: no answer in time")) {
+            // A refused write stays out of the history, so the checker rejects any response that shows its value.
+            if !answer.as_deref().is_ok_and(is_refusal) {
                 history.push(operation);
             }
             if answer.is_err() || self.is_over.load(SeqCst) {
@@ -287,8 +289,10 @@ impl Clients {
     /// Inserts a new key. Sometimes it also deletes an earlier block.
     fn insert(&self, member: (usize, &Member)) -> Result<()> {
         let key = self.tick();
-        if !self.ask(member, &self.protocol.insert(key))?.starts_with("error: ") {
-            self.contents().inserted.push(key);
+        match Failure::parse(&self.ask(member, &self.protocol.insert(key))?) {
+            None => self.contents().inserted.push(key),
+            Some(failure) if failure.is_refusal() => self.contents().refused.push(key),
+            Some(_unknown_outcome) => {}
         }
         let (mut dice, mut contents) = (Dice::new(key), self.contents());
         if self.protocol == Protocol::Blocks && dice.below(3) == 0 && !contents.inserted.is_empty() {
@@ -299,6 +303,7 @@ impl Clients {
                 "true" => self.contents().deleted.push(key),
                 // The block was gone already, which the check of the contents reports.
                 "false" => self.contents().inserted.push(key),
+                error if is_refusal(error) => self.contents().inserted.push(key),
                 _unknown_outcome => {}
             }
         }
@@ -308,7 +313,7 @@ impl Clients {
     fn ask(&self, (id, member): (usize, &Member), line: &str) -> Result<String> {
         let is_isolated = || self.isolated.load(SeqCst) == id;
         let (was_isolated, answer) = (is_isolated(), member.ask(line)?);
-        if answer.starts_with("error: ") {
+        if Failure::parse(&answer).is_some() {
             self.errors.fetch_add(1, SeqCst);
         } else if was_isolated && is_isolated() {
             self.leaks.fetch_add(1, SeqCst);
@@ -336,6 +341,10 @@ impl Clients {
     }
 }
 
+fn is_refusal(response: &str) -> bool {
+    Failure::parse(response).is_some_and(Failure::is_refusal)
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Request {
     Get,
@@ -351,3 +360,6 @@ const CONTROL_RACES_MAX: usize = 20;
 
 /// Longer than an election timeout.
 const OUTAGE_TIME_MIN: Duration = Duration::from_millis(500);
+
+#[cfg(test)]
+mod tests;
