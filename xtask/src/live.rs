@@ -3,7 +3,6 @@
 pub mod daemon;
 pub mod disk;
 pub mod event;
-pub mod files_verdict;
 pub mod leftovers;
 pub mod load;
 pub mod members;

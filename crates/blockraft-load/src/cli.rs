@@ -3,15 +3,13 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::net::SocketAddr;
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use blockraft_history::commands::{Cluster, HistoryCommand};
 use blockraft_load::car::Leaves;
 use blockraft_load::crowd::Manner;
-use blockraft_load::files::{self, FilesOptions, SiteOptions};
 use blockraft_load::kind::Kind;
 use blockraft_load::line::LineOptions;
 use blockraft_load::measure::{LoadOptions, Preparation};
@@ -53,30 +51,11 @@ enum Command {
         #[arg(long)]
         history: PathBuf,
     },
-    /// A recorded mix of uploads, pins, references and collections on a new cluster; removes all blocks without a pin
-    Files {
-        #[command(flatten)]
-        cluster: Cluster,
-        #[command(flatten)]
-        options: FilesOptions,
-    },
-    /// After `files`: wait until the garbage is gone, read every tree from every node, and unpin the trees
-    FilesVerify {
-        #[command(flatten)]
-        cluster: Cluster,
-        #[command(flatten)]
-        options: SiteOptions,
-    },
-    /// Judge a history of `files` and `files-verify`
+    /// Names the replacement of the former commands for file histories
+    #[command(hide = true, aliases = ["files", "files-verify"])]
     FilesCheck {
-        #[arg(long)]
-        history: PathBuf,
-        /// The times in which nodes were down or paused
-        #[arg(long)]
-        outages: PathBuf,
-        /// The number of nodes
-        #[arg(long)]
-        nodes: NonZeroUsize,
+        #[arg(allow_hyphen_values = true)]
+        _arguments: Vec<String>,
     },
     /// Put blocks as fast as possible
     Writes {
@@ -276,11 +255,10 @@ impl Cli {
                 let options = WorkloadOptions { seed, clients, time, fresh_bytes_max, history };
                 workload::run(recorded_client::load(&cluster.dir)?, options).await
             }
-            Command::Files { cluster, options } => files::run(recorded_client::load(&cluster.dir)?, options).await,
-            Command::FilesVerify { cluster, options } => {
-                files::verify(recorded_client::load(&cluster.dir)?, options).await
-            }
-            Command::FilesCheck { history, outages, nodes } => files::check(&history, &outages, nodes.get()),
+            Command::FilesCheck { .. } => bail!(
+                "`cargo xtask cluster --files` now checks files, pins and references while it runs, and records no \
+                 history file. To check a history from release 0.6.0 or earlier, use that release's `blockraft-load`"
+            ),
             Command::Writes { whom, load, premade_bytes, warm_up } => {
                 let preparation = Preparation { premade_bytes, warms_up: warm_up };
                 measure::run_prepared(whom.target()?, Kind::Put, load.options(), preparation).await

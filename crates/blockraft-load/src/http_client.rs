@@ -15,7 +15,7 @@ use hyper_util::rt::TokioExecutor;
 #[derive(Clone, Debug)]
 pub struct HttpClient {
     client: Client<HttpConnector, Full<Bytes>>,
-    pub(crate) address: SocketAddr,
+    address: SocketAddr,
 }
 
 impl HttpClient {
@@ -26,13 +26,8 @@ impl HttpClient {
         Self { client: Client::builder(TokioExecutor::new()).build(connector), address }
     }
 
-    /// Opens a connection for each request.
-    pub(crate) fn unpooled(address: SocketAddr) -> Self {
-        Self { client: Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build_http(), address }
-    }
-
     /// Calls a command of the RPC. The body is a [`form`], or empty.
-    pub(crate) fn post(&self, command: &str, body: Vec<u8>) -> Result<ResponseFuture> {
+    fn post(&self, command: &str, body: Vec<u8>) -> Result<ResponseFuture> {
         let request = Request::post(format!("http://{}/api/v0/{command}", self.address));
         let request = if body.is_empty() { request } else { request.header("content-type", FORM) };
         Ok(self.client.request(request.body(body.into())?))
@@ -75,11 +70,11 @@ impl HttpClient {
 }
 
 /// The body of an upload of files, each with its name.
-pub(crate) fn form<'a>(files: impl IntoIterator<Item = (&'a str, &'a [u8])>) -> Vec<u8> {
+fn form<'a>(files: impl IntoIterator<Item = (&'a str, &'a [u8])>) -> Vec<u8> {
     let head = b"--between-files\r\nContent-Disposition: form-data; name=\"file\"; filename=\"";
     let parts = files.into_iter().flat_map(|(name, bytes)| [head, name.as_bytes(), b"\"\r\n\r\n", bytes, b"\r\n"]);
     Vec::from_iter(parts.chain([b"--between-files--\r\n".as_slice()])).concat()
 }
 
 /// The content type of a [`form`].
-pub(crate) const FORM: &str = "multipart/form-data; boundary=between-files";
+const FORM: &str = "multipart/form-data; boundary=between-files";

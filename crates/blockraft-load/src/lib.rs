@@ -3,8 +3,7 @@
 //! Layer 7. `cargo xtask cluster` and `bench` start the program and read the JSON lines that it prints. No other crate
 //! depends on this one.
 //!
-//! - [`blockraft_history`] has the workload and the checker for blocks; [`files`] has those for files, pins and
-//!   references. The checkers use no server code.
+//! - [`blockraft_history`] has the workload and the checker for blocks. The checker uses no server code.
 //! - [`measure`] benchmarks a cluster or etcd. The example `block_member` serves a replicated block store to it, over
 //!   the protocol of [`framed`].
 //! - [`relay`] sits between a cluster and its clients, and turns loopback into a slow or lossy [`line`](mod@line).
@@ -14,7 +13,6 @@ pub mod crowd;
 pub mod damage;
 pub mod dataset;
 pub mod etcd;
-pub mod files;
 pub mod floors;
 pub mod framed;
 pub mod http_client;

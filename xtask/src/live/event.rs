@@ -8,8 +8,6 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result};
 use serde::Deserialize;
 
-use crate::live::files_verdict::FilesVerdict;
-
 /// An event.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
@@ -21,7 +19,6 @@ pub enum Event {
     Done { done: u64, refused: u64, unknown: u64, bytes: u64, ms: u64 },
     Verified(Verified),
     Judged(Judged),
-    FilesJudged(FilesVerdict),
     Node(NodeReport),
     Measured { name: String, value: f64, unit: String },
 }

@@ -5,8 +5,8 @@
 //! output names the kept files, and the command that repeats the schedule. Processes and disks don't behave exactly the
 //! same again, but a recorded history can be judged again.
 //!
-//! All runs share one stage, one nemesis and one outcome. The options choose the faults and one of three workloads
-//! (`plan.rs`): clients that race for blocks, clients that race for pins, or any set of features against a model. Only
+//! All runs share one stage, one nemesis and one outcome. The options choose the faults and one of two workloads
+//! (`plan.rs`): clients that race for blocks, or any set of features against a model. Only
 //! `--key-value`, `--raft-program`, `--block-program`, and `--bucket` alone, have stages of their own.
 //!
 //! A check that can't fail proves nothing, so there are controls: a run with a planted fault must fail because of that
@@ -59,7 +59,6 @@ use crate::cluster::bucket::BucketRun;
 use crate::cluster::control::Control;
 use crate::cluster::course::Course;
 use crate::cluster::faults::Fault;
-use crate::cluster::files::{COLLECTION, Files};
 use crate::cluster::key_value::KeyValueRun;
 use crate::cluster::key_value::protocol::Protocol;
 use crate::cluster::model::clients::Clients;
@@ -192,9 +191,6 @@ impl Cluster {
         let preload = self.preload()?;
         let profile = if self.release { Profile::Release } else { Profile::Dev };
         let mut programs = Programs::find_or_build(workspace, &self.choice, profile)?;
-        if plan.load == Load::Files {
-            programs = programs.with_load_for("files", workspace, profile)?;
-        }
         if plan.faults.contains(&Fault::Alarm) {
             programs = programs.with_load_for(disasters::DAMAGE_COMMAND, workspace, profile)?;
         }
@@ -304,7 +300,6 @@ impl Cluster {
     fn equipment(&self, plan: &Plan, server: Option<&Server>) -> Equipment {
         let (mut settings, entries) = match plan.load {
             Load::Blocks => (String::new(), (plan.pattern == Pattern::Course).then_some(MEMBERS_LOG_ENTRIES)),
-            Load::Files => (COLLECTION.to_owned(), None),
             Load::Model => (plan.features.iter().map(|feature| feature.settings).collect(), Some(MODEL_LOG_ENTRIES)),
         };
         settings.extend(self.log_entries.or(entries).map(|entries| format!("log_entries_max = {entries}\n")));
@@ -329,7 +324,7 @@ impl Cluster {
         }
         // Even if the nodes' own syncs are disabled, the newly formed cluster is durable.
         stage.disks.values().try_for_each(Disk::sync)?;
-        let mut workload = self.workload(plan, stage, program, outcome)?;
+        let mut workload = self.workload(plan, stage, program)?;
         let mut upgrade = Upgrade::begin(&stage.members, self.time());
         let mut nemesis = self.nemesis(plan, workload.world());
         loop {
@@ -353,17 +348,10 @@ impl Cluster {
         workload.judge(stage, outcome)
     }
 
-    fn workload(
-        &self,
-        plan: &Plan,
-        stage: &mut Stage,
-        program: PathBuf,
-        outcome: &mut Outcome,
-    ) -> Result<Box<dyn Workload>> {
+    fn workload(&self, plan: &Plan, stage: &mut Stage, program: PathBuf) -> Result<Box<dyn Workload>> {
         let (seed, clients, time) = (self.seed, self.clients(plan), self.time());
         Ok(match plan.load {
             Load::Blocks => Box::new(Blocks::start(stage, seed, clients, time)?),
-            Load::Files => Box::new(Files::start(stage, seed, clients, time, outcome)?),
             Load::Model => {
                 let world = World {
                     seed,
@@ -377,6 +365,7 @@ impl Cluster {
                     },
                     apis: stage.apis.clone(),
                     has_faults: self.old.is_some() || !plan.faults.is_empty(),
+                    has_only_crashes: plan.faults.iter().all(|fault| fault.is_crash()),
                     is_upgrade: self.old.is_some(),
                     records: Mutex::default(),
                     gate: RwLock::default(),

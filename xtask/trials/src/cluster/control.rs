@@ -12,6 +12,10 @@ pub(crate) enum Control {
     SkippedFlush,
     /// An acknowledged pin is removed
     LostPin,
+    /// Unpinning the CIDv1 of a root also unpins its CIDv0
+    WideUnpin,
+    /// After concurrent updates, a reference returns to its first target
+    RevertedReference,
     /// An MFS file is removed
     LostFile,
     /// An unpinned block survives the last garbage collection
@@ -40,6 +44,8 @@ impl Control {
         match self {
             Self::SwallowedSyncs | Self::SkippedFlush => None,
             Self::LostPin => Some(("pins", "found {}, expected one of [{\"pin ")),
+            Self::WideUnpin => Some(("pins", "an acknowledged pin is missing")),
+            Self::RevertedReference => Some(("references", "the reference isn't linearizable")),
             Self::LostFile => Some(("folders", "found {}, expected one of [{\"file /a/oldest")),
             Self::KeptGarbage => Some(("blocks", "garbage stays: 1 blocks")),
             Self::LostDenial => Some(("settings", "the gateway goes by another denylist")),

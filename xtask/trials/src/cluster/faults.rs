@@ -47,6 +47,11 @@ pub(crate) enum Victim {
 }
 
 impl Fault {
+    /// Whether the fault only takes a node down for a while.
+    pub(crate) const fn is_crash(self) -> bool {
+        matches!(self, Self::Kill | Self::Stop | Self::Pause | Self::PowerCut)
+    }
+
     /// A disaster takes long, so it happens once, after the schedule. It needs the model.
     pub(crate) const fn is_disaster(self) -> bool {
         self.needs_bucket() || matches!(self, Self::OldDisk | Self::Alarm)

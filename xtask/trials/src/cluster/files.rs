@@ -1,86 +1,72 @@
-//! The workload of HTTP and native clients that race for the same pins and references, beside continuous collection.
+//! The features that `--files` selects, and the last check of such a run: the cluster cleans up by itself.
 
-use std::fs;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use xtask::live::load::Run;
+use xtask::live::members::Members;
 use xtask::live::wait;
 
-use crate::cluster::outcome::Outcome;
-use crate::cluster::stage::Stage;
-use crate::cluster::workload::{self, LEVEL_TIME_MAX, Progress, SILENCE_MAX, VERIFY_TIME_MAX, Workload, started};
+use crate::cluster::model::endpoint::{Endpoint, text};
+use crate::cluster::model::graph::Graph;
+use crate::cluster::model::world::World;
 
-pub(crate) struct Files {
-    load: Run,
-    apis: Vec<SocketAddr>,
-    history: String,
-    site: Vec<String>,
-    time: Duration,
+/// Interrupts two uploads and removes all pins. Then imports must expire and every block must be deleted, without help.
+pub(crate) fn check_cleanup(world: &World, members: &mut Members) -> Result<()> {
+    let at = &world.any()?;
+    let imports = || Ok(at.cli("imports ls")?.len());
+    let begin_upload = |label: &str| {
+        let connection = at.begin_upload(&Graph::above(label, &[Graph::shared(2)]))?;
+        let is_open = || imports().is_ok_and(|count| 0 < count).then_some(());
+        wait::until(CLEANUP_TIME_MAX, is_open).context("an upload opens no import").map(|()| connection)
+    };
+
+    drop(begin_upload("the client disconnects")?);
+    until_zero(imports).context("the import of a disconnected client stays open")?;
+
+    let connection = begin_upload("the node is killed")?;
+    members.kill(at.node - 1);
+    drop(connection);
+    members.start(at.node - 1)?;
+    world.ready()?;
+    unpin_all(at)?;
+    until_zero(imports).context("the import of a killed node stays open")?;
+    for at in world.endpoints() {
+        until_zero(|| Ok(at.stored()?.len())).with_context(|| format!("node {} keeps unpinned blocks", at.node))?;
+    }
+    Ok(())
 }
 
-impl Files {
-    /// Starts the load, and upgrades all old nodes.
-    pub(crate) fn start(
-        stage: &mut Stage,
-        seed: u64,
-        clients: u32,
-        time: Duration,
-        outcome: &mut Outcome,
-    ) -> Result<Self> {
-        let apis: Vec<SocketAddr> = stage.apis.lock().values().copied().collect();
-        let members = &mut stage.members;
-        apis.iter().try_for_each(|api| wait::for_listener(LEVEL_TIME_MAX, *api))?;
-        let history = format!("--history={}", members.folder().join("history.jsonl").display());
-        let mut site = vec![history.clone(), format!("--seed={seed}")];
-        site.extend(apis.iter().map(|api| format!("--api={api}")));
-        let is_upgrade = members.old().next().is_some();
-        let mut options = vec![format!("--clients={clients}"), format!("--seconds={}", time.as_secs())];
-        options.extend(is_upgrade.then(|| "--upgrade".to_owned()));
-        let mut load = started(members.loader().start("files", site.iter().chain(&options))?)?;
-        if is_upgrade {
-            let first = seed as usize % apis.len();
-            for (place, api) in apis.iter().enumerate().cycle().skip(first).take(apis.len()) {
-                wait::pause(BETWEEN_UPGRADES);
-                println!("upgrade node {}", place + 1);
-                outcome.fallen.extend(members.fallen());
-                members.upgrade(place)?;
-                wait::for_listener(LEVEL_TIME_MAX, *api)?;
-                members.leader(LEVEL_TIME_MAX)?;
-            }
-            load = started(load)?;
+fn unpin_all(at: &Endpoint) -> Result<()> {
+    let pins = at.cli("pin ls")?;
+    for (kind, command) in [("recursive", "pin rm"), ("direct", "pin rm --direct")] {
+        let roots: Vec<&str> = pins.iter().filter(|pin| pin["type"] == kind).map(|pin| text(&pin["cid"])).collect();
+        if !roots.is_empty() {
+            at.run(command, &roots)?;
         }
-        Ok(Self { load, apis, history, site, time })
     }
+    Ok(())
 }
 
-impl Workload for Files {
-    fn watch(&mut self, time: Duration, outcome: &mut Outcome) -> Progress {
-        workload::watch(&self.load, time, outcome)
-    }
-
-    fn judge(self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
-        let members = &mut stage.members;
-        let outages = members.folder().join("outages.jsonl");
-        fs::write(&outages, &outcome.outages).context("can't write the outages")?;
-        self.load.finish(self.time + SILENCE_MAX)?;
-        if outcome.outages.is_empty() {
-            outcome.fallen.push("no fault happened: give the run more --seconds".to_owned());
+fn until_zero(count: impl Fn() -> Result<usize>) -> Result<()> {
+    let mut left = 0;
+    let ended = wait::until(CLEANUP_TIME_MAX, || match count() {
+        Ok(0) => Some(Ok(())),
+        Ok(count) => {
+            left = count;
+            wait::pause(POLL_PERIOD);
+            None
         }
-        members.level(LEVEL_TIME_MAX)?;
-        self.apis.iter().try_for_each(|api| wait::for_listener(LEVEL_TIME_MAX, *api))?;
-        members.loader().run("files-verify", &self.site, VERIFY_TIME_MAX)?;
-        let check = [self.history, format!("--outages={}", outages.display()), format!("--nodes={}", self.apis.len())];
-        for event in Run::start(&members.loader().program, "files-check", check)?.finish(VERIFY_TIME_MAX)? {
-            outcome.see(&event);
-        }
-        Ok(())
-    }
+        Err(error) => Some(Err(error)),
+    });
+    ended.with_context(|| format!("{left} remain after {} s", CLEANUP_TIME_MAX.as_secs()))?
 }
 
+pub(crate) const FEATURES: [&str; 3] = ["pins", "references", "collection"];
+
+/// The settings for continuous garbage collection.
 pub(crate) const COLLECTION: &str =
     "collect = \"continuous\"\ncollect_after_seconds = 1\ncollect_blocks_per_second = 10000\n";
 
-/// How long each mix of releases works under load.
-const BETWEEN_UPGRADES: Duration = Duration::from_secs(4);
+/// Above the two minutes that garbage collection waits for a stuck pin, and below the lease of a client's import.
+const CLEANUP_TIME_MAX: Duration = Duration::from_secs(180);
+const POLL_PERIOD: Duration = Duration::from_millis(500);

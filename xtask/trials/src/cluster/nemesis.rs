@@ -11,6 +11,7 @@ use crate::cluster::chronicle::Chronicle;
 use crate::cluster::course::{Course, Step};
 use crate::cluster::disasters;
 use crate::cluster::faults::{Fault, Victim};
+use crate::cluster::model::unknowns::Outage;
 use crate::cluster::model::world::World;
 use crate::cluster::operator::{self, unix_ms};
 use crate::cluster::outcome::Outcome;
@@ -214,8 +215,7 @@ impl Nemesis {
 
 impl Wound {
     fn mend(self, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
-        let outage = serde_json::json!({ "node": self.place + 1, "unix_ms": [self.from_unix_ms, unix_ms()] });
-        outcome.outages.push_str(&format!("{outage}\n"));
+        outcome.outages.push(Outage { node: self.place + 1, unix_ms: self.from_unix_ms..=unix_ms() });
         if 0 < self.cuts.iter().map(|direction| stage.links.mend(*direction)).sum::<u64>() {
             outcome.struck(self.fault);
         }

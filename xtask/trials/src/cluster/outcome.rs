@@ -6,11 +6,11 @@ use std::num::NonZero;
 use std::{fs, thread};
 
 use xtask::live::event::{Event, Judged, Verified};
-use xtask::live::files_verdict::FilesVerdict;
 use xtask::live::words;
 
 use crate::cluster::chronicle::Chronicle;
 use crate::cluster::faults::Fault;
+use crate::cluster::model::unknowns::Outage;
 
 /// All observations of a run.
 #[derive(Clone, Debug, Default)]
@@ -20,14 +20,12 @@ pub(crate) struct Outcome {
     gaps_ms: Vec<u64>,
     verified: Vec<Verified>,
     judged: Option<Judged>,
-    /// In a run with files, the verdict takes the place of `verified` and `judged`.
-    files: Option<FilesVerdict>,
-    /// So do the named lines of a run against the model.
+    /// In a run against the model, these named lines take the place of `verified` and `judged`.
     pub(crate) model: Vec<(&'static str, String)>,
     /// Each has a first line that says what is wrong, and may have an account below.
     pub(crate) violations: Vec<String>,
-    /// A line of JSON for each ended fault of a node.
-    pub(crate) outages: String,
+    /// The ended faults of the nodes.
+    pub(crate) outages: Vec<Outage>,
     bytes: u64,
     /// Membership changes, with their costs.
     pub(crate) chronicle: Chronicle,
@@ -57,7 +55,6 @@ impl Outcome {
             Event::Gap { client: None, ms, .. } => self.gaps_ms.push(*ms),
             Event::Verified(node) => self.verified.push(*node),
             Event::Judged(judged) => self.judged = Some(judged.clone()),
-            Event::FilesJudged(verdict) => self.files = Some(verdict.clone()),
             Event::Done { bytes, .. } => self.bytes += bytes,
             Event::Started { .. }
             | Event::Progress { .. }
@@ -103,12 +100,9 @@ impl Outcome {
             }
             Some(_) => {}
             None if !self.model.is_empty() => {}
-            None => match &self.files {
-                Some(verdict) => broken.extend(verdict.broken()),
-                None => broken.push("nothing was judged".to_owned()),
-            },
+            None => broken.push("nothing was judged".to_owned()),
         }
-        if self.verified.is_empty() && self.files.is_none() && self.model.is_empty() {
+        if self.verified.is_empty() && self.model.is_empty() {
             broken.push("nothing was read back".to_owned());
         }
         if let Some(first) = self.violations.first() {
@@ -175,9 +169,6 @@ impl Outcome {
             }
             None => {}
         }
-        for (name, value) in self.files.iter().flat_map(FilesVerdict::lines) {
-            line(name, value);
-        }
         self.model.iter().for_each(|(name, value)| line(name, value.clone()));
         self.violations.iter().for_each(|violation| line("violation", violation.clone()));
         for sentence in self.fallen.iter().chain(&self.panics) {
@@ -216,21 +207,6 @@ mod tests {
         assert_eq!(clean().broken(), None);
         assert_eq!(Outcome { judged: None, ..clean() }.broken().unwrap(), "nothing was judged");
         assert_eq!(Outcome { verified: Vec::new(), ..clean() }.broken().unwrap(), "nothing was read back");
-    }
-
-    #[test]
-    fn a_run_with_files_fails_by_a_violation_and_by_a_lack() {
-        let broken = |violations: &str, lacks: &str| {
-            let phases = format!(r#"[{{"phase":"calm","counts":{{}},"lacks":{lacks}}}]"#);
-            let line =
-                format!(r#"{{"event":"files-judged","violations":{violations},"examples":[],"phases":{phases}}}"#);
-            let mut outcome = Outcome::default();
-            outcome.see(&serde_json::from_str(&line).unwrap());
-            outcome.broken()
-        };
-        assert_eq!(broken("{}", "[]"), None);
-        assert_eq!(broken(r#"{"pin-lost":2}"#, "[]").unwrap(), "violations: pin-lost 2");
-        assert!(broken("{}", r#"["collected-blocks"]"#).unwrap().ends_with("lacks collected-blocks"));
     }
 
     #[test]

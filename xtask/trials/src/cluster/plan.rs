@@ -7,8 +7,8 @@ use clap::{Args, ValueEnum};
 use crate::cluster::control::Control;
 use crate::cluster::dice::Dice;
 use crate::cluster::faults::Fault;
-use crate::cluster::features;
 use crate::cluster::model::world::Feature;
+use crate::cluster::{features, files};
 
 /// The options that choose features and faults.
 #[derive(Debug, Default, PartialEq, Args)]
@@ -31,8 +31,8 @@ pub(crate) struct Selection {
     #[arg(long)]
     members: bool,
 
-    /// Test files, pins and references instead of blocks, with HTTP and native clients during continuous garbage
-    /// collection. With --old, all nodes start old, and are upgraded under load before the faults begin
+    /// An alias of --features pins,references,collection: test files, pins and references during continuous garbage
+    /// collection. Unless other options select faults, nodes are killed, stopped and paused, also with --power-cut
     #[arg(long)]
     files: bool,
 
@@ -71,7 +71,6 @@ pub(crate) struct Plan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Load {
     Blocks,
-    Files,
     Model,
 }
 
@@ -95,15 +94,11 @@ impl Selection {
     pub(crate) fn plan(&self, setting: Setting) -> Result<Plan> {
         let mut dice = Dice::new(!setting.seed);
         let features = self.features(setting, &mut dice);
-        let load = match (features.is_empty(), self.files) {
-            (false, _) => Load::Model,
-            (true, true) => Load::Files,
-            (true, false) => Load::Blocks,
-        };
+        let load = if features.is_empty() { Load::Blocks } else { Load::Model };
         let is_preset = load != Load::Model && self.faults.is_none();
         let pattern = if self.control == Some(Control::SwallowedSyncs) {
             ensure!(
-                is_preset && !self.files && !self.members && !setting.is_upgrade,
+                is_preset && !self.members && !setting.is_upgrade,
                 "run swallowed-syncs without other features, faults and releases"
             );
             Pattern::OnePowerCut
@@ -142,9 +137,8 @@ impl Selection {
         if setting.has_bucket {
             names.extend(["blocks", "eviction"]);
         }
-        // The judge of racing clients knows only crashes of fixed members.
-        if self.files && (!names.is_empty() || self.members || self.faults.is_some()) {
-            names.extend(["pins", "references", "collection"]);
+        if self.files {
+            names.extend(files::FEATURES);
         }
         let disasters = self.faults.iter().flatten().filter(|fault| fault.is_disaster());
         names.extend(disasters.map(|fault| if fault.needs_bucket() { "bucket" } else { "pins" }));
@@ -174,10 +168,11 @@ impl Selection {
             matches!(self.control, Some(Control::FailedStop | Control::UnsavedStop)).then_some(Fault::Shutdown),
         );
         faults.extend(self.members.then_some(Fault::Members));
-        faults.extend(self.power_cut.then_some(Fault::PowerCut));
-        if faults.is_empty() && self.faults.is_none() && self.control.is_none() {
+        let has_other_faults = !faults.is_empty() || (self.power_cut && !self.files);
+        if !has_other_faults && self.faults.is_none() && self.control.is_none() {
             faults = vec![Fault::Kill, Fault::Stop, Fault::Pause];
         }
+        faults.extend(self.power_cut.then_some(Fault::PowerCut));
         ensure!(
             faults.iter().all(fits),
             "cut links, membership changes, rebuilds, old-disk and alarm need at least three --nodes"
@@ -253,13 +248,22 @@ mod tests {
     }
 
     #[test]
+    fn files_is_an_alias_of_three_features_also_in_an_upgrade_and_on_a_single_node() {
+        for setting in [SETTING, Setting { is_upgrade: true, ..SETTING }, Setting { nodes: 1, ..SETTING }] {
+            let plan = Selection { files: true, ..Selection::default() }.plan(setting).unwrap();
+            assert_eq!(plan.options(), "--features pins,references,collection --faults kill,stop,pause");
+        }
+    }
+
+    #[test]
     fn single_flags_are_presets_and_combine() {
         let plan = |files, members, power_cut| {
             let plan = Selection { files, members, power_cut, ..Selection::default() }.plan(SETTING).unwrap();
             (plan.load, plan.pattern, plan.faults)
         };
         assert_eq!(plan(false, true, false), (Load::Blocks, Pattern::Course, vec![]));
-        assert_eq!(plan(true, false, true), (Load::Files, Pattern::Crashes, vec![]));
+        let crashes = vec![Fault::Kill, Fault::Stop, Fault::Pause, Fault::PowerCut];
+        assert_eq!(plan(true, false, true), (Load::Model, Pattern::Chosen, crashes));
         assert_eq!(plan(true, true, true), (Load::Model, Pattern::Chosen, vec![Fault::PowerCut, Fault::Members]));
     }
 }

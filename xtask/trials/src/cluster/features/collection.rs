@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::cluster::files::COLLECTION;
+use crate::cluster::files::{self, COLLECTION};
 use crate::cluster::model::endpoint::{text, unless};
 use crate::cluster::model::graph::Graph;
 use crate::cluster::model::judge::PAUSED;
@@ -15,6 +15,9 @@ pub(crate) const FEATURE: Feature = Feature {
     settings: COLLECTION,
     scripts: &[collect, collect, clear_the_way],
     pause: Some(Duration::from_secs(1)),
+    finish: |world, members| {
+        if world.has_only(&files::FEATURES) { files::check_cleanup(world, members) } else { Ok(()) }
+    },
     ..Feature::EMPTY
 };
 

@@ -1,4 +1,8 @@
-//! Direct, recursive, named and updated pins of overlapping graphs.
+//! Direct, recursive, named and updated pins of overlapping DAGs, and races for the same pins.
+
+mod checker;
+mod race;
+mod requests;
 
 use anyhow::{Result, ensure};
 
@@ -7,7 +11,8 @@ use crate::cluster::model::graph::Graph;
 use crate::cluster::model::pin;
 use crate::cluster::model::world::{Case, Feature};
 
-pub(crate) const FEATURE: Feature = Feature { name: "pins", scripts: &[updated, named, over_rpc], ..Feature::EMPTY };
+pub(crate) const FEATURE: Feature =
+    Feature { name: "pins", scripts: &[updated, named, over_rpc, race::race], ..Feature::EMPTY };
 
 fn updated(case: &mut Case<'_>) -> Result<()> {
     let (old, new) = (case.graph("old"), case.graph("new"));

@@ -1,5 +1,8 @@
 //! References: published with their pins, moved by rivals, and removed.
 
+mod checker;
+mod race;
+
 use anyhow::{Result, bail};
 
 use crate::cluster::model::endpoint::{Endpoint, text, unless};
@@ -9,7 +12,7 @@ use crate::cluster::model::world::{Case, Feature};
 use crate::cluster::model::{judge, pin};
 
 pub(crate) const FEATURE: Feature =
-    Feature { name: "references", scripts: &[published], key: "reference", observe, ..Feature::EMPTY };
+    Feature { name: "references", scripts: &[published, race::race], key: "reference", observe, ..Feature::EMPTY };
 
 fn published(case: &mut Case<'_>) -> Result<()> {
     let (name, graph) = (case.name.clone(), case.graph("site"));
@@ -27,7 +30,7 @@ fn published(case: &mut Case<'_>) -> Result<()> {
     let moves = case.ask("ref set --expect, twice at once", |_| {
         judge::each(&rivals, |(at, moved)| {
             let answer = at.cli(&format!("ref set {name} {} --no-pin --expect {root}", moved.1));
-            Ok(unless(&["wasn't changed: its CID"], answer)?.map(|_| moved.clone()))
+            Ok(unless(race::DIFFERS, answer)?.map(|_| moved.clone()))
         })
     })?;
     let ([Some(winner), None] | [None, Some(winner)]) = &moves[..] else { bail!("exactly one must win: {moves:?}") };

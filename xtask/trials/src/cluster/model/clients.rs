@@ -10,8 +10,9 @@ use anyhow::{Context, Result, ensure};
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
+use crate::cluster::files;
 use crate::cluster::model::world::{Case, Feature, Script, World};
-use crate::cluster::model::{judge, pin};
+use crate::cluster::model::{judge, pin, unknowns};
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
 use crate::cluster::workload::{Progress, Workload};
@@ -107,6 +108,10 @@ impl Workload for Clients {
         outcome.model.push(("effects", effects.join(", ")));
         outcome.model.push(("cases", format!("{}, {} ended by a fault", records.histories.len(), records.unknown)));
         outcome.violations.extend(records.violations.iter().cloned());
+        // Other features and faults can delay a write until it times out.
+        if world.has_only(&files::FEATURES) && world.has_only_crashes && !world.is_upgrade {
+            outcome.violations.extend(unknowns::unexplained(&records.writes, &outcome.outages, stage.members.count()));
+        }
         match judged {
             Ok(summary) => outcome.model.push(("judged", summary)),
             Err(error) => outcome.violations.push(format!("{error:#}")),

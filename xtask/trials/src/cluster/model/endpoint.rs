@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::net::SocketAddr;
+use std::io::Write;
+use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Error, Result, anyhow, ensure};
 use cid::Cid;
 use serde_json::Value;
-use xtask::live::reply::{FORM, Reply, file_form};
+use xtask::live::reply::{FORM, Reply, connect, file_form, request_head};
 use xtask::process;
 
 use crate::cluster::model::graph::{self, Graph};
@@ -25,13 +26,17 @@ pub(crate) struct Endpoint {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unavailable;
 
+/// A further context of [`Unavailable`]: the response says that the outcome is unknown, or is incomplete.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct UnknownOutcome;
+
 impl Endpoint {
     /// Sends a request in the form of [`Reply::send`]. A failure of the server is an error.
     pub(crate) fn http(&self, request: &str, body: &[u8]) -> Result<Reply> {
         let begun = Instant::now();
         let reply = Reply::send(self.api, request, body, PATIENCE).and_then(whole);
         ensure!(reply.is_ok() || begun.elapsed() < PATIENCE * 9 / 10, "the request hangs: no fault lasts so long");
-        let reply = reply.context(Unavailable)?;
+        let reply = reply.context(UnknownOutcome).context(Unavailable)?;
         if reply.status < 500 {
             return Ok(reply);
         }
@@ -62,6 +67,17 @@ impl Endpoint {
         lines(&self.expect(200, &format!("POST /api/v0/{command} | TE: trailers | {FORM}"), &file_form(file))?)
     }
 
+    /// Sends an unfinished upload to `dag/import`, which keeps an import open until the connection is dropped.
+    pub(crate) fn begin_upload(&self, graph: &Graph) -> Result<TcpStream> {
+        let body = file_form(&graph.car());
+        let request = format!("POST /api/v0/dag/import | {FORM}");
+        let head = request_head(self.api, &request, body.len());
+        let sent = &body[..body.len() - file_form(&[]).len()];
+        let mut connection = connect(self.api, PATIENCE).context(Unavailable)?;
+        connection.write_all(&[head.as_bytes(), sent].concat()).context(Unavailable)?;
+        Ok(connection)
+    }
+
     /// Stores a graph without a pin.
     pub(crate) fn store(&self, graph: &Graph) -> Result<Vec<Value>> {
         self.upload("dag/import?pin-roots=false", &graph.car())
@@ -81,7 +97,9 @@ impl Endpoint {
         if status.success() {
             return lines(output.as_bytes());
         }
-        Err(failure(format!("`{line}`: {status}: {errors} {output:.600}"), matches!(status.code(), Some(4 | 5))))
+        let error =
+            failure(format!("`{line}`: {status}: {errors} {output:.600}"), matches!(status.code(), Some(4 | 5)));
+        Err(if status.code() == Some(4) { error.context(UnknownOutcome) } else { error })
     }
 
     pub(crate) fn is_alive(&self) -> bool {
@@ -111,6 +129,12 @@ impl Endpoint {
 impl fmt::Display for Unavailable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("unavailable")
+    }
+}
+
+impl fmt::Display for UnknownOutcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("unknown outcome")
     }
 }
 
@@ -150,6 +174,8 @@ fn lines(body: &[u8]) -> Result<Vec<Value>> {
 
 fn failure(message: String, is_outage: bool) -> Error {
     let error = anyhow!(message.trim().replace('\n', " "));
+    // The errors of Kubo's RPC have no kinds.
+    let error = if message.contains("outcome unknown") { error.context(UnknownOutcome) } else { error };
     if is_outage || OUTAGES.iter().any(|words| message.contains(words)) { error.context(Unavailable) } else { error }
 }
 

@@ -29,6 +29,31 @@ impl Graph {
         graph
     }
 
+    /// The UnixFS file that `add` makes by default from 2 to 174 chunks: a CIDv0 root above DAG-PB leaves.
+    pub(crate) fn file(bytes: &[u8], chunk_bytes: usize) -> Result<Self> {
+        let mut blocks = BTreeMap::new();
+        let mut insert = |block: Vec<u8>| -> Result<Cid> {
+            let cid = Cid::new_v0(Code::Sha2_256.digest(&block))?;
+            blocks.insert(cid, block);
+            Ok(cid)
+        };
+        let file_type = number_field(1, 2);
+        let mut links = Vec::new();
+        let mut unixfs = [file_type.clone(), number_field(3, bytes.len())].concat();
+        for chunk in bytes.chunks(chunk_bytes) {
+            let leaf =
+                bytes_field(1, &[file_type.clone(), bytes_field(2, chunk), number_field(3, chunk.len())].concat());
+            let size = number_field(3, leaf.len());
+            links.extend(bytes_field(
+                2,
+                &[bytes_field(1, &insert(leaf)?.to_bytes()), bytes_field(2, &[]), size].concat(),
+            ));
+            unixfs.extend(number_field(4, chunk.len()));
+        }
+        let root = insert([links, bytes_field(1, &unixfs)].concat())?;
+        Ok(Self { root, blocks })
+    }
+
     /// One of an endless series, in which neighbours share blocks. Some have a block under two codecs, and a few take
     /// several steps to pin.
     pub(crate) fn shared(number: u64) -> Self {
@@ -67,12 +92,7 @@ impl Graph {
         let sections = self.blocks.iter().map(|(cid, bytes)| [&cid.to_bytes()[..], bytes].concat());
         let mut car = Vec::new();
         for section in [header].into_iter().chain(sections) {
-            let mut length = section.len();
-            while 128 <= length {
-                car.push(length as u8 | 128);
-                length >>= 7;
-            }
-            car.push(length as u8);
+            car.extend(varint(section.len()));
             car.extend(section);
         }
         car
@@ -121,6 +141,25 @@ fn head(major: u8, number: usize) -> Vec<u8> {
         24..256 => vec![major << 5 | 24, number as u8],
         _ => vec![major << 5 | 25, (number >> 8) as u8, number as u8],
     }
+}
+
+/// A field of a Protocol Buffers message.
+fn number_field(field: u8, number: usize) -> Vec<u8> {
+    [vec![field << 3], varint(number)].concat()
+}
+
+fn bytes_field(field: u8, bytes: &[u8]) -> Vec<u8> {
+    [&[field << 3 | 2], &varint(bytes.len())[..], bytes].concat()
+}
+
+fn varint(mut number: usize) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    while 128 <= number {
+        bytes.push(number as u8 | 128);
+        number >>= 7;
+    }
+    bytes.push(number as u8);
+    bytes
 }
 
 const RAW: u64 = 0x55;

@@ -1,7 +1,8 @@
 //! The model: for each case, the states that the answers so far allow.
 //!
 //! A case is a short series of requests on keys of its own, and ends at its first unknown outcome. So a late effect
-//! meets no later request, and the allowed states are exactly those before, within and after that request.
+//! meets no later request, and the allowed states are exactly those before, within and after that request. In a race,
+//! several clients share a case, and the feature's own checker derives the allowed states from their responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -40,8 +41,13 @@ impl History {
 
     /// Allows this state alone.
     pub(crate) fn settle(&mut self, state: Facts) {
-        self.allow(state.clone());
-        self.allowed = vec![state];
+        self.restrict(vec![state]);
+    }
+
+    /// Allows these states alone.
+    pub(crate) fn restrict(&mut self, states: Vec<Facts>) {
+        self.past.push((std::mem::replace(&mut self.allowed, states), Instant::now()));
+        self.keys.extend(self.allowed.iter().flat_map(Facts::keys).cloned());
     }
 
     /// Allows each state also without `key`.

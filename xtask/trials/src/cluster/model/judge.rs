@@ -11,7 +11,7 @@ use xtask::live::ports::free_address;
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::model::endpoint::{Endpoint, unless};
+use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
 use crate::cluster::model::graph::{Graph, raw};
 use crate::cluster::model::history::{self, Facts, History};
 use crate::cluster::model::pin;
@@ -129,6 +129,12 @@ pub(crate) fn each<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> Result<R>
         let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
         threads.into_iter().map(|thread| thread.join().map_err(|_| anyhow!("a thread panicked"))?).collect()
     })
+}
+
+/// Like [`each`], but an error that a fault can explain doesn't hide one that no fault can.
+pub(crate) fn each_of_race<T: Sync>(clients: &[T], work: impl Fn(&T) -> Result<()> + Sync) -> Result<()> {
+    let errors = each(clients, |client| Ok(work(client).err()))?;
+    errors.into_iter().flatten().min_by_key(anyhow::Error::is::<Unavailable>).map_or(Ok(()), Err)
 }
 
 /// Waits until the garbage is gone, and late effects have ended. Continuous collection gets no help.

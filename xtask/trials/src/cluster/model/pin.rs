@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use anyhow::{Context, Result};
+use cid::Cid;
 use serde_json::Value;
 
 use crate::cluster::model::endpoint::{Endpoint, text};
@@ -29,7 +30,10 @@ pub(crate) fn owner(key: &str) -> Option<&str> {
 pub(crate) fn listed(line: &Value) -> ((String, String), bool) {
     let name = text(&line["name"]);
     let name = line["owner"].as_str().map_or_else(|| name.to_owned(), |owner| owned(name, owner));
-    (fact(&text(&line["cid"]), text(&line["type"]), &name), line["complete"] == true)
+    // Only the long list shows a root as a CIDv0.
+    let root = text(&line["cid"]);
+    let root = root.parse().and_then(Cid::into_v1).map_or_else(|_| root.to_owned(), |root| root.to_string());
+    (fact(&root, text(&line["type"]), &name), line["complete"] == true)
 }
 
 pub(crate) fn add(at: &Endpoint, key: &str) -> Result<()> {
@@ -38,6 +42,12 @@ pub(crate) fn add(at: &Endpoint, key: &str) -> Result<()> {
 
 pub(crate) fn remove(at: &Endpoint, key: &str) -> Result<()> {
     at.cli(&format!("pin rm {}", arguments(key)?)).map(drop)
+}
+
+/// Whether [`remove`] of `key` also removes the pin `other`. Without a name, it matches all names.
+pub(crate) fn is_removed_with(key: &str, other: &str) -> bool {
+    let has_no_name = parts(key).is_some_and(|[_, _, name]| name.is_empty());
+    key == other || (has_no_name && other.starts_with(key) && owner(other).is_none())
 }
 
 fn arguments(key: &str) -> Result<String> {

@@ -18,6 +18,7 @@ use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
 use crate::cluster::model::graph::{Graph, raw};
 use crate::cluster::model::history::{Facts, History, Keys};
 use crate::cluster::model::pin;
+use crate::cluster::model::unknowns::Write;
 use crate::cluster::operator::unix_ms;
 use crate::cluster::stage::Apis;
 use crate::s3::tenant::{self, Tenant};
@@ -59,6 +60,8 @@ pub(crate) struct World {
     pub(crate) tenant: Tenant,
     pub(crate) apis: Apis,
     pub(crate) has_faults: bool,
+    /// Whether all faults are kills, stops, pauses and power cuts.
+    pub(crate) has_only_crashes: bool,
     pub(crate) is_upgrade: bool,
     pub(crate) records: Mutex<Records>,
     /// Each client holds a read lock during a case.
@@ -82,6 +85,8 @@ pub(crate) struct Records {
     /// The effects under load, by feature.
     pub(crate) effects: BTreeMap<&'static str, u64>,
     pub(crate) unknown: u64,
+    /// The writes of the races.
+    pub(crate) writes: Vec<Write>,
     pub(crate) violations: Vec<String>,
     /// Words of the errors that the current fault explains, in addition to outages.
     pub(crate) excuses: &'static [&'static str],
@@ -142,6 +147,11 @@ impl World {
 
     pub(crate) fn has(&self, name: &str) -> bool {
         self.features.iter().any(|feature| feature.name == name)
+    }
+
+    /// Whether the run has these features and no others.
+    pub(crate) fn has_only(&self, names: &[&str]) -> bool {
+        self.features.len() == names.len() && names.iter().all(|name| self.has(name))
     }
 
     /// The bucket, as commands name it.
@@ -233,7 +243,10 @@ impl World {
         let mut others = Vec::new();
         for ((key, _), _) in self.pins(at)?.into_iter().filter(|(_, is_complete)| !is_complete) {
             let owns = |history: &&mut History| history.is_open && history.keys().contains(&key);
-            let owner = self.records().histories.iter_mut().find(owns).map(|history| history.allow_without(&key));
+            let owner = self.records().histories.iter_mut().find(owns).map(|history| {
+                let removed = history.keys().into_iter().filter(|other| pin::is_removed_with(&key, other));
+                removed.for_each(|other| history.allow_without(&other));
+            });
             match owner {
                 // A broken deploy may have gone on since the listing.
                 Some(()) => unless(pin::KEPT, pin::remove(at, &key)).map(drop)?,
@@ -332,7 +345,12 @@ impl Case<'_> {
     }
 
     pub(crate) fn took_effect(&self) {
-        *self.world.records().effects.entry(self.feature).or_default() += u64::from(self.is_under_load);
+        self.count(self.feature);
+    }
+
+    /// Counts an effect under load for the report.
+    pub(crate) fn count(&self, effect: &'static str) {
+        *self.world.records().effects.entry(effect).or_default() += u64::from(self.is_under_load);
     }
 
     /// A number that concurrent cases draw too, and later cases don't.
