@@ -3,10 +3,11 @@
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::proposal::{ProposeError, Unknown};
 use crate::stop::StopReason;
-use crate::tests::shell::{body, patient};
+use crate::tests::shell::{body, in_virtual_time, patient};
 use crate::tests::trio::{PANIC, Threads, Trio, within};
 
 #[tokio::test]
@@ -19,17 +20,21 @@ async fn proposals_are_applied_and_a_late_member_catches_up_from_the_log() {
     trio.isolate(late);
     let waiting: JoinSet<_> = (0..500).map(|_| handle.propose(body("many"))).collect();
     assert!(within(waiting.join_all()).await.iter().all(Result::is_ok));
-    // With a wait for a tick instead of a wake-up, these proposals would exceed the bound.
-    within(async {
-        for _ in 0..4_000 {
-            handle.propose(body("single")).await.unwrap();
-        }
-    })
-    .await;
     trio.rejoin(late);
     within(trio.handle(late).wait_applied(handle.applied_index())).await.unwrap();
     assert!(matches!(within(handle.shutdown()).await, StopReason::Shutdown));
     assert!(trio.members[&leader].task.as_ref().unwrap().is_finished());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_proposal_wakes_the_loop_and_waits_for_no_tick() {
+    let trio = in_virtual_time();
+    let handle = trio.handle(trio.leader().await);
+    let began = Instant::now();
+    for _ in 0..1_000 {
+        within(handle.propose(body("single"))).await.unwrap();
+    }
+    assert_eq!(Instant::now(), began);
 }
 
 #[tokio::test]

@@ -39,7 +39,8 @@ async fn a_failed_write_and_a_failed_entry_end_the_member() {
     assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));
     assert!(matches!(within(handle.stopped()).await, StopReason::LogFailed { .. }));
 
-    let handle = trio.handle(trio.leader_among(trio.others(leader)).await);
+    let trio = Trio::start_on(Threads::Shared, patient());
+    let handle = trio.handle(trio.leader().await);
     let outcome = within(handle.propose(Bytes::from_static(POISON))).await;
     assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));
     assert!(matches!(within(handle.stopped()).await, StopReason::ApplyFailed { .. }));

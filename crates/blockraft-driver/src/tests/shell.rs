@@ -19,17 +19,31 @@ use crate::read::{Following, ReadError};
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stop::{StopReason, Stopped};
 use crate::tests::cluster::{GROUP, birth, membership};
-use crate::tests::trio::{Echo, POISON, Trio, within};
+use crate::tests::trio::{Echo, POISON, Threads, Trio, within, without_jitter};
 
 pub(super) fn body(text: &'static str) -> Bytes {
     Bytes::from_static(text.as_bytes())
 }
 
-/// Elections of 0.6 s and more: a busy machine isn't taken for a dead leader.
+/// For real time: no timeout expires within hours, so the leader changes only by a handover.
 pub(super) fn patient() -> DriverConfig {
-    let timing = Options { election_ticks_min: 60, election_ticks_max: 120, ..Options::default() };
+    with_election_ticks(1_000_000)
+}
+
+/// For tests in which a timeout must expire. The test's clock must be paused.
+pub(super) fn in_virtual_time() -> Trio {
+    Trio::start_on(Threads::Virtual, with_election_ticks(ELECTION_TICKS))
+}
+
+fn with_election_ticks(ticks: u32) -> DriverConfig {
+    let timing = Options {
+        election_ticks_min: ticks,
+        election_ticks_max: 2 * ticks,
+        commit_stall_ticks: 5 * ticks,
+        ..Options::default()
+    };
     let replica = ReplicaOptions { core: Config::new(timing).unwrap(), ..ReplicaOptions::default() };
-    DriverConfig { replica, unknown_after_ticks: u32::MAX, handover_ticks_max: 300, ..DriverConfig::default() }
+    DriverConfig { replica, unknown_after_ticks: u32::MAX, handover_ticks_max: 5 * ticks, ..DriverConfig::default() }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,9 +101,9 @@ async fn a_read_index_covers_what_was_committed_before() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_leader_without_a_quorum_confirms_no_read() {
-    let trio = Trio::start(patient());
+    let trio = in_virtual_time();
     let leader = trio.leader().await;
     within(trio.handle(leader).propose(body("x"))).await.unwrap();
     trio.isolate(leader);
@@ -97,9 +111,9 @@ async fn a_leader_without_a_quorum_confirms_no_read() {
     assert!(matches!(read, Err(ReadError::NotLeader { .. })), "{read:?}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_follower_that_has_applied_the_commit_needs_no_round_for_its_read() {
-    let trio = Trio::start(patient());
+    let trio = in_virtual_time();
     let id = trio.leader().await;
     let leader = trio.handle(id);
     let position = within(leader.propose(body("x"))).await.unwrap().position;
@@ -111,9 +125,9 @@ async fn a_follower_that_has_applied_the_commit_needs_no_round_for_its_read() {
     assert!(matches!(read, Err(ReadError::NotLeader { .. })), "{read:?}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn what_another_leader_overwrote_was_not_proposed() {
-    let trio = Trio::start(patient());
+    let trio = in_virtual_time();
     let old = trio.leader().await;
     within(trio.handle(old).propose(body("shared"))).await.unwrap();
     trio.isolate(old);
@@ -132,9 +146,12 @@ async fn what_another_leader_overwrote_was_not_proposed() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_fate_that_stays_open_is_unknown_after_the_bound() {
-    let trio = Trio::start(DriverConfig { unknown_after_ticks: 5, ..patient() });
+    let trio = Trio::start_on(
+        Threads::Virtual,
+        DriverConfig { unknown_after_ticks: 5, ..with_election_ticks(ELECTION_TICKS) },
+    );
     let old = trio.leader().await;
     within(trio.handle(old).propose(body("shared"))).await.unwrap();
     trio.isolate(old);
@@ -143,8 +160,20 @@ async fn a_fate_that_stays_open_is_unknown_after_the_bound() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_that_fails_stops_its_driver_for_good_and_the_others_go_on() {
-    let trio = Trio::start(patient());
+async fn a_log_that_fails_stops_its_driver_for_good() {
+    fail_the_leaders_log(&Trio::start(patient())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_whose_log_has_failed_is_replaced() {
+    let trio = in_virtual_time();
+    let old = fail_the_leaders_log(&trio).await;
+    let new = trio.leader_among(trio.others(old)).await;
+    within(trio.handle(new).propose(body("goes on"))).await.unwrap();
+}
+
+/// Returns the former leader, once it has stopped and refuses every call.
+async fn fail_the_leaders_log(trio: &Trio) -> NodeId {
     let old = trio.leader().await;
     let handle = trio.handle(old);
     within(handle.propose(body("shared"))).await.unwrap();
@@ -156,16 +185,15 @@ async fn a_log_that_fails_stops_its_driver_for_good_and_the_others_go_on() {
     assert_eq!(within(handle.propose(body("late"))).await, Err(ProposeError::Stopped));
     assert_eq!(within(handle.read_index()).await, Err(ReadError::Stopped));
     assert_eq!(within(handle.wait_applied(LogIndex(1 << 40))).await, Err(Stopped));
-    let new = trio.leader_among(trio.others(old)).await;
-    within(trio.handle(new).propose(body("goes on"))).await.unwrap();
+    old
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_stalls_loses_its_place_and_its_proposal_is_decided_later() {
-    let trio = Trio::start(patient());
+    let trio = in_virtual_time();
     let old = trio.leader().await;
     within(trio.handle(old).propose(body("shared"))).await.unwrap();
-    let stall = trio.members[&old].faults.stall();
+    let stall = trio.members[&old].writing.lock().await;
     let stuck = tokio::spawn(trio.handle(old).propose(body("stuck")));
     let new = trio.leader_among(trio.others(old)).await;
     within(trio.handle(new).propose(body("goes on"))).await.unwrap();
@@ -193,11 +221,8 @@ async fn beyond_the_queue_callers_wait_or_are_refused_and_a_dropped_call_gives_i
     let polled = core::future::poll_fn(|context| core::task::Poll::Ready(waits.as_mut().poll(context).is_pending()));
     assert!(polled.await, "a proposal without room waits");
     drop(stalls);
-    let leader = trio.leader().await;
-    if leader == handle.node() {
-        within(kept).await.unwrap();
-        within(waits).await.unwrap();
-    }
+    within(kept).await.unwrap();
+    within(waits).await.unwrap();
     let large = Bytes::from(vec![0; (64 << 20) + 1]);
     let refused = within(handle.propose(large)).await;
     assert!(
@@ -258,9 +283,12 @@ async fn a_leader_that_shuts_down_hands_over_first() {
     within(trio.handle(new).propose(body("goes on"))).await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_shuts_down_passes_over_a_dead_voter_with_the_whole_log() {
-    let trio = Trio::start(DriverConfig { handover_ticks_max: 1_000, ..patient() });
+    let trio = Trio::start_on(
+        Threads::Virtual,
+        DriverConfig { handover_ticks_max: 1_000, ..with_election_ticks(ELECTION_TICKS) },
+    );
     let old = trio.leader().await;
     let (handle, others) = (trio.handle(old), trio.others(old));
     let (live, dead) = (others[0], others[1]);
@@ -270,7 +298,7 @@ async fn a_leader_that_shuts_down_passes_over_a_dead_voter_with_the_whole_log() 
         |node, status: &DriverStatus| status.core.progress.get(&node).is_some_and(|of| index <= of.match_index);
     within(status.wait_for(|status| holds_all(live, status) && holds_all(dead, status))).await.unwrap();
     trio.isolate(dead);
-    within(status.wait_for(|status| 120 <= status.core.progress[&dead].silent_ticks)).await.unwrap();
+    within(status.wait_for(|status| 2 * ELECTION_TICKS <= status.core.progress[&dead].silent_ticks)).await.unwrap();
     within(handle.shutdown()).await;
     assert_ne!(handle.roles().borrow().role, Role::Leader, "the live voter has campaigned");
 }
@@ -330,7 +358,7 @@ pub(super) fn alone(group: GroupId, log: &LogThread) -> DriverParts<Echo, OpenGa
 async fn the_last_handle_takes_the_driver_with_it_and_the_log_is_closed() {
     let disk = MemoryDisk::new();
     let log = LogThread::start(Box::new(disk_with(&disk, &[GROUP]))).unwrap();
-    let handle = Driver::start(patient(), alone(GROUP, &log)).unwrap();
+    let handle = Driver::start(without_jitter(patient()), alone(GROUP, &log)).unwrap();
     within(handle.roles().wait_for(|status| status.role == Role::Leader)).await.unwrap();
     within(handle.propose(body("x"))).await.unwrap();
     let stopped = handle.stopped();
@@ -343,7 +371,8 @@ async fn the_last_handle_takes_the_driver_with_it_and_the_log_is_closed() {
 async fn groups_share_a_log_and_a_group_has_one_driver() {
     let disk = MemoryDisk::new();
     let log = LogThread::start(Box::new(disk_with(&disk, &[GroupId(1), GroupId(2)]))).unwrap();
-    let members = [1, 2].map(|group| Driver::start(patient(), alone(GroupId(group), &log)).unwrap());
+    let config = without_jitter(patient());
+    let members = [1, 2].map(|group| Driver::start(config, alone(GroupId(group), &log)).unwrap());
     for member in &members {
         within(member.roles().wait_for(|status| status.role == Role::Leader)).await.unwrap();
         within(member.propose(body("x"))).await.unwrap();
@@ -361,3 +390,5 @@ pub(super) fn disk_with(disk: &MemoryDisk, groups: &[GroupId]) -> MemoryLog {
     }
     store
 }
+
+const ELECTION_TICKS: u32 = 60;

@@ -6,6 +6,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use blockraft_core::{Config, Options};
 use blockraft_frames::raft;
 use blockraft_log::{Anchor, FaultyLog, LogFaults, LogStore, MemoryDisk};
 use blockraft_transport::{Incoming, Network, Peer, Transport};
@@ -13,6 +14,7 @@ use blockraft_types::{BootNonce, Entry, GroupId, LogIndex, Membership, NodeId, R
 use bytes::Bytes;
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep_until};
 
 use crate::config::DriverConfig;
 use crate::driver::{Driver, DriverParts};
@@ -86,6 +88,8 @@ pub(super) type Handle = DriverHandle<Echo, OpenGate>;
 pub(super) struct Member {
     pub(super) handle: Handle,
     pub(super) faults: LogFaults,
+    /// While locked, the log of a member in virtual time writes nothing.
+    pub(super) writing: Arc<Mutex<()>>,
     pub(super) applying: Arc<Mutex<()>>,
     pub(super) on_thread: Arc<parking_lot::Mutex<Vec<Bytes>>>,
     /// Replaces the state machine's next flush.
@@ -122,6 +126,8 @@ pub(super) enum Threads {
     None,
     /// The same, but the state machine has a thread.
     Apply,
+    /// The loop and the log are tasks that follow the runtime's paused clock.
+    Virtual,
 }
 
 impl Trio {
@@ -133,7 +139,8 @@ impl Trio {
         let (network, membership) = (Network::new(), membership(3));
         let disks = (1..=3).map(|id| (NodeId(id), new_disk(GROUP, &membership))).collect();
         let mut trio = Self { network, members: BTreeMap::new(), disks, membership, config, threads, boots: 0 };
-        (1..=3).for_each(|id| trio.boot(NodeId(id)));
+        // Member 1 campaigns on its first tick, so the others must be there by then.
+        (1..=3).rev().for_each(|id| trio.boot(NodeId(id)));
         trio
     }
 
@@ -148,9 +155,20 @@ impl Trio {
         }
         let faults = LogFaults::none();
         let store = FaultyLog::new(self.disks[&node].open(), faults.clone());
+        let writing = Arc::<Mutex<()>>::default();
         let log = match self.threads {
-            Threads::Own => LogThread::start(Box::new(store)),
-            Threads::Shared | Threads::None | Threads::Apply => LogThread::start_in_loop(Box::new(store)),
+            Threads::Own => LogThread::start(Box::new(store)).unwrap(),
+            Threads::Shared | Threads::None | Threads::Apply => LogThread::start_in_loop(Box::new(store)).unwrap(),
+            Threads::Virtual => {
+                let writing = Arc::clone(&writing);
+                let delay = move || {
+                    let writing = Arc::clone(&writing);
+                    async move { drop(writing.lock().await) }
+                };
+                let (log, writer) = LogThread::start_as_future(Box::new(store), delay).unwrap();
+                tokio::spawn(writer);
+                log
+            }
         };
         let state_machine = Echo::at(birth(&self.membership));
         let (applying, on_thread) = (Arc::clone(&state_machine.applying), Arc::clone(&state_machine.on_thread));
@@ -162,28 +180,32 @@ impl Trio {
             membership_index: LogIndex::ZERO,
             log_sizes: Vec::new(),
             seed: self.boots,
-            log: log.unwrap(),
+            log,
             outbox: Arc::new(TransportOutbox::new(Arc::clone(&transport))),
             state_machine,
             gate: OpenGate,
         };
+        let config = if node == NodeId(1) { without_jitter(self.config) } else { self.config };
+        let timer = |at: std::time::Instant| sleep_until(at.into());
         let (handle, task) = match self.threads {
-            Threads::Own => (Driver::start(self.config, parts).unwrap(), None),
-            Threads::Shared => (Driver::start_in_loop(self.config, parts).unwrap(), None),
+            Threads::Own => (Driver::start(config, parts).unwrap(), None),
+            Threads::Shared => (Driver::start_in_loop(config, parts).unwrap(), None),
             Threads::None => {
-                let (handle, future) =
-                    Driver::start_as_future(self.config, parts, |at| tokio::time::sleep_until(at.into())).unwrap();
+                let (handle, future) = Driver::start_as_future(config, parts, timer).unwrap();
                 (handle, Some(tokio::spawn(future)))
             }
             Threads::Apply => {
-                let sleep_until = |at: std::time::Instant| tokio::time::sleep_until(at.into());
-                let (handle, future) =
-                    Driver::start_as_future_with_apply_thread(self.config, parts, sleep_until).unwrap();
+                let (handle, future) = Driver::start_as_future_with_apply_thread(config, parts, timer).unwrap();
+                (handle, Some(tokio::spawn(future)))
+            }
+            Threads::Virtual => {
+                let now = || Instant::now().into_std();
+                let (handle, future) = Driver::start_as_future_with_clock(config, parts, now, timer).unwrap();
                 (handle, Some(tokio::spawn(future)))
             }
         };
         let pump = tokio::spawn(pump(transport, handle.clone()));
-        self.members.insert(node, Member { handle, faults, applying, on_thread, next_flush, task, pump });
+        self.members.insert(node, Member { handle, faults, writing, applying, on_thread, next_flush, task, pump });
     }
 
     pub(super) fn handle(&self, node: NodeId) -> Handle {
@@ -235,6 +257,14 @@ impl fmt::Debug for Trio {
     }
 }
 
+/// A member that has just started waits only for the jitter of its election timeout. Without any, it campaigns on its
+/// first tick, however long the timeout is.
+pub(super) fn without_jitter(mut config: DriverConfig) -> DriverConfig {
+    let options = *config.replica.core.options();
+    config.replica.core = Config::new(Options { election_ticks_min: options.election_ticks_max, ..options }).unwrap();
+    config
+}
+
 pub(super) fn new_disk(group: GroupId, membership: &Membership) -> MemoryDisk {
     let disk = MemoryDisk::new();
     disk.open().create_group(group, birth(membership)).unwrap();
@@ -256,10 +286,12 @@ async fn pump(transport: Arc<dyn Transport>, handle: Handle) {
     }
 }
 
-/// Bounds every wait of a test.
+/// Turns a hang into a failure.
 pub(super) async fn within<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(30), future).await.expect("it takes far less than 30 s")
+    tokio::time::timeout(PATIENCE, future).await.expect("the wait ends")
 }
+
+const PATIENCE: Duration = Duration::from_secs(120);
 
 pub(super) const POISON: &[u8] = b"poison";
 
