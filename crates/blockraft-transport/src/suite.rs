@@ -24,7 +24,7 @@
 //! ```
 //!
 //! Each check becomes a `#[tokio::test]` of the same name, so your crate needs tokio's `macros`, `rt` and `time`. A
-//! check fails by panicking and takes at most a minute; the whole suite takes seconds.
+//! check fails by panicking, also when one of its waits lasts a minute; the whole suite takes seconds.
 
 #![expect(clippy::panic, reason = "a check fails by panicking, as any test does")]
 

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use blockraft_types::NodeId;
+use bytes::Bytes;
 
 use crate::bulk::{Bulk, BulkError};
 use crate::peer::Peer;
@@ -92,19 +93,15 @@ pub async fn peers_that_dial_each_other_settle_on_one_connection(fixture: &impl 
     two.transport.set_peer(NodeId(1), Some(one.address.clone()));
     exchange(fixture, &one, &two, peer(2, 1)).await;
 
-    let quiet = race(one.transport.receive(), fixture.sleep(Duration::from_millis(1_500))).await;
-    assert_eq!(quiet, None, "a settled connection came or went");
-    for _ in 0..50 {
-        send(fixture, &one, NodeId(2), "steady".into()).await;
-    }
-    let mut steady = 0;
-    while steady < 50 {
-        match next(fixture, &two).await {
-            Incoming::Message { frame, .. } if frame == "steady" => steady += 1,
-            Incoming::Message { .. } => {}
-            event => panic!("a settled connection came or went: {event:?}"),
+    // The second dial may replace the first connection at any later time.
+    within(fixture, "the peers settle on one connection", async {
+        let mut attempt = 0;
+        while !stays_connected(fixture, &one, &two, attempt).await {
+            attempt += 1;
+            fixture.sleep(Duration::from_millis(1)).await;
         }
-    }
+    })
+    .await;
 }
 
 /// `set_peer(_, None)` ends the connection at the two ends, and the peer leaves the status.
@@ -190,8 +187,33 @@ async fn exchange(fixture: &impl Fixture, one: &Started, two: &Started, expected
         }
     })
     .await;
-    while race(one.transport.receive(), fixture.sleep(Duration::from_millis(200))).await.is_some() {}
-    while race(two.transport.receive(), fixture.sleep(Duration::from_millis(200))).await.is_some() {}
+}
+
+/// Whether sixty round trips, spread over at least 1.8 s, complete without a connection event at either end.
+async fn stays_connected(fixture: &impl Fixture, one: &Started, two: &Started, attempt: u32) -> bool {
+    for round in 0..60 {
+        for (from, to) in [(one, NodeId(2)), (two, NodeId(1))] {
+            let sent = Bytes::from(format!("attempt {attempt}, round {round}, to {to}"));
+            if from.transport.send(to, sent.clone()).is_err() {
+                return false;
+            }
+            loop {
+                match next_of_either(one, two).await {
+                    Incoming::Message { frame, .. } if frame == sent => break,
+                    Incoming::Message { .. } => {}
+                    Incoming::Connected(_) | Incoming::Disconnected(_) => return false,
+                }
+            }
+        }
+        fixture.sleep(Duration::from_millis(30)).await;
+    }
+    true
+}
+
+async fn next_of_either(one: &Started, two: &Started) -> Incoming {
+    let mut at_two = None;
+    let at_one = race(one.transport.receive(), async { at_two = two.transport.receive().await }).await;
+    at_one.unwrap_or(at_two).expect("nobody closed these transports")
 }
 
 fn connected_peers(at: &Started) -> Vec<Peer> {

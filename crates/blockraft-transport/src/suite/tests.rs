@@ -1,9 +1,11 @@
-//! The suite against the custom transport of the example, and against one that never dials again.
+//! The suite against the custom transport of the example, and against broken ones.
 
 use core::time::Duration;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use async_trait::async_trait;
+use blockraft_types::NodeId;
 use tokio::net::TcpSocket;
 
 use crate::hooked::{Hooked, Hooks};
@@ -71,6 +73,12 @@ async fn a_transport_that_dials_once_fails_after_a_restart() {
     connection::a_peer_that_restarts_at_the_same_address_is_dialled_again(&DialsOnce(Network::new())).await;
 }
 
+#[tokio::test]
+#[should_panic(expected = "settle on one connection")]
+async fn a_transport_that_keeps_replacing_its_connection_fails() {
+    connection::peers_that_dial_each_other_settle_on_one_connection(&FlappingNetwork(Network::new())).await;
+}
+
 /// Forgets a peer's address when its connection ends.
 #[derive(Debug)]
 struct DialsOnce<T>(T);
@@ -85,11 +93,8 @@ impl Fixture for DialsOnce<Network> {
         Some(self.start(peer).await)
     }
 
-    /// The network needs no real time.
     async fn sleep(&self, time: Duration) {
-        for _ in 0..time.as_millis() {
-            tokio::task::yield_now().await;
-        }
+        yield_for(time).await;
     }
 }
 
@@ -104,5 +109,50 @@ impl Hooks for DialsOnce<Endpoint> {
             self.0.set_peer(node, None);
         }
         incoming
+    }
+}
+
+struct FlappingNetwork(Network);
+
+#[async_trait]
+impl Fixture for FlappingNetwork {
+    async fn start(&self, peer: Peer) -> Started {
+        let flapping = Flapping { inner: self.0.endpoint(peer), network: self.0.clone(), frames: AtomicU32::new(0) };
+        Started { transport: Arc::new(Hooked(flapping)), address: self.0.address() }
+    }
+
+    async fn sleep(&self, time: Duration) {
+        yield_for(time).await;
+    }
+}
+
+/// Replaces the connection after every fiftieth frame that it receives.
+#[derive(Debug)]
+struct Flapping {
+    inner: Endpoint,
+    network: Network,
+    frames: AtomicU32,
+}
+
+impl Hooks for Flapping {
+    fn inner(&self) -> &dyn Transport {
+        &self.inner
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        let incoming = self.inner.receive().await;
+        if matches!(incoming, Some(Incoming::Message { .. })) && self.frames.fetch_add(1, Ordering::Relaxed) % 50 == 49
+        {
+            self.network.disconnect(NodeId(1), NodeId(2));
+            self.network.reconnect(NodeId(1), NodeId(2));
+        }
+        incoming
+    }
+}
+
+/// Replaces a sleep, since the in-process network needs no real time.
+async fn yield_for(time: Duration) {
+    for _ in 0..time.as_millis() {
+        tokio::task::yield_now().await;
     }
 }

@@ -77,5 +77,5 @@ pub(crate) async fn all<'a>(tasks: impl IntoIterator<Item = Pin<Box<dyn Future<O
     .await;
 }
 
-/// Long enough for a loaded machine; a correct transport needs milliseconds.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// Only turns a hang into a failure; a correct transport needs milliseconds.
+const PATIENCE: Duration = Duration::from_secs(60);
