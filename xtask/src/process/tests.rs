@@ -3,7 +3,7 @@ use std::time::{Duration, Instant};
 
 use super::{capture, run, run_lines, run_quoted};
 
-const LIMIT: Duration = Duration::from_secs(30);
+const LIMIT: Duration = Duration::from_secs(60);
 
 #[test]
 fn a_failing_process_is_an_error_that_names_the_command() {

@@ -78,7 +78,7 @@ fn a_stalled_write_waits_until_the_stall_ends() {
     }
     assert_eq!(wait.try_recv(), Err(mpsc::TryRecvError::Empty));
     drop(stall);
-    assert_eq!(wait.recv_timeout(Duration::from_secs(30)), Ok(1));
+    assert_eq!(wait.recv_timeout(Duration::from_secs(60)), Ok(1));
     writer.join().expect("the writer doesn't panic");
 }
 

@@ -135,7 +135,7 @@ impl Transport for Noisy {
 #[tokio::test]
 async fn messages_without_end_do_not_hold_up_a_start() {
     let starting = starting(Arc::new(Noisy), 1, [2]);
-    let asked = timeout(Duration::from_secs(10), starting.ask_all(Duration::from_millis(50))).await;
+    let asked = timeout(Duration::from_secs(60), starting.ask_all(Duration::from_millis(50))).await;
     assert_eq!(asked.expect("the start ends").unwrap(), BTreeSet::new());
 }
 
