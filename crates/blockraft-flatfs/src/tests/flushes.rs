@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use blockraft_raft_blocks::CidStore;
 use futures::executor::block_on;
@@ -68,6 +68,8 @@ fn the_first_flush_without_syncfs_visits_all_blocks_and_no_foreign_file() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_read_or_a_put_evicts_a_file_from_before_the_open_but_no_later_one() {
+    use std::time::Duration;
+
     use crate::tests::sample::place;
 
     let (directory, store) = new_store();
