@@ -13,10 +13,9 @@ use clap::Parser;
 use crate::process;
 use crate::workspace::Workspace;
 
-/// Simulate groups of RaftNode and replicated block stores under faults, one run of each per seed
+/// Simulate Raft groups and replicated block stores under faults, one run of each per seed
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask sim --raft", no_binary_name = true)]
-#[expect(clippy::doc_markdown, reason = "the comment is the help text")]
 pub(crate) struct RaftSim {
     /// Number of seeds to run
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
