@@ -102,7 +102,18 @@ mod tests {
 
     #[test]
     fn a_plain_run_leaves_out_only_the_long_steps() {
-        let long = ["test-full", "seeds", "random", "seeded", "dependents", "bucket", "drills", "containers", "ipfrs"];
+        let long = [
+            "test-full",
+            "seeds",
+            "random",
+            "seeded",
+            "first-command",
+            "dependents",
+            "bucket",
+            "drills",
+            "containers",
+            "ipfrs",
+        ];
         assert_eq!(left_out(&Ci::default().steps()), long);
     }
 

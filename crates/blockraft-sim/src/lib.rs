@@ -122,8 +122,8 @@
 //! may connect to any peer after a restart.
 //!
 //! Copies: a process started from a copy of a running node's disks only queries the other members' high-water marks,
-//! and all members that can prove it stale respond immediately. The layer above `blockraft-member` decides which of the
-//! two processes stays connected; only a scenario runs that layer.
+//! and all members that can prove it stale respond immediately. The code above `blockraft-member` decides which of the
+//! two processes stays connected; only a scenario runs that code.
 //!
 //! Forced recovery: unlike in production, the recovered node stays connected to the other members, but clients don't
 //! use it. It is removed permanently when it adopts the others' history or when the fault phase ends.

@@ -9,6 +9,7 @@ use anyhow::{Result, ensure};
 use clap::Parser;
 
 use crate::live::programs;
+use crate::live::scratch::Scratch;
 use crate::process;
 use crate::sim::raft::RaftSim;
 use crate::skipped::Skipped;
@@ -25,6 +26,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         "--bin=blockraft",
         "--bin=blockraft-load",
         "--bin=blockraft-sim",
+        "--bin=library-demo-rocksdb",
         "--bin=xtask-trials",
         "--example=block_fault_test",
         "--example=check_bucket",
@@ -35,6 +37,19 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
     ];
     let folder = programs::build_as_tests(workspace, &targets)?;
     Ok(BUILT.get_or_init(|| folder))
+}
+
+/// The tests of the example `replicate` run the same program on the redb log.
+pub(crate) fn demo_on_rocksdb(workspace: &Workspace) -> Result<()> {
+    let mut demo = Command::new(build(workspace)?.join("library-demo-rocksdb"));
+    let scratch = Scratch::claim(None, "demo")?;
+    demo.arg("--files").arg(workspace.root().join("docs")).arg("1").arg(scratch.path().join("members"));
+    process::run_quoted(&mut demo, LIMIT)
+}
+
+/// The demo has a build of its own, with fewer features than the workspace's.
+pub(crate) fn first_command(workspace: &Workspace) -> Result<()> {
+    process::run_quoted(workspace.cargo().args(["xtask", "demo", "--library"]), 2 * LIMIT)
 }
 
 pub(crate) fn s3(workspace: &Workspace) -> Result<()> {

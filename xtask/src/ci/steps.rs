@@ -83,6 +83,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("test-build", "the tests build", build_tests).on(Queue::Compiler).after(Queue::Foreground),
     Step::new("clippy", "no warning in any target", clippy).on(Queue::Compiler),
     Step::new("doc", "the documentation builds without a warning", rustdoc::check).on(Queue::Compiler),
+    Step::new("demo", "the library's demo works on the RocksDB log", runs::demo_on_rocksdb),
     Step::new("s3", "the S3 adapter, backups and restores work with a real S3 server", runs::s3),
     Step::new(
         "cluster",
@@ -125,6 +126,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("random", "both simulators violate no invariant from a random first seed", runs::random_seeds)
         .only(Tier::Full),
     Step::new("seeded", "tests and simulated clusters detect every injected bug", seeded::check).only(Tier::Full),
+    Step::new("first-command", "the README's first command builds and works", runs::first_command).only(Tier::Full),
     Step::new(
         "dependents",
         "outside the workspace, the program installs, and the programs of the README and the guides build",
