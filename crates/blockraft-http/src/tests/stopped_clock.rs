@@ -1,10 +1,13 @@
 //! Runs a part of a test while no timeout of the server can expire.
 
+use std::future::pending;
 use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
 
-use tokio::net::UdpSocket;
+use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, pause, resume, sleep};
+use tokio::time::{pause, resume, timeout};
 
 use crate::tests::settle::WATCHDOG;
 
@@ -26,17 +29,16 @@ pub(crate) async fn with_stopped_clock<T>(work: impl Future<Output = T>) -> T {
 }
 
 #[tokio::test]
-async fn waiting_for_a_socket_moves_a_paused_clock_but_not_a_stopped_one() {
-    let time_of_a_wait = async || {
-        let begun = Instant::now();
-        let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-        tokio::select! {
-            ready = socket.writable() => ready.unwrap(),
-            () = sleep(WATCHDOG) => {}
-        }
-        begun.elapsed()
+async fn a_timeout_expires_only_when_the_clock_runs_again() {
+    let short = Duration::from_millis(1);
+    let (done, finished) = oneshot::channel();
+    let slow_work = async {
+        thread::spawn(move || {
+            thread::park_timeout(50 * short);
+            done.send(())
+        });
+        finished.await
     };
-    assert!(with_stopped_clock(time_of_a_wait()).await.is_zero());
-    pause();
-    assert!(!time_of_a_wait().await.is_zero());
+    assert_eq!(with_stopped_clock(async { timeout(short, slow_work).await }).await, Ok(Ok(())));
+    timeout(short, pending::<()>()).await.expect_err("the clock runs");
 }
