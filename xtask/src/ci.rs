@@ -111,6 +111,7 @@ mod tests {
             "dependents",
             "bucket",
             "drills",
+            "controls",
             "containers",
             "ipfrs",
         ];

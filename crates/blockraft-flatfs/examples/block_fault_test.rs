@@ -78,7 +78,7 @@ async fn respond(node: &RaftNode<CidBlocks<Arc<Store>>>, store: &Store, line: &s
 /// The kind tells the checker whether a failed write may have taken effect.
 fn describe(error: &Error) -> String {
     match error.downcast_ref::<blockraft_raft::Error>() {
-        Some(error) => format!("error: kind={:?}: {error}", error.kind()),
+        Some(error) => format!("error: {error} (kind={:?})", error.kind()),
         None => format!("error: {error}"),
     }
 }

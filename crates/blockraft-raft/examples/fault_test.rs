@@ -46,7 +46,7 @@ async fn respond(node: &RaftNode<Store>, line: &str) -> Result<String> {
 /// The kind tells the checker whether a failed write may have taken effect.
 fn describe(error: &Error) -> String {
     match error.downcast_ref::<blockraft_raft::Error>() {
-        Some(error) => format!("error: kind={:?}: {error}", error.kind()),
+        Some(error) => format!("error: {error} (kind={:?})", error.kind()),
         None => format!("error: {error}"),
     }
 }

@@ -35,7 +35,7 @@ async fn main() -> Result<()> {
     let builder = RaftNode::builder(NodeId(id.parse().context(USAGE)?), Store(BTreeMap::new())).members(members);
     let node = builder.bootstrap().on_disk(directory, RocksLog::opener()).transport(quic).start().await?;
     let kind = |error: &anyhow::Error| error.downcast_ref().map_or(ErrorKind::Invalid, Error::kind);
-    let describe = |error| format!("error: kind={:?}: {error}", kind(&error));
+    let describe = |error| format!("error: {error} (kind={:?})", kind(&error));
     let (sender, mut lines) = tokio::sync::mpsc::channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|line| sender.blocking_send(line)));
     while let Some(line) = tokio::select! { line = lines.recv() => line, reason = node.stopped() => bail!(reason) } {

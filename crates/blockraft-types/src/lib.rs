@@ -1,4 +1,4 @@
-//! The data types of blockraft's consensus layer.
+//! The data types of blockraft's consensus algorithm.
 //!
 //! All other crates share these types:
 //!

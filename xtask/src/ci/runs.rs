@@ -87,6 +87,12 @@ pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
     run_over_custom_transport(over_tcp.arg("--server-program").arg(build(workspace)?.join("examples/own_transport")))
 }
 
+pub(crate) fn race_controls(workspace: &Workspace) -> Result<()> {
+    ["wide-unpin", "reverted-reference"]
+        .into_iter()
+        .try_for_each(|control| trial(workspace, &format!("cluster --seed 1 --seconds 1 --control {control}")))
+}
+
 /// The run would also pass over QUIC, and then prove nothing.
 fn run_over_custom_transport(trial: &mut Command) -> Result<()> {
     let mut is_custom = false;

@@ -141,6 +141,8 @@ pub(crate) const STEPS: &[Step] = &[
     .only(Tier::Full),
     Step::new("drills", "every disaster recovery procedure of the manual preserves every owner's data", runs::drills)
         .only(Tier::Full),
+    Step::new("controls", "the checkers of pin and reference races detect injected errors", runs::race_controls)
+        .only(Tier::Full),
     Step::new("containers", "the manual's Compose commands work on Docker, and faults lose no write", runs::containers)
         .only(Tier::Full),
     Step::new("ipfrs", "three members replicate the SledBlockStore of the crate ipfrs-storage", ipfrs).only(Tier::Full),

@@ -1,4 +1,4 @@
-//! Parses a program's error response, `error: kind=KIND: TEXT` or `error: TEXT`.
+//! Parses a program's error response, `error: TEXT (kind=KIND)` or `error: TEXT`.
 
 /// The response to a call that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,7 +11,7 @@ impl<'a> Failure<'a> {
     /// `None` if the call succeeded.
     pub(crate) fn parse(response: &'a str) -> Option<Self> {
         let text = response.strip_prefix("error: ")?;
-        let named = text.strip_prefix("kind=").and_then(|rest| rest.split_once(": ")).map(|(kind, _)| kind);
+        let named = text.strip_suffix(')').and_then(|rest| rest.rsplit_once(" (kind=")).map(|(_, kind)| kind);
         let named = named.filter(|kind| is_variant_name(kind));
         let implied = || IMPLIED_KINDS.iter().find(|(start, _)| text.starts_with(start)).map(|(_, kind)| *kind);
         Some(Self { kind: named.or_else(implied) })

@@ -6,7 +6,6 @@ use std::ops::RangeInclusive;
 use anyhow::Result;
 
 use crate::cluster::model::endpoint::UnknownOutcome;
-use crate::cluster::model::world::World;
 use crate::cluster::operator::unix_ms;
 
 /// A write that succeeded or has an unknown outcome.
@@ -26,17 +25,16 @@ pub(crate) struct Outage {
     pub(crate) unix_ms: RangeInclusive<u64>,
 }
 
-/// Sends a write, and records it for [`unexplained`].
-pub(crate) fn record<T>(world: &World, node: Option<usize>, write: impl FnOnce() -> Result<T>) -> Result<T> {
-    let begun = unix_ms();
-    let response = write();
-    let unknown = match &response {
-        Ok(_) => None,
-        Err(error) if error.is::<UnknownOutcome>() => Some(format!("{error:#}")),
-        Err(_) => return response,
-    };
-    world.records().writes.push(Write { node, unix_ms: begun..=unix_ms(), unknown });
-    response
+impl Write {
+    /// A write that ends now; `None` if it was refused.
+    pub(crate) fn ended<T>(node: Option<usize>, begun_unix_ms: u64, response: &Result<T>) -> Option<Self> {
+        let unknown = match response {
+            Ok(_) => None,
+            Err(error) if error.is::<UnknownOutcome>() => Some(format!("{error:#}")),
+            Err(_) => return None,
+        };
+        Some(Self { node, unix_ms: begun_unix_ms..=unix_ms(), unknown })
+    }
 }
 
 /// The complaints about a cluster of `nodes` fixed members, whose only faults were `outages`.

@@ -140,6 +140,15 @@ impl World {
         self.records.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Sends a write, and records it for the check that each unknown outcome has an outage.
+    pub(crate) fn record_write<T>(&self, node: Option<usize>, write: impl FnOnce() -> Result<T>) -> Result<T> {
+        let begun = unix_ms();
+        let response = write();
+        let ended = Write::ended(node, begun, &response);
+        self.records().writes.extend(ended);
+        response
+    }
+
     /// Whether blocks without a pin may go at any time.
     pub(crate) fn collects(&self) -> bool {
         self.has("collection")

@@ -11,7 +11,6 @@ use xtask::live::wait;
 use crate::cluster::features::pins::checker::{Filter, Outcome, Pin, Request};
 use crate::cluster::model::endpoint::{Endpoint, first, unless};
 use crate::cluster::model::graph::Graph;
-use crate::cluster::model::unknowns;
 use crate::cluster::model::world::{ABSENT, Case, Fact, World};
 
 /// A file of one case, which has chunks in common with the files of other cases.
@@ -67,7 +66,7 @@ impl<'a> SharedFile<'a> {
         if matches!(request, Request::List(_) | Request::Read | Request::Disconnect) {
             return send();
         }
-        unknowns::record(self.world, (interface == Interface::Rpc).then_some(at.node), send)
+        self.world.record_write((interface == Interface::Rpc).then_some(at.node), send)
     }
 
     fn add(&self, at: &Endpoint, interface: Interface, pin: Option<Pin>) -> Result<()> {

@@ -9,8 +9,8 @@ use crate::cluster::features::references::checker::{self, Access, Kind};
 use crate::cluster::model::clock::Clock;
 use crate::cluster::model::endpoint::{Endpoint, first, unless};
 use crate::cluster::model::graph::Graph;
+use crate::cluster::model::judge;
 use crate::cluster::model::world::{Case, Fact, World};
-use crate::cluster::model::{judge, unknowns};
 
 pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
     let race = Race { world: case.world, name: case.name.clone(), clock: Clock::default(), history: Mutex::default() };
@@ -58,7 +58,7 @@ impl Race<'_> {
         let old = self.read(at)?;
         let line = format!("ref set {} {} --no-pin --expect {}", self.name, self.cid(new), self.cid(old));
         let invoked = self.clock.tick();
-        let response = unknowns::record(self.world, None, || unless(DIFFERS, at.cli(&line)));
+        let response = self.world.record_write(None, || unless(DIFFERS, at.cli(&line)));
         let kind = match response {
             Ok(Some(_)) => Kind::UpdatedTo(new),
             Ok(None) => Kind::Refused,

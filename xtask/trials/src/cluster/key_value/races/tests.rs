@@ -35,7 +35,7 @@ fn check(action: &str, error: &str) -> [Result<()>; 2] {
 #[test]
 fn a_refused_write_that_takes_effect_is_detected_whatever_the_text() {
     for error in
-        ["kind=Unavailable: the member is overloaded", "kind=Unavailable: the log is full", "no answer in time"]
+        ["the member is overloaded (kind=Unavailable)", "the log is full (kind=Unavailable)", "no answer in time"]
     {
         assert!(check("drop", error).iter().all(Result::is_ok), "{error}");
         assert!(check("apply", error).iter().all(Result::is_err), "{error}");
@@ -44,7 +44,7 @@ fn a_refused_write_that_takes_effect_is_detected_whatever_the_text() {
 
 #[test]
 fn a_write_with_an_unknown_outcome_or_without_a_kind_may_take_effect() {
-    for error in ["kind=Unknown: no answer in time", "the log is full"] {
+    for error in ["no answer in time (kind=Unknown)", "the log is full"] {
         assert!(check("drop", error).iter().all(Result::is_ok), "{error}");
         assert!(check("apply", error).iter().all(Result::is_ok), "{error}");
     }
