@@ -15,9 +15,8 @@ use tracing::{Dispatch, Level};
 
 use crate::Scope;
 use crate::tests::client::{ask, exchange, request};
-use crate::tests::cold_site::metrics_with;
+use crate::tests::cold_site::{metrics_with, until};
 use crate::tests::secure::{Secure, token};
-use crate::tests::settle::until;
 use crate::tests::site::Site;
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use crate::tests::client::{Answer, Ending};
 use crate::tests::cold_site::{CAUSE, ColdSite, policy, until};
 use crate::tests::pinning::{get, order};
 use crate::tests::site::{SMALL, read_car};
+use crate::tests::stopped_clock::with_stopped_clock;
 
 const TEXT: &[u8] = b"a file of so many bytes that its graph has several levels, and a last short block";
 
@@ -225,9 +226,9 @@ async fn a_failing_bucket_leaves_the_node_healthy_unless_a_needed_copy_is_missin
 
     assert_eq!(cold.site.get(&format!("/ipfs/{evicted}"), &[]).await.status, 503);
     assert_eq!(cold.node().status().exchange.repairs, 0, "a lone node asks no peers");
-    assert!(!cold.node().health().await.lacks_copies);
+    assert!(!with_stopped_clock(cold.node().health()).await.lacks_copies);
     for check in ["/health", "/ready"] {
-        assert_eq!(cold.site.ask_api(check, &[]).await.status, 200, "{check}");
+        assert_eq!(with_stopped_clock(cold.site.ask_api(check, &[])).await.status, 200, "{check}");
     }
     let overview: Value = serde_json::from_slice(&cold.site.ask_api("/overview", &[]).await.body).unwrap();
     assert_eq!((&overview["damaged"], &overview["unrepairable"]), (&json!(0), &json!(0)));

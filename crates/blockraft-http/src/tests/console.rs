@@ -7,10 +7,10 @@ use tracing::Level;
 
 use crate::tests::audit::Trace;
 use crate::tests::client::ask;
+use crate::tests::cold_site::until;
 use crate::tests::owners::User;
 use crate::tests::pinning::read;
 use crate::tests::secure::token;
-use crate::tests::settle::until;
 use crate::tests::site::Site;
 use crate::{HttpConfig, Scope, TokenName};
 

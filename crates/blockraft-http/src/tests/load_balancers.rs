@@ -58,7 +58,7 @@ async fn an_address_at_its_connection_limit_gets_health_checks_and_status_429() 
             stalled.push(client);
         }
         for target in ["/health", "/ready", "/metrics"] {
-            assert_eq!(site.ask_api(target, &[]).await.status, 200, "{target}");
+            assert_eq!(with_stopped_clock(site.ask_api(target, &[])).await.status, 200, "{target}");
         }
     }
 }

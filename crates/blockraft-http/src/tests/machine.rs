@@ -1,6 +1,7 @@
 //! Members of a cluster of three, each with a server.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use blockraft_blocks::MemoryStore;
 use blockraft_catalog::MemoryTable;
@@ -9,6 +10,7 @@ use blockraft_node::{Identity, Node, NodeConfig, Parts};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
+use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 
 /// What stays of a node when its process ends.
@@ -17,11 +19,19 @@ pub(crate) struct Machine {
     disk: MemoryDisk,
     blocks: Arc<MemoryStore>,
     table: Arc<MemoryTable>,
+    /// Replaces the default.
+    request_timeout: Option<Duration>,
 }
 
 impl Machine {
+    /// A member whose requests outlast the elections that a busy machine causes.
     pub(crate) fn new(id: u8) -> Self {
-        Self { id, disk: MemoryDisk::new(), blocks: Arc::default(), table: Arc::default() }
+        Self { request_timeout: Some(WATCHDOG), ..Self::with_default_timeout(id) }
+    }
+
+    /// A member whose requests must time out once it has lost the quorum.
+    pub(crate) fn with_default_timeout(id: u8) -> Self {
+        Self { id, disk: MemoryDisk::new(), blocks: Arc::default(), table: Arc::default(), request_timeout: None }
     }
 
     fn member(id: u8) -> (NodeId, Incarnation) {
@@ -48,7 +58,8 @@ impl Machine {
             blocks: self.blocks.clone(),
             table: self.table.clone(),
         };
-        let config = NodeConfig::new(identity, Membership::of_voters([1, 2, 3].map(Self::member)));
+        let mut config = NodeConfig::new(identity, Membership::of_voters([1, 2, 3].map(Self::member)));
+        config.limits.request_timeout = self.request_timeout.unwrap_or(config.limits.request_timeout);
         blockraft_node::start(config, parts).await.unwrap()
     }
 }

@@ -7,13 +7,14 @@ use blockraft_blocks::Codec;
 use crate::HttpConfig;
 use crate::tests::client::ask;
 use crate::tests::site::Site;
+use crate::tests::stopped_clock::with_stopped_clock;
 
 #[tokio::test]
 async fn a_node_is_ready_only_with_a_leader() {
     let site = Site::new().await;
     site.add_block(Codec::RAW, "a write waits for the leader").await;
     assert_eq!(site.ask_api("/health", &[]).await.status, 200);
-    let ready = site.ask_api("/ready", &[]).await;
+    let ready = with_stopped_clock(site.ask_api("/ready", &[])).await;
     assert_eq!((ready.status, ready.text()), (200, "ready\n"));
 
     let lonely = Site::of(3, HttpConfig::new("1.2.3")).await;

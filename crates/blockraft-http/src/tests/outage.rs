@@ -9,8 +9,8 @@ use crate::tests::settle::WATCHDOG;
 
 #[tokio::test]
 async fn without_a_majority_the_gateway_serves_the_blocks_of_its_node() {
-    let (network, machines) = (Network::new(), [1, 2, 3].map(Machine::new));
-    let [first, second, third] = &machines;
+    let network = Network::new();
+    let [first, second, third] = &[Machine::new(1), Machine::new(2), Machine::with_default_timeout(3)];
     let [first, second, third] =
         [first.start(&network, 1).await, second.start(&network, 1).await, third.start(&network, 1).await];
     let file = first.add(b"a file of several blocks").await.into_entry("").cid;

@@ -13,6 +13,7 @@ use crate::tests::owners::User;
 use crate::tests::pinning::read;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
+use crate::tests::stopped_clock::with_stopped_clock;
 use crate::{HttpConfig, Scope};
 
 /// Alice's order `ID` and her reference keep `ROOT`, which links to `LEAF`. Both, and a folder, are called `secret`.
@@ -67,6 +68,7 @@ impl<'a> Scene<'a> {
                 ask(user.site.gateway, method, target, &[&user.bearer]).await
             }
             Some(("POST", target)) => user.send("POST", target, &json!({ "cid": self.leaf })).await,
+            Some(("GET", "/ready")) => with_stopped_clock(user.send("GET", "/ready", &Value::Null)).await,
             Some((method, target)) => user.send(method, target, &Value::Null).await,
             None if line == "dag/import" => user.call(&line, &self.car).await,
             None => user.call(&line, b"1").await,

@@ -30,7 +30,8 @@ impl Cluster {
         let second = Machine::new(2).node(&network, 1).await;
         let mut config = HttpConfig::new("1.2.3");
         config.tokens_on_loopback = true;
-        let third = Site::serve(Machine::new(3).node(&network, 1).await, Reach::Loopback, config).await;
+        let third =
+            Site::serve(Machine::with_default_timeout(3).node(&network, 1).await, Reach::Loopback, config).await;
         caught_up(&first).await;
         Self { network, first, _second: second, third }
     }

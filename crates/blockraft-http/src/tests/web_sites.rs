@@ -10,6 +10,7 @@ use crate::tests::machine::Machine;
 use crate::tests::secure::token;
 use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
+use crate::tests::stopped_clock::with_stopped_clock;
 use crate::{HttpConfig, Scope};
 
 fn config() -> HttpConfig {
@@ -89,7 +90,7 @@ async fn clients_on_other_machines_need_a_token_unless_reads_are_public() {
 #[tokio::test]
 async fn all_nodes_serve_a_deployment_at_once_and_the_last_one_without_a_majority() {
     let (network, mut sites) = (Network::new(), Vec::new());
-    for machine in [1, 2, 3].map(Machine::new) {
+    for machine in [Machine::new(1), Machine::new(2), Machine::with_default_timeout(3)] {
         sites.push(Site::serve(machine.node(&network, 1).await, Reach::Loopback, config()).await);
     }
     let mut before = None;
@@ -124,7 +125,7 @@ async fn the_gateway_responds_to_health_checks_unless_the_host_has_content() {
     }
     for host in ["Host: 10.1.2.3:8080", "Host: db-1.example", "Host: gateway.example"] {
         for (target, text) in [("/ready", "ready\n"), ("/health", "alive\n")] {
-            let response = site.get(target, &[host, "Via: 1.1 proxy"]).await;
+            let response = with_stopped_clock(site.get(target, &[host, "Via: 1.1 proxy"])).await;
             assert_eq!((response.text(), response.header("cache-control")), (text, Some("no-store")), "{host}");
         }
     }

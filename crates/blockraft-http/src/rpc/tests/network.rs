@@ -68,8 +68,15 @@ async fn a_fetched_recursive_pin_replaces_the_direct_one() {
 #[tokio::test]
 async fn a_failed_fetch_names_the_block_and_who_was_asked() {
     let (served, cid) = (serve().await, remote("far"));
-    let _swarm = FakeSwarm::attach_with(&served.node, |config| config.fetch_timeout = Duration::from_secs(1));
-    let failure = served.post(&format!("pin/add?arg={cid}")).await.failure();
+    // Shorter than the timeout of the node's requests, which must not expire with it.
+    let fetch_timeout = WATCHDOG / 2;
+    let swarm = FakeSwarm::attach_with(&served.node, |config| config.fetch_timeout = fetch_timeout);
+    let command = format!("pin/add?arg={cid}");
+    let expire = async {
+        until(async || swarm.is_asked()).await;
+        with_stopped_clock(advance(fetch_timeout)).await;
+    };
+    let failure = tokio::join!(served.post(&command), expire).0.failure();
     assert!(failure.contains(&format!("nobody sent block {cid}; asked Alice")), "{failure}");
 }
 
