@@ -1,6 +1,6 @@
 use std::net::UdpSocket;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use blockraft_transport::{PeerAddress, Transport};
 use blockraft_transport_quic::{
@@ -8,9 +8,11 @@ use blockraft_transport_quic::{
 };
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
 use blockraft_wire::client::{Answer, Consistency, Request, Response};
+use tokio::time::{Instant, sleep};
 
 use crate::client::{Client, ConnectError};
 use crate::config::{ClientConfig, Member};
+use crate::dial::{Dialer, QuicDialer};
 use crate::tests::scripted::{self, Life, Reply, answered, block, honest, status};
 use crate::unavailable::Trouble;
 
@@ -58,7 +60,9 @@ impl Cluster {
         let subject = Subject::Client { cluster: self.id, name: "test".parse().unwrap() };
         let member = |(node, address): &(u64, PeerAddress)| Member { node: NodeId(*node), address: address.clone() };
         let members = members.iter().map(member).collect();
-        let config = ClientConfig::new(self.id, members, self.authority.issue(&subject).unwrap());
+        let mut config = ClientConfig::new(self.id, members, self.authority.issue(&subject).unwrap());
+        config.options.connect_time_max = WATCHDOG;
+        config.options.request_time_max = WATCHDOG;
         ClientConfig { prefer: Some(NodeId(1)), ..config }
     }
 }
@@ -99,7 +103,7 @@ async fn a_closed_port_is_known_before_the_handshake_times_out() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_does_not_wait_for_a_closed_port() {
-    let (hello, begun) = (block("hello"), tokio::time::Instant::now());
+    let (hello, begun) = (block("hello"), Instant::now());
     let cluster = scripted::Cluster::new([1, 2].map(|_| honest(3, std::slice::from_ref(&hello))));
     cluster.becomes(1, Life::Killed);
     let client = cluster.client();
@@ -113,17 +117,32 @@ async fn a_client_does_not_wait_for_a_closed_port() {
 }
 
 #[tokio::test]
-async fn a_member_that_takes_no_more_handshakes_is_busy_and_is_asked_again() {
+async fn a_member_that_takes_no_more_handshakes_is_busy() {
     let cluster = Cluster::new(1);
     let limits = QuicLimits { handshakes_per_address_max: 0, ..QuicLimits::default() };
     let (transport, _listener) = cluster.start_with(1, limits);
-    let mut config = cluster.config(&[(1, transport.local_address().into())]);
-    config.options.connect_time_max = Duration::from_secs(1);
+    let config = cluster.config(&[(1, transport.local_address().into())]);
+    let dialer = QuicDialer { cluster: config.cluster, credentials: config.credentials };
+    let trouble = dialer.dial(&config.members[0]).await.unwrap_err();
+    assert!(matches!(trouble, Trouble::Busy), "{trouble}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_member_is_dialled_again_until_the_timeout() {
+    let cluster = scripted::Cluster::new([honest(3, &[])]);
+    cluster.becomes(1, Life::RefusesHandshakes);
+    let time_max = Duration::from_secs(5);
     let begun = Instant::now();
-    let error = Client::connect(config).await.unwrap_err();
-    let ConnectError::Unreachable { source, .. } = error else { panic!("{error}") };
-    assert!(matches!(source.members[0].trouble, Trouble::Busy), "{source}");
-    assert!(Duration::from_secs(1) <= begun.elapsed(), "the client gave up after {:?}", begun.elapsed());
+    let error = cluster.client().reach(time_max).await.unwrap_err();
+    assert!(matches!(error.members[0].trouble, Trouble::Busy), "{error}");
+    assert!(time_max <= begun.elapsed(), "the client gave up after {:?}", begun.elapsed());
+
+    let client = cluster.client();
+    let recover = async {
+        sleep(time_max / 5).await;
+        cluster.becomes(1, Life::Up);
+    };
+    tokio::join!(client.reach(time_max), recover).0.unwrap();
 }
 
 #[tokio::test]
@@ -167,3 +186,6 @@ async fn a_member_that_moved_is_found_where_another_one_says_that_it_listens() {
     client.close().await;
     serving.iter().for_each(tokio::task::JoinHandle::abort);
 }
+
+/// Turns a hang into a failure.
+const WATCHDOG: Duration = Duration::from_secs(120);

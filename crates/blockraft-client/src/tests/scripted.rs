@@ -33,6 +33,8 @@ pub(super) enum Life {
     Up,
     /// The process is gone.
     Killed,
+    /// Has reached its limit of handshakes.
+    RefusesHandshakes,
     /// The process stands still, or the network drops everything.
     Stopped,
     /// The node is up, and every answer takes this long on its way.
@@ -49,7 +51,10 @@ pub(super) enum Life {
 
 impl Life {
     const fn answers(self) -> bool {
-        matches!(self, Self::Up | Self::Distant(_) | Self::Drowned | Self::Crowded | Self::SlowName(_))
+        matches!(
+            self,
+            Self::Up | Self::Distant(_) | Self::Drowned | Self::Crowded | Self::SlowName(_) | Self::RefusesHandshakes
+        )
     }
 }
 
@@ -191,13 +196,14 @@ impl Dialer for Cluster {
                 Ok(Arc::new(Scripted { cluster: self.clone(), node: member.node }))
             }
             Life::Killed => Err(Trouble::NobodyListens),
+            Life::RefusesHandshakes => Err(Trouble::Busy),
             Life::Stopped => std::future::pending().await,
         }
     }
 
     async fn knock(&self, member: &Member, patience: Duration) -> Pulse {
         match self.life(member.node) {
-            Life::Up => Pulse::Alive,
+            Life::Up | Life::RefusesHandshakes => Pulse::Alive,
             Life::Distant(trip) if trip <= patience => {
                 sleep(trip).await;
                 Pulse::Alive
@@ -310,7 +316,7 @@ impl Link for Scripted {
     async fn prove(&self) -> Result<(), RequestError> {
         match self.cluster.life(self.node) {
             Life::Drowned if !self.cluster.requests(self.node.0).is_empty() => std::future::pending().await,
-            Life::Up | Life::Drowned | Life::Crowded | Life::SlowName(_) => Ok(()),
+            Life::Up | Life::Drowned | Life::Crowded | Life::SlowName(_) | Life::RefusesHandshakes => Ok(()),
             Life::Distant(trip) => {
                 sleep(trip).await;
                 Ok(())
