@@ -64,7 +64,10 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests {
-    use super::{IDLE_TIME_MAX, Links, UdpSocket};
+    use super::{Duration, Links, UdpSocket};
+
+    /// Turns a hang into a failure.
+    pub(super) const WATCHDOG: Duration = Duration::from_secs(120);
 
     #[test]
     fn a_cut_drops_one_direction_between_members_and_spares_clients() {
@@ -74,7 +77,7 @@ mod tests {
         links.relay(0, front_one, one.local_addr().unwrap()).unwrap();
         links.relay(1, front_two, two.local_addr().unwrap()).unwrap();
         let length_at = |socket: &UdpSocket| {
-            socket.set_read_timeout(Some(IDLE_TIME_MAX)).unwrap();
+            socket.set_read_timeout(Some(WATCHDOG)).unwrap();
             socket.recv(&mut [0; 8]).unwrap()
         };
         links.cut([0, 1]);

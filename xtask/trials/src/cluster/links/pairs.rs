@@ -149,11 +149,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[cfg(test)]
 mod tests {
-    use super::{IDLE_TIME_MAX, Pairs, Read, TcpListener, TcpStream, UdpSocket, Write, io, lock, wait};
+    use super::{Pairs, Read, TcpListener, TcpStream, UdpSocket, Write, io, lock, wait};
+    use crate::cluster::links::tests::WATCHDOG;
 
     fn wait_until_stopped(pairs: &Pairs, direction: [usize; 2]) {
         let has_stopped = || pairs.gates(direction).any(|gate| Some(0) < *lock(&gate.stopped));
-        wait::until(IDLE_TIME_MAX, || has_stopped().then_some(())).unwrap();
+        wait::until(WATCHDOG, || has_stopped().then_some(())).unwrap();
     }
 
     #[test]
@@ -183,7 +184,7 @@ mod tests {
         wait_until_stopped(&pairs, [1, 2]);
         assert_eq!(pairs.heal([1, 2]), 1);
         one.send_to(b"22", relay).unwrap();
-        two.set_read_timeout(Some(IDLE_TIME_MAX)).unwrap();
+        two.set_read_timeout(Some(WATCHDOG)).unwrap();
         assert_eq!((two.recv(&mut [0; 8]).unwrap(), pairs.protocols().as_str()), (2, "UDP"));
     }
 }
