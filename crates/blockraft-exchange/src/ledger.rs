@@ -6,6 +6,7 @@
 
 mod outcomes;
 pub(crate) mod record;
+mod schedule;
 mod staging;
 mod superseded;
 mod watch;
@@ -20,7 +21,8 @@ use crate::cursor_map::CursorMap;
 use crate::effect::{Effect, Space, StoreIntent};
 use crate::input::StoreFailure;
 use crate::ledger::record::{Grace, Holder, Record, Row, State, Waiter, count};
-use crate::ledger::staging::{Location, Staging};
+use crate::ledger::schedule::{Due, Schedule};
+use crate::ledger::staging::{Charge, Location, Staging};
 use crate::payload::{Named, Payload};
 use crate::room::Room;
 use crate::status::LeaseCounts;
@@ -48,8 +50,8 @@ pub(crate) struct Completed {
 #[derive(Debug)]
 pub(crate) struct Ledger<P> {
     records: CursorMap<Record<P>>,
-    /// Blocks to be reclaimed unless they have a row, by the tick from which they may be reclaimed.
-    due: BTreeSet<(u64, Multihash)>,
+    /// Blocks to be reclaimed unless they have a row.
+    due: Schedule,
     /// Blocks that got a later tick than the present one, and enter `due` before its next use. Most blocks get their
     /// entry sooner, and so never enter.
     due_later: Vec<Multihash>,
@@ -82,7 +84,7 @@ impl<P: Payload> Ledger<P> {
     pub(crate) fn new(config: &Config, boot: BootNonce) -> Self {
         Self {
             records: CursorMap::new(boot),
-            due: BTreeSet::new(),
+            due: Schedule::default(),
             due_later: Vec::new(),
             held: BTreeMap::new(),
             held_blocks: 0,
@@ -113,8 +115,11 @@ impl<P: Payload> Ledger<P> {
     }
 
     fn complete_due(&mut self) {
-        let later = core::mem::take(&mut self.due_later).into_iter();
-        self.due.extend(later.filter_map(|name| Some((self.records.get(&name)?.due?, name))));
+        for name in core::mem::take(&mut self.due_later) {
+            if let Some(due) = self.records.get(&name).and_then(|record| record.due) {
+                self.due.insert(due, name);
+            }
+        }
     }
 
     pub(crate) fn presence(&self, name: Multihash) -> Presence {
@@ -389,16 +394,14 @@ impl<P: Payload> Ledger<P> {
 
     /// Takes up to `limit` due blocks for a row question with `ticket`.
     pub(crate) fn check_due(&mut self, ticket: CheckTicket, limit: usize) -> Vec<Multihash> {
-        let due: Vec<(u64, Multihash)> =
-            self.due.iter().take_while(|(due, _)| *due <= self.now).take(limit).copied().collect();
-        for (tick, name) in &due {
-            self.due.remove(&(*tick, *name));
+        let names: Vec<Multihash> = core::iter::from_fn(|| self.due.pop(self.now)).take(limit).collect();
+        for name in &names {
             if let Some(record) = self.records.get_mut(name) {
                 record.due = None;
                 record.check = Some(ticket);
             }
         }
-        due.into_iter().map(|(_, name)| name).collect()
+        names
     }
 
     /// Handles the answer for a name: reclaims a block without a row, unless a lease, an entry or a put came in
@@ -428,12 +431,9 @@ impl<P: Payload> Ledger<P> {
         self.complete_due();
         let mut freed = 0_u64;
         let mut victims = Vec::new();
-        for (_, name) in &self.due {
+        for name in self.due.evictable() {
             let Some(record) = self.records.get(name) else { continue };
             if record.staged_since.is_some_and(|since| since.saturating_add(self.evict_ticks_min) > self.now) {
-                if record.awaits_eviction() {
-                    continue;
-                }
                 break;
             }
             victims.push(*name);
@@ -562,20 +562,25 @@ impl<P: Payload> Ledger<P> {
         let due = if candidate && !held_back {
             let ticks = if record.awaits_eviction() { self.evict_ticks_min } else { self.grace_ticks };
             let since = record.staged_since.filter(|_| record.grace != Grace::Forfeited);
-            Some(since.map_or(self.now, |since| since.saturating_add(ticks)))
+            let tick = since.map_or(self.now, |since| since.saturating_add(ticks));
+            Some(Due { tick, is_surplus: record.charge == Some(Charge::Surplus) })
         } else {
             record.check = None;
             None
         };
         let due = if record.check.is_some() { None } else { due };
-        let overdue = matches!((record.due, due), (Some(old), Some(new)) if old <= self.now && new <= self.now);
+        let overdue = record
+            .due
+            .zip(due)
+            .is_some_and(|(old, new)| old.tick <= self.now && new.tick <= self.now && old.is_surplus == new.is_surplus);
         if record.due != due && !overdue {
             if let Some(old) = record.due {
-                self.due.remove(&(old, name));
+                self.due.remove(old, name);
             }
             match due {
-                Some(new) if self.now < new => self.due_later.push(name),
-                due => self.due.extend(due.map(|new| (new, name))),
+                Some(new) if self.now < new.tick => self.due_later.push(name),
+                Some(new) => self.due.insert(new, name),
+                None => {}
             }
             record.due = due;
         }

@@ -5,6 +5,7 @@ use smallvec::SmallVec;
 
 use crate::effect::{Space, StoreIntent};
 use crate::inline::InlinePlace;
+use crate::ledger::schedule::Due;
 use crate::ledger::staging::Charge;
 use crate::status::LeaseCounts;
 use crate::ticket::CheckTicket;
@@ -56,7 +57,7 @@ pub(super) struct Record<P> {
     pub(super) again: Option<Box<(P, StoreIntent)>>,
     pub(super) waiters: SmallVec<[Waiter; 1]>,
     pub(super) check: Option<CheckTicket>,
-    pub(super) due: Option<u64>,
+    pub(super) due: Option<Due>,
     /// Set while the block is staged.
     pub(super) charge: Option<Charge>,
 }

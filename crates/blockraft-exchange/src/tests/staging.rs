@@ -69,6 +69,21 @@ fn recent_surplus_blocks_dont_delay_the_eviction_of_an_old_block() {
     assert_eq!(deletes(&desk.rows_are_absent(1)), [block(0).name]);
 }
 
+#[test]
+fn an_eviction_frees_counted_space_although_older_surplus_blocks_wait() {
+    let mut desk = Desk::starting(Config { staged_bytes_max: 100, staged_blocks_max: 20, ..small() });
+    desk.step(Input::ReplayFinished { applied: LogIndex::ZERO });
+    desk.ticks(1);
+    desk.effects();
+    desk.step(Input::StoreListed { entries: many(), next: Some(block(20).name) });
+    desk.rows_are_absent(0);
+    desk.ticks(EVICT_TICKS);
+    desk.pushed(B, block(21), 1);
+    assert_eq!(receipts(&desk.effects()), [(B, Verdict::Refused(RefusalReason::Full))]);
+    assert_eq!(deletes(&desk.rows_are_absent(1)).len(), 1);
+    assert_eq!(desk.exchange.status().staged_bytes, 0);
+}
+
 /// Expects that 20 blocks have just become staged, of which 3 fit.
 fn assert_surplus_is_evicted(desk: &mut Desk) {
     assert_eq!(desk.exchange.status().staged_bytes, 300);

@@ -1,0 +1,47 @@
+//! The order in which unused blocks are reclaimed.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::Multihash;
+
+/// A block's place in the [`Schedule`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Due {
+    /// The tick from which the block may be reclaimed.
+    pub(super) tick: u64,
+    pub(super) is_surplus: bool,
+}
+
+/// Surplus blocks have a queue of their own. There can be very many, and deleting them frees no staging space, so they
+/// must not delay the deletion of other blocks.
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    regular: BTreeSet<(u64, Multihash)>,
+    surplus: BTreeSet<(u64, Multihash)>,
+}
+
+impl Schedule {
+    pub(super) fn insert(&mut self, due: Due, name: Multihash) {
+        self.queue(due).insert((due.tick, name));
+    }
+
+    pub(super) fn remove(&mut self, due: Due, name: Multihash) {
+        self.queue(due).remove(&(due.tick, name));
+    }
+
+    /// Takes the next block that may be reclaimed at `now`.
+    pub(super) fn pop(&mut self, now: u64) -> Option<Multihash> {
+        let mut queues = [&mut self.regular, &mut self.surplus].into_iter();
+        let queue = queues.find(|queue| queue.first().is_some_and(|(tick, _)| *tick <= now))?;
+        queue.pop_first().map(|(_, name)| name)
+    }
+
+    /// The blocks that an eviction may choose, the earliest first.
+    pub(super) fn evictable(&self) -> impl Iterator<Item = &Multihash> {
+        self.regular.iter().map(|(_, name)| name)
+    }
+
+    const fn queue(&mut self, due: Due) -> &mut BTreeSet<(u64, Multihash)> {
+        if due.is_surplus { &mut self.surplus } else { &mut self.regular }
+    }
+}
