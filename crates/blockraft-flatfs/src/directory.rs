@@ -112,6 +112,14 @@ impl Directory {
         Ok(Some(Content { bytes, is_suspect }))
     }
 
+    /// Writes the bytes that a file already has, and syncs them. Only a copy-on-write file system needs space for that.
+    pub(crate) fn rewrite_in_place(&self, place: &Place, bytes: &[u8]) -> io::Result<()> {
+        let flags = OFlags::WRONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
+        let mut file = File::from(openat(&self.handle, &place.file, flags, Mode::empty())?);
+        file.write_all(bytes)?;
+        file.sync_all()
+    }
+
     /// Replaces a block's file atomically.
     pub(crate) fn write(&self, place: &Place, bytes: &[u8], durability: Durability) -> io::Result<()> {
         self.announce_change()?;

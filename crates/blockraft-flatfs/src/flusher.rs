@@ -5,7 +5,7 @@ use std::io;
 use parking_lot::Mutex;
 
 use crate::changes::Changes;
-use crate::directory::Directory;
+use crate::directory::{Access, Directory};
 use crate::file_system::FileSystem;
 use crate::sharding::Place;
 
@@ -18,8 +18,14 @@ pub(crate) struct Flusher {
 }
 
 impl Flusher {
-    pub(crate) fn new(file_system: FileSystem) -> Self {
-        let changes = match file_system {
+    /// Call this before the first read or write of a block.
+    pub(crate) fn new(directory: &Directory) -> Self {
+        if directory.file_system == FileSystem::Local && directory.access == Access::ReadWrite {
+            // `syncfs` also reports an old error that no process has collected, which would fail the first flush on a
+            // repaired disk. Such an error can only concern files from before the open, and those are distrusted anyway.
+            let _earlier_error = sync_volume(directory);
+        }
+        let changes = match directory.file_system {
             FileSystem::Local => None,
             FileSystem::Other => Some(Changes::default()),
         };

@@ -55,6 +55,9 @@
 //! - On the file systems of the second row, a put also writes the file again, and syncs it before it replaces the old one.
 //!   A `get` may still be served from a cache that the store can't reach, such as that of the disk below a FUSE mount.
 //!   Remount that disk before you reopen the store.
+//!
+//! On the file systems of the first row, opening a store for writing syncs the volume and discards its earlier write
+//! errors. A flush therefore reports only failures since the open, and one restart is enough after a repair of the disk.
 
 mod changes;
 mod directory;

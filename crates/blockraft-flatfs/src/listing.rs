@@ -10,7 +10,6 @@ use rustix::fs::Access;
 use crate::directory::not_a_file;
 use crate::layout::{at, check_access, is_ignored, is_shard};
 use crate::sharding::{EXTENSION, Sharding, decode};
-use crate::truncation::is_truncated;
 
 #[derive(Debug)]
 pub(crate) struct Listing {
@@ -49,7 +48,7 @@ impl Listing {
             let path = entry.path();
             if let Some(key) = name.strip_suffix(EXTENSION) {
                 let cid = self.check(key, &path)?;
-                if is_present(&cid, &path).map_err(|error| at(&path, &error))? {
+                if is_present(&path).map_err(|error| at(&path, &error))? {
                     return Ok(Some(cid));
                 }
             } else if self.open.len() == 1 {
@@ -84,13 +83,12 @@ impl Listing {
     }
 }
 
-/// Agrees with `has`, and fails if `get` would be refused.
-fn is_present(cid: &Cid, path: &Path) -> io::Result<bool> {
+/// Fails if `get` would be refused. A truncated file is listed, so that its loss is noticed.
+fn is_present(path: &Path) -> io::Result<bool> {
     match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),
         Ok(found) if !found.is_file() => Err(not_a_file()),
-        Ok(found) if is_truncated(cid, found.len()) => Ok(false),
         Ok(_) => check_access(path, Access::READ_OK).map(|()| true),
     }
 }

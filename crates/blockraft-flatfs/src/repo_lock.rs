@@ -74,7 +74,9 @@ fn open(repository: &Path, path: &Path, if_absent: IfAbsent) -> io::Result<Optio
     let is_kubo_repository = || repository.join("datastore_spec").try_exists().unwrap_or(false);
     let file = match open(OFlags::empty()) {
         Err(Errno::NOENT) if if_absent == IfAbsent::Create && is_kubo_repository() => {
-            open(OFlags::CREATE).inspect(|file| hand_over(file, repository))
+            // `EXCL` follows no symbolic link, so only a file that is really new changes its owner.
+            let created = open(OFlags::CREATE | OFlags::EXCL).inspect(|file| hand_over(file, repository));
+            created.or_else(|error| if error == Errno::EXIST { open(OFlags::empty()) } else { Err(error) })
         }
         file => file,
     };

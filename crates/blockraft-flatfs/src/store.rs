@@ -72,7 +72,7 @@ impl Flatfs {
     }
 
     pub(crate) fn new(directory: Directory) -> Self {
-        let flusher = Flusher::new(directory.file_system);
+        let flusher = Flusher::new(&directory);
         Self { shared: Arc::new(Shared { directory, flusher }), reserve: None }
     }
 
@@ -97,9 +97,9 @@ impl Flatfs {
 
     /// Lists all blocks as raw version 1 CIDs, as `ipfs refs local` does, in no particular order and in constant memory.
     ///
-    /// The iterator waits for the disk. Blocks that are put or deleted meanwhile may or may not be listed. It skips
-    /// [truncated files](crate#durability), names that begin with a dot, `lost+found`, and files without the extension
-    /// `.data`.
+    /// The iterator waits for the disk. Blocks that are put or deleted meanwhile may or may not be listed. It skips names
+    /// that begin with a dot, `lost+found`, and files without the extension `.data`. It lists
+    /// [truncated files](crate#durability), although `has` and `get` treat them as absent.
     ///
     /// # Errors
     /// An item is an error if a shard directory or a block's file can't be read, or if a `.data` file isn't named after a
@@ -145,12 +145,22 @@ impl Flatfs {
             }
             durability = Durability::BeforeRename;
         }
-        directory.write(place, bytes, durability).map_err(|error| match error.kind() {
-            ErrorKind::QuotaExceeded => io::Error::new(ErrorKind::StorageFull, error),
-            _ => error,
-        })?;
+        match directory.write(place, bytes, durability).map_err(quota_as_full) {
+            // A member must be able to replay its log on a full volume.
+            Err(error) if error.kind() == ErrorKind::StorageFull && durability == Durability::BeforeRename => {
+                directory.rewrite_in_place(place, bytes).map_err(quota_as_full)?;
+            }
+            written => written?,
+        }
         self.shared.flusher.note(place);
         Ok(())
+    }
+}
+
+fn quota_as_full(error: io::Error) -> io::Error {
+    match error.kind() {
+        ErrorKind::QuotaExceeded => io::Error::new(ErrorKind::StorageFull, error),
+        _ => error,
     }
 }
 

@@ -136,7 +136,7 @@ fn the_reserve_adapts_to_the_volume_and_covers_inodes() {
 }
 
 #[test]
-fn a_truncated_file_is_absent_but_an_empty_block_is_present() {
+fn a_truncated_file_is_listed_but_absent_and_an_empty_block_is_present() {
     let (directory, store) = new_store();
     let with_hash = |code, digest: &[u8]| Cid::new_v1(RAW, Multihash::wrap(code, digest).unwrap());
     for (cid, content, is_present) in [
@@ -152,6 +152,6 @@ fn a_truncated_file_is_absent_but_an_empty_block_is_present() {
         write(&directory, &place(&cid).file, content);
         assert_eq!(block_on(store.has(&cid)).unwrap(), is_present, "{cid}");
         assert_eq!(block_on(store.get(&cid)).unwrap().is_some(), is_present, "{cid}");
-        assert_eq!(store.cids().any(|listed| listed.unwrap() == cid), is_present, "{cid}");
+        assert!(store.cids().any(|listed| listed.unwrap() == cid), "{cid}");
     }
 }

@@ -33,6 +33,17 @@ fn the_directory_of_a_running_kubo_is_refused() {
 }
 
 #[test]
+fn a_lock_file_that_is_a_dangling_link_creates_no_file_elsewhere() {
+    let repository = new_repository();
+    let target = repository.path().join("target");
+    let lock = repository.path().join("repo.lock");
+    let _absent_or_removed = fs::remove_file(&lock);
+    symlink(&target, lock).unwrap();
+    Flatfs::open(repository.path().join("blocks")).unwrap();
+    assert!(!target.exists());
+}
+
+#[test]
 fn kubo_is_kept_out_until_the_last_store_in_its_repository_is_closed() {
     let repository = new_repository();
     let blocks = repository.path().join("blocks");
