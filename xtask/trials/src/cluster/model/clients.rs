@@ -64,10 +64,11 @@ impl Clients {
         }
     }
 
-    /// The features without an effect under load.
+    /// The features without an effect under load. A run of `--files` must also complete both kinds of race.
     fn idle(&self) -> Vec<&'static str> {
         let names = self.world.features.iter().map(|feature| feature.name);
-        names.filter(|name| is_idle(&self.world, name)).collect()
+        let races = ["pin races", "reference races"].into_iter().filter(|_| self.world.has_only(&files::FEATURES));
+        names.chain(races).filter(|name| is_idle(&self.world, name)).collect()
     }
 }
 

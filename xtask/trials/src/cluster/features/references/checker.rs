@@ -31,13 +31,24 @@ pub(crate) fn check(history: &[Access]) -> Result<()> {
         operations.push(match kind {
             Kind::Read => Operation { invoked, returned, written: None, found: Some(target) },
             Kind::UpdatedTo(new) => Operation { invoked, returned, written: Some(new), found: Some(target) },
-            Kind::MaybeUpdatedTo(new) => Operation { invoked, returned: u64::MAX, written: Some(new), found: None },
+            Kind::MaybeUpdatedTo(new) if history.iter().any(|other| other.target == new) => {
+                Operation { invoked, returned: u64::MAX, written: Some(new), found: Some(target) }
+            }
+            // Nobody has seen its target, so the history is valid without it.
+            Kind::MaybeUpdatedTo(_) => continue,
             Kind::Refused => {
                 let is_rival = |other: &Access| {
                     let is_update = matches!(other.kind, Kind::UpdatedTo(_) | Kind::MaybeUpdatedTo(_));
                     is_update && other.target == target && other.invoked < returned
                 };
                 ensure!(history.iter().any(is_rival), "no other update explains {access:?}");
+                let finds_it_later = |other: &&Access| {
+                    matches!(other.kind, Kind::Read | Kind::UpdatedTo(_))
+                        && other.target == target
+                        && returned < other.invoked
+                };
+                let later = history.iter().find(finds_it_later);
+                ensure!(later.is_none(), "{later:?} found the target that {access:?} didn't");
                 continue;
             }
         });

@@ -34,3 +34,15 @@ fn an_unknown_update_may_take_effect_late_and_a_refused_one_never() {
     assert!(!passes(&[(1, MaybeUpdatedTo(2)), (2, Read), (1, Read)]));
     assert!(!passes(&[(1, UpdatedTo(2)), (1, Refused), (3, Read)]));
 }
+
+#[test]
+fn an_unknown_update_takes_effect_only_if_it_finds_its_target() {
+    assert!(passes(&[(1, UpdatedTo(2)), (1, MaybeUpdatedTo(3)), (2, Read)]));
+    assert!(!passes(&[(1, UpdatedTo(2)), (1, MaybeUpdatedTo(3)), (3, Read)]));
+}
+
+#[test]
+fn a_target_that_a_refusal_found_replaced_never_returns() {
+    assert!(passes(&[(1, MaybeUpdatedTo(2)), (1, Refused), (2, Read)]));
+    assert!(!passes(&[(1, MaybeUpdatedTo(2)), (1, Refused), (1, Read)]));
+}
