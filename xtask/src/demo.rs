@@ -43,11 +43,11 @@ pub(crate) struct Demo {
     #[arg(long, value_name = "DIR")]
     tree: Option<PathBuf>,
 
-    /// How much of the files to store, in MiB [default: 128, or 32 with --library]
+    /// How much of the files to store, in MiB; with --library, the members need about eight times as much space [default: 128, or 32 with --library]
     #[arg(long)]
     mib: Option<u64>,
 
-    /// Create the cluster's directory here instead of in the system's temporary directory
+    /// Create the cluster's directory in this existing one, instead of in the system's temporary directory
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 

@@ -53,7 +53,7 @@ impl LibraryDemo {
             println!("\nThe members' stores and logs are kept in {}", data.display());
         }
         if !status.success() {
-            bail!("the demo failed ({status})");
+            bail!("the demo failed ({status}){}", if keeps_data { SPACE_HINT } else { "" });
         }
         println!("\nNext: docs/rust/block-store.md builds such a group around your own store.");
         Ok(())
@@ -66,7 +66,9 @@ impl LibraryDemo {
             .read_dir()
             .with_context(|| format!("--tree needs a directory: can't list {}", self.tree.display()))?;
         let parent = self.parent.clone().unwrap_or_else(std::env::temp_dir);
-        let parent = parent.canonicalize().with_context(|| format!("can't find {}", parent.display()))?;
+        let parent = parent
+            .canonicalize()
+            .with_context(|| format!("--dir needs an existing directory: can't find {}", parent.display()))?;
         ensure!(
             !parent.starts_with(&self.tree),
             "the members would write to {}, which is part of the files to store: choose another place with --dir",
@@ -98,5 +100,8 @@ impl Log {
         Ok(programs::target(workspace)?.join("debug"))
     }
 }
+
+const SPACE_HINT: &str =
+    "\nIf a store was full: the members need about eight times the size of the files. Use --dir, or a smaller --mib.";
 
 const BUILD_TIME_MAX: Duration = Duration::from_secs(90 * 60);

@@ -15,26 +15,38 @@ pub(crate) fn verify(
     is_damaged_in_source: impl Fn(Cid) -> bool,
 ) -> Result<()> {
     let stores = directories.iter().map(Flatfs::open_read_only).collect::<io::Result<Vec<_>>>()?;
-    let mut blocks = 0_u64;
-    let mut bytes = 0;
+    let mut totals = vec![Verified::default(); stores.len()];
     let mut failures = Vec::new();
     for cid in cids {
-        let cid = cid?;
-        match stores.iter().try_fold(0, |_, store| intact_length(store, cid)) {
-            Some(length) => {
-                blocks += 1;
-                bytes += length;
+        let Ok(cid) = cid.inspect_err(|error| failures.push(error.to_string())) else { continue };
+        let mut bad_copies = Vec::new();
+        for ((store, directory), total) in stores.iter().zip(directories).zip(&mut totals) {
+            match intact_length(store, cid) {
+                Some(length) => {
+                    total.blocks += 1;
+                    total.bytes += length;
+                }
+                None => bad_copies.push(format!("{cid} is missing or damaged in a copy: {}", directory.display())),
             }
-            None if is_damaged_in_source(cid) => failures.push(format!("{cid} is damaged in the source")),
-            None => failures.push(format!("{cid} is missing or damaged in a copy")),
+        }
+        if !bad_copies.is_empty() && is_damaged_in_source(cid) {
+            failures.push(format!("{cid} is damaged in the source"));
+        } else {
+            failures.extend(bad_copies);
         }
     }
-    for directory in directories {
-        println!("verified {blocks} blocks ({} MiB) in {}", bytes >> 20, directory.display());
+    for (directory, Verified { blocks, bytes }) in directories.iter().zip(totals) {
+        println!("verified {blocks} blocks ({} MiB) in {}", bytes.div_ceil(1 << 20), directory.display());
     }
     ensure!(failures.is_empty(), "not all blocks were replicated:\n{}", failures.join("\n"));
     println!("no block was lost");
     Ok(())
+}
+
+#[derive(Clone, Default)]
+struct Verified {
+    blocks: u64,
+    bytes: usize,
 }
 
 /// The length of a block, if the store has bytes that match its CID.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
+use blockraft_flatfs::Flatfs;
 use blockraft_raft_blocks::{Cid, cid_of};
 use cid::multibase::Base;
 
@@ -35,10 +36,12 @@ pub(crate) fn run(source: &Path, bytes_max: u64, out: &Path) -> Result<BTreeSet<
     let Client { mut group, acknowledged, .. } = client;
 
     screen::title("The killed member comes back");
+    let lacking = count_lacking(&group.store(killed), &acknowledged)?;
+    screen::event("behind", &format!("its store lacks {}, or has them damaged", screen::count(lacking, "block")));
     let start = Instant::now();
     group.start(&group.settings(killed, &IDS))?;
     catch_up(&mut group, killed, &acknowledged)?;
-    screen::event("caught up", &format!("member {killed} has all blocks after {} ms", start.elapsed().as_millis()));
+    screen::event("caught up", &format!("member {killed} has restored them after {} ms", start.elapsed().as_millis()));
 
     screen::title("A member's disk loses a block");
     delete_and_repair(&mut group, killed, &acknowledged)?;
@@ -56,10 +59,16 @@ pub(crate) fn verify(acknowledged: &BTreeSet<Cid>, stores: &[PathBuf]) -> Result
 }
 
 fn describe(files: &Files) {
-    let rest = if files.is_cut_off { "; the rest is over the size limit" } else { "" };
-    screen::event("selected", &format!("{} files with {}{rest}", files.count, screen::size(files.bytes)));
+    let rest = if files.is_cut_off { ", the size limit; --mib raises it" } else { "" };
+    screen::event(
+        "selected",
+        &format!("{} with {}{rest}", screen::count(files.count, "file"), screen::size(files.bytes)),
+    );
     if files.skipped > 0 {
-        screen::event("skipped", &format!("{} symbolic links, special files or unreadable entries", files.skipped));
+        screen::event(
+            "skipped",
+            &format!("{} (symbolic links, special files or unreadable ones)", screen::count(files.skipped, "path")),
+        );
     }
 }
 
@@ -89,11 +98,8 @@ impl Client {
         self.send_put(killed, interrupted)?;
         self.group.kill(killed);
         let kill_time = Instant::now();
-        let before = self.acknowledged.len();
-        screen::event(
-            "killed",
-            &format!("member {killed}, the leader, during a write, with {before} blocks acknowledged"),
-        );
+        let before = screen::count(self.acknowledged.len(), "block");
+        screen::event("killed", &format!("member {killed}, the leader, during a write, with {before} acknowledged"));
 
         // The outcome of the interrupted request is unknown, and a put can safely be repeated.
         self.leader = find_leader(&mut self.group, if killed == 1 { 2 } else { 1 })?;
@@ -103,7 +109,7 @@ impl Client {
             &format!("member {} leads; writes paused for {} ms", self.leader, kill_time.elapsed().as_millis()),
         );
         batches.try_for_each(|batch| self.put(batch))?;
-        screen::event("stored", &format!("{} different blocks are acknowledged", self.acknowledged.len()));
+        screen::event("stored", &format!("{} acknowledged", screen::count(self.acknowledged.len(), "distinct block")));
         Ok(killed)
     }
 
@@ -130,6 +136,12 @@ fn length(batch: &[Piece]) -> u64 {
 
 fn find_leader(group: &mut Group, asked: u64) -> Result<u64> {
     Ok(group.ask(asked, "leader")?.parse()?)
+}
+
+/// The acknowledged blocks of which a stopped member's store has no intact copy.
+fn count_lacking(store: &Path, acknowledged: &BTreeSet<Cid>) -> Result<usize> {
+    let store = Flatfs::open_read_only(store)?;
+    Ok(acknowledged.iter().filter(|cid| copies::intact_length(&store, **cid).is_none()).count())
 }
 
 fn catch_up(group: &mut Group, id: u64, acknowledged: &BTreeSet<Cid>) -> Result<()> {

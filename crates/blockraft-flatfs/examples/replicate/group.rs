@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::{env, fs};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Error, Result, anyhow, ensure};
 use blockraft_raft::NodeId;
 
 use crate::program::member::{Access, Settings};
@@ -110,14 +110,22 @@ impl Group {
             writeln!(socket, "{request}")?;
             body.iter().try_for_each(|part| socket.write_all(part))
         };
-        write().with_context(|| format!("member {id} has exited"))
+        write().map_err(|_closed| self.exit_error(id))
     }
 
     pub(crate) fn receive(&mut self, id: u64) -> Result<String> {
         let mut response = String::new();
         match self.process(id)?.socket.read_line(&mut response) {
             Ok(1..) => Ok(response.trim_end().to_owned()),
-            Ok(0) | Err(_) => bail!("member {id} has exited during a request"),
+            Ok(0) | Err(_) => Err(self.exit_error(id)),
+        }
+    }
+
+    /// The error for a member that has closed its socket.
+    fn exit_error(&mut self, id: u64) -> Error {
+        match self.process(id).and_then(|process| Ok(process.child.wait()?)) {
+            Ok(status) => anyhow!("member {id} has exited ({status})"),
+            Err(error) => error,
         }
     }
 

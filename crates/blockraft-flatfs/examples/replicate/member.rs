@@ -64,10 +64,12 @@ async fn respond(node: &Node, store: &Flatfs, request: &str, body: &mut impl Rea
         ["get", cid] => node.get(&cid.parse()?).await?.context("the block isn't replicated")?.len().to_string(),
         ["leader"] => timeout(TIMEOUT, find_leader(node)).await.context("no leader was elected")??.0.to_string(),
         ["catch-up"] => with_progress(node, catch_up(node)).await?.to_string(),
-        ["adopt"] => {
-            let adopted = with_progress(node, node.adopt(store.cids())).await?;
-            format!("adopted {} blocks in place, {} of them damaged", adopted.added, adopted.lost)
-        }
+        ["adopt"] => match with_progress(node, node.adopt(store.cids())).await {
+            Ok(adopted) => format!("adopted {} blocks in place, {} of them damaged", adopted.added, adopted.lost),
+            // The final check fails for each skipped block.
+            Err(error) if error.partial_adoption().is_some() => error.to_string().replace('\n', " "),
+            Err(error) => return Err(error.into()),
+        },
         ["add", id, address] => {
             with_progress(node, node.add_member(NodeId(id.parse()?), address)).await?;
             format!("added member {id}, which has fetched the blocks")

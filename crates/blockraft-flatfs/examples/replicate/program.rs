@@ -36,7 +36,10 @@ pub(crate) fn run<L: LogStore>(
             adoption::create_sample(&source)?;
             adoption::run(&source, &directory.path().join("out"))
         }
-        _ => bail!("expected BLOCKS_DIR OUT_DIR, or --files DIR MIB OUT_DIR, or no arguments"),
+        _ => bail!(
+            "expected BLOCKS_DIR OUT_DIR to adopt a flatfs directory, --files DIR MIB OUT_DIR to store up to MIB MiB of \
+             ordinary files, or no arguments"
+        ),
     }
 }
 

@@ -29,13 +29,17 @@ impl ProgressBar {
         let bar: String = (0..CELLS).map(|cell| if cell < filled { '━' } else { '─' }).collect();
         let line = format!("  {:<10} {bar} {} of {}", "storing", size(self.done), size(self.total));
         if io::stdout().is_terminal() {
-            print!("{CLEAR_LINE}{line}");
+            print!("{CLEAR_LINE}{WRAPPING_OFF}{line}{WRAPPING_ON}");
             // The next line replaces this one anyway.
             let _ = io::stdout().flush();
         } else if quarters_before < self.done * 4 / self.total {
             println!("{line}");
         }
     }
+}
+
+pub(crate) fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 pub(crate) fn size(bytes: u64) -> String {
@@ -47,4 +51,6 @@ pub(crate) fn size(bytes: u64) -> String {
 }
 
 const CLEAR_LINE: &str = "\r\x1b[K";
+const WRAPPING_OFF: &str = "\x1b[?7l";
+const WRAPPING_ON: &str = "\x1b[?7h";
 const CELLS: u64 = 30;

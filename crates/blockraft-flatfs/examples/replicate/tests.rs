@@ -41,7 +41,10 @@ fn the_survivors_have_every_block_and_the_source_is_unchanged() {
     block_on(copy.delete_many(&[cid])).unwrap();
     drop(copy);
     let error = adoption::verify(&source, &copies).unwrap_err().to_string();
-    assert_eq!(error, format!("not all blocks were replicated:\n{cid} is missing or damaged in a copy"));
+    assert_eq!(
+        error,
+        format!("not all blocks were replicated:\n{cid} is missing or damaged in a copy: {}", copies[1].display())
+    );
 }
 
 #[test]
@@ -55,6 +58,17 @@ fn a_damaged_file_is_reported_by_its_cid_and_left_alone() {
     let error = adoption::run(&source, &directory.path().join("out")).unwrap_err().to_string();
     assert_eq!(error, format!("not all blocks were replicated:\n{damaged} is damaged in the source"));
     assert_eq!(entries(&source), before);
+}
+
+#[test]
+fn a_truncated_file_is_reported_by_its_cid() {
+    let directory = tempfile::tempdir().unwrap();
+    let source = directory.path().join("blocks");
+    let [intact, truncated] = [b"one", b"two"].map(|bytes| cid_of(RAW, bytes));
+    let blocks = [(intact, Bytes::from_static(b"one")), (truncated, Bytes::new())];
+    block_on(Flatfs::open(&source).unwrap().put_many(&blocks)).unwrap();
+    let error = adoption::run(&source, &directory.path().join("out")).unwrap_err().to_string();
+    assert_eq!(error, format!("not all blocks were replicated:\n{truncated} is damaged in the source"));
 }
 
 #[test]
@@ -91,8 +105,9 @@ fn files_survive_the_death_of_the_leader_and_the_check_finds_a_deleted_or_damage
     let stores = [1, 2, 3].map(|id| out.join(format!("{id}/blocks")));
     let cid = expected.last().unwrap();
     let check = || failover::verify(&expected, &stores).map_err(|error| error.to_string());
-    let failure = Err(format!("not all blocks were replicated:\n{cid} is missing or damaged in a copy"));
     for store in &stores {
+        let failure =
+            Err(format!("not all blocks were replicated:\n{cid} is missing or damaged in a copy: {}", store.display()));
         let file = failover::block_file(store, cid).unwrap();
         let bytes = fs::read(&file).unwrap();
         fs::remove_file(&file).unwrap();
