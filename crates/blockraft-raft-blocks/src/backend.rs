@@ -2,6 +2,7 @@
 
 use core::error::Error;
 use core::fmt::Display;
+use std::collections::BTreeMap;
 use std::io;
 
 use blockraft_blocks::store::WriteError;
@@ -18,6 +19,10 @@ pub(crate) enum Effect<Block> {
     /// Lists a block that members find in their stores, or fetch.
     Adopt,
 }
+
+/// The blocks of a put that the store had already, and then failed to read, by their place in the batch. Their copies may be
+/// intact or not, so they are neither deleted nor counted.
+pub(crate) type Unreadable = BTreeMap<usize, io::Error>;
 
 /// A user's store, with the types and formats of its API.
 pub(crate) trait Backend: Send + Sync + 'static {
@@ -48,7 +53,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn get(&self, id: Self::Id) -> impl Future<Output = io::Result<Option<Self::Block>>> + Send;
     fn has_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<Vec<bool>>>;
     /// Stores verified blocks, and replaces damaged copies.
-    fn put_many(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<()>>;
+    fn put_many(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<Unreadable>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;
 }

@@ -4,7 +4,7 @@ use core::fmt;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::store::{LIST_LIMIT_MAX, PutOutcome};
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, Page};
 use blockraft_raft::{
     App, BlockAddition, BlockSnapshot, Database, EncodedCommand, LogIndex, OriginalCommand, Repairer, Snapshot,
@@ -13,7 +13,7 @@ use blockraft_raft::{
 use blockraft_table::Table;
 use bytes::Bytes;
 
-use crate::backend::{Backend, Effect, store_failed};
+use crate::backend::{Backend, Effect, Unreadable, store_failed};
 use crate::command::{Command, parse_put};
 use crate::flush::Handle;
 use crate::key::Key;
@@ -260,8 +260,27 @@ impl Backend for Arc<dyn BlockStore> {
         (**self).has_many(multihashes).await.map_err(|error| store_failed(&error))
     }
 
-    async fn put_many(&self, blocks: &[Block]) -> io::Result<()> {
-        (**self).put_many(blocks).await.map(drop).map_err(|error| store_failed(&error))
+    /// Deletes nothing: a [`BlockStore`] rewrites a copy once a read has found it damaged.
+    async fn put_many(&self, blocks: &[Block]) -> io::Result<Unreadable> {
+        let outcomes = (**self).put_many(blocks).await.map_err(|error| store_failed(&error))?;
+        let mut damaged = Vec::new();
+        let mut unreadable = Unreadable::new();
+        for (place, (block, outcome)) in blocks.iter().zip(outcomes).enumerate() {
+            if outcome == PutOutcome::Created {
+                continue;
+            }
+            match Backend::get(self, *block.multihash()).await {
+                Ok(Some(_)) => {}
+                Ok(None) => damaged.push(block.clone()),
+                Err(error) => {
+                    unreadable.insert(place, error);
+                }
+            }
+        }
+        if !damaged.is_empty() {
+            (**self).put_many(&damaged).await.map_err(|error| store_failed(&error))?;
+        }
+        Ok(unreadable)
     }
 
     async fn delete_many(&self, multihashes: &[Multihash]) -> io::Result<()> {

@@ -5,9 +5,11 @@ use std::io;
 use blockraft_raft::{COMMAND_BYTES_MAX, Error, ErrorKind, RaftNode};
 use bytes::Bytes;
 use cid::Cid;
+use futures::TryFutureExt;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use tokio::time::{Duration, Instant, sleep};
 
+use crate::adoption::{Adopted, PartialAdoption, Skipped, check_durable, completion, read_error, select};
 use crate::cid_blocks::CidBlocks;
 use crate::cid_command::{CidCommand, InvalidBlock, cid_of};
 use crate::cid_store::CidStore;
@@ -22,20 +24,21 @@ pub enum BlockError {
     /// A block can't be verified against its CID.
     #[error("block {0}: {1}")]
     Invalid(Box<Cid>, InvalidBlock),
-    /// No intact copy of a block could be read, or the listing of a store failed.
+    /// No intact copy of a block could be read, the store or its listing failed, or an adoption
+    /// [skipped some blocks](Self::partial_adoption).
     #[error(transparent)]
     Store(#[from] io::Error),
 }
 
-/// The result of [`BlockNode::adopt`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Adopted {
-    /// The blocks that weren't replicated before.
-    pub added: usize,
-    /// The replicated blocks of which no member has an intact copy, such as damaged files.
-    /// [`CidBlocks::list_missing`] names them.
-    pub lost: usize,
+impl BlockError {
+    /// The details, if [`BlockNode::adopt`] has finished for all blocks but some that it can't adopt.
+    #[must_use]
+    pub fn partial_adoption(&self) -> Option<&PartialAdoption> {
+        match self {
+            Self::Store(error) => error.get_ref()?.downcast_ref(),
+            Self::Raft(_) | Self::Invalid(..) => None,
+        }
+    }
 }
 
 /// Puts, reads and deletes blocks at any member of a group. All reads are linearizable.
@@ -70,6 +73,11 @@ pub trait BlockNode: sealed::Sealed {
     /// Only the CIDs pass through the log. Every member verifies the copies that its own store has, and fetches the rest. The call
     /// returns once a majority of the voters has them all; until then, this member may have the only copy. If it is
     /// interrupted, repeat it. All members must be up, with blockraft 0.6 or later.
+    ///
+    /// # Errors
+    /// The call skips an error in `cids`, and a block that the store lacks or can't read, that has an unknown hash function, or
+    /// that is larger than 64 MiB less 6 bytes. It adopts all other blocks, and then fails with an error that has a
+    /// [`partial_adoption`](BlockError::partial_adoption). After any other error, the adoption may be unfinished.
     fn adopt(
         &self,
         cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
@@ -96,7 +104,7 @@ impl<S: CidStore> BlockNode for RaftNode<CidBlocks<S>> {
     ) -> Result<usize, BlockError> {
         let put =
             |(cid, bytes): (Cid, B)| CidCommand::put(cid, bytes).map_err(|why| BlockError::Invalid(cid.into(), why));
-        append_all(self, blocks.into_iter().map(put), |_| async { Ok(()) }).await
+        append_all(self, blocks.into_iter().map(put), |entry| async { Ok(entry) }).await
     }
 
     async fn get(&self, cid: &Cid) -> Result<Option<Bytes>, BlockError> {
@@ -116,40 +124,44 @@ impl<S: CidStore> BlockNode for RaftNode<CidBlocks<S>> {
         &self,
         cids: impl IntoIterator<Item = Cid, IntoIter: Send> + Send,
     ) -> Result<usize, BlockError> {
-        append_all(self, cids.into_iter().map(CidCommand::delete).map(Ok), |_| async { Ok(()) }).await
+        append_all(self, cids.into_iter().map(CidCommand::delete).map(Ok), |entry| async { Ok(entry) }).await
     }
 
     async fn adopt(
         &self,
         cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
     ) -> Result<Adopted, BlockError> {
+        self.read(check_durable).await??;
         // Otherwise a restart could replay an earlier delete of a block that has no copy in the log.
-        self.read(|_| ()).await?;
         self.snapshot().await?;
-        let commands = cids.into_iter().map(|cid| Ok(CidCommand::adopt(cid?)));
-        let check =
-            |cids: Vec<Cid>| async { Ok(self.read_blocking(move |blocks| blocks.check_adoptable(&cids)).await??) };
-        let added = append_all(self, commands, check).await?;
-        self.until_blocks_are_replicated().await?;
-        Ok(Adopted { added, lost: self.wait_for(CidBlocks::lost_blocks).await? })
+        let skipped = Skipped::default();
+        let commands = skipped.without_errors(cids.into_iter()).map(CidCommand::adopt).map(Ok);
+        let added = append_all(self, commands, |entry| select(self, entry, &skipped).err_into()).await?;
+        if let Err(error) = self.until_blocks_are_replicated().await {
+            let cause = self.read_stale(read_error).await.ok().flatten();
+            return Err(cause.map_or(BlockError::Raft(error), BlockError::Store));
+        }
+        let lost = self.wait_for(completion).await??;
+        Ok(skipped.into_result(Adopted { added, lost })?)
     }
 }
 
-/// Appends the commands in entries of a moderate size, each after `check`. Returns how many changed the list.
-async fn append_all<S: CidStore, F: Future<Output = Result<(), BlockError>> + Send>(
+/// Appends the commands in entries of a moderate size, of which `select` may drop some. Returns how many changed the list.
+async fn append_all<S: CidStore, F: Future<Output = Result<Vec<CidCommand<S>>, BlockError>> + Send>(
     node: &RaftNode<CidBlocks<S>>,
     commands: impl Iterator<Item = Result<CidCommand<S>, BlockError>> + Send,
-    check: impl Fn(Vec<Cid>) -> F + Sync,
+    select: impl Fn(Vec<CidCommand<S>>) -> F + Sync,
 ) -> Result<usize, BlockError> {
-    let (mut commands, check) = (commands.fuse().peekable(), &check);
+    let mut commands = commands.fuse().peekable();
+    let select = &select;
     let mut under_way = stream::FuturesUnordered::new();
     let mut changed = 0;
     loop {
         while under_way.len() < ENTRIES_MAX && commands.peek().is_some() {
             let entry = next_entry(&mut commands)?;
             under_way.push(async move {
-                check(entry.iter().map(|command| command.cid).collect()).await?;
-                append(node, entry).await
+                let entry = select(entry).await?;
+                if entry.is_empty() { Ok(0) } else { append(node, entry).await }
             });
         }
         let Some(count) = under_way.next().await else { return Ok(changed) };

@@ -1,21 +1,20 @@
 //! The state machine for a [`CidStore`].
 
 use core::fmt;
-use core::future::ready;
 use std::io;
 use std::sync::Arc;
 
 use blockraft_raft::{
-    App, BlockAddition, BlockHealth, BlockSnapshot, Database, EncodedCommand, LogIndex, OriginalCommand, Repairer,
-    Snapshot, SnapshotReader,
+    App, BlockAddition, BlockSnapshot, Database, EncodedCommand, LogIndex, OriginalCommand, Repairer, Snapshot,
+    SnapshotReader,
 };
 use blockraft_table::Table;
 use bytes::Bytes;
 use cid::Cid;
-use futures::stream::{self, StreamExt, TryStreamExt};
+use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 
-use crate::backend::{Backend, Effect, store_failed};
-use crate::cid_command::{CidCommand, check_hash_function, parse_cid, parse_put, verify, verify_all, verify_each};
+use crate::backend::{Backend, Effect, Unreadable, store_failed};
+use crate::cid_command::{CidCommand, parse_cid, parse_put, verify, verify_all, verify_each};
 use crate::cid_store::CidStore;
 use crate::flush::Handle;
 use crate::key::Key;
@@ -111,28 +110,6 @@ impl<S: CidStore> CidBlocks<S> {
         self.0.list(Set::Missing, after.as_ref().map(key))
     }
 
-    /// The number of blocks that no member has, once this member has all others.
-    pub(crate) fn lost_blocks(&self) -> Option<usize> {
-        Some(self.0.index.read().report().health).filter(BlockHealth::is_complete).map(|health| health.lost as usize)
-    }
-
-    /// Fails unless the store has each of the blocks that isn't replicated, and they can be verified.
-    pub(crate) fn check_adoptable(&self, cids: &[Cid]) -> io::Result<()> {
-        let invalid = |text| io::Error::new(io::ErrorKind::InvalidInput, text);
-        if !self.0.is_durable {
-            return Err(invalid("only a durable store can be adopted: use `put_many`".to_owned()));
-        }
-        for (cid, is_stored) in cids.iter().zip(self.0.wait(self.0.store.has_many(cids))?) {
-            check_hash_function::<S>(cid).map_err(|error| invalid(format!("block {cid}: {error}")))?;
-            if !is_stored && !self.has(cid) {
-                return Err(invalid(format!(
-                    "this member's store lacks block {cid}: adopt it at the member that has it"
-                )));
-            }
-        }
-        Ok(())
-    }
-
     /// Deletes blocks from this member's store, and skips those that are replicated. Call it in
     /// `RaftNode::read_blocking` with the store's own listing, to reclaim the space of deletes that the store missed.
     ///
@@ -220,11 +197,28 @@ impl<S: CidStore> fmt::Debug for CidBlocks<S> {
     }
 }
 
-fn key(cid: &Cid) -> Key {
+pub(crate) fn key(cid: &Cid) -> Key {
     Key::new(&cid.to_bytes())
 }
 
 pub(crate) struct CidBackend<S>(S);
+
+impl<S: CidStore> CidBackend<S> {
+    /// Reads a block without verifying it.
+    pub(crate) async fn read(&self, cid: &Cid) -> io::Result<Option<Bytes>> {
+        self.0.get(cid).await.map_err(|error| store_failed(&*error))
+    }
+
+    /// Whether the store has each block, in order.
+    pub(crate) fn has_each(&self, cids: impl Iterator<Item = Cid>) -> impl Stream<Item = io::Result<bool>> {
+        let has = move |cid: Cid| async move { self.0.has(&cid).await.map_err(|error| store_failed(&*error)) };
+        stream::iter(cids).map(has).buffered(CALLS_MAX)
+    }
+
+    async fn write(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+        self.0.put_many(blocks).await.map_err(|error| store_failed(&*error))
+    }
+}
 
 impl<S: CidStore> Backend for CidBackend<S> {
     type Id = Cid;
@@ -276,25 +270,45 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 
     async fn get(&self, cid: Cid) -> io::Result<Option<(Cid, Bytes)>> {
-        let bytes = self.0.get(&cid).await.map_err(|error| store_failed(&*error))?;
+        let bytes = self.read(&cid).await?;
         Ok(bytes.and_then(|bytes| Self::verify(cid, bytes)))
     }
 
     async fn has_many(&self, cids: &[Cid]) -> io::Result<Vec<bool>> {
-        let calls = stream::iter(cids).map(|cid| self.0.has(cid)).buffered(CALLS_MAX);
-        calls.try_collect().await.map_err(|error| store_failed(&*error))
+        self.has_each(cids.iter().copied()).try_collect().await
     }
 
-    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
-        // Many stores skip the put of a key that they have, even if a power cut has torn its bytes.
-        let is_damaged =
-            async |cid: Cid| self.0.has(&cid).await.unwrap_or(true) && !matches!(self.get(cid).await, Ok(Some(_)));
-        let checks = stream::iter(blocks).map(async |(cid, _)| is_damaged(*cid).await.then_some(*cid));
-        let damaged: Vec<Cid> = checks.buffered(CALLS_MAX).filter_map(ready).collect().await;
-        if !damaged.is_empty() {
-            self.delete_many(&damaged).await?;
+    /// Many stores skip the put of a key that they have, even if a power cut has torn its bytes. So such a key is read after the
+    /// put, and deleted only if that read succeeds without the right bytes.
+    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> io::Result<Unreadable> {
+        let cids = || blocks.iter().map(|(cid, _)| *cid);
+        let were_present: Vec<bool> = self.has_each(cids()).map(|found| found.unwrap_or(true)).collect().await;
+        let mut written = self.write(blocks).await;
+        // A full store may have space once the wrong bytes are deleted.
+        if written.as_ref().is_err_and(|error| error.kind() != io::ErrorKind::StorageFull) {
+            return written.map(|()| Unreadable::new());
         }
-        self.0.put_many(blocks).await.map_err(|error| store_failed(&*error))
+
+        let present = blocks.iter().enumerate().zip(were_present).filter(|(_, was_present)| *was_present);
+        let reads = present.map(|((place, block), _)| async move { (place, block, self.get(block.0).await) });
+        let mut reads = stream::iter(reads).buffered(CALLS_MAX);
+        let mut damaged = Vec::new();
+        let mut unreadable = Unreadable::new();
+        while let Some((place, block, found)) = reads.next().await {
+            match found {
+                Ok(Some(_)) => {}
+                Ok(None) => damaged.push(block.clone()),
+                Err(error) => {
+                    unreadable.insert(place, error);
+                }
+            }
+        }
+
+        if !damaged.is_empty() {
+            self.delete_many(&Vec::from_iter(damaged.iter().map(|(cid, _)| *cid))).await?;
+            written = self.write(if written.is_ok() { &damaged } else { blocks }).await;
+        }
+        written.map(|()| unreadable)
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> io::Result<()> {
@@ -306,5 +320,5 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 }
 
-/// Concurrent calls of `has`, for a store that is remote.
+/// Concurrent calls of `has` or `get`, for a store that is remote.
 const CALLS_MAX: usize = 16;

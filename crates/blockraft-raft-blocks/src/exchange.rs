@@ -1,7 +1,8 @@
 //! The requests with which members fetch blocks from each other.
 //!
 //! A request is a list of keys. Its response has an optional block for each of the first keys. If the responder *denies* some of
-//! them, their places follow: it lists these blocks, and has no copy. A read error is no denial. All parts use postcard.
+//! them, their places follow: it lists these blocks, and has no copy. A read error is no denial, and neither is a block that is
+//! too large for a response. All parts use postcard.
 
 use core::time::Duration;
 use std::io;
@@ -22,6 +23,8 @@ pub(crate) struct Outcome {
     pub(crate) covered: usize,
     pub(crate) stored: usize,
     pub(crate) denied: Vec<Key>,
+    /// Blocks that arrived intact, but that the store can't read back. Another peer's copy wouldn't help.
+    pub(crate) unreadable: Vec<Key>,
     pub(crate) is_store_full: bool,
 }
 
@@ -29,7 +32,14 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn respond(&self, request: &[u8]) -> Bytes {
         let (mut blocks, mut denied, mut bytes, start) = (Vec::new(), Vec::new(), 0, Instant::now());
         for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
-            let (block, is_absent) = self.find(key);
+            let (mut block, is_absent) = self.find(key);
+            let length = block.as_ref().map_or(0, |block| B::bytes(block).len());
+            if BLOCK_BYTES_MAX < length {
+                warn!(block = B::parse(key).ok().map(display), bytes = length, "block_too_large");
+                block = None;
+            } else if SHARED_BLOCK_BYTES_MAX < length && !blocks.is_empty() {
+                break;
+            }
             denied.extend(is_absent.then_some(blocks.len()));
             bytes += block.as_ref().map_or(0, |block| B::bytes(block).len());
             blocks.push(block);
@@ -72,25 +82,40 @@ impl<B: Backend> Replica<B> {
         // A put would bring back a block that was deleted in the meantime.
         blocks.retain(|(key, _)| self.index.read().is_missing(key).unwrap_or(false));
         let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
-        let (stored, mut index) = (self.put(&writing, &blocks)?, self.index.write());
+        let stored = self.put(&writing, &blocks)?;
+        let mut index = self.index.write();
+        for (place, (key, block)) in keys.into_iter().zip(blocks).enumerate() {
+            let error = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&place));
+            let Some(error) = error else {
+                index.set_repaired(&key)?;
+                index.is_full = false;
+                outcome.stored += 1;
+                continue;
+            };
+            // The block stays missing, but it isn't lost, and the reads that wait for it succeed.
+            let lost = index.lost();
+            index.rows.set(lost, &key, false)?;
+            index.record_error(&key, error);
+            index.queue.take_waiters(&key).into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
+            if stored.is_ok() {
+                outcome.unreadable.push(key);
+            }
+        }
         if let Err(error) = stored {
             if !core::mem::replace(&mut index.is_full, true) {
                 warn!(%error, "block_store_full");
             }
             index.queue.pause();
-            let lost = index.lost();
-            for (key, block) in keys.iter().zip(blocks) {
-                index.rows.set(lost, key, false)?;
-                index.queue.take_waiters(key).into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
-            }
-            return Ok(Outcome { is_store_full: true, ..outcome });
+            outcome.is_store_full = true;
         }
-        keys.iter().try_for_each(|key| index.set_repaired(key))?;
-        index.is_full &= keys.is_empty();
-        outcome.stored = keys.len();
         Ok(outcome)
     }
 }
+
+/// The largest block that members can send each other. A transport takes 64 MiB at once, and the encoding adds 6 bytes.
+pub(crate) const BLOCK_BYTES_MAX: usize = (64 << 20) - 6;
+/// A larger block gets a response of its own.
+const SHARED_BLOCK_BYTES_MAX: usize = BLOCK_BYTES_MAX / 2;
 
 /// A response ends after the block that reaches either limit.
 const RESPONSE_BYTES: usize = 2 << 20;

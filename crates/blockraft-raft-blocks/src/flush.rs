@@ -36,13 +36,23 @@ impl<B: Backend> Replica<B> {
         Ok(())
     }
 
-    /// As [`flush`](Self::flush), for a state after which the log is dropped. It fails while a put waits for space.
+    /// As [`flush`](Self::flush), for a state after which the log is dropped. It fails while a put is unstored.
     pub(crate) fn flush_all(&self) -> io::Result<()> {
         self.put_unstored(&self.writes.lock())?;
         if self.is_durable && !self.index.read().unstored().is_empty() {
-            return Err(full());
+            return Err(self.unstored_error());
         }
         self.flush()
+    }
+
+    fn unstored_error(&self) -> io::Error {
+        let cause = self.store_error().map(|error| format!(": {error}")).unwrap_or_default();
+        if self.index.read().needs_space() {
+            let text = format!("the block store is full, so only the log has some blocks{cause}");
+            io::Error::new(io::ErrorKind::StorageFull, text)
+        } else {
+            io::Error::other(format!("the block store can't read some blocks, so the log must keep them{cause}"))
+        }
     }
 
     /// Slows commands down while a flush is running and the table lags.
@@ -81,10 +91,6 @@ pub(crate) fn backpressure(layers: usize, commands: usize) -> Duration {
     let steps = layers.saturating_sub(1).min(SEALED_LAYERS_MAX) as u32;
     let each = if steps == 0 { Duration::ZERO } else { FIRST_PAUSE * 3_u32.pow(steps - 1) };
     each.saturating_mul(u32::try_from(commands).unwrap_or(u32::MAX))
-}
-
-fn full() -> io::Error {
-    io::Error::new(io::ErrorKind::StorageFull, "the block store is full, so only the log has some blocks")
 }
 
 /// A handle that also serves as the member's database, if the list is on disk.
@@ -126,7 +132,7 @@ impl<B: Backend> Database for Handle<B> {
     fn sync(&mut self) -> io::Result<()> {
         self.put_unstored(&self.writes.lock())?;
         let is_sealed = self.index.write().seal()?;
-        if is_sealed { self.flush() } else { Err(full()) }
+        if is_sealed { self.flush() } else { Err(self.unstored_error()) }
     }
 
     fn background_sync(&mut self) -> Option<BackgroundSync> {

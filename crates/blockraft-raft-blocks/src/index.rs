@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Bound;
 
 use blockraft_raft::{BlockHealth, BlockReport};
 use bytes::Bytes;
@@ -22,11 +23,15 @@ pub(crate) struct Index {
     next_view: u64,
     /// Whether the deleted blocks may include some that nothing needs any more.
     pub(crate) needs_sweep: bool,
-    /// Puts for which the store had no space. The log keeps them, because no state is made durable meanwhile.
+    /// Puts of which the store has no confirmed copy. The log keeps them, because no state is made durable meanwhile.
     unstored: BTreeMap<Key, Bytes>,
+    /// Those of the unstored puts whose copy the store can't read. It had no space for the others.
+    unreadable: BTreeSet<Key>,
     pub(crate) unstored_bytes: usize,
     /// Whether the store had no space for the last fetched block.
     pub(crate) is_full: bool,
+    /// The store's last error that didn't stop the member, with the block that it is about.
+    last_error: Option<(Key, io::Error)>,
     pub(crate) unflushed: Unflushed,
     pub(crate) install: Install,
     /// The numbers of restores and of removed keys so far, which tell whether a read of the store is still valid.
@@ -81,8 +86,10 @@ impl Index {
             next_view: 0,
             needs_sweep: true,
             unstored: BTreeMap::new(),
+            unreadable: BTreeSet::new(),
             unstored_bytes: 0,
             is_full: false,
+            last_error: None,
             unflushed: Unflushed::default(),
             install: Install::Finished,
             inquiry: 0,
@@ -222,6 +229,38 @@ impl Index {
             None => self.unstored.remove(key),
         };
         self.unstored_bytes -= earlier.map_or(0, |bytes| bytes.len());
+        self.unreadable.remove(key);
+    }
+
+    /// Keeps a put until the store can read its copy.
+    pub(crate) fn set_unreadable(&mut self, key: &Key, block: Bytes) {
+        self.set_unstored(key, Some(block));
+        self.unreadable.insert(key.clone());
+    }
+
+    pub(crate) const fn unreadable(&self) -> &BTreeSet<Key> {
+        &self.unreadable
+    }
+
+    /// The unstored puts behind `after`.
+    pub(crate) fn unstored_after(&self, after: Option<&Key>) -> impl Iterator<Item = (&Key, &Bytes)> + use<'_> {
+        self.unstored.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+    }
+
+    /// Whether a put waits for space.
+    pub(crate) fn needs_space(&self) -> bool {
+        self.unreadable.len() < self.unstored.len()
+    }
+
+    pub(crate) fn record_error(&mut self, key: &Key, error: &io::Error) {
+        self.last_error = Some((key.clone(), io::Error::new(error.kind(), error.to_string())));
+    }
+
+    /// The store's last error, unless its block has been stored or deleted since.
+    pub(crate) fn last_error(&self) -> Option<(&Key, &io::Error)> {
+        let (key, error) = self.last_error.as_ref()?;
+        let is_current = self.unstored.contains_key(key) || self.is_missing(key).unwrap_or(false);
+        is_current.then_some((key, error))
     }
 
     /// Whether a block that the store lacks is in no other place of this member, such as its log.
@@ -245,7 +284,7 @@ impl Index {
         let unsaved = (self.unflushed.repairs + self.unstored.len() as u64)
             .max(u64::from(0 < self.unsaved_adoptions && missing == lost));
         health.missing = is_known.then_some(missing + unsaved);
-        (health.lost, health.is_full) = (lost, !self.unstored.is_empty() || self.is_full && lost < missing);
+        (health.lost, health.is_full) = (lost, self.needs_space() || self.is_full && lost < missing);
         BlockReport { health, progress: self.progress }
     }
 }

@@ -10,7 +10,8 @@ use bytes::Bytes;
 use crate::key::Key;
 use crate::rows::{Rows, Set};
 
-/// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it.
+/// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it, or can't
+/// read it back.
 pub(crate) type Waiter = Box<dyn FnOnce(Bytes) + Send + Sync>;
 
 pub(crate) struct Queue {

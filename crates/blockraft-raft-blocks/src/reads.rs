@@ -7,6 +7,7 @@ use std::sync::{Arc, mpsc};
 use tokio::sync::oneshot;
 
 use crate::backend::Backend;
+use crate::index::Index;
 use crate::key::Key;
 use crate::queue::{REPAIR_KEYS_MAX, Waiter};
 use crate::replica::{Replica, block_of, damaged, parse_all};
@@ -20,7 +21,13 @@ impl<B: Backend> Replica<B> {
             None => self.store.get(B::parse(key)?).await,
         };
         if !matches!(found, Ok(Some(_))) {
-            self.mark_missing(key)?;
+            let mut index = self.index.write();
+            self.mark_missing(&mut index, key)?;
+            if let Err(error) = &found
+                && index.is_missing(key)?
+            {
+                index.record_error(key, error);
+            }
         }
         found
     }
@@ -31,8 +38,7 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Does nothing for a block that has been deleted meanwhile.
-    fn mark_missing(&self, key: &Key) -> io::Result<()> {
-        let mut index = self.index.write();
+    fn mark_missing(&self, index: &mut Index, key: &Key) -> io::Result<()> {
         if index.has(key)? && !index.is_missing(key)? {
             index.queue.has_found_damage = true;
             index.add_missing(key)?;
@@ -46,7 +52,10 @@ impl<B: Backend> Replica<B> {
         let stored = parse_all::<B>(keys).and_then(|ids| self.wait(self.store.has_many(&ids)));
         // If the store can't tell, the repair reads each block.
         let stored = stored.unwrap_or_else(|_| vec![false; keys.len()]);
-        keys.iter().zip(stored).filter(|(_, is_stored)| !is_stored).try_for_each(|(key, _)| self.mark_missing(key))
+        let mut absent = keys.iter().zip(stored).filter(|(_, is_stored)| !is_stored);
+        // One lock for all, so that the repairer takes them as one batch.
+        let mut index = self.index.write();
+        absent.try_for_each(|(key, _)| self.mark_missing(&mut index, key))
     }
 
     /// Reads a block if it is listed now, and waits for its repair if necessary.
@@ -55,6 +64,7 @@ impl<B: Backend> Replica<B> {
         async move {
             let Some(replica) = replica? else { return Ok(None) };
             // A delete and a put may race with any attempt, so a failed read alone proves no damage.
+            let mut last_error = None;
             for _ in 0..READS_MAX {
                 let error = match replica.read(&key).await {
                     Ok(block) => return Ok(Some(block)),
@@ -69,8 +79,9 @@ impl<B: Backend> Replica<B> {
                 if replica.index.read().is_missing(&key)? {
                     return Err(error);
                 }
+                last_error = Some(error);
             }
-            Err(damaged::<B>(&key))
+            Err(last_error.unwrap_or_else(|| damaged::<B>(&key)))
         }
     }
 

@@ -241,10 +241,11 @@ impl<B: Backend> Repair<B> {
 
     fn retry(&self) {
         let example = self.replica.list(Set::Missing, None).next();
+        let error = self.replica.store_error();
         let mut index = self.replica.index.write();
         if let Some(example) = example.filter(|_| index.install == Install::Finished && index.queue.is_idle()) {
             let (blocks, lost) = (index.rows.count(Set::Missing), index.rows.count(index.lost()));
-            warn!(blocks, lost, %example, "block_store_incomplete");
+            warn!(blocks, lost, %example, error = error.map(display), "block_store_incomplete");
             index.queue.needs_pass = true;
         }
     }
@@ -279,10 +280,11 @@ impl<B: Backend> Repair<B> {
     }
 
     fn note_start(&self, key: &Key) {
+        let store_error = self.replica.store_error();
         let (mut fetched, mut index) = (self.fetched.lock(), self.replica.index.write());
         let has_found_damage = core::mem::take(&mut index.queue.has_found_damage);
         if fetched.is_none() && has_found_damage {
-            warn!(error = %damaged::<B>(key), "repairing_block_store");
+            warn!(error = %store_error.unwrap_or_else(|| damaged::<B>(key)), "repairing_block_store");
         } else if fetched.is_none() {
             info!(blocks = index.rows.count(Set::Missing), "fetching_blocks");
         }
@@ -293,8 +295,9 @@ impl<B: Backend> Repair<B> {
     async fn fetch(&self, missing: BTreeMap<Key, bool>, lost: Set) -> io::Result<usize> {
         let (mut unasked, mut total) = (self.peers.connected(), 0);
         let mut denials = BTreeSet::<(Key, NodeId)>::new();
+        let mut unreadable = BTreeSet::new();
         while let Some(peer) = self.least_busy(&mut unasked) {
-            let mut keys = Vec::from_iter(missing.keys().cloned());
+            let mut keys = Vec::from_iter(missing.keys().filter(|key| !unreadable.contains(*key)).cloned());
             loop {
                 keys.retain(|key| self.replica.index.read().is_missing(key).unwrap_or(false));
                 let Some(response) = self.ask(peer, &keys).await? else { break };
@@ -303,6 +306,7 @@ impl<B: Backend> Repair<B> {
                 total += outcome.stored;
                 *self.fetched.lock().get_or_insert(0) += outcome.stored;
                 denials.extend(outcome.denied.into_iter().map(|key| (key, peer)));
+                unreadable.extend(outcome.unreadable);
                 keys.drain(..if outcome.covered == 0 { keys.len() } else { outcome.covered });
                 if outcome.is_store_full {
                     keys.retain(|key| self.replica.index.read().queue.is_awaited(key));

@@ -1,7 +1,7 @@
 //! One member's blocks: the index of the replicated keys, and the user's store with their bytes.
 //!
 //! A failed write or flush is never retried, since a second sync may report success for lost data. Only a put that finds the store
-//! full is.
+//! full, or whose copy can't be read back, is.
 //!
 //! The user declares whether a store is durable, since either default would be wrong: one loses a volatile store's blocks, and
 //! the other doubles a durable store's disk use.
@@ -112,6 +112,13 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn check_failure(&self) -> io::Result<()> {
         self.index.read().rows.check()?;
         self.failure.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())))
+    }
+
+    /// The store's last error about a block that this member still lacks.
+    pub(crate) fn store_error(&self) -> Option<io::Error> {
+        let index = self.index.read();
+        let (key, error) = index.last_error()?;
+        Some(io::Error::new(error.kind(), format!("block {}: {error}", B::parse(key).ok()?)))
     }
 
     /// Blocks until a call of the store has finished.

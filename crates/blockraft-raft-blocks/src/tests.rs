@@ -17,10 +17,12 @@ mod group;
 mod holders;
 #[cfg(seeded_bugs)]
 mod injected_bugs;
+mod large_blocks;
 mod lists;
 mod members;
 mod multihashes;
 mod mutated;
+mod read_errors;
 mod repairs;
 mod restarts;
 mod state;

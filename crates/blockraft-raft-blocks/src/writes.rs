@@ -9,10 +9,11 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use bytes::Bytes;
 use tracing::{info, warn};
 
-use crate::backend::{Backend, Effect};
-use crate::index::Install;
+use crate::backend::{Backend, Effect, Unreadable};
+use crate::index::{Index, Install};
 use crate::key::Key;
 use crate::replica::{PAGE_KEYS, Replica, Writing, block_of, needs_restart, parse_all};
 use crate::rows::Set;
@@ -87,53 +88,91 @@ impl<B: Backend> Replica<B> {
         self.apply([command].into_iter()).unwrap_or_else(|error| panic!("{}", needs_restart(error))) == [true]
     }
 
-    /// Stores verified blocks that the log has. If the store is full, they wait in memory.
+    /// Stores verified blocks that the log has. If the store is full, or can't read its copies, they wait in memory.
     pub(crate) fn put_logged(&self, writing: &Writing<'_>, keys: &[Key], blocks: &[B::Block]) -> io::Result<()> {
-        let (stored, mut index) = (self.put(writing, blocks)?, self.index.write());
-        if let Err(error) = &stored
-            && index.unstored().is_empty()
-        {
-            warn!(%error, "block_store_full");
-            self.flush_wanted.notify_one();
-        }
-        for (key, block) in keys.iter().zip(blocks) {
+        let stored = self.put(writing, blocks)?;
+        let mut index = self.index.write();
+        for (place, (key, block)) in keys.iter().zip(blocks).enumerate() {
             index.clear_missing(key)?;
-            index.set_unstored(key, stored.is_err().then(|| B::bytes(block).clone()));
+            let error = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&place));
+            match error {
+                Some(error) => self.keep_unstored(&mut index, key, B::bytes(block).clone(), error),
+                None => index.set_unstored(key, None),
+            }
         }
-        stored.or_else(|error| if index.unstored_bytes <= UNSTORED_BYTES_MAX { Ok(()) } else { Err(error) })
+        let error = stored.map_or_else(Some, |unreadable| unreadable.into_values().next());
+        error.filter(|_| UNSTORED_BYTES_MAX < index.unstored_bytes).map_or(Ok(()), Err)
     }
 
-    /// Stores the blocks that wait for space, as far as they fit.
-    pub(crate) fn put_unstored(&self, writing: &Writing<'_>) -> io::Result<()> {
-        loop {
-            let first = self.index.read().unstored().first_key_value().map(|(key, block)| (key.clone(), block.clone()));
-            let Some((key, bytes)) = first else { return Ok(()) };
-            if self.put(writing, &[block_of::<B>(&key, bytes)?])?.is_err() {
-                return Ok(());
+    /// Keeps a put in memory, and thereby in the log, until the store has taken it.
+    fn keep_unstored(&self, index: &mut Index, key: &Key, block: Bytes, error: &io::Error) {
+        if index.unstored().is_empty() {
+            self.flush_wanted.notify_one();
+        }
+        index.record_error(key, error);
+        if error.kind() == io::ErrorKind::StorageFull {
+            if !index.needs_space() {
+                warn!(%error, "block_store_full");
             }
+            index.set_unstored(key, Some(block));
+        } else {
+            if index.unreadable().is_empty() {
+                warn!(%error, block = B::parse(key).ok().map(display), "block_store_unreadable");
+            }
+            index.set_unreadable(key, block);
+        }
+    }
+
+    /// Stores the blocks that wait in memory, as far as they fit. After one failed read, the other unreadable copies wait for
+    /// the next call, so that a failing store isn't sent all of them each time.
+    pub(crate) fn put_unstored(&self, writing: &Writing<'_>) -> io::Result<()> {
+        let mut after = None;
+        let mut has_read_failed = false;
+        loop {
+            let index = self.index.read();
+            let is_due = |key: &Key| !has_read_failed || !index.unreadable().contains(key);
+            let next = index.unstored_after(after.as_ref()).find(|(key, _)| is_due(key));
+            let Some((key, bytes)) = next.map(|(key, bytes)| (key.clone(), bytes.clone())) else { return Ok(()) };
+            drop(index);
+
+            let stored = self.put(writing, &[block_of::<B>(&key, bytes.clone())?])?;
             let mut index = self.index.write();
-            index.set_unstored(&key, None);
-            index.progress += 1;
-            if index.unstored().is_empty() {
+            let needed_space = index.needs_space();
+            match stored.map(|unreadable| unreadable.into_values().next()) {
+                Err(full) => {
+                    self.keep_unstored(&mut index, &key, bytes, &full);
+                    return Ok(());
+                }
+                Ok(Some(error)) => {
+                    self.keep_unstored(&mut index, &key, bytes, &error);
+                    has_read_failed = true;
+                }
+                Ok(None) => {
+                    index.set_unstored(&key, None);
+                    index.progress += 1;
+                }
+            }
+            if needed_space && !index.needs_space() {
                 info!("block_store_has_room");
             }
+            after = Some(key);
         }
     }
 
     /// Stores verified blocks. The inner error says that the store is full.
-    pub(crate) fn put(&self, _: &Writing<'_>, blocks: &[B::Block]) -> io::Result<io::Result<()>> {
+    pub(crate) fn put(&self, _: &Writing<'_>, blocks: &[B::Block]) -> io::Result<io::Result<Unreadable>> {
         if blocks.is_empty() {
-            return Ok(Ok(()));
+            return Ok(Ok(Unreadable::new()));
         }
         self.check_failure()?;
-        match self.wait(self.store.put_many(blocks)) {
+        let unreadable = match self.wait(self.store.put_many(blocks)) {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(Err(error)),
             stored => stored.inspect_err(|error| self.record_failure(error))?,
-        }
+        };
         let unflushed = &mut self.index.write().unflushed;
         unflushed.bytes = blocks.iter().map(|block| B::bytes(block).len()).fold(unflushed.bytes, usize::saturating_add);
         unflushed.blocks = unflushed.blocks.saturating_add(blocks.len());
-        Ok(Ok(()))
+        Ok(Ok(unreadable))
     }
 
     /// Deletes the blocks from the store that aren't listed. Those that a snapshot has yet to read wait for a sweep.

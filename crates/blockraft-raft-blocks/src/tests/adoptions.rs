@@ -2,10 +2,11 @@
 
 use std::io;
 
-use blockraft_raft::NodeId;
+use blockraft_raft::{ErrorKind, NodeId};
 use cid::Cid;
 
-use crate::calls::{Adopted, BlockNode};
+use crate::adoption::{Adopted, check_durable};
+use crate::calls::{BlockError, BlockNode};
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, soon};
 use crate::tests::store::{Change, Cids, Fate, RAW, cid, cid_with, data, delete};
@@ -74,7 +75,7 @@ async fn an_adoption_that_could_only_list_lost_blocks_is_refused() {
     group.shut_down(3).await;
     assert_says(&group[1].adopt(cids(0..1)).await.unwrap_err(), "check member 3");
     let volatile = Cids::volatile(group.store(1));
-    assert_says(&volatile.check_adoptable(&[cid(0)]).unwrap_err(), "use `put_many`");
+    assert_says(&check_durable(&volatile).unwrap_err(), "use `put_many`");
     assert_eq!(group[1].read(Cids::count).await.unwrap(), 0);
 }
 
@@ -102,4 +103,81 @@ fn an_adoption_in_the_batch_of_an_earlier_delete_counts_only_once_it_is_saved() 
     let commands = [delete(1), Change::adopt(cid(1))];
     blocks.0.apply(commands.into_iter()).unwrap();
     assert_eq!(blocks.missing_blocks(), Some(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn blocks_that_cannot_be_adopted_are_reported_and_all_others_are_replicated() {
+    let mut group = Group::of(2, 0).await;
+    let store = group.store(1);
+    let unknown = cid_with(RAW, b"\x7e\x0221");
+    store.replace(with(0..1_100).1.blocks());
+    store.overwrite(&unknown, Some(data(12)));
+    store.make_unreadable(&cid(0));
+    let first = [Err(io::Error::new(io::ErrorKind::PermissionDenied, "a locked shard")), Ok(unknown), Ok(cid(5_000))];
+
+    let error = soon(group[1].adopt(first.into_iter().chain(cids(0..1_100)))).await.unwrap_err();
+    assert!(matches!(&error, BlockError::Store(error) if error.kind() == io::ErrorKind::PermissionDenied));
+    let partial = error.partial_adoption().unwrap();
+    assert_eq!(partial.adopted, Adopted { added: 1_099, lost: 0 });
+    assert_eq!(partial.skipped, 4);
+    assert_says(&error, "a locked shard");
+    assert_says(&error, &format!("block {unknown}: can't verify"));
+    assert_says(&error, &format!("lacks block {}", cid(5_000)));
+    assert_says(&error, &format!("block {}: the block store failed: bad sector", cid(0)));
+    group.store(2).cut_power(|| Fate::Lost);
+    group.store(2).assert_holds(1..1_100);
+    assert_eq!(store.blocks().len(), 1_101);
+
+    store.0.lock().unreadable.clear();
+    assert_eq!(soon(group[1].adopt(cids(0..1_100))).await.unwrap(), Adopted { added: 1, lost: 0 });
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_adoption_counts_all_skipped_blocks_and_keeps_the_first_errors() {
+    let mut group = Group::of(1, 0).await;
+    group.store(1).overwrite(&cid(0), Some(data(0)));
+    let errors = (0..20_000).map(|number| Err(io::Error::other(format!("file {number}"))));
+    let error = soon(group[1].adopt(errors.chain(cids(0..1)))).await.unwrap_err();
+    let partial = error.partial_adoption().unwrap();
+    assert_eq!(partial.adopted.added, 1);
+    assert_eq!(partial.skipped, 20_000);
+    assert_eq!(partial.errors.len(), 20);
+    assert_says(&error, "file 19; and 19980 more");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_listing_that_repeats_its_error_for_ever_fails_the_adoption() {
+    let mut group = Group::of(1, 0).await;
+    group.store(1).overwrite(&cid(0), Some(data(0)));
+    let errors = core::iter::repeat_with(|| Err(io::Error::other("a broken cursor")));
+    let error = soon(group[1].adopt(cids(0..1).chain(errors))).await.unwrap_err();
+    assert_says(&error, "a broken cursor");
+    assert!(error.partial_adoption().is_none());
+    assert_eq!(group[1].read(Cids::count).await.unwrap(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_adoption_that_a_listed_unreadable_block_holds_up_fails_with_the_error_of_the_store() {
+    // With three members, a majority is complete without this one.
+    for size in [1, 3] {
+        let mut group = Group::of(size, 1).await;
+        group.store(1).make_unreadable(&cid(0));
+        assert_eq!(group.get(1, 0).await.is_ok(), size == 3);
+        let error = soon(group[1].adopt(cids(0..1))).await.unwrap_err();
+        assert_says(&error, &format!("block {}: the block store failed: bad sector", cid(0)));
+        assert!(error.partial_adoption().is_none());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_adoption_does_not_blame_a_read_error_that_is_over() {
+    let mut group = Group::of(2, 1).await;
+    group.store(1).fail(Some("get"));
+    group.get(1, 0).await.unwrap();
+    group.store(1).fail(None);
+    group.until_missing(1, 0).await;
+    group.store(1).overwrite(&cid(1), Some(data(1)));
+    group.traffic.lock().loses_transfers = true;
+    let error = soon(group[1].adopt(cids(0..2))).await.unwrap_err();
+    assert!(matches!(error, BlockError::Raft(error) if error.kind() == ErrorKind::Unavailable));
 }

@@ -5,8 +5,8 @@ use std::panic::catch_unwind;
 
 use crate::planted;
 use crate::tests::{
-    adoptions, catch_ups, cids, costs, decoding, faults, flushes, full_stores, holders, lists, multihashes, repairs,
-    restarts,
+    adoptions, catch_ups, cids, costs, decoding, faults, flushes, full_stores, holders, lists, multihashes,
+    read_errors, repairs, restarts,
 };
 
 #[test]
@@ -56,6 +56,8 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("TableDropsUnstoredPut", full_stores::full_stores_refuse_puts_and_still_read_and_delete_also_after_a_restart),
         ("FullStoreAdmitsPuts", full_stores::one_full_voter_stops_puts_at_all_members_until_it_has_space_or_is_down),
         ("ReadErrorDeniesBlock", holders::a_read_error_does_not_make_a_block_lost),
+        ("ReadErrorDeletesCopy", read_errors::a_repair_deletes_no_copy_that_it_cannot_read),
+        ("UnreadableCopyCounted", read_errors::a_copy_that_stays_unreadable_is_not_counted_as_repaired),
         ("LostWithoutAllDenials", holders::the_blocks_of_a_dead_member_are_given_up_only_by_force),
         ("SharedCopyDeleted", multihashes::the_copy_stays_until_its_last_cid_is_deleted_also_after_a_restart),
         ("AdoptionReturnsEarly", adoptions::an_adoption_returns_once_a_majority_has_the_blocks),

@@ -73,10 +73,11 @@ pub(super) async fn a_damaged_block_is_served_and_repaired_durably() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_read_fails_while_the_store_does_and_succeeds_afterwards() {
+async fn a_read_fails_while_all_stores_do_and_succeeds_afterwards() {
     let mut group = Group::of(2, 1).await;
     group.store(1).fail(Some("get"));
-    assert!(group.get(1, 0).await.is_err());
+    group.store(2).fail(Some("get"));
+    assert_says(&group.get(1, 0).await.unwrap_err(), "get is out of order");
     group.store(1).fail(None);
     assert_eq!(group.get(1, 0).await.unwrap(), Some(data(0)));
 }

@@ -1,7 +1,7 @@
 //! A store in memory that counts its calls, and has the faults of a disk.
 
 use core::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
@@ -30,6 +30,10 @@ pub(super) struct Content {
     /// The name of the method that fails.
     failing: Option<&'static str>,
     has_got_wrong_bytes: bool,
+    /// The keys whose copy can't be read until it is deleted or replaced.
+    pub(super) unreadable: BTreeSet<Cid>,
+    /// Whether a put replaces a present copy, for which it needs free space.
+    pub(super) replaces_copies: bool,
     /// Whether all CIDs of a block share one copy, under the raw CID.
     pub(super) is_by_multihash: bool,
     /// The number of blocks that fit.
@@ -100,6 +104,11 @@ impl Store {
         self.0.lock().blocks.entry(key).and_modify(|bytes| *bytes = "damaged".into());
     }
 
+    pub(super) fn make_unreadable(&self, cid: &Cid) {
+        let key = self.key(cid);
+        self.0.lock().unreadable.insert(key);
+    }
+
     /// The key of a block in [`blocks`](Self::blocks).
     pub(super) fn key(&self, cid: &Cid) -> Cid {
         self.0.lock().key(cid)
@@ -156,12 +165,13 @@ impl CidStore for Store {
                 for (cid, bytes) in blocks {
                     content.has_got_wrong_bytes |= verify::<Self>(cid, bytes).is_err();
                     let key = content.key(cid);
-                    if !content.blocks.contains_key(&key) {
+                    if content.replaces_copies || !content.blocks.contains_key(&key) {
                         if content.capacity.is_some_and(|capacity| capacity <= content.blocks.len()) {
                             return Err(io::Error::from(io::ErrorKind::StorageFull).into());
                         }
-                        content.blocks.insert(key, bytes.clone());
-                        content.unflushed.entry(key).or_default();
+                        let earlier = content.blocks.insert(key, bytes.clone());
+                        content.unflushed.entry(key).or_insert(earlier);
+                        content.unreadable.remove(&key);
                     }
                 }
                 Ok(())
@@ -170,7 +180,14 @@ impl CidStore for Store {
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
-        self.call("get", |calls| calls.gets += 1, |content| content.blocks.get(&content.key(cid)).cloned())
+        let read = |content: &mut Content| {
+            let key = content.key(cid);
+            if content.unreadable.contains(&key) {
+                return Err("bad sector".into());
+            }
+            Ok(content.blocks.get(&key).cloned())
+        };
+        self.call("get", |calls| calls.gets += 1, read)?
     }
 
     async fn has(&self, cid: &Cid) -> StoreResult<bool> {
@@ -185,6 +202,7 @@ impl CidStore for Store {
                 for cid in cids {
                     let key = content.key(cid);
                     content.unflushed.entry(key).or_insert(content.blocks.remove(&key));
+                    content.unreadable.remove(&key);
                 }
             },
         )
