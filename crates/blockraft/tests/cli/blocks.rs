@@ -187,16 +187,19 @@ fn inline_blocks_and_other_hashes_and_codecs_are_fine() {
 #[test]
 fn when_the_cluster_goes_away_no_further_blocks_are_asked_for() {
     let to_folder = ["get", "--json", "--output", "out"];
-    for command in [&["has"][..], &to_folder, &["rm"], &["pin", "add"]] {
-        goes_away_during(command);
-    }
+    // The timeout must expire, but also limits the handshake. Waiting for all commands at once allows a longer one.
+    std::thread::scope(|scope| {
+        for command in [&["has"][..], &to_folder, &["rm"], &["pin", "add"]] {
+            scope.spawn(move || goes_away_during(command));
+        }
+    });
 }
 
 fn goes_away_during(command: &[&str]) {
     let mut node = LoneNode::start();
     let cid = node.put(b"there");
     let mut asking = program(node.folder());
-    asking.args(command).args(["--timeout", "2"]).args(vec![&cid; 20_000]);
+    asking.args(command).args(["--timeout", "6"]).args(vec![&cid; 20_000]);
     let mut asking = asking.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut answers = BufReader::new(asking.stdout.take().unwrap());
     answers.read_line(&mut String::new()).unwrap();

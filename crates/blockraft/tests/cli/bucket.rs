@@ -99,7 +99,7 @@ fn a_wait_names_the_trouble_and_outlasts_the_leader() {
     // A file in its place, since a write would make the folder anew.
     fs::write(&bucket, "").unwrap();
     trio.put(&vec![1; 50_000]);
-    let leader = trio.done(&["status", "--wait", "60"])[0]["leader"].as_u64().unwrap();
+    let leader = trio.leader();
 
     begin(&mut trio, &["bucket", "checkpoint", "--node", &leader.to_string()], "has trouble with the bucket");
     trio.wait_until("the warning", |trio| trio.run(&["status"]).stderr.contains("has trouble with the bucket"));

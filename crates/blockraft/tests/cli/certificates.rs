@@ -143,7 +143,7 @@ fn a_successor_takes_the_place_of_the_authority_while_puts_go_on() {
         restart(&mut trio, 1);
         (2..=3).for_each(|node| drop(renew(&trio, node)));
         trio.done(&["client", "renew"]);
-        let old_is_refused = |trio: &Trio| trio.run(&["status", "--client", idle, "--timeout", "2"]).code == 5;
+        let old_is_refused = |trio: &Trio| trio.run(&["status", "--client", idle]).code == 5;
         trio.wait_until("refusing certificates of the old authority", old_is_refused);
         done.store(true, Ordering::Relaxed);
         assert!(0 < of_renewed.join().unwrap());
@@ -206,7 +206,7 @@ fn a_node_tells_that_its_certificate_is_not_valid_yet() {
     fs::write(folder.join("node-1/node.pem"), &early.certificate_pem).unwrap();
     fs::write(folder.join("node-1/node.key"), &early.key_pem).unwrap();
     node.start_again();
-    assert_eq!(node.run(&["status", "--timeout", "1"]).code, 5, "clients refuse the certificate");
+    assert_eq!(node.run(&["status"]).code, 5, "clients refuse the certificate");
     assert!(node.terminate().success());
     let traces = node.traces();
     assert!(traces.contains("certificate_not_valid_yet"), "{traces}");
@@ -334,6 +334,6 @@ fn a_client_of_another_authority_is_told_to_get_a_current_folder() {
     let file = other.folder().join("blockraft-data/client/client.toml");
     let [from, to] = [&other, &node].map(|node| node.announced["address"].as_str().unwrap());
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(from, to)).unwrap();
-    let status = other.run(&["status", "--timeout", "3"]);
+    let status = other.run(&["status"]);
     assert!(status.stderr.contains("copy a current client folder"), "{}", status.stderr);
 }

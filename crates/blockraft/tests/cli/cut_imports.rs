@@ -63,8 +63,7 @@ fn kills_during_an_import_leave_all_or_nothing_and_the_same_command_resumes() {
         let mut importing = command.spawn().unwrap();
         importing.stdin.as_mut().unwrap().write_all(&car[..START_BYTES]).unwrap();
         trio.wait_until("the first put", |trio| trio.run(&["has", &first_leaf]).code == 0);
-        let status = trio.done(&["status", "--wait", "60"]);
-        let leader = status.iter().find_map(|node| node["leader"].as_u64()).unwrap();
+        let leader = trio.leader();
         importing.stdin.as_mut().unwrap().write_all(&car[START_BYTES..offset]).unwrap();
         if victim == Victim::BothAtTheEnd {
             drop(importing.stdin.take());

@@ -34,8 +34,8 @@ async fn syncs(connection: &ClientConnection) -> u64 {
 
 #[tokio::test]
 async fn a_present_block_costs_at_most_256_bytes_and_no_sync() {
-    let mut nodes = Trio::start();
-    let leader = nodes.done(&["status"])[0]["leader"].as_u64().unwrap();
+    let mut nodes = Trio::start_with_stable_leader();
+    let leader = nodes.leader();
     // Two followers could acknowledge the first put ahead of the leader's own writes.
     nodes.stop(leader % 3 + 1);
     let config = ClientConfig::load(&nodes.folder().join("blockraft-data/client")).unwrap();

@@ -6,7 +6,7 @@ use crate::trio::Trio;
 
 #[test]
 fn leadership_moves_only_to_a_running_voter_and_only_for_the_administrator() {
-    let mut trio = Trio::start();
+    let mut trio = Trio::start_with_stable_leader();
     let transfer = |trio: &Trio, member: &[&str]| trio.done(&[&["members", "transfer"], member].concat()).remove(0);
     let refusal = |trio: &Trio, arguments: &[&str]| {
         let run = trio.run(&[&["members", "transfer"], arguments].concat());

@@ -24,8 +24,7 @@ fn put_long_file(nodes: &Trio, options: &[&str]) -> (Child, Lines<BufReader<Chil
 #[test]
 fn no_put_ends_unknown_when_the_leader_is_killed_in_the_middle() {
     let mut nodes = Trio::start();
-    let [status, ..] = &nodes.done(&["status"])[..] else { panic!("every node is told of") };
-    let leader = status["leader"].as_u64().unwrap();
+    let leader = nodes.leader();
     // With 16 puts at once, some lose their answer in nearly every run.
     let (mut putting, mut lines) = put_long_file(&nodes, &["--jobs", "16"]);
     let first = lines.next().unwrap().unwrap();

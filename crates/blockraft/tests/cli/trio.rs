@@ -28,15 +28,31 @@ impl Trio {
 
     /// Forms and starts nodes with the given addresses.
     pub(crate) fn start_at(addresses: &[String]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let mut arguments = vec!["init"];
-        arguments.extend(addresses.iter().flat_map(|address| ["--address", address.as_str()]));
-        let formed = run_in(folder.path(), &arguments, b"");
-        assert_eq!(formed.code, 0, "{}", formed.stderr);
-        let trio = Self::start_in(folder);
-        // A new cluster logs its upgrade soon after the election. From then on, only the test writes.
-        trio.wait_until("the upgrade", |trio| (1..=3).any(|node| trio.traces(node).contains("all_members_upgraded")));
+        let trio = Self::start_in(init(addresses));
+        trio.wait_for_upgrade();
         trio
+    }
+
+    /// As [`start`](Self::start), but no election timeout expires, so the leader stays until the test moves it.
+    pub(crate) fn start_with_stable_leader() -> Self {
+        let mut trio = Self { fixture: Fixture::new(init(&free_addresses(3))) };
+        (1..=3).for_each(|node| trio.spawn_node(node, node, NO_ELECTION, &[]));
+        (1..=3).for_each(|node| drop(trio.line_with(node, " serving node=")));
+        // Node 1 campaigns only once, so the others must be running by then.
+        trio.stop(1);
+        trio.spawn_node(1, 1, ONE_ELECTION, &[]);
+        trio.wait_for_upgrade();
+        trio
+    }
+
+    /// A new cluster logs its upgrade soon after the election. From then on, only the test writes.
+    fn wait_for_upgrade(&self) {
+        self.wait_until("the upgrade", |trio| (1..=3).any(|node| trio.traces(node).contains("all_members_upgraded")));
+    }
+
+    /// Waits until there is a leader, and returns its id.
+    pub(crate) fn leader(&self) -> u64 {
+        self.done(&["status", "--wait", "60"]).iter().find_map(|node| node["leader"].as_u64()).unwrap()
     }
 
     /// Starts the nodes in `blockraft-data` of a folder.
@@ -55,10 +71,14 @@ impl Trio {
 
     /// Starts the data directory of `node` as process `number`, with further arguments.
     pub(crate) fn serve_with(&mut self, number: u64, node: u64, arguments: &[&str]) {
+        self.spawn_node(number, node, RARE_ELECTIONS, arguments);
+    }
+
+    fn spawn_node(&mut self, number: u64, node: u64, timeouts: &str, arguments: &[&str]) {
         let data = if number == node { format!("blockraft-data/node-{node}") } else { copy_of(node) };
-        // Timeouts so long that a busy machine causes no elections, and no reserved disk space, for small file systems.
-        let settings = "election_min_ms = 600\nelection_max_ms = 1200\ndisk_reserve_bytes = 0\n";
-        fs::write(self.folder().join(&data).join("blockraft.toml"), [settings, HTTP_API].concat()).unwrap();
+        // No reserved disk space, for small file systems.
+        let settings = [timeouts, "disk_reserve_bytes = 0\n", HTTP_API].concat();
+        fs::write(self.folder().join(&data).join("blockraft.toml"), settings).unwrap();
         let mut command = program(self.folder());
         command.args(["serve", "--data", &data]).args(arguments);
         command.env("BLOCKRAFT_THREADS", if node.is_multiple_of(2) { "2" } else { "1" });
@@ -125,6 +145,16 @@ impl DerefMut for Trio {
     }
 }
 
+/// Bootstraps a cluster in a new temporary directory.
+fn init(addresses: &[String]) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let mut arguments = vec!["init"];
+    arguments.extend(addresses.iter().flat_map(|address| ["--address", address.as_str()]));
+    let formed = run_in(folder.path(), &arguments, b"");
+    assert_eq!(formed.code, 0, "{}", formed.stderr);
+    folder
+}
+
 fn copy_of(node: u64) -> String {
     format!("copy-of-node-{node}")
 }
@@ -133,3 +163,12 @@ fn copy_of(node: u64) -> String {
 pub(crate) fn free_addresses(count: usize) -> Vec<String> {
     ports::free_addresses(count).unwrap().iter().map(ToString::to_string).collect()
 }
+
+/// A busy machine may still cause an election.
+const RARE_ELECTIONS: &str = "election_min_ms = 600\nelection_max_ms = 1200\n";
+
+/// After its start, a node waits for a random part of the difference between the two timeouts.
+const NO_ELECTION: &str = "election_min_ms = 3600000\nelection_max_ms = 86400000\n";
+
+/// Without a difference, a node campaigns as soon as it has started.
+const ONE_ELECTION: &str = "election_min_ms = 3600000\nelection_max_ms = 3600000\n";

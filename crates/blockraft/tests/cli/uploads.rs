@@ -10,7 +10,7 @@ fn an_upload_to_a_follower_succeeds_without_a_retry_while_the_leader_is_killed()
     let mut trio = Trio::start();
     for seed in [1, 2] {
         let (bytes, first_leaf) = file(seed);
-        let leader = trio.done(&["status", "--wait", "60"]).iter().find_map(|node| node["leader"].as_u64()).unwrap();
+        let leader = trio.leader();
         let (follower, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
         let mut upload = trio.http(follower).begin_upload("add?cid-version=1", bytes.len());
         let (start, rest) = bytes.split_at(START_BYTES);
