@@ -7,6 +7,7 @@ pub mod leftovers;
 pub mod load;
 pub mod members;
 pub mod network;
+mod pool;
 pub mod ports;
 pub mod programs;
 pub mod reply;

@@ -1,7 +1,7 @@
 //! Separate disks for nodes: ext4 in a file, mounted in place of a folder.
 //!
 //! The power of a disk can be cut, so that only synced data survives. A disk can also be frozen, so that writes and
-//! syncs block.
+//! syncs block. A thin disk can fail its syncs.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
 
+use crate::live::pool::Pool;
 use crate::process;
 
 /// A mounted file system, thawed and unmounted when dropped.
@@ -17,6 +18,8 @@ pub struct Disk {
     image: PathBuf,
     mounted_at: PathBuf,
     options: &'static str,
+    /// Holds the image of a thin disk.
+    pool: Option<Pool>,
 }
 
 /// How often the file system writes its journal without a sync.
@@ -26,6 +29,15 @@ pub enum Journal {
     Usual,
     /// Hardly ever: unsynced data is lost for sure.
     Lazy,
+}
+
+/// Where a disk keeps its image.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backing {
+    /// In an ordinary file, which outlasts the disk.
+    File,
+    /// In memory, so that the disk can [fail its syncs](Disk::fail_syncs).
+    Thin,
 }
 
 /// The reason, if any, why this machine can't provide separate disks.
@@ -47,12 +59,29 @@ pub fn sync_swallower() -> Option<PathBuf> {
     paths.find(|path| path.is_file())
 }
 
+/// Whether a program's output reports an error that [`Disk::fail_syncs`] causes. Linux versions differ in the error.
+pub fn reports_failed_sync(output: &str) -> bool {
+    SYNC_ERRORS.iter().any(|error| output.contains(error))
+}
+
 impl Disk {
     /// Moves `folder`, which is created if need be, onto a new disk in the file `image`. The folder must not be in use.
     pub fn in_place_of(folder: &Path, image: PathBuf, journal: Journal) -> Result<Self> {
+        Self::with_backing(folder, image, journal, Backing::File)
+    }
+
+    /// As [`in_place_of`](Self::in_place_of), with any backing.
+    pub fn with_backing(folder: &Path, image: PathBuf, journal: Journal, backing: Backing) -> Result<Self> {
+        let pool =
+            (backing == Backing::Thin).then(|| Pool::create(image.with_extension("pool"), IMAGE_BYTES)).transpose()?;
+        let image = pool.as_ref().map_or(image, |pool| pool.directory().join("image"));
         let file = File::create_new(&image).with_context(|| format!("can't create {}", image.display()))?;
         file.set_len(IMAGE_BYTES).context("can't size the disk's file")?;
-        run(Command::new("mkfs.ext4").args(["-q", "-F"]).arg(&image))?;
+        let layout = if pool.is_some() { THIN_LAYOUT } else { "" };
+        run(Command::new("mkfs.ext4").args(["-q", "-F"]).args(layout.split_whitespace()).arg(&image))?;
+        if pool.is_some() {
+            run(Command::new("fallocate").arg(format!("--length={METADATA_BYTES}")).arg(&image))?;
+        }
         let aside = folder.with_extension("formed");
         fs::create_dir_all(folder)?;
         fs::rename(folder, &aside)?;
@@ -61,7 +90,7 @@ impl Disk {
             Journal::Usual => "loop",
             Journal::Lazy => "loop,commit=3600",
         };
-        let disk = Self { image, mounted_at: folder.to_owned(), options };
+        let disk = Self { image, mounted_at: folder.to_owned(), options, pool };
         disk.mount()?;
         run(Command::new("cp").arg("-a").arg(aside.join(".")).arg(&disk.mounted_at))?;
         run(Command::new("chmod").arg("--reference").arg(&aside).arg(&disk.mounted_at))?;
@@ -81,8 +110,23 @@ impl Disk {
         run(Command::new("perl").args(["-e", SHUTDOWN]).arg(&self.mounted_at))
     }
 
-    /// Restores the power, and replays the journal. No process may have files open on the disk.
-    pub fn restore_power(&self) -> Result<()> {
+    /// From now on, the disk can't store file contents in blocks that it has never written. Writes still reach the page
+    /// cache, and the file system still has free space, so only the syncs fail.
+    pub fn fail_syncs(&self) -> Result<()> {
+        // Otherwise, new files would reuse the blocks of deleted ones.
+        run(Command::new("fstrim").arg(format!("--offset={METADATA_BYTES}")).arg(&self.mounted_at))?;
+        let _frozen = self.freeze()?;
+        self.pool()?.exhaust()
+    }
+
+    /// Lets syncs succeed again. The pages that the disk failed to store stay in the page cache.
+    pub fn repair(&self) -> Result<()> {
+        self.pool()?.enlarge()
+    }
+
+    /// Empties the page cache. After a power cut, this restores the power and replays the journal. No process may have
+    /// files open on the disk.
+    pub fn remount(&self) -> Result<()> {
         run(Command::new("umount").arg(&self.mounted_at))?;
         self.mount()
     }
@@ -95,8 +139,14 @@ impl Disk {
         Ok(frozen)
     }
 
+    fn pool(&self) -> Result<&Pool> {
+        self.pool.as_ref().context("only a thin disk can fail its syncs")
+    }
+
     fn mount(&self) -> Result<()> {
-        run(Command::new("mount").args(["-o", self.options]).arg(&self.image).arg(&self.mounted_at))
+        // The optimised search for free blocks would put directories outside of the first block group.
+        let search = if self.pool.is_some() { ",mb_optimize_scan=0" } else { "" };
+        run(Command::new("mount").arg("-o").arg([self.options, search].concat()).arg(&self.image).arg(&self.mounted_at))
     }
 }
 
@@ -132,6 +182,17 @@ fn is_there(program: &str) -> bool {
 
 /// The size of each disk. The files are sparse: only written data takes room.
 const IMAGE_BYTES: u64 = 16 << 30;
+
+/// Puts the bitmaps, the inodes and the journal into the first block group. With a single flexible group, ext4 also
+/// prefers that block group for directories, and the others for files.
+const THIN_LAYOUT: &str = "-b 4096 -g 8192 -G 512 -N 32768 -J size=8 -O ^resize_inode \
+                           -E packed_meta_blocks=1,nodiscard,lazy_itable_init=0,lazy_journal_init=0";
+
+/// The first block group of a thin disk. It never fails, because ext4 turns read-only if it can't write its metadata.
+const METADATA_BYTES: u64 = 8192 * 4096;
+
+/// The texts of EIO and ENOSPC.
+pub const SYNC_ERRORS: &[&str] = &["Input/output error", "No space left on device"];
 
 /// EXT4_IOC_SHUTDOWN without flushing the journal.
 const SHUTDOWN: &str =

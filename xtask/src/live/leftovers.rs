@@ -90,14 +90,11 @@ fn unmount_all(folder: &Path) {
     }
 }
 
-/// The mount points below `folder`, the inner ones first.
+/// The mount points below `folder`, the latest first: a mount may be inside an earlier one, or have its image there.
 fn mounted_in(mounts: &str, folder: &Path) -> Vec<PathBuf> {
     let points = mounts.lines().filter_map(|line| line.split(' ').nth(1));
     let points = points.map(|point| PathBuf::from(point.replace("\\040", " ")));
-    let mut inside: Vec<PathBuf> = points.filter(|point| point != folder && point.starts_with(folder)).collect();
-    inside.sort();
-    inside.reverse();
-    inside
+    points.filter(|point| point != folder && point.starts_with(folder)).rev().collect()
 }
 
 /// The prefix of the folders of runs.
@@ -157,5 +154,12 @@ mod tests {
                       /dev/loop1 /t/a\\040b/node-1/blocks ext4 rw 0 0\n/dev/loop2 /t/a\\040bc/node-1 ext4 rw 0 0\n";
         let found = mounted_in(mounts, Path::new("/t/a b"));
         assert_eq!(found, [PathBuf::from("/t/a b/node-1/blocks"), PathBuf::from("/t/a b/node-1")]);
+    }
+
+    #[test]
+    fn a_disk_is_unmounted_before_the_pool_that_holds_its_image() {
+        let mounts = "tmpfs /t/disk-1.pool tmpfs rw 0 0\n/dev/loop0 /t/cluster/node-1 ext4 rw 0 0\n";
+        let found = mounted_in(mounts, Path::new("/t"));
+        assert_eq!(found, [PathBuf::from("/t/cluster/node-1"), PathBuf::from("/t/disk-1.pool")]);
     }
 }

@@ -47,7 +47,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use xtask::live::disk::{self, Disk, Journal};
+use xtask::live::disk::{self, Backing, Disk, Journal};
 use xtask::live::members::{Lifetime, Members};
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
@@ -119,8 +119,8 @@ pub(crate) struct Cluster {
     server_program: Option<PathBuf>,
 
     /// Instead of the block store, test your own `RaftNode` program under kills, pauses, restarts and member
-    /// replacement. Without PROGRAM, test the example `fault_test`. Works with --partitions, --power-cut and
-    /// --control swallowed-syncs. docs/rust/fault-tests.md describes the protocol
+    /// replacement. Without PROGRAM, test the example `fault_test`. Works with --partitions, --power-cut,
+    /// --failed-sync and --control swallowed-syncs. docs/rust/fault-tests.md describes the protocol
     #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with_all = NOT_FOR_RAFT_PROGRAMS)]
     #[expect(clippy::option_option, reason = "clap's type for an option whose value is optional")]
     raft_program: Option<Option<PathBuf>>,
@@ -130,8 +130,8 @@ pub(crate) struct Cluster {
     partitions: bool,
 
     /// Like --raft-program --partitions, for a program that replicates a block store with `CidBlocks`. Also deletes
-    /// members' stores. Without PROGRAM, test the example `block_fault_test`. Works with --power-cut, and with --control
-    /// swallowed-syncs or skipped-flush
+    /// members' stores. Without PROGRAM, test the example `block_fault_test`. Works with --power-cut and
+    /// --failed-sync, and with --control swallowed-syncs or skipped-flush
     #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with_all = NOT_FOR_RAFT_PROGRAMS, conflicts_with = "raft_program")]
     #[expect(clippy::option_option, reason = "clap's type for an option whose value is optional")]
     block_program: Option<Option<PathBuf>>,
@@ -185,8 +185,8 @@ impl Cluster {
             can_cut_power: lacking.is_none(),
             can_cut_links: self.server_program.is_none(),
         })?;
-        if let Some(lacking) = lacking.filter(|_| plan.cuts_power) {
-            bail!("can't cut power here: {lacking}");
+        if let Some(lacking) = lacking.filter(|_| plan.needs_disks()) {
+            bail!("can't cause disk faults here: {lacking}");
         }
         let preload = self.preload()?;
         let profile = if self.release { Profile::Release } else { Profile::Dev };
@@ -222,7 +222,7 @@ impl Cluster {
         if plan.pattern == Pattern::Course && outcome.snapshots == 0 {
             outcome.fallen.push("whoever joined needed no snapshot: fewer --log-entries would change that".to_owned());
         }
-        // The disks may explain a failure, so their files stay; the mounts go.
+        // The disks may explain a failure, so their files stay, except for thin disks; the mounts go.
         drop((stage, server));
         let verdict = self.conclude(&outcome);
         if verdict.is_err() {
@@ -241,6 +241,10 @@ impl Cluster {
             "the only --control for a program is swallowed-syncs, or skipped-flush with --block-program"
         );
         ensure!(control.is_none() || self.seconds.is_none(), "this control crashes the members once: omit --seconds");
+        ensure!(
+            control.is_none() || !self.selection.failed_sync,
+            "this control causes its own faults: omit --failed-sync"
+        );
         ensure!(program.is_none() || self.choice.programs.is_none(), "give either a PROGRAM or --programs");
         let example = if protocol == Protocol::Blocks { "block_fault_test" } else { "fault_test" };
         let run = RaftProgram {
@@ -250,6 +254,7 @@ impl Cluster {
             seed: self.seed,
             time: self.time(),
             cuts_power: self.selection.power_cut,
+            fails_syncs: self.selection.failed_sync,
             cuts_links: self.partitions || protocol == Protocol::Blocks,
             preload,
             skips_flush,
@@ -302,11 +307,14 @@ impl Cluster {
             Load::Blocks => (String::new(), (plan.pattern == Pattern::Course).then_some(MEMBERS_LOG_ENTRIES)),
             Load::Model => (plan.features.iter().map(|feature| feature.settings).collect(), Some(MODEL_LOG_ENTRIES)),
         };
-        settings.extend(self.log_entries.or(entries).map(|entries| format!("log_entries_max = {entries}\n")));
+        let log_entries = self.log_entries.or(entries);
+        settings.extend(log_entries.map(|entries| format!("log_entries_max = {entries}\n")));
         let journal = if plan.pattern == Pattern::OnePowerCut { Journal::Lazy } else { Journal::Usual };
         Equipment {
             settings,
-            disk: plan.cuts_power.then_some(journal),
+            log_entries,
+            disk: plan.needs_disks().then_some(journal),
+            backing: if plan.faults.contains(&Fault::FailedSync) { Backing::Thin } else { Backing::File },
             has_api: plan.load != Load::Blocks,
             has_relay: plan.faults.iter().any(|fault| fault.is_of_links()),
             bucket: server.map(|server| server.proxy.address()),

@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use xtask::live::disk::{self, Disk};
 use xtask::live::members::Members;
 use xtask::live::wait;
 use xtask::process;
@@ -140,6 +141,46 @@ pub(crate) fn raise_alarm(world: &World, stage: &mut Stage, place: usize, outcom
     Ok(())
 }
 
+/// Fails the syncs of all disks until a majority has exited, and restarts the nodes on the same page cache. Once the log
+/// no longer has the entries of that time, a remount shows what the disks really have.
+pub(crate) fn fail_syncs(world: &World, stage: &mut Stage) -> Result<()> {
+    let log_entries = stage.equipment.log_entries.context("the log has no limit")?;
+    let members = &mut stage.members;
+    let places = members.present();
+    let_clients_work(world)?;
+    world.records().excuses = disk::SYNC_ERRORS;
+    stage.disks.values().try_for_each(Disk::fail_syncs)?;
+    let mut exits = Vec::new();
+    let has_no_quorum = wait::until(TIME_MAX, || {
+        exits.extend(members.fallen());
+        (places.len() <= 2 * exits.len()).then_some(())
+    });
+    for exit in &exits {
+        println!("{:>9}  {exit}", "");
+        ensure!(disk::reports_failed_sync(exit), "a node exited without reporting a failed sync: {exit}");
+    }
+    has_no_quorum.context("too few nodes exited: no sync failed, or a node ignored the error")?;
+    // Without a quorum, the others have nothing to sync.
+    places.iter().for_each(|place| members.kill(*place));
+    stage.disks.values().try_for_each(Disk::repair)?;
+    members.start_all()?;
+    members.leader(TIME_MAX)?;
+    world.ready()?;
+    world.records().excuses = &[];
+
+    let applied = || members.status().map(|reports| reports.into_iter().map(|report| report.applied));
+    let goal = applied()?.max().unwrap_or(0) + 2 * log_entries;
+    let is_compacted = || applied().ok()?.all(|index| goal <= index).then_some(());
+    wait::until(COMPACTION_TIME_MAX, is_compacted).context("too few writes after the restart to compact the log")?;
+    let exits = members.fallen();
+    ensure!(exits.is_empty(), "the disks work again, but {}", exits.join("; "));
+    places.iter().for_each(|place| members.kill(*place));
+    stage.disks.values().try_for_each(Disk::remount)?;
+    members.start_all()?;
+    members.leader(TIME_MAX)?;
+    world.ready()
+}
+
 fn marker(world: &World, place: usize) -> Result<Graph> {
     eventually(|| world.pin_marker(place).with_context(|| format!("node {} accepts no pin", place + 1)))
 }
@@ -176,4 +217,5 @@ const CASES_MIN: u64 = 3;
 const WORK_TIME_MIN: Duration = Duration::from_secs(4);
 /// Longer than the bucket's removal delay.
 const OLD_CLUSTER_TIME: Duration = Duration::from_secs(4);
+const COMPACTION_TIME_MAX: Duration = Duration::from_secs(300);
 const TIME_MAX: Duration = Duration::from_secs(90);

@@ -33,6 +33,8 @@ pub(crate) enum Fault {
     Shutdown,
     /// A node's catalog loses a record, a scrub raises the alarm, and the catalog is rebuilt.
     Alarm,
+    /// The disks of all nodes fail their syncs. The nodes restart without a remount, and the disks are remounted later.
+    FailedSync,
 }
 
 /// The target of a fault.
@@ -54,7 +56,7 @@ impl Fault {
 
     /// A disaster takes long, so it happens once, after the schedule. It needs the model.
     pub(crate) const fn is_disaster(self) -> bool {
-        self.needs_bucket() || matches!(self, Self::OldDisk | Self::Alarm)
+        self.needs_bucket() || matches!(self, Self::OldDisk | Self::Alarm | Self::FailedSync)
     }
 
     pub(crate) const fn needs_bucket(self) -> bool {
@@ -82,6 +84,7 @@ impl fmt::Display for Fault {
             Self::LostObject => "lost object",
             Self::Shutdown => "shutdown",
             Self::Alarm => "catalog alarm",
+            Self::FailedSync => "failed sync",
         })
     }
 }

@@ -142,7 +142,7 @@ impl Nemesis {
                 Fault::Kill => stage.members.kill(place),
                 Fault::PowerCut => {
                     stage.members.kill(place);
-                    stage.disk(place)?.restore_power()?;
+                    stage.disk(place)?.remount()?;
                 }
                 Fault::Stop => {
                     let health = if self.wounds.is_empty() { Health::Healthy } else { Health::Degraded };
@@ -162,7 +162,8 @@ impl Nemesis {
                 | Fault::OldCluster
                 | Fault::LostObject
                 | Fault::Shutdown
-                | Fault::Alarm => {}
+                | Fault::Alarm
+                | Fault::FailedSync => {}
             }
             self.wounds.push(Wound { from_unix_ms, until: self.begun.elapsed() + lasts, fault, place, cuts });
         }
@@ -203,6 +204,7 @@ impl Nemesis {
             Fault::LostObject => disasters::lose_objects(world()?)?,
             Fault::Shutdown => disasters::shut_down(world()?, &mut stage.members, outcome)?,
             Fault::Alarm => disasters::raise_alarm(world()?, stage, present[course.any(present.len())], outcome)?,
+            Fault::FailedSync => disasters::fail_syncs(world()?, stage)?,
             Fault::Kill | Fault::Stop | Fault::Pause | Fault::PowerCut | Fault::Cut | Fault::OneWay => {}
         }
         outcome.struck(stroke.fault);

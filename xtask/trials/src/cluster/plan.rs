@@ -40,6 +40,11 @@ pub(crate) struct Selection {
     #[arg(long)]
     pub(crate) power_cut: bool,
 
+    /// Let the disks of all nodes fail their syncs, and restart the nodes without a remount (as root, on Linux: each node
+    /// gets its own ext4, in memory)
+    #[arg(long)]
+    pub(crate) failed_sync: bool,
+
     /// Negative control: inject this fault, and succeed only if the checker detects it
     #[arg(long, value_enum, value_name = "WHAT")]
     pub(crate) control: Option<Control>,
@@ -140,6 +145,7 @@ impl Selection {
         if self.files {
             names.extend(files::FEATURES);
         }
+        names.extend(self.failed_sync.then_some("pins"));
         let disasters = self.faults.iter().flatten().filter(|fault| fault.is_disaster());
         names.extend(disasters.map(|fault| if fault.needs_bucket() { "bucket" } else { "pins" }));
         for feature in features::ALL.iter().rev() {
@@ -151,7 +157,9 @@ impl Selection {
     }
 
     fn faults(&self, setting: Setting, dice: &mut Dice) -> Result<Vec<Fault>> {
-        let fits = |fault: &Fault| 3 <= setting.nodes || *fault <= Fault::PowerCut || fault.needs_bucket();
+        let fits = |fault: &Fault| {
+            3 <= setting.nodes || *fault <= Fault::PowerCut || *fault == Fault::FailedSync || fault.needs_bucket()
+        };
         let can_happen = |fault: &Fault| setting.can_cut_links || !fault.is_of_links();
         let mut faults = self.faults.clone().unwrap_or_default();
         while self.all && self.faults.is_none() && faults.is_empty() {
@@ -162,12 +170,14 @@ impl Selection {
         // A user's own server may store its data and handle signals in another way.
         if self.all && self.faults.is_none() && setting.can_cut_links {
             let disasters = Fault::value_variants().iter().filter(|fault| fault.is_disaster() && fits(fault));
+            let disasters = disasters.filter(|fault| **fault != Fault::FailedSync);
             faults.extend(disasters.filter(|fault| setting.has_bucket || !fault.needs_bucket()));
         }
         faults.extend(
             matches!(self.control, Some(Control::FailedStop | Control::UnsavedStop)).then_some(Fault::Shutdown),
         );
         faults.extend(self.members.then_some(Fault::Members));
+        faults.extend(self.failed_sync.then_some(Fault::FailedSync));
         let has_other_faults = !faults.is_empty() || (self.power_cut && !self.files);
         if !has_other_faults && self.faults.is_none() && self.control.is_none() {
             faults = vec![Fault::Kill, Fault::Stop, Fault::Pause];
@@ -189,6 +199,11 @@ impl Selection {
 }
 
 impl Plan {
+    /// Whether each node needs a disk of its own.
+    pub(crate) fn needs_disks(&self) -> bool {
+        self.cuts_power || self.faults.contains(&Fault::FailedSync)
+    }
+
     /// The options that name the features and the faults.
     pub(crate) fn options(&self) -> String {
         let features: Vec<&str> = self.features.iter().map(|feature| feature.name).collect();
@@ -210,13 +225,14 @@ mod tests {
         Setting { seed: 1, nodes: 3, has_bucket: false, is_upgrade: false, can_cut_power: true, can_cut_links: true };
 
     #[test]
-    fn twenty_seeds_bring_every_feature_together_with_every_fault() {
+    fn twenty_seeds_bring_every_feature_together_with_every_fault_but_failed_syncs() {
         let all = Selection { all: true, ..Selection::default() };
         let plans: Vec<_> = (1..=20).map(|seed| all.plan(Setting { seed, ..SETTING }).unwrap()).collect();
         for feature in features::ALL {
             let with = plans.iter().filter(|plan| plan.features.iter().any(|other| other.name == feature.name));
             let met: Vec<Fault> = with.flat_map(|plan| plan.faults.clone()).collect();
-            assert!(Fault::value_variants().iter().all(|fault| met.contains(fault)), "{}", feature.name);
+            let unmet: Vec<&Fault> = Fault::value_variants().iter().filter(|fault| !met.contains(fault)).collect();
+            assert_eq!(unmet, [&Fault::FailedSync], "{}", feature.name);
         }
     }
 
@@ -245,6 +261,17 @@ mod tests {
         assert!(options("pins").ends_with(",old-disk,alarm"));
         let named = Selection { faults: Some(vec![Fault::Shutdown]), ..Selection::default() };
         assert_eq!(named.plan(SETTING).unwrap().options(), "--features bucket --faults shutdown");
+    }
+
+    #[test]
+    fn failed_syncs_need_disks_and_the_model_by_flag_and_by_name() {
+        let flagged = Selection { failed_sync: true, ..Selection::default() };
+        let named = Selection { faults: Some(vec![Fault::FailedSync]), ..Selection::default() };
+        for selection in [flagged, named] {
+            let plan = selection.plan(Setting { nodes: 1, ..SETTING }).unwrap();
+            assert_eq!(plan.options(), "--features pins --faults failed-sync");
+            assert!(plan.needs_disks());
+        }
     }
 
     #[test]

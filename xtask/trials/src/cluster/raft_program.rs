@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
-use xtask::live::disk::{self, Disk, Journal};
+use xtask::live::disk::{self, Backing, Disk, Journal};
 
 use crate::cluster::key_value::group::{Group, Route};
 use crate::cluster::key_value::protocol::{LostWrite, Protocol};
@@ -18,6 +18,7 @@ pub(crate) struct RaftProgram {
     pub(crate) seed: u64,
     pub(crate) time: Duration,
     pub(crate) cuts_power: bool,
+    pub(crate) fails_syncs: bool,
     pub(crate) cuts_links: bool,
     /// The library that disables syncs, in the negative control for power cuts.
     pub(crate) preload: Option<PathBuf>,
@@ -47,9 +48,11 @@ impl RaftProgram {
         group.environment.extend(self.preload.clone().map(|library| ("LD_PRELOAD", library.into())));
         group.environment.extend(self.skips_flush.then(|| ("SKIP_FLUSH", "1".into())));
         group.environment.extend((self.skips_flush && self.cuts_power).then(|| ("POWER_CUT", "1".into())));
-        group.journal = self.preload.as_ref().map(|_| Journal::Lazy).or(self.cuts_power.then_some(Journal::Usual));
+        let needs_disks = self.cuts_power || self.fails_syncs;
+        group.journal = self.preload.as_ref().map(|_| Journal::Lazy).or(needs_disks.then_some(Journal::Usual));
+        group.backing = if self.fails_syncs { Backing::Thin } else { Backing::File };
         if let Some(lacking) = group.journal.and_then(|_| disk::lacking()) {
-            bail!("can't cut power here: {lacking}");
+            bail!("can't cause disk faults here: {lacking}");
         }
         group.start(&IDS, &IDS, Route::Direct)?;
         let checked = group.leader().and_then(|id| self.protocol.check_program(&group[id], group.members.values()));
@@ -72,8 +75,13 @@ impl RaftProgram {
         }
         println!("control: {}", races::control(self.group(folder.join("control"))?)?);
         let has_blocks = self.protocol == Protocol::Blocks;
-        let kinds =
-            [(self.cuts_links, PARTITIONS), (true, FAULTS), (self.cuts_power, POWER_CUTS), (has_blocks, STORES)];
+        let kinds = [
+            (self.fails_syncs, FAILED_SYNCS),
+            (self.cuts_links, PARTITIONS),
+            (true, FAULTS),
+            (self.cuts_power, POWER_CUTS),
+            (has_blocks, STORES),
+        ];
         let faults: Vec<Fault> =
             kinds.into_iter().filter(|(is_on, _)| *is_on).flat_map(|kind| kind.1).copied().collect();
         println!("faults: {}", races::under_faults(group, &faults, route, self.seed, self.time)?);
@@ -113,6 +121,9 @@ impl RaftProgram {
 }
 
 const IDS: [usize; 3] = [1, 2, 3];
+
+/// Several rounds, because chance decides which sync fails first, and how many writes it covers.
+const FAILED_SYNCS: &[Fault] = &[Fault::FailedSync; 5];
 
 const PARTITIONS: &[Fault] = &[Fault::CutReadingLeader, Fault::CutFollower, Fault::CutAnswers, Fault::CutLeader];
 

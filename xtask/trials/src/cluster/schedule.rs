@@ -88,7 +88,9 @@ fn length(fault: Fault, dice: &mut Dice) -> Duration {
         Fault::Pause => 100,
         Fault::Kill | Fault::Stop | Fault::PowerCut | Fault::Members | Fault::Rebuild => 200,
         Fault::Cut | Fault::OneWay => 1_500,
-        Fault::OldDisk | Fault::OldCluster | Fault::LostObject | Fault::Shutdown | Fault::Alarm => 0,
+        Fault::OldDisk | Fault::OldCluster | Fault::LostObject | Fault::Shutdown | Fault::Alarm | Fault::FailedSync => {
+            0
+        }
     };
     Duration::from_millis(least + dice.below(3_000))
 }

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Result};
-use xtask::live::disk::{Disk, Journal};
+use xtask::live::disk::{Backing, Disk, Journal};
 use xtask::live::members::Members;
 use xtask::live::ports::free_address;
 
@@ -27,7 +27,10 @@ pub(crate) struct Stage {
 /// What each node gets.
 pub(crate) struct Equipment {
     pub(crate) settings: String,
+    /// The limit of the log, if the settings have one.
+    pub(crate) log_entries: Option<u64>,
     pub(crate) disk: Option<Journal>,
+    pub(crate) backing: Backing,
     pub(crate) has_api: bool,
     pub(crate) has_relay: bool,
     /// The S3 server whose keys the node has.
@@ -86,7 +89,7 @@ impl Stage {
     }
 
     pub(crate) fn disk(&self, place: usize) -> Result<&Disk> {
-        self.disks.get(&place).context("power is cut only where the disks are our own")
+        self.disks.get(&place).context("the node has no disk of its own")
     }
 
     fn equip(&mut self, place: usize) -> Result<()> {
@@ -110,7 +113,7 @@ impl Stage {
         }
         if let Some(journal) = self.equipment.disk {
             let image = self.members.folder().with_file_name(format!("disk-{}.img", place + 1));
-            self.disks.insert(place, Disk::in_place_of(&data, image, journal)?);
+            self.disks.insert(place, Disk::with_backing(&data, image, journal, self.equipment.backing)?);
         }
         Ok(())
     }

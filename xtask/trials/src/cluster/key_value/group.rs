@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::disk::{Disk, Journal};
+use xtask::live::disk::{self, Backing, Disk, Journal};
 use xtask::live::ports::{free_address, free_addresses};
 use xtask::live::{signal, wait};
 
@@ -26,6 +26,7 @@ pub(crate) struct Group {
     pub(crate) disks: BTreeMap<usize, Disk>,
     /// If set, each member gets its own disk.
     pub(crate) journal: Option<Journal>,
+    pub(crate) backing: Backing,
     /// Further variables for each member.
     pub(crate) environment: Vec<(&'static str, OsString)>,
     pub(crate) protocol: Protocol,
@@ -65,6 +66,7 @@ impl Group {
             members: BTreeMap::new(),
             disks: BTreeMap::new(),
             journal: None,
+            backing: Backing::File,
             environment: Vec::new(),
             protocol: Protocol::Keys,
             repair_time: PATIENCE,
@@ -82,7 +84,8 @@ impl Group {
         self.members.retain(|id, _| !ids.contains(id));
         for &id in ids {
             if let Some(journal) = self.journal.filter(|_| !self.disks.contains_key(&id)) {
-                self.disks.insert(id, Disk::in_place_of(&self.directory(id), self.image(id), journal)?);
+                let disk = Disk::with_backing(&self.directory(id), self.image(id), journal, self.backing)?;
+                self.disks.insert(id, disk);
             }
             let mut list = Vec::new();
             for &other in listed {
@@ -112,10 +115,25 @@ impl Group {
     pub(crate) fn discard(&mut self, id: usize) -> Result<()> {
         self.members.remove(&id);
         self.pairs.remove(id);
-        if self.disks.remove(&id).is_some() {
+        if self.disks.remove(&id).is_some() && self.backing == Backing::File {
             fs::remove_file(self.image(id))?;
         }
         Ok(fs::remove_dir_all(self.directory(id))?)
+    }
+
+    /// Fails the syncs of all disks until a majority has exited. Then kills the others, and repairs the disks.
+    pub(crate) fn fail_syncs(&self) -> Result<()> {
+        self.disks.values().try_for_each(Disk::fail_syncs)?;
+        let exited = || self.members.values().filter(|member| member.has_exited());
+        let has_no_quorum = wait::until(PATIENCE, || (self.members.len() <= 2 * exited().count()).then_some(()));
+        for member in exited() {
+            let is_reported = disk::reports_failed_sync(&member.output());
+            ensure!(is_reported, "a member exited without reporting a failed sync; {}", member.last_words());
+        }
+        has_no_quorum.context("too few members exited: no sync failed, or a member ignored the error")?;
+        // Without a quorum, the others have nothing to sync.
+        self.members.values().for_each(Member::kill);
+        self.disks.values().try_for_each(Disk::repair)
     }
 
     /// Deletes the block store of a member that is down.

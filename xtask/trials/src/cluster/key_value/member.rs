@@ -18,11 +18,14 @@ pub(crate) struct Member {
     process: Mutex<Daemon>,
     answers: Mutex<Receiver<String>>,
     log: PathBuf,
+    /// The length of the log before this process started.
+    log_start: usize,
 }
 
 impl Member {
     pub(crate) fn start(command: &mut Command, log: PathBuf) -> Result<Self> {
         let events = File::options().create(true).append(true).open(&log)?;
+        let log_start = events.metadata()?.len() as usize;
         let mut process = Daemon::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(events))?;
         let (output, (sender, answers)) = (process.child.stdout.take().context("no output")?, mpsc::sync_channel(1));
         thread::spawn(move || {
@@ -32,7 +35,7 @@ impl Member {
                 let _unwanted = sender.send(std::mem::take(&mut line));
             }
         });
-        Ok(Self { process: Mutex::new(process), answers: Mutex::new(answers), log })
+        Ok(Self { process: Mutex::new(process), answers: Mutex::new(answers), log, log_start })
     }
 
     pub(crate) fn send(&self, line: &str) -> Result<()> {
@@ -87,6 +90,16 @@ impl Member {
 
     pub(crate) fn close_input(&self) {
         lock(&self.process).child.stdin = None;
+    }
+
+    pub(crate) fn has_exited(&self) -> bool {
+        lock(&self.process).ended().is_some()
+    }
+
+    /// What this process has logged.
+    pub(crate) fn output(&self) -> String {
+        let log = fs::read(&self.log).unwrap_or_default();
+        String::from_utf8_lossy(log.get(self.log_start..).unwrap_or_default()).into_owned()
     }
 
     pub(crate) fn exit_status(&self) -> Result<ExitStatus> {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use xtask::live::disk::Disk;
 use xtask::live::signal::{self, Signal};
 use xtask::live::wait;
 
@@ -87,10 +88,26 @@ fn under_fault(
             let history = clients.race(group, dice, None, || {
                 unpowered.iter().try_for_each(|id| group.disks[id].cut_power())?;
                 down.iter().for_each(|id| group[*id].kill());
-                unpowered.iter().try_for_each(|id| group.disks[id].restore_power())?;
+                unpowered.iter().try_for_each(|id| group.disks[id].remount())?;
                 if down == ids { Ok(()) } else { clients.progress() }
             })?;
             group.start(down, &ids, route).map(|()| history)
+        }
+        Fault::FailedSync => {
+            let compact = || (0..5).try_for_each(|_| clients.progress());
+            // A log that still grows would always fail before the block store.
+            let mut history = clients.race(group, dice, None, || compact().and_then(|()| group.fail_syncs()))?;
+            group.start(&ids, &ids, route)?;
+            group.leader().context("the restart without a remount")?;
+            history.extend(clients.race(group, dice, None, || {
+                compact()?;
+                group.members.values().for_each(Member::kill);
+                group.disks.values().try_for_each(Disk::remount)
+            })?);
+            group.start(&ids, &ids, route)?;
+            group.leader().context("the restart after the remount")?;
+            // A later fault could refill a store, and so hide a loss.
+            ids.iter().try_for_each(|id| clients.check_contents(group, *id)).map(|()| history)
         }
         Fault::StopLeader | Fault::StopFollower => {
             let history = clients.race(group, dice, None, || group[victim].stop().and_then(|()| clients.progress()))?;
@@ -180,6 +197,9 @@ pub(crate) enum Fault {
     ReplaceFollower,
     PowerCutLeader,
     PowerCutAll,
+    /// All disks fail their syncs, and the members restart on the same page cache. The disks are remounted after 100
+    /// writes, when a short log no longer has the entries of that time.
+    FailedSync,
     /// The member is killed, and restarts without its block store.
     EmptyLeader,
     EmptyFollower,
