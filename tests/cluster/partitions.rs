@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_node::{Consistency, ReadError, WriteError};
+use blockraft_node::{Consistency, Obstacle, ReadError, WriteError};
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use tokio::time::Instant;
@@ -24,7 +24,10 @@ async fn a_follower_cut_off_neither_writes_nor_confirms_reads() {
     eventually("the follower misses its leader", PATIENCE, || node.current_leader().is_none().then_some(())).await;
     for bytes in [500, 50_000] {
         let refused = node.put(block(2, bytes)).await;
-        assert!(matches!(refused, Err(WriteError::NotProposed { leader: None, .. })), "{refused:?}");
+        assert!(
+            matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::NoLeader, leader: None, .. })),
+            "{refused:?}"
+        );
     }
     assert!(matches!(node.delete(*known.multihash()).await, Err(WriteError::NotProposed { .. })));
     for consistency in [Consistency::default(), Consistency::Linearizable] {

@@ -15,7 +15,7 @@ use crate::data_dir::DataDir;
 use crate::init::{Formed, InitOptions, run};
 use crate::location::{LONE_ADDRESS, free_port};
 use crate::tests::settle::{WATCHDOG, eventually};
-use crate::{ErrorKind, Server};
+use crate::{ErrorKind, RaftConfig, Server};
 
 fn form(dir: &Path) -> Formed {
     let anywhere = SocketAddr::new(LONE_ADDRESS.ip(), 0);
@@ -23,9 +23,19 @@ fn form(dir: &Path) -> Formed {
     run(InitOptions { dir: dir.to_owned(), addresses }).expect("formed")
 }
 
+/// Starts a member whose requests outlast the elections that a busy machine causes.
 async fn serve(data_dir: &Path) -> Server {
-    // Timeouts so long that a busy machine causes no elections, and no reserved disk space, for small file systems.
-    let builder = Server::builder(data_dir).set("election_min_ms", 400).set("election_max_ms", 800);
+    serve_with(data_dir, RaftConfig::default().with_request_timeout(WATCHDOG)).await
+}
+
+/// Starts a node whose requests must time out.
+async fn serve_outsider(data_dir: &Path) -> Server {
+    serve_with(data_dir, RaftConfig::default()).await
+}
+
+async fn serve_with(data_dir: &Path, config: RaftConfig) -> Server {
+    let builder = Server::builder(data_dir).raft_config(config).set("election_min_ms", 400).set("election_max_ms", 800);
+    // No reserved disk space, for small file systems.
     builder.set("disk_reserve_bytes", 0).start().await.expect("started")
 }
 
@@ -51,8 +61,14 @@ async fn gets_nowhere(stranger: &Node, others: [&Node; 2]) {
     let read = others[1].get(*block.multihash(), Consistency::Linearizable).await.expect("two of three confirm");
     assert_eq!(read.value.as_ref(), Some(&block));
 
-    let refused = stranger.put(Block::hash(HashCode::Blake3, vec![1; 10])).await;
-    assert!(matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::NoLeader, .. })), "{refused:?}");
+    let unwanted = Block::hash(HashCode::Blake3, vec![1; 10]);
+    let refused = stranger.put(unwanted.clone()).await.expect_err("no leader takes it");
+    // The outcome is unknown if the timeout expires during an attempt, so the members confirm that it had no effect.
+    let is_leaderless = matches!(refused, WriteError::NotProposed { reason: Obstacle::NoLeader, .. });
+    assert!(is_leaderless || matches!(refused, WriteError::Unknown { .. }), "{refused:?}");
+    assert_eq!(stranger.current_leader(), None);
+    let read = others[0].get(*unwanted.multihash(), Consistency::Linearizable).await.expect("two of three confirm");
+    assert_eq!(read.value, None);
     for (peer, node) in stranger.status().peers.iter().map(|peer| (peer, stranger)) {
         assert_eq!(peer.connected, None, "{node:?} got through");
     }
@@ -89,7 +105,7 @@ async fn a_wiped_node_under_its_old_id_is_refused_by_its_cluster() {
     wipe_and_reissue(&dir, &formed);
     let [first, second, third] = &formed.members[..] else { panic!("three were formed") };
     let (wiped, second, third) =
-        (serve(&first.data_dir).await, serve(&second.data_dir).await, serve(&third.data_dir).await);
+        (serve_outsider(&first.data_dir).await, serve(&second.data_dir).await, serve(&third.data_dir).await);
     gets_nowhere(&wiped.node, [&second.node, &third.node]).await;
     for running in [wiped, second, third] {
         running.shutdown().await.expect("stopped");
@@ -103,7 +119,7 @@ async fn a_node_of_another_cluster_at_a_members_address_is_refused() {
     // The same ids at the same addresses, under another authority.
     let addresses = ours.members.iter().map(|member| member.address).collect();
     let theirs = run(InitOptions { dir: parent.path().join("theirs"), addresses }).expect("formed");
-    let stranger = serve(&theirs.members[0].data_dir).await;
+    let stranger = serve_outsider(&theirs.members[0].data_dir).await;
     let (second, third) = (serve(&ours.members[1].data_dir).await, serve(&ours.members[2].data_dir).await);
     gets_nowhere(&stranger.node, [&second.node, &third.node]).await;
     for running in [stranger, second, third] {

@@ -16,7 +16,7 @@ use crate::cluster_settings::{
     ClusterSettingError, DENYLIST, KEYS, VALUE_BYTES_MAX, deny, differences, get, set, unset,
 };
 use crate::settings::shared::{Shared, checked};
-use crate::tests::settle::settle;
+use crate::tests::settle::{WATCHDOG, settle};
 use crate::tests::stored_cluster::{PATIENCE, StoredCluster, stop, until};
 use crate::{Server, ServerBuilder};
 
@@ -27,8 +27,14 @@ pub(super) fn lone(dir: &Path) -> ServerBuilder {
         .set("http_gateway", "127.0.0.1:0")
 }
 
+/// A client that doesn't mistake a pause of the machine for a failure of the single node.
 pub(super) async fn admin(server: &Server) -> Client {
-    Client::connect(ClientConfig::load(server.client_dir().unwrap()).unwrap()).await.unwrap()
+    let mut config = ClientConfig::load(server.client_dir().unwrap()).unwrap();
+    config.options.connect_time_max = WATCHDOG;
+    config.options.request_time_max = WATCHDOG;
+    config.options.silence_min = WATCHDOG;
+    config.options.silence_max = WATCHDOG;
+    Client::connect(config).await.unwrap()
 }
 
 pub(super) fn block(text: &'static str) -> (Block, String) {

@@ -15,6 +15,7 @@ use blockraft_types::Position;
 use futures::future::join_all;
 
 use super::buckets::{attach, blocks, builder, checkpoint, hurry, put};
+use super::settle::WATCHDOG;
 use super::stored_cluster::{files, stop, until};
 use crate::Server;
 use crate::backup::ClusterSource;
@@ -45,7 +46,7 @@ async fn back_up(dir: &Path, seconds: u64) -> Result<Created, BackupError> {
     let mut config = ClientConfig::load(&dir.join("client")).unwrap();
     config.options.request_time_max = Duration::from_secs(seconds);
     let cluster = config.cluster;
-    let mut source = ClusterSource::new(Client::connect(config).await.unwrap(), cluster);
+    let mut source = ClusterSource::new(Client::connect_within(config, WATCHDOG).await.unwrap(), cluster);
     Repository::new(Arc::new(MemoryObjects::new())).create_with(&mut source, OnLack::GoOn).await
 }
 

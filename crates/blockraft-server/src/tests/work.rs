@@ -27,7 +27,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{interval, timeout};
 
 use super::counting::{Counters, KINDS, Work};
-use super::settle;
+use super::settle::{WATCHDOG, settle};
 use super::stored_cluster::until;
 use crate::backup::{RestoreOptions, Takeover, restore_through};
 use crate::bucket::opener::DefaultOpener;
@@ -199,7 +199,7 @@ impl Stores {
         let mut scrub = ScrubPolicy::default();
         scrub.period = None;
         node.set_scrub_policy(scrub);
-        settle::until(async || !node.health().await.lacks_copies).await;
+        settle("all copies", WATCHDOG, async || (!node.health().await.lacks_copies).then_some(())).await;
         until(|| node.is_leader() && node.status().exchange.sweep == SweepStatus::Done).await;
         node.finish_upgrade().await.unwrap();
         let mut http = HttpConfig::new("1.2.3");
