@@ -36,13 +36,23 @@ pub enum ReadSecretError {
 ///
 /// # Errors
 ///
-/// An existing file is never overwritten: the error is [`io::ErrorKind::AlreadyExists`].
+/// An existing file is never overwritten: the error is [`io::ErrorKind::AlreadyExists`]. If the write or a sync fails,
+/// the new file is removed, so that the call can be repeated.
 pub fn write_secret(path: &Path, secret: &[u8]) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-    file.write_all(secret)?;
-    file.sync_all()?;
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    File::open(directory)?.sync_all()
+    create_or_remove(path, |mut file| {
+        file.write_all(secret)?;
+        file.sync_all()?;
+        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        File::open(directory)?.sync_all()
+    })
+}
+
+/// Creates a private file, and removes it if `fill` fails: it may read back intact although the disk lacks its contents.
+fn create_or_remove(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Result<()> {
+    let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    fill(file).inspect_err(|_| {
+        let _first_error_is_reported = fs::remove_file(path);
+    })
 }
 
 /// Reads a text that [`write_secret`] wrote, also after an editor changed its encoding. Lines end with LF.

@@ -1,8 +1,8 @@
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::os::unix::fs::PermissionsExt;
 
-use crate::pki::files::{ReadSecretError, read_secret, write_secret};
+use crate::pki::files::{ReadSecretError, create_or_remove, read_secret, write_secret};
 
 #[test]
 fn a_secret_is_its_owners_alone_and_never_overwritten() {
@@ -12,6 +12,20 @@ fn a_secret_is_its_owners_alone_and_never_overwritten() {
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(read_secret(&path).unwrap(), "secret");
     assert_eq!(write_secret(&path, b"other").unwrap_err().kind(), ErrorKind::AlreadyExists);
+    assert_eq!(read_secret(&path).unwrap(), "secret");
+}
+
+#[test]
+fn a_secret_whose_write_or_sync_failed_is_removed_and_can_be_written_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("node.key");
+    let failed = create_or_remove(&path, |mut file| {
+        file.write_all(b"sec")?;
+        Err(ErrorKind::StorageFull.into())
+    });
+    assert_eq!(failed.unwrap_err().kind(), ErrorKind::StorageFull);
+    assert!(!path.exists());
+    write_secret(&path, b"secret").unwrap();
     assert_eq!(read_secret(&path).unwrap(), "secret");
 }
 
