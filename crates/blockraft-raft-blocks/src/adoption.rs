@@ -74,32 +74,19 @@ struct Reasons {
 }
 
 impl Skipped {
-    /// Records the errors of a listing. It is abandoned if it only repeats one error, as a broken cursor may do without end.
+    /// Records the errors of a listing. It is abandoned after many errors in a row, since a broken cursor may never end.
     pub(crate) fn without_errors(
         &self,
         mut listing: impl Iterator<Item = io::Result<Cid>> + Send,
     ) -> impl Iterator<Item = Cid> + Send {
         core::iter::from_fn(move || {
-            let mut previous = None;
-            let mut repeats = 0;
-            loop {
-                let error = match listing.next()? {
+            for _ in 0..ERRORS_IN_A_ROW_MAX {
+                match listing.next()? {
                     Ok(cid) => return Some(cid),
-                    Err(error) => error,
-                };
-                let text = Some(error.to_string());
-                if text != previous {
-                    previous = text;
-                    repeats = 0;
-                    self.add(error);
-                } else if repeats < REPEATS_MAX {
-                    repeats += 1;
-                    self.0.lock().count += 1;
-                } else {
-                    self.0.lock().fatal = Some(error);
-                    return None;
+                    Err(error) => self.add(error),
                 }
             }
+            listing.next()?.map_err(|error| self.0.lock().fatal = Some(error)).ok()
         })
     }
 
@@ -179,8 +166,15 @@ fn check_present<S: CidStore>(blocks: &CidBlocks<S>, cids: &[Cid]) -> Vec<io::Re
 
 /// The number of blocks that no member has, once this member has all others. An error if its store keeps it from getting there.
 pub(crate) fn completion<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Result<usize>> {
-    let health = blocks.0.index.read().report().health;
-    if health.is_complete() { Some(Ok(health.lost as usize)) } else { read_error(blocks).map(Err) }
+    let index = blocks.0.index.read();
+    let health = index.report().health;
+    if health.is_complete() {
+        return Some(Ok(health.lost as usize));
+    }
+    // A repair may still overcome any other read error.
+    let is_stuck = index.unrepairable.as_ref().is_some_and(|key| index.is_missing(key).unwrap_or(false));
+    drop(index);
+    read_error(blocks).filter(|_| is_stuck).map(Err)
 }
 
 /// The failed read that keeps this member incomplete, if there is one.
@@ -199,7 +193,7 @@ fn invalid(text: String) -> io::Error {
 }
 
 const ERRORS_MAX: usize = 20;
-const REPEATS_MAX: usize = 10_000;
+const ERRORS_IN_A_ROW_MAX: usize = 1_000;
 
 /// For each of the entries that are under way.
 const READS_MAX: usize = 2;

@@ -20,7 +20,7 @@ pub(crate) enum Effect<Block> {
     Adopt,
 }
 
-/// The blocks of a put that the store had already, and then failed to read, by their place in the batch. Their copies may be
+/// The fetched blocks that the store had already, and then failed to read, by their place in the batch. Their copies may be
 /// intact or not, so they are neither deleted nor counted.
 pub(crate) type Unreadable = BTreeMap<usize, io::Error>;
 
@@ -52,8 +52,10 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Verifies the block. `None` without an intact copy.
     fn get(&self, id: Self::Id) -> impl Future<Output = io::Result<Option<Self::Block>>> + Send;
     fn has_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<Vec<bool>>>;
-    /// Stores verified blocks, and replaces damaged copies.
-    fn put_many(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<Unreadable>>;
+    /// Stores verified blocks that the log or a snapshot keeps until they are flushed, so any doubtful copy may be replaced.
+    fn put_logged(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<()>>;
+    /// Stores verified blocks from a peer. The store's copy may be this member's only one, so it is deleted only if it is wrong.
+    fn put_fetched(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<Unreadable>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;
 }

@@ -260,8 +260,12 @@ impl Backend for Arc<dyn BlockStore> {
         (**self).has_many(multihashes).await.map_err(|error| store_failed(&error))
     }
 
+    async fn put_logged(&self, blocks: &[Block]) -> io::Result<()> {
+        (**self).put_many(blocks).await.map(drop).map_err(|error| store_failed(&error))
+    }
+
     /// Deletes nothing: a [`BlockStore`] rewrites a copy once a read has found it damaged.
-    async fn put_many(&self, blocks: &[Block]) -> io::Result<Unreadable> {
+    async fn put_fetched(&self, blocks: &[Block]) -> io::Result<Unreadable> {
         let outcomes = (**self).put_many(blocks).await.map_err(|error| store_failed(&error))?;
         let mut damaged = Vec::new();
         let mut unreadable = Unreadable::new();

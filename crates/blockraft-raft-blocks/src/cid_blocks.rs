@@ -215,9 +215,43 @@ impl<S: CidStore> CidBackend<S> {
         stream::iter(cids).map(has).buffered(CALLS_MAX)
     }
 
-    async fn write(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+    /// Reads the copies that the store has already. This must precede their put: many stores skip the put of a key that they
+    /// have, even if a power cut has torn its bytes, and a write buffer would hide that afterwards.
+    async fn inspect(&self, blocks: &[(Cid, Bytes)]) -> Inspection {
+        let is_damaged = |cid: Cid| async move {
+            let may_be_present = self.0.has(&cid).await.unwrap_or(true);
+            Ok(may_be_present && self.get(cid).await?.is_none())
+        };
+        let checks = stream::iter(blocks).map(|(cid, _)| is_damaged(*cid));
+        let results: Vec<io::Result<bool>> = checks.buffered(CALLS_MAX).collect().await;
+        let mut inspection = Inspection::default();
+        for (place, result) in results.into_iter().enumerate() {
+            match result {
+                Ok(false) => {}
+                Ok(true) => inspection.damaged.push(place),
+                Err(error) => {
+                    inspection.unreadable.insert(place, error);
+                }
+            }
+        }
+        inspection
+    }
+
+    /// Deletes the copies at the `doubtful` places of `blocks`, and then puts all blocks.
+    async fn replace(&self, blocks: &[(Cid, Bytes)], doubtful: impl Iterator<Item = usize>) -> io::Result<()> {
+        let doubtful = Vec::from_iter(doubtful.filter_map(|place| Some(blocks.get(place)?.0)));
+        if !doubtful.is_empty() {
+            self.delete_many(&doubtful).await?;
+        }
         self.0.put_many(blocks).await.map_err(|error| store_failed(&*error))
     }
+}
+
+/// The store's copies that aren't known to be intact, by their place in a batch.
+#[derive(Default)]
+struct Inspection {
+    damaged: Vec<usize>,
+    unreadable: Unreadable,
 }
 
 impl<S: CidStore> Backend for CidBackend<S> {
@@ -278,37 +312,21 @@ impl<S: CidStore> Backend for CidBackend<S> {
         self.has_each(cids.iter().copied()).try_collect().await
     }
 
-    /// Many stores skip the put of a key that they have, even if a power cut has torn its bytes. So such a key is read after the
-    /// put, and deleted only if that read succeeds without the right bytes.
-    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> io::Result<Unreadable> {
-        let cids = || blocks.iter().map(|(cid, _)| *cid);
-        let were_present: Vec<bool> = self.has_each(cids()).map(|found| found.unwrap_or(true)).collect().await;
-        let mut written = self.write(blocks).await;
-        // A full store may have space once the wrong bytes are deleted.
-        if written.as_ref().is_err_and(|error| error.kind() != io::ErrorKind::StorageFull) {
-            return written.map(|()| Unreadable::new());
-        }
+    async fn put_logged(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
+        let Inspection { damaged, unreadable } = self.inspect(blocks).await;
+        self.replace(blocks, damaged.into_iter().chain(unreadable.into_keys())).await
+    }
 
-        let present = blocks.iter().enumerate().zip(were_present).filter(|(_, was_present)| *was_present);
-        let reads = present.map(|((place, block), _)| async move { (place, block, self.get(block.0).await) });
-        let mut reads = stream::iter(reads).buffered(CALLS_MAX);
-        let mut damaged = Vec::new();
-        let mut unreadable = Unreadable::new();
-        while let Some((place, block, found)) = reads.next().await {
-            match found {
-                Ok(Some(_)) => {}
-                Ok(None) => damaged.push(block.clone()),
-                Err(error) => {
-                    unreadable.insert(place, error);
-                }
-            }
+    async fn put_fetched(&self, blocks: &[(Cid, Bytes)]) -> io::Result<Unreadable> {
+        let before = self.inspect(blocks).await;
+        self.replace(blocks, before.damaged.into_iter()).await?;
+        if before.unreadable.is_empty() {
+            return Ok(before.unreadable);
         }
-
-        if !damaged.is_empty() {
-            self.delete_many(&Vec::from_iter(damaged.iter().map(|(cid, _)| *cid))).await?;
-            written = self.write(if written.is_ok() { &damaged } else { blocks }).await;
-        }
-        written.map(|()| unreadable)
+        // The put may have replaced the unreadable copies, or the errors may be over. The next attempt deletes wrong bytes.
+        let Inspection { damaged, mut unreadable } = self.inspect(blocks).await;
+        unreadable.extend(damaged.into_iter().map(|place| (place, io::Error::other("the store kept a damaged copy"))));
+        Ok(unreadable)
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> io::Result<()> {

@@ -25,9 +25,9 @@ pub trait CidStore: Send + Sync + 'static {
 
     /// Reads a block. After an error, wrong bytes or `None`, a replicated block is repaired from another member.
     ///
-    /// A put of a present block is followed by a read. If that returns wrong bytes or `None`, the block is deleted and put again.
-    /// An error deletes nothing, and the member is incomplete until a read succeeds. So if your store verifies blocks itself and
-    /// skips the put of a present one, return `None` for a damaged copy. Never return `None` for a failed read.
+    /// A repair deletes a copy only after reading wrong bytes or `None`, and the member is incomplete until a read succeeds. So if
+    /// your store verifies blocks itself and skips the put of a present one, return `None` for a damaged copy. Never return `None`
+    /// for a failed read.
     fn get(&self, cid: &Cid) -> impl Future<Output = StoreResult<Option<Bytes>>> + Send;
 
     /// Whether a block is present. Asked before each put, and in the background for all blocks after a durable start.

@@ -82,7 +82,7 @@ impl<B: Backend> Replica<B> {
         // A put would bring back a block that was deleted in the meantime.
         blocks.retain(|(key, _)| self.index.read().is_missing(key).unwrap_or(false));
         let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
-        let stored = self.put(&writing, &blocks)?;
+        let stored = self.put(&writing, &blocks, self.store.put_fetched(&blocks))?;
         let mut index = self.index.write();
         for (place, (key, block)) in keys.into_iter().zip(blocks).enumerate() {
             let error = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&place));
@@ -98,6 +98,7 @@ impl<B: Backend> Replica<B> {
             index.record_error(&key, error);
             index.queue.take_waiters(&key).into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
             if stored.is_ok() {
+                index.unrepairable = Some(key.clone());
                 outcome.unreadable.push(key);
             }
         }

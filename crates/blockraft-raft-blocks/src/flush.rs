@@ -36,23 +36,19 @@ impl<B: Backend> Replica<B> {
         Ok(())
     }
 
-    /// As [`flush`](Self::flush), for a state after which the log is dropped. It fails while a put is unstored.
+    /// As [`flush`](Self::flush), for a state after which the log is dropped. It fails while a put waits for space.
     pub(crate) fn flush_all(&self) -> io::Result<()> {
         self.put_unstored(&self.writes.lock())?;
         if self.is_durable && !self.index.read().unstored().is_empty() {
-            return Err(self.unstored_error());
+            return Err(self.full_error());
         }
         self.flush()
     }
 
-    fn unstored_error(&self) -> io::Error {
+    fn full_error(&self) -> io::Error {
         let cause = self.store_error().map(|error| format!(": {error}")).unwrap_or_default();
-        if self.index.read().needs_space() {
-            let text = format!("the block store is full, so only the log has some blocks{cause}");
-            io::Error::new(io::ErrorKind::StorageFull, text)
-        } else {
-            io::Error::other(format!("the block store can't read some blocks, so the log must keep them{cause}"))
-        }
+        let text = format!("the block store is full, so only the log has some blocks{cause}");
+        io::Error::new(io::ErrorKind::StorageFull, text)
     }
 
     /// Slows commands down while a flush is running and the table lags.
@@ -132,7 +128,7 @@ impl<B: Backend> Database for Handle<B> {
     fn sync(&mut self) -> io::Result<()> {
         self.put_unstored(&self.writes.lock())?;
         let is_sealed = self.index.write().seal()?;
-        if is_sealed { self.flush() } else { Err(self.unstored_error()) }
+        if is_sealed { self.flush() } else { Err(self.full_error()) }
     }
 
     fn background_sync(&mut self) -> Option<BackgroundSync> {

@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::ops::Bound;
 
 use blockraft_raft::{BlockHealth, BlockReport};
 use bytes::Bytes;
@@ -23,15 +22,15 @@ pub(crate) struct Index {
     next_view: u64,
     /// Whether the deleted blocks may include some that nothing needs any more.
     pub(crate) needs_sweep: bool,
-    /// Puts of which the store has no confirmed copy. The log keeps them, because no state is made durable meanwhile.
+    /// Puts for which the store had no space. The log keeps them, because no state is made durable meanwhile.
     unstored: BTreeMap<Key, Bytes>,
-    /// Those of the unstored puts whose copy the store can't read. It had no space for the others.
-    unreadable: BTreeSet<Key>,
     pub(crate) unstored_bytes: usize,
     /// Whether the store had no space for the last fetched block.
     pub(crate) is_full: bool,
     /// The store's last error that didn't stop the member, with the block that it is about.
     last_error: Option<(Key, io::Error)>,
+    /// The last fetched block that the store couldn't read back.
+    pub(crate) unrepairable: Option<Key>,
     pub(crate) unflushed: Unflushed,
     pub(crate) install: Install,
     /// The numbers of restores and of removed keys so far, which tell whether a read of the store is still valid.
@@ -86,10 +85,10 @@ impl Index {
             next_view: 0,
             needs_sweep: true,
             unstored: BTreeMap::new(),
-            unreadable: BTreeSet::new(),
             unstored_bytes: 0,
             is_full: false,
             last_error: None,
+            unrepairable: None,
             unflushed: Unflushed::default(),
             install: Install::Finished,
             inquiry: 0,
@@ -229,31 +228,16 @@ impl Index {
             None => self.unstored.remove(key),
         };
         self.unstored_bytes -= earlier.map_or(0, |bytes| bytes.len());
-        self.unreadable.remove(key);
-    }
-
-    /// Keeps a put until the store can read its copy.
-    pub(crate) fn set_unreadable(&mut self, key: &Key, block: Bytes) {
-        self.set_unstored(key, Some(block));
-        self.unreadable.insert(key.clone());
-    }
-
-    pub(crate) const fn unreadable(&self) -> &BTreeSet<Key> {
-        &self.unreadable
-    }
-
-    /// The unstored puts behind `after`.
-    pub(crate) fn unstored_after(&self, after: Option<&Key>) -> impl Iterator<Item = (&Key, &Bytes)> + use<'_> {
-        self.unstored.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
-    }
-
-    /// Whether a put waits for space.
-    pub(crate) fn needs_space(&self) -> bool {
-        self.unreadable.len() < self.unstored.len()
     }
 
     pub(crate) fn record_error(&mut self, key: &Key, error: &io::Error) {
         self.last_error = Some((key.clone(), io::Error::new(error.kind(), error.to_string())));
+    }
+
+    /// Forgets the errors about a block, after a read of it has ended without one.
+    pub(crate) fn forget_errors(&mut self, key: &Key) {
+        self.last_error.take_if(|(failed, _)| failed == key);
+        self.unrepairable.take_if(|failed| failed == key);
     }
 
     /// The store's last error, unless its block has been stored or deleted since.
@@ -284,7 +268,7 @@ impl Index {
         let unsaved = (self.unflushed.repairs + self.unstored.len() as u64)
             .max(u64::from(0 < self.unsaved_adoptions && missing == lost));
         health.missing = is_known.then_some(missing + unsaved);
-        (health.lost, health.is_full) = (lost, self.needs_space() || self.is_full && lost < missing);
+        (health.lost, health.is_full) = (lost, !self.unstored.is_empty() || self.is_full && lost < missing);
         BlockReport { health, progress: self.progress }
     }
 }

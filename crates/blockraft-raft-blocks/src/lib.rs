@@ -31,10 +31,10 @@
 //!
 //! 1. **A put is acknowledged once a majority has it in the log**, and an adoption once a majority of the voters is complete.
 //! 2. **No member gives a copy up.** It compacts its log only after it has flushed the store, and not at all while a put waits
-//!    for space or can't be read back. Before a snapshot replaces its log, it stores and flushes the logged puts that the new list
-//!    names. A copy that several CIDs share stays until the last of them is deleted. An adopted block counts only once no restart
-//!    can replay an earlier delete of it. A repair deletes a copy only if a put hasn't replaced it, and a successful read shows
-//!    that the bytes are wrong or absent. A copy that can't be read is neither deleted nor counted.
+//!    for space. Before a snapshot replaces its log, it stores and flushes the logged puts that the new list names. A copy that
+//!    several CIDs share stays until the last of them is deleted. An adopted block counts only once no restart can replay an
+//!    earlier delete of it. A repair deletes a copy only after reading wrong bytes, and doesn't count one that it can't read. A
+//!    put also replaces an unreadable copy, since the log has the block until the new one is flushed.
 //! 3. **A learner is promoted only when it is complete**: it has verified and flushed every listed block, except the lost ones.
 //! 4. **A member is demoted or removed only when a majority of the remaining voters is complete.** Only
 //!    [`force_remove_member`](blockraft_raft::RaftNode::force_remove_member) and a forced recovery skip this rule.

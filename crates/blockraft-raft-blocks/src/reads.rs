@@ -23,10 +23,10 @@ impl<B: Backend> Replica<B> {
         if !matches!(found, Ok(Some(_))) {
             let mut index = self.index.write();
             self.mark_missing(&mut index, key)?;
-            if let Err(error) = &found
-                && index.is_missing(key)?
-            {
-                index.record_error(key, error);
+            match &found {
+                Err(error) if index.is_missing(key)? => index.record_error(key, error),
+                Err(_) => {}
+                Ok(_) => index.forget_errors(key),
             }
         }
         found

@@ -1,7 +1,7 @@
 //! One member's blocks: the index of the replicated keys, and the user's store with their bytes.
 //!
 //! A failed write or flush is never retried, since a second sync may report success for lost data. Only a put that finds the store
-//! full, or whose copy can't be read back, is.
+//! full is.
 //!
 //! The user declares whether a store is durable, since either default would be wrong: one loses a volatile store's blocks, and
 //! the other doubles a durable store's disk use.

@@ -9,11 +9,10 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use bytes::Bytes;
 use tracing::{info, warn};
 
-use crate::backend::{Backend, Effect, Unreadable};
-use crate::index::{Index, Install};
+use crate::backend::{Backend, Effect};
+use crate::index::Install;
 use crate::key::Key;
 use crate::replica::{PAGE_KEYS, Replica, Writing, block_of, needs_restart, parse_all};
 use crate::rows::Set;
@@ -88,91 +87,63 @@ impl<B: Backend> Replica<B> {
         self.apply([command].into_iter()).unwrap_or_else(|error| panic!("{}", needs_restart(error))) == [true]
     }
 
-    /// Stores verified blocks that the log has. If the store is full, or can't read its copies, they wait in memory.
+    /// Stores verified blocks that the log has. If the store is full, they wait in memory.
     pub(crate) fn put_logged(&self, writing: &Writing<'_>, keys: &[Key], blocks: &[B::Block]) -> io::Result<()> {
-        let stored = self.put(writing, blocks)?;
+        let stored = self.put(writing, blocks, self.store.put_logged(blocks))?;
         let mut index = self.index.write();
-        for (place, (key, block)) in keys.iter().zip(blocks).enumerate() {
-            index.clear_missing(key)?;
-            let error = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&place));
-            match error {
-                Some(error) => self.keep_unstored(&mut index, key, B::bytes(block).clone(), error),
-                None => index.set_unstored(key, None),
-            }
-        }
-        let error = stored.map_or_else(Some, |unreadable| unreadable.into_values().next());
-        error.filter(|_| UNSTORED_BYTES_MAX < index.unstored_bytes).map_or(Ok(()), Err)
-    }
-
-    /// Keeps a put in memory, and thereby in the log, until the store has taken it.
-    fn keep_unstored(&self, index: &mut Index, key: &Key, block: Bytes, error: &io::Error) {
-        if index.unstored().is_empty() {
+        if let Err(error) = &stored
+            && index.unstored().is_empty()
+        {
+            warn!(%error, "block_store_full");
             self.flush_wanted.notify_one();
         }
-        index.record_error(key, error);
-        if error.kind() == io::ErrorKind::StorageFull {
-            if !index.needs_space() {
-                warn!(%error, "block_store_full");
+        for (key, block) in keys.iter().zip(blocks) {
+            index.clear_missing(key)?;
+            if let Err(error) = &stored {
+                index.record_error(key, error);
             }
-            index.set_unstored(key, Some(block));
-        } else {
-            if index.unreadable().is_empty() {
-                warn!(%error, block = B::parse(key).ok().map(display), "block_store_unreadable");
-            }
-            index.set_unreadable(key, block);
+            index.set_unstored(key, stored.is_err().then(|| B::bytes(block).clone()));
         }
+        stored.or_else(|error| if index.unstored_bytes <= UNSTORED_BYTES_MAX { Ok(()) } else { Err(error) })
     }
 
-    /// Stores the blocks that wait in memory, as far as they fit. After one failed read, the other unreadable copies wait for
-    /// the next call, so that a failing store isn't sent all of them each time.
+    /// Stores the blocks that wait for space, as far as they fit.
     pub(crate) fn put_unstored(&self, writing: &Writing<'_>) -> io::Result<()> {
-        let mut after = None;
-        let mut has_read_failed = false;
         loop {
-            let index = self.index.read();
-            let is_due = |key: &Key| !has_read_failed || !index.unreadable().contains(key);
-            let next = index.unstored_after(after.as_ref()).find(|(key, _)| is_due(key));
-            let Some((key, bytes)) = next.map(|(key, bytes)| (key.clone(), bytes.clone())) else { return Ok(()) };
-            drop(index);
-
-            let stored = self.put(writing, &[block_of::<B>(&key, bytes.clone())?])?;
-            let mut index = self.index.write();
-            let needed_space = index.needs_space();
-            match stored.map(|unreadable| unreadable.into_values().next()) {
-                Err(full) => {
-                    self.keep_unstored(&mut index, &key, bytes, &full);
-                    return Ok(());
-                }
-                Ok(Some(error)) => {
-                    self.keep_unstored(&mut index, &key, bytes, &error);
-                    has_read_failed = true;
-                }
-                Ok(None) => {
-                    index.set_unstored(&key, None);
-                    index.progress += 1;
-                }
+            let first = self.index.read().unstored().first_key_value().map(|(key, block)| (key.clone(), block.clone()));
+            let Some((key, bytes)) = first else { return Ok(()) };
+            let block = [block_of::<B>(&key, bytes)?];
+            if self.put(writing, &block, self.store.put_logged(&block))?.is_err() {
+                return Ok(());
             }
-            if needed_space && !index.needs_space() {
+            let mut index = self.index.write();
+            index.set_unstored(&key, None);
+            index.progress += 1;
+            if index.unstored().is_empty() {
                 info!("block_store_has_room");
             }
-            after = Some(key);
         }
     }
 
-    /// Stores verified blocks. The inner error says that the store is full.
-    pub(crate) fn put(&self, _: &Writing<'_>, blocks: &[B::Block]) -> io::Result<io::Result<Unreadable>> {
+    /// Makes the `call` that stores `blocks`. The inner error says that the store is full.
+    pub(crate) fn put<T: Default>(
+        &self,
+        _: &Writing<'_>,
+        blocks: &[B::Block],
+        call: impl Future<Output = io::Result<T>>,
+    ) -> io::Result<io::Result<T>> {
         if blocks.is_empty() {
-            return Ok(Ok(Unreadable::new()));
+            return Ok(Ok(T::default()));
         }
         self.check_failure()?;
-        let unreadable = match self.wait(self.store.put_many(blocks)) {
+        let stored = match self.wait(call) {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(Err(error)),
             stored => stored.inspect_err(|error| self.record_failure(error))?,
         };
         let unflushed = &mut self.index.write().unflushed;
         unflushed.bytes = blocks.iter().map(|block| B::bytes(block).len()).fold(unflushed.bytes, usize::saturating_add);
         unflushed.blocks = unflushed.blocks.saturating_add(blocks.len());
-        Ok(Ok(unreadable))
+        Ok(Ok(stored))
     }
 
     /// Deletes the blocks from the store that aren't listed. Those that a snapshot has yet to read wait for a sweep.

@@ -136,20 +136,20 @@ async fn blocks_that_cannot_be_adopted_are_reported_and_all_others_are_replicate
 async fn an_adoption_counts_all_skipped_blocks_and_keeps_the_first_errors() {
     let mut group = Group::of(1, 0).await;
     group.store(1).overwrite(&cid(0), Some(data(0)));
-    let errors = (0..20_000).map(|number| Err(io::Error::other(format!("file {number}"))));
+    let errors = (0..1_000).map(|number| Err(io::Error::other(format!("file {number}"))));
     let error = soon(group[1].adopt(errors.chain(cids(0..1)))).await.unwrap_err();
     let partial = error.partial_adoption().unwrap();
     assert_eq!(partial.adopted.added, 1);
-    assert_eq!(partial.skipped, 20_000);
+    assert_eq!(partial.skipped, 1_000);
     assert_eq!(partial.errors.len(), 20);
-    assert_says(&error, "file 19; and 19980 more");
+    assert_says(&error, "file 19; and 980 more");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_listing_that_repeats_its_error_for_ever_fails_the_adoption() {
+async fn a_listing_with_endless_errors_fails_the_adoption() {
     let mut group = Group::of(1, 0).await;
     group.store(1).overwrite(&cid(0), Some(data(0)));
-    let errors = core::iter::repeat_with(|| Err(io::Error::other("a broken cursor")));
+    let errors = (0_u64..).map(|request| Err(io::Error::other(format!("a broken cursor in request {request}"))));
     let error = soon(group[1].adopt(cids(0..1).chain(errors))).await.unwrap_err();
     assert_says(&error, "a broken cursor");
     assert!(error.partial_adoption().is_none());

@@ -63,8 +63,7 @@ pub(super) async fn a_seeded_member_verifies_its_copy_and_fetches_the_rest() {
         group.compact().await;
         group.start_new(4).await;
         group.add(1, 4).await.unwrap();
-        // This store skips the first put of the damaged block.
-        assert_eq!(store.take_calls().put_blocks, 3 + 2);
+        assert_eq!(store.take_calls().put_blocks, 4);
         store.cut_power(|| Fate::Lost);
         store.assert_holds(0..53);
     }

@@ -1,19 +1,26 @@
-//! A copy that can't be read is neither deleted nor counted, and wrong bytes are deleted only if a put leaves them.
+//! A repair neither deletes nor counts a copy that can't be read. A put replaces such a copy, while the log protects the block.
 
 use core::sync::atomic::{AtomicBool, Ordering};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::hooked::{Hooked, Hooks};
 use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{BlockStore, MemoryStore, Multihash};
 use blockraft_raft::{App, NodeId};
+use bytes::Bytes;
+use cid::Cid;
+use futures::executor::block_on;
+use parking_lot::Mutex;
 
-use crate::blocks::Blocks;
-use crate::command::Command::Put;
+use crate::backend::Backend;
+use crate::cid_blocks::CidBlocks;
+use crate::cid_command::CidCommand;
+use crate::cid_store::{CidStore, StoreResult};
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, pass, soon};
-use crate::tests::state::{block, hash};
-use crate::tests::store::{Cids, Fate, cid, data, delete, put};
+use crate::tests::state::block;
+use crate::tests::store::{Store, cid, data, put};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn a_repair_deletes_no_copy_that_it_cannot_read() {
@@ -31,20 +38,14 @@ pub(super) async fn a_repair_deletes_no_copy_that_it_cannot_read() {
 }
 
 #[test]
-fn a_repeated_or_salvaged_put_deletes_no_copy_that_it_cannot_check() {
-    for method in ["get", "has"] {
-        let (mut blocks, store) = with([1, 2]);
-        store.set_capacity(Some(0));
-        store.fail(Some(method));
-        assert!(!blocks.apply(put(1)));
-        let salvaged = blocks.salvage(&mut [put(2)].into_iter());
-        store.assert_holds([1, 2]);
-        if method == "get" {
-            assert_says(&salvaged.unwrap_err(), "get is out of order");
-        } else {
-            salvaged.unwrap();
-        }
-    }
+fn a_put_or_a_salvage_replaces_a_copy_that_stays_unreadable() {
+    let (mut blocks, store) = with([1, 2]);
+    store.make_unreadable(&cid(1));
+    store.make_unreadable(&cid(2));
+    assert!(!blocks.apply(put(1)));
+    blocks.salvage(&mut [put(2)].into_iter()).unwrap();
+    assert!(store.0.lock().unreadable.is_empty());
+    store.assert_holds([1, 2]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -65,11 +66,10 @@ pub(super) async fn a_copy_that_stays_unreadable_is_not_counted_as_repaired() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_replaces_copies_is_repaired_without_a_delete() {
+async fn a_store_that_replaces_an_unreadable_copy_is_repaired_without_a_delete() {
     let mut group = Group::of(2, 2).await;
     let store = group.store(2);
     store.0.lock().replaces_copies = true;
-    store.damage(&cid(0));
     store.make_unreadable(&cid(1));
     store.fail(Some("delete_many"));
     for number in 0..2 {
@@ -90,59 +90,78 @@ fn a_full_store_gives_up_wrong_bytes_to_make_space_for_the_right_ones() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_log_keeps_a_put_until_its_copy_can_be_read() {
+async fn the_log_keeps_a_put_whose_unreadable_copy_a_full_store_cannot_replace() {
     for group in Group::of_both_kinds(1) {
-        let mut group = group.started(1).await;
+        let mut group = group.started(0).await;
         let store = group.store(1);
-        group.cut_power(1, Fate::Torn).await;
+        store.overwrite(&cid(0), Some(data(0)));
         store.make_unreadable(&cid(0));
-        for _ in 0..2 {
-            group.start(1).await;
-            // The store isn't full, so other puts continue.
-            group.put(1, [1]).await;
-            assert_eq!(group.get(1, 0).await.unwrap(), Some(data(0)));
-            group.until_missing(1, 1).await;
-            let _refused_or_without_effect = group[1].snapshot().await;
-            pass(2_000).await;
-            group.crash(1).await;
-        }
+        store.set_capacity(Some(0));
+        group.put(1, [0]).await;
+        group[1].snapshot().await.unwrap_err();
+        group.crash(1).await;
         group.start(1).await;
-        group.until_missing(1, 1).await;
-        store.0.lock().unreadable.clear();
+        assert_eq!(group.get(1, 0).await.unwrap(), Some(data(0)));
+        store.set_capacity(None);
         group.until_missing(1, 0).await;
-        group.compact().await;
-        store.assert_holds(0..2);
+        store.assert_holds([0]);
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn an_unreadable_copy_does_not_hold_up_the_puts_that_wait_for_space() {
-    let mut group = Group::of(1, 1).await;
-    let store = group.store(1);
-    store.make_unreadable(&cid(0));
-    group.put(1, [0]).await;
-    store.set_capacity(Some(1));
-    group.put(1, 1..20).await;
-    store.set_capacity(None);
-    group.until_missing(1, 1).await;
-    store.assert_holds(0..20);
-    assert_says(&group[1].snapshot().await.unwrap_err(), "bad sector");
-    group[1].append_entry(delete(0)).await.unwrap();
-    assert_eq!(group[1].read(Cids::missing_blocks).await.unwrap(), Some(0));
+#[test]
+fn a_write_buffer_does_not_hide_a_torn_copy_from_a_put() {
+    let store = Arc::new(BufferedStore::default());
+    store.disk.overwrite(&cid(1), Some("torn".into()));
+    let mut blocks = CidBlocks::durable(Arc::clone(&store));
+    blocks.apply(CidCommand::put(cid(1), data(1)).unwrap());
+    blocks.local_snapshot().unwrap().write_to(&mut Vec::new()).unwrap();
+    store.disk.assert_holds([1]);
 }
 
 #[test]
-fn a_store_by_multihash_counts_a_present_copy_only_after_reading_it() {
-    let store = Arc::new(Hooked(FailingReads::default()));
-    let mut blocks = Blocks::durable(store.clone());
-    blocks.apply(Put(block(1)));
-    store.0.is_failing.store(true, Ordering::Relaxed);
-    blocks.apply(Put(block(1)));
-    assert_eq!(blocks.missing_blocks(), Some(1));
-    store.0.is_failing.store(false, Ordering::Relaxed);
-    blocks.apply(Put(block(1)));
-    assert_eq!(blocks.missing_blocks(), Some(0));
-    assert_eq!(blocks.get(hash(1)).unwrap(), Some(block(1)));
+fn a_store_by_multihash_counts_a_fetched_block_that_it_had_only_after_reading_it() {
+    let hooked = Arc::new(Hooked(FailingReads::default()));
+    let store: Arc<dyn BlockStore> = hooked.clone();
+    let unreadable = || block_on(store.put_fetched(&[block(1)])).unwrap().len();
+    hooked.0.is_failing.store(true, Ordering::Relaxed);
+    assert_eq!(unreadable(), 0);
+    assert_eq!(unreadable(), 1);
+    hooked.0.is_failing.store(false, Ordering::Relaxed);
+    assert_eq!(unreadable(), 0);
+}
+
+/// Serves its latest puts from memory, and passes them at a flush to a store that skips present keys.
+#[derive(Default)]
+struct BufferedStore {
+    buffer: Mutex<BTreeMap<Cid, Bytes>>,
+    disk: Store,
+}
+
+impl CidStore for BufferedStore {
+    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
+        self.buffer.lock().extend(blocks.iter().cloned());
+        Ok(())
+    }
+
+    async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
+        let buffered = self.buffer.lock().get(cid).cloned();
+        Ok(buffered.or(self.disk.get(cid).await?))
+    }
+
+    async fn has(&self, cid: &Cid) -> StoreResult<bool> {
+        Ok(self.get(cid).await?.is_some())
+    }
+
+    async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
+        self.buffer.lock().retain(|cid, _| !cids.contains(cid));
+        self.disk.delete_many(cids).await
+    }
+
+    async fn flush(&self) -> StoreResult<()> {
+        let blocks = Vec::from_iter(core::mem::take(&mut *self.buffer.lock()));
+        self.disk.put_many(&blocks).await?;
+        self.disk.flush().await
+    }
 }
 
 #[derive(Debug, Default)]
