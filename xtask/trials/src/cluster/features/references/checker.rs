@@ -48,7 +48,10 @@ pub(crate) fn check(history: &[Access]) -> Result<()> {
                         && returned < other.invoked
                 };
                 let later = history.iter().find(finds_it_later);
-                ensure!(later.is_none(), "{later:?} found the target that {access:?} didn't");
+                ensure!(
+                    later.is_none(),
+                    "the reference isn't linearizable: {later:?} found the target that {access:?} didn't"
+                );
                 continue;
             }
         });
