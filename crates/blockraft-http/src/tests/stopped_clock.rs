@@ -1,11 +1,10 @@
 //! Runs a part of a test while no timeout of the server can expire.
 
-use std::future::pending;
-use std::sync::mpsc;
-use std::thread;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use tokio::runtime::Builder;
+use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::{pause, resume, timeout};
 
@@ -28,17 +27,18 @@ pub(crate) async fn with_stopped_clock<T>(work: impl Future<Output = T>) -> T {
     output
 }
 
-#[tokio::test]
-async fn a_timeout_expires_only_when_the_clock_runs_again() {
-    let short = Duration::from_millis(1);
-    let (done, finished) = oneshot::channel();
-    let slow_work = async {
-        thread::spawn(move || {
-            thread::park_timeout(50 * short);
-            done.send(())
-        });
-        finished.await
+#[test]
+fn a_timeout_expires_while_the_runtime_is_idle_only_if_the_clock_is_not_stopped() {
+    let idle_times = Arc::new(Semaphore::new(0));
+    let counter = Arc::clone(&idle_times);
+    let runtime = Builder::new_current_thread().enable_time().on_thread_park(move || counter.add_permits(1)).build();
+    let ends_in_time = async || {
+        idle_times.forget_permits(usize::MAX);
+        timeout(Duration::from_millis(1), idle_times.acquire_many(10)).await.is_ok()
     };
-    assert_eq!(with_stopped_clock(async { timeout(short, slow_work).await }).await, Ok(Ok(())));
-    timeout(short, pending::<()>()).await.expect_err("the clock runs");
+    runtime.unwrap().block_on(async {
+        assert!(with_stopped_clock(ends_in_time()).await);
+        pause();
+        assert!(!ends_in_time().await);
+    });
 }
