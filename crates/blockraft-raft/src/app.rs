@@ -25,8 +25,9 @@ pub trait App: Send + Sync + 'static {
     /// A member records the structure of this type, and [`start`](crate::Builder::start) refuses a program in which a
     /// variant or field has moved, a field was added or removed, or a value has another encoding. Renaming is allowed.
     /// Snapshot items and the replies of [`Deduplicated`](crate::Deduplicated) are checked in the same way. To find the
-    /// structure, the member runs the type's `Deserialize` implementation on sample input. See
-    /// [`accept_type_change`](crate::Builder::accept_type_change) for the override and the limits.
+    /// structure, the member runs the type's `Deserialize` implementation on input that ends with an error. See
+    /// [`accept_type_change`](crate::Builder::accept_type_change) for the override and the limits, and
+    /// [`without_type_check`](crate::Builder::without_type_check).
     type Command: Serialize + DeserializeOwned;
 
     /// The result of a command. The member that took the command computes the reply, so no reply crosses the network.

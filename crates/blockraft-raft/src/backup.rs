@@ -60,7 +60,7 @@ impl<A: App> RaftNode<A> {
         let (boot, call) = (self.shared().writes.own.boot.0, CALLS.fetch_add(1, Ordering::Relaxed));
         let mut unfinished = path.clone().into_os_string();
         unfinished.push(temporary(format_args!(".{boot:x}-{call}")));
-        let types = self.shared().schema.types();
+        let schema = Arc::clone(&self.shared().schema);
         let write = move |_: &dyn Files| {
             let lost = Arc::<AtomicU64>::default();
             let lenient =
@@ -69,7 +69,7 @@ impl<A: App> RaftNode<A> {
             let snapshot = reporting_losses(snapshot, lost, path.clone());
             // Read after the freeze, since the state may contain commands of a version that was just reached.
             let version = running.health.versions.heard();
-            let written = write(&path, unfinished.as_ref(), &applied, version, snapshot, types);
+            let written = write(&path, unfinished.as_ref(), &applied, version, snapshot, &schema);
             written.inspect_err(|_| drop(fs::remove_file(&unfinished))).map(|()| applied.position.index)
         };
         with_files(&flusher.files, write).await.map_err(failed(what))
@@ -96,13 +96,13 @@ fn write(
     applied: &Applied,
     version: u32,
     snapshot: Snapshot,
-    types: Types,
+    schema: &Schema,
 ) -> io::Result<()> {
     let file = File::create_new(unfinished)?;
     if let Ok(earlier) = fs::metadata(path) {
         file.set_permissions(earlier.permissions())?;
     }
-    encode(&|bytes| append_synced(&file, bytes), applied, version, snapshot, types)?;
+    encode(&|bytes| append_synced(&file, bytes), applied, version, snapshot, schema)?;
     durable_file::rename(unfinished, path)
 }
 
@@ -114,9 +114,10 @@ pub(crate) fn encode(
     applied: &Applied,
     version: u32,
     snapshot: Snapshot,
-    types: Types,
+    schema: &Schema,
 ) -> io::Result<()> {
-    let (snapshot, items) = items::observe(snapshot);
+    let types = schema.types();
+    let (snapshot, items) = schema.observe(snapshot);
     let body = Snapshot::of_bytes(move |out| {
         write_item(out, &version)?;
         snapshot.write_to(out)?;

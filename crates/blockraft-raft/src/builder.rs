@@ -24,7 +24,7 @@ use crate::member_list;
 use crate::node::RaftNode;
 use crate::opened::{Opened, Origin};
 use crate::policy::{LatePolicy, Policy};
-use crate::schema::Schema;
+use crate::schema::{Schema, TypeCheck};
 use crate::shared::{Shared, StopNotice};
 use crate::storage::directory::Directory;
 use crate::storage::identity::Identity;
@@ -39,6 +39,7 @@ pub struct Builder<A> {
     members: String,
     config: RaftConfig,
     origin: Origin,
+    type_check: TypeCheck,
     accepted_changes: Vec<String>,
     storage: Option<Storage>,
     transport: Option<OpenTransport>,
@@ -58,7 +59,17 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "new")]
     pub fn builder(id: NodeId, app: A) -> Builder<A> {
         let (members, config, origin) = Default::default();
-        Builder { id, app, members, config, origin, accepted_changes: Vec::new(), storage: None, transport: None }
+        Builder {
+            id,
+            app,
+            members,
+            config,
+            origin,
+            type_check: TypeCheck::On,
+            accepted_changes: Vec::new(),
+            storage: None,
+            transport: None,
+        }
     }
 }
 
@@ -139,12 +150,27 @@ impl<A: App> Builder<A> {
     /// refused again. Call this method once for each id.
     ///
     /// The check can't see a change of meaning within the same structure: swapped tuple fields of the same type, a variant
-    /// that replaces another like a renaming, or the content of [`Snapshot::of_bytes`](crate::Snapshot::of_bytes). In a
-    /// tuple, it also skips the fields after one that rejects sample values; with `panic = "abort"`, those after any
-    /// but a number, a string or bytes. Data from blockraft 0.5.0 or earlier has no
-    /// record of its types until its first start, so don't edit them in the release that upgrades blockraft.
+    /// that replaces another like a renaming, or the content of [`Snapshot::of_bytes`](crate::Snapshot::of_bytes).
+    ///
+    /// Two other gaps are logged once, as warnings:
+    ///
+    /// - `type_partly_unchecked`: the check passes no made-up value to hand-written code. So in a tuple, it can't reach the
+    ///   fields after one with its own `Deserialize`, or with `from`, `try_from`, `transparent` or `deserialize_with`. It
+    ///   knows a few such types, among them `Bytes`, `Uuid`, `Url` and chrono's `DateTime`. Named fields have no such gap.
+    /// - `types_not_compared`: data from blockraft 0.5.0 or earlier has no record of its types until its first start, so
+    ///   don't edit them in the release that upgrades blockraft.
     pub fn accept_type_change(mut self, id: impl Into<String>) -> Self {
         self.accepted_changes.push(id.into());
+        self
+    }
+
+    /// Turns off the [check of stored types](Self::accept_type_change). **An incompatible edit then misreads existing data.**
+    ///
+    /// Use this option if a `Deserialize` implementation must not run without real data, for example because it panics when
+    /// the deserializer returns an error. The member forgets its recorded types, and its peers can't compare theirs with them.
+    /// Commands and snapshot items are still decoded on trial before they are stored.
+    pub const fn without_type_check(mut self) -> Self {
+        self.type_check = TypeCheck::Off;
         self
     }
 
@@ -197,7 +223,7 @@ impl<A: App> Builder<A> {
     /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.
     #[doc(hidden)]
     pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(Boxed<()>)) -> Result<RaftNode<A>, Error> {
-        let Self { id, app, members, config, mut origin, accepted_changes, storage, transport } = self;
+        let Self { id, app, members, config, mut origin, type_check, accepted_changes, storage, transport } = self;
         let missing = |advice: &str| ErrorKind::Invalid.saying(advice);
         let storage = storage.ok_or_else(|| missing("choose a storage with `on_disk` or `in_memory`"))?;
         let open_transport = transport.ok_or_else(|| missing("choose a transport with `transport`"))?;
@@ -210,7 +236,7 @@ impl<A: App> Builder<A> {
         let (in_use, directory_is_free) = oneshot::channel();
         origin.lists_only_itself = listed.len() == 1;
         let has_backup = origin.backup.is_some();
-        let schema = Arc::new(Schema::new(&app, accepted_changes));
+        let schema = Arc::new(Schema::new(&app, type_check, accepted_changes));
         let opened = storage.open(app, new, origin, Arc::clone(&schema), in_use).await?;
         let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(chance.random()) };
         let known = Arc::new(KnownMembers::new(opened.membership.clone()));

@@ -17,7 +17,7 @@ use crate::app::{App, Database};
 use crate::cancellable::cancellable;
 use crate::log_limit::LogLimit;
 use crate::observer::{Measurement, Observer};
-use crate::schema::items::write_snapshot;
+use crate::schema::Schema;
 use crate::snapshot::Snapshot;
 use crate::state::{Replica, State};
 use crate::storage::files::{Files, SNAPSHOT};
@@ -29,6 +29,7 @@ pub(crate) struct Flusher<A> {
     pub(crate) has_database: bool,
     pub(crate) syncs_in_background: bool,
     log_limit: Arc<LogLimit>,
+    schema: Arc<Schema>,
     /// About the bytes of all entries applied since the start.
     pub(crate) applied_bytes: AtomicU64,
     /// Locked before the state, and for as long as the snapshot file is being replaced.
@@ -55,12 +56,13 @@ impl<A: App> Flusher<A> {
         files: Arc<dyn Files>,
         observer: Arc<Observer>,
         log_limit: Arc<LogLimit>,
+        schema: Arc<Schema>,
     ) -> Self {
         let stored = Mutex::new(Stored::new(replica.applied.anchor(), 0, files.as_ref()));
         let has_database = replica.app.database().is_some();
         let syncs_in_background = replica.app.database().and_then(Database::background_sync).is_some();
         let applied_bytes = AtomicU64::new(0);
-        Self { state, files, observer, has_database, syncs_in_background, log_limit, applied_bytes, stored }
+        Self { state, files, observer, has_database, syncs_in_background, log_limit, schema, applied_bytes, stored }
     }
 
     pub(crate) fn anchor(&self) -> Anchor {
@@ -142,7 +144,7 @@ impl<A: App> Flusher<A> {
         let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
         let Some((applied, snapshot)) = self.state.freeze_with(take)? else { return Ok(()) };
         let _timer = self.observer.time(Measurement::Snapshot);
-        write_snapshot(self.files.as_ref(), &applied, snapshot)?;
+        self.schema.write_snapshot(self.files.as_ref(), &applied, snapshot)?;
         *stored = Stored::new(applied.anchor(), applied_bytes, self.files.as_ref());
         Ok(())
     }

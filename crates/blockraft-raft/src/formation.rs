@@ -49,6 +49,7 @@ impl Formation<'_> {
                     let addresses = self.listed.iter().map(|(node, address)| (*node, address.to_string())).collect();
                     return Ok(Membership { voters, addresses, ..Membership::default() });
                 }
+                Verdict::Join(node) if self.awaits_types(node) => format!("the types of member {node} haven't arrived"),
                 Verdict::Join(node) => match round.get(&node) {
                     Some((_, Answer::Member { genesis })) if let Ok(genesis) = Membership::decode(genesis) => {
                         return Ok(genesis);
@@ -86,14 +87,14 @@ impl Formation<'_> {
                     let answer = Answer::Empty { listed: self.listed.keys().copied().collect() };
                     Message::Answer { round, answer }.send(from.node, self.transport);
                 }
-                Some(Message::Types(types)) => self.schema.check(&types, &format!("member {}", from.node))?,
+                Some(Message::Types(types)) => self.schema.check_peer(&types, from.node)?,
                 Some(Message::Answer { answer: Answer::IdUsed { next }, .. }) => {
                     let advice = format!("ids only rise: start this member on an empty storage as {next} or higher");
                     return Err(ErrorKind::Invalid.saying(advice));
                 }
                 Some(Message::Answer { round, answer }) if round == number => {
                     awaited.remove(&from.node);
-                    if matches!(answer, Answer::Member { .. }) {
+                    if matches!(answer, Answer::Member { .. }) && !self.awaits_types(from.node) {
                         return Ok([(from.node, (from.incarnation, answer))].into());
                     }
                     answers.insert(from.node, (from.incarnation, answer));
@@ -101,6 +102,11 @@ impl Formation<'_> {
                 _ => {}
             }
         }
+    }
+
+    /// A member's types are a message of their own, which may be lost.
+    fn awaits_types(&self, node: NodeId) -> bool {
+        self.schema.awaits_types(node, self.transport.wire_version(node))
     }
 
     fn ask(&self, node: NodeId, round: u64) {

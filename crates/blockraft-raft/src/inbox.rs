@@ -124,7 +124,7 @@ impl<A: App> Inbox<A> {
         } else if self.running.membership().incarnation(peer).is_some() {
             let (sender, requests) = watch::channel(fetch);
             let (running, files) = (Arc::clone(&self.running), Arc::clone(&self.files));
-            let export = Export { running, files, peer, accepts_list, requests };
+            let export = Export { schema: Arc::clone(&self.schema), running, files, peer, accepts_list, requests };
             self.exports.insert(peer, sender);
             self.tasks.spawn(export.run());
         }

@@ -23,7 +23,6 @@ use crate::observer::Measurement;
 use crate::pacing::ApplyCost;
 use crate::salvage::salvage;
 use crate::schema::Schema;
-use crate::schema::items::write_snapshot;
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::Replica;
 use crate::storage::checked_file;
@@ -81,7 +80,7 @@ fn restore<A: App>(
         database.sync()?;
         files.remove(SNAPSHOT)?;
     } else if let Some(local) = app.local_snapshot()
-        && let Err(error) = write_snapshot(files, &applied, local)
+        && let Err(error) = schema.write_snapshot(files, &applied, local)
     {
         // The file may be a full snapshot, which only takes more space.
         warn!(storage = %files, %error, "snapshot_not_written");

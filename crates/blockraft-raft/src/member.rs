@@ -158,7 +158,8 @@ impl<A: App> Member<A> {
         let (block_report, read_failure) = repairer.as_ref().and_then(|repairer| repairer.blocks.clone()).unzip();
         read_failure.into_iter().for_each(|failure| drop(state.read_failure.set(failure)));
         let (files, observer) = (Arc::clone(&self.files), Arc::clone(&self.shared.observer));
-        let flusher = Flusher::new(&mut replica, Arc::clone(state), files, observer, log_limit);
+        let flusher =
+            Flusher::new(&mut replica, Arc::clone(state), files, observer, log_limit, Arc::clone(&self.shared.schema));
         let (writes, schema, reader) = (Arc::clone(&self.shared.writes), Arc::clone(&self.shared.schema), log.reader());
         let parts = DriverParts {
             node: self.own.node,
@@ -294,7 +295,8 @@ impl<A: App> Member<A> {
         });
         (0..BATCHES_MAX)
             .for_each(|_| tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(&self.shared.writes))));
-        tasks.spawn(Import { running: Arc::clone(running), files: files(), chunks }.run(self.own.boot.0));
+        let schema = Arc::clone(&self.shared.schema);
+        tasks.spawn(Import { running: Arc::clone(running), files: files(), schema, chunks }.run(self.own.boot.0));
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
         let (fence, memberships) = (Arc::clone(running.requests.removal_fence()), running.driver.memberships());
         tasks.spawn(async move { fence.maintain(memberships).await });

@@ -2,18 +2,23 @@
 //!
 //! Postcard encodes neither names nor types, so an edited type may still decode old bytes. Each member therefore records the
 //! [shapes](shape) of its command and of its stored replies in the file `types`, and compares them at each start. A new member
-//! compares them with those of its group. [`items`] does the same for snapshots. Data without a record isn't checked.
+//! compares them with those of its group. [`items`] does the same for snapshots. Whatever can't be compared is logged once.
 
 pub(crate) mod items;
 pub(crate) mod notes;
+mod samples;
 mod shape;
 #[cfg(test)]
 mod tests;
 mod trace;
 pub(crate) mod types;
+pub(crate) mod variants;
 
+use core::fmt::Display;
+use std::collections::BTreeSet;
 use std::io;
 
+use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -21,7 +26,7 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::schema::notes::SnapshotTypes;
+use crate::schema::items::Received;
 use crate::schema::types::{Change, StoredType, Types, unless_accepted};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
@@ -32,15 +37,36 @@ pub(crate) struct Schema {
     /// Includes the removed variants of earlier programs.
     types: Mutex<Types>,
     accepted: Vec<String>,
-    /// The description of the snapshot that a peer is sending.
-    received: Mutex<Option<SnapshotTypes>>,
+    check: TypeCheck,
+    received: Mutex<Received>,
+    /// The peers whose types a member without a group has compared with its own.
+    compared: Mutex<BTreeSet<NodeId>>,
+    /// The kinds of data that were logged as unchecked.
+    unchecked: Mutex<BTreeSet<&'static str>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TypeCheck {
+    On,
+    /// No type is traced or compared, and all records match every type.
+    Off,
 }
 
 impl Schema {
     /// `accepted` has the ids of the changes that the user allows.
-    pub(crate) fn new<A: App>(app: &A, accepted: Vec<String>) -> Self {
-        let types = Types { command: StoredType::of::<A::Command>(), reply: app.stored_reply() };
-        Self { types: Mutex::new(types), accepted, received: Mutex::default() }
+    pub(crate) fn new<A: App>(app: &A, check: TypeCheck, accepted: Vec<String>) -> Self {
+        let types = match check {
+            TypeCheck::On => Types { command: StoredType::of::<A::Command>(), reply: app.stored_reply() },
+            TypeCheck::Off => Types { command: StoredType::untraced::<A::Command>(), reply: None },
+        };
+        Self {
+            types: Mutex::new(types),
+            accepted,
+            check,
+            received: Mutex::default(),
+            compared: Mutex::default(),
+            unchecked: Mutex::default(),
+        }
     }
 
     pub(crate) fn types(&self) -> Types {
@@ -49,11 +75,49 @@ impl Schema {
 
     /// Compares the program with the one that last ran on this storage.
     pub(crate) fn check_stored(&self, files: &dyn Files) -> Result<(), Error> {
-        load(files, TYPES).map_or(Ok(()), |old| self.check(&old, &files.to_string()))
+        let Some(old) = load(files, TYPES) else {
+            self.log_unchecked("commands", files);
+            return Ok(());
+        };
+        self.check(&old, &files.to_string())
+    }
+
+    /// Compares the program with that of a member of the group to join.
+    pub(crate) fn check_peer(&self, types: &Types, peer: NodeId) -> Result<(), Error> {
+        self.compared.lock().insert(peer);
+        self.check(types, &format!("member {peer}"))
+    }
+
+    /// Whether the types of `peer` have yet to arrive, before this member may join its group.
+    pub(crate) fn awaits_types(&self, peer: NodeId, wire_version: u16) -> bool {
+        if self.compared.lock().contains(&peer) {
+            return false;
+        }
+        let is_expected = self.expects_types_from(wire_version);
+        if !is_expected {
+            self.log_unchecked("commands", format_args!("member {peer}"));
+        }
+        is_expected
+    }
+
+    fn expects_types_from(&self, wire_version: u16) -> bool {
+        self.check == TypeCheck::On && TYPES_SINCE <= wire_version
+    }
+
+    fn log_unchecked(&self, data: &'static str, source: impl Display) {
+        if self.check == TypeCheck::On && self.unchecked.lock().insert(data) {
+            warn!(data, %source, "types_not_compared");
+        }
     }
 
     /// Compares the program with the one that wrote the data in `source`.
-    pub(crate) fn check(&self, old: &Types, source: &str) -> Result<(), Error> {
+    fn check(&self, old: &Types, source: &str) -> Result<(), Error> {
+        if self.check == TypeCheck::Off {
+            return Ok(());
+        }
+        if old.command.is_untraced() {
+            self.log_unchecked("commands", source);
+        }
         let checked = self.unless_accepted(self.types.lock().command.succeed(&old.command, "command"));
         checked.map_err(|change| refused(source, &change))?;
         self.check_reply(old, source)
@@ -99,3 +163,6 @@ fn not_kept(error: &io::Error) {
 }
 
 pub(crate) const TYPES: &str = "types";
+
+/// Since this wire version, a member describes its types and its snapshots to its peers.
+const TYPES_SINCE: u16 = 4;

@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::schema::notes::{note, note_bytes};
+use crate::schema::variants::have_same_variants;
 
 /// A frozen state, which is written while later commands are applied.
 pub struct Snapshot(Box<Writing>);
@@ -111,7 +112,7 @@ pub(crate) fn write_item(out: &mut dyn Write, item: &(impl Serialize + Deseriali
     out.write_all(&bytes)
 }
 
-/// Encodes `value`, and decodes it on trial.
+/// Encodes `value`, and checks that it decodes with the same enum variants.
 pub(crate) fn encode_readable<T: Serialize + DeserializeOwned>(value: &T) -> io::Result<Vec<u8>> {
     append_readable(value, Vec::with_capacity(64))
 }
@@ -119,8 +120,10 @@ pub(crate) fn encode_readable<T: Serialize + DeserializeOwned>(value: &T) -> io:
 /// As [`encode_readable`], at the end of `bytes`.
 pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     let start = bytes.len();
-    let readable = append_encoded(value, bytes).and_then(|bytes| decode::<T>(bytes.split_at(start).1).map(|_| bytes));
-    readable.map_err(|error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}")))
+    let with_advice = |error: io::Error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}"));
+    let bytes = append_encoded(value, bytes).map_err(with_advice)?;
+    let decoded = decode::<T>(bytes.split_at(start).1).map_err(with_advice)?;
+    if have_same_variants(value, &decoded) { Ok(bytes) } else { Err(invalid::<T>("decode", &OTHER_VARIANT)) }
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
@@ -148,3 +151,4 @@ fn invalid<T>(verb: &str, cause: &dyn fmt::Display) -> io::Error {
 }
 
 const UNSUPPORTED: &str = "avoid serde's `tag`, `untagged`, `flatten` and `skip_serializing_if`, and keep JSON as text";
+const OTHER_VARIANT: &str = "it becomes another variant; move variants with serde's `skip` to the end of their enum";

@@ -17,7 +17,7 @@ use crate::requests::history::{History, Record};
 use crate::requests::request::{Key, Request, RequestError};
 use crate::schema::notes::note_bytes;
 use crate::schema::types::StoredType;
-use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, write_item};
+use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, encode_readable, write_item};
 
 /// Wraps an [`App`], so that a [`Request`] that a client repeats takes effect once and gets the first reply.
 ///
@@ -53,7 +53,8 @@ impl<A> Deduplicated<A> {
 impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
     /// The first reply to the request, or its refusal; `None` if it should be executed.
     fn known_reply(&self, key: &Key) -> Option<Result<A::Reply, RequestError>> {
-        let reply = |first: &Record| first.reply.as_ref().and_then(|bytes| decode(bytes).ok());
+        // A reply that was decoded as another variant fails the same way once more.
+        let reply = |first: &Record| decode(first.reply.as_ref()?).ok().filter(|reply| encode_readable(reply).is_ok());
         Some(self.history.find(key).transpose()?.and_then(|first| reply(first).ok_or(RequestError::ReplyDropped)))
     }
 

@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 
 use crate::applied::Applied;
 use crate::schema::notes::{Items, Notes, SnapshotTypes, with_notes};
-use crate::schema::{Schema, load, not_kept, store};
+use crate::schema::types::unless_accepted;
+use crate::schema::{Schema, TypeCheck, load, not_kept, store};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file::{self, CHECKSUM_BYTES};
 use crate::storage::files::{Files, RECEIVED, SNAPSHOT, if_found};
@@ -20,19 +21,6 @@ impl Items {
     pub(crate) fn of_file(self, files: &dyn Files, name: &str) -> io::Result<SnapshotTypes> {
         Ok(SnapshotTypes { checksum: checksum(files, name)?, items: self })
     }
-}
-
-/// The same snapshot, and a function that returns its items once it is written.
-pub(crate) fn observe(snapshot: Snapshot) -> (Snapshot, impl FnOnce() -> Items) {
-    let items = Arc::new(Mutex::new(Items::default()));
-    let result = Arc::clone(&items);
-    let observed = Snapshot::of_bytes(move |out| {
-        let mut counted = Counted { out, bytes: 0 };
-        let (written, notes) = with_notes(Notes::default(), || snapshot.write_to(&mut counted));
-        *items.lock() = Items { types: notes.types, is_complete: notes.item_bytes == counted.bytes };
-        written
-    });
-    (observed, move || result.lock().clone())
 }
 
 struct Counted<'a> {
@@ -50,12 +38,6 @@ impl Write for Counted<'_> {
     }
 }
 
-/// Replaces the member's snapshot, after recording its types.
-pub(crate) fn write_snapshot(files: &dyn Files, header: &Applied, snapshot: Snapshot) -> io::Result<u64> {
-    let (body, items) = observe(snapshot);
-    checked_file::write_with(files, SNAPSHOT, header, body, |name| record(files, items().of_file(files, name)?))
-}
-
 /// Records the description of the next snapshot. A crash may leave the present snapshot, so its description stays too.
 pub(crate) fn record(files: &dyn Files, next: SnapshotTypes) -> io::Result<()> {
     let present = stored(files)?.filter(|present| present.checksum != next.checksum);
@@ -69,22 +51,59 @@ fn stored(files: &dyn Files) -> io::Result<Option<SnapshotTypes>> {
     Ok(all.into_iter().find(|types| types.checksum == checksum))
 }
 
-fn checksum(files: &dyn Files, name: &str) -> io::Result<u128> {
+pub(crate) fn checksum(files: &dyn Files, name: &str) -> io::Result<u128> {
     let mut bytes = [0; CHECKSUM_BYTES];
     files.read_at(name, files.length(name)?.saturating_sub(CHECKSUM_BYTES as u64), &mut bytes)?;
     Ok(u128::from_le_bytes(bytes))
 }
 
+/// The descriptions of snapshots that peers send.
+#[derive(Default)]
+pub(super) struct Received {
+    newest: Option<SnapshotTypes>,
+    /// That of the snapshot which is about to be installed. A late message of another transfer doesn't replace it.
+    matched: Option<SnapshotTypes>,
+}
+
 impl Schema {
+    /// The same snapshot, and a function that returns its items once it is written.
+    pub(crate) fn observe(&self, snapshot: Snapshot) -> (Snapshot, impl FnOnce() -> Items + use<>) {
+        let items = Arc::new(Mutex::new(Items::default()));
+        let result = Arc::clone(&items);
+        let observed = match self.check {
+            TypeCheck::Off => snapshot,
+            TypeCheck::On => Snapshot::of_bytes(move |out| {
+                let mut counted = Counted { out, bytes: 0 };
+                let (written, notes) = with_notes(Notes::default(), || snapshot.write_to(&mut counted));
+                *items.lock() = Items { types: notes.types, is_complete: notes.item_bytes == counted.bytes };
+                written
+            }),
+        };
+        (observed, move || result.lock().clone())
+    }
+
+    /// Replaces the member's snapshot, after recording its types.
+    pub(crate) fn write_snapshot(&self, files: &dyn Files, header: &Applied, snapshot: Snapshot) -> io::Result<u64> {
+        let (body, items) = self.observe(snapshot);
+        checked_file::write_with(files, SNAPSHOT, header, body, |name| record(files, items().of_file(files, name)?))
+    }
+
     /// Runs `restore`, which reads the member's snapshot, and refuses the first item whose type has changed.
     ///
     /// The types that were read become the description, since a snapshot of an earlier release has none.
     pub(crate) fn restoring(&self, files: &dyn Files, restore: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-        let old = stored(files)?.map(|types| types.items);
-        let expected = old.clone().map(|items| (items, self.accepted.clone()));
+        if self.check == TypeCheck::Off {
+            return restore();
+        }
+        let old = stored(files)?.map(|types| types.items).unwrap_or_default();
+        let expected = Some((old.clone(), self.accepted.clone()));
         let (restored, notes) = with_notes(Notes { expected, ..Notes::default() }, restore);
         notes.refusal.map_or(restored, |change| Err(io::Error::other(change)))?;
-        if old.is_none_or(|old| old.types != notes.types) {
+        unless_accepted(&self.accepted, old.admit_replacements(&notes.types)).map_err(io::Error::other)?;
+        if !old.covers(&notes.types) {
+            self.log_unchecked("snapshot items", files);
+        }
+        if old.types != notes.types {
             let read = Items { types: notes.types, is_complete: true }.of_file(files, SNAPSHOT);
             read.and_then(|types| record(files, types)).unwrap_or_else(|error| not_kept(&error));
         }
@@ -93,13 +112,20 @@ impl Schema {
 
     /// Keeps the description of a snapshot that a peer is sending.
     pub(crate) fn receive(&self, types: SnapshotTypes) {
-        *self.received.lock() = Some(types);
+        self.received.lock().newest = Some(types);
+    }
+
+    /// Whether the received snapshot with this checksum has yet to get a description from a peer of this wire version.
+    pub(crate) fn awaits_description(&self, checksum: u128, wire_version: u16) -> bool {
+        let mut received = self.received.lock();
+        received.matched = received.newest.take_if(|types| types.checksum == checksum);
+        received.matched.is_none() && self.expects_types_from(wire_version)
     }
 
     /// Records the description of the received snapshot, if its sender gave one.
     pub(crate) fn record_received(&self, files: &dyn Files) -> io::Result<()> {
         let checksum = checksum(files, RECEIVED)?;
-        let received = self.received.lock().take_if(|types| types.checksum == checksum);
+        let received = self.received.lock().matched.take_if(|types| types.checksum == checksum);
         received.map_or(Ok(()), |types| record(files, types))
     }
 }

@@ -30,8 +30,34 @@ impl Items {
     fn admit(&self, new: &StoredType) -> Result<(), Change> {
         let is_known = self.types.iter().any(|old| old.name == new.name);
         let candidates = self.types.iter().filter(|old| if is_known { old.name == new.name } else { self.is_complete });
-        candidates.map(|old| new.clone().succeed(old, "snapshot item")).reduce(Result::or).unwrap_or(Ok(()))
+        candidates.map(|old| compare(old, new)).reduce(Result::or).unwrap_or(Ok(()))
     }
+
+    /// Compares the types that `restore` no longer reads with the new ones among `read`. Only the end of a restore shows these.
+    ///
+    /// A new type without a match is a change if an old type has none either.
+    pub(super) fn admit_replacements(&self, read: &[StoredType]) -> Result<(), Change> {
+        let vanished = || self.types.iter().filter(|old| read.iter().all(|new| new.name != old.name));
+        let is_replaced = |old: &&StoredType| self.appeared(read).any(|new| compare(old, new).is_ok());
+        let Some(old) = vanished().find(|old| !is_replaced(old)) else { return Ok(()) };
+        // A type that `admit` refuses has come this far only as an accepted change.
+        let mut admitted = self.appeared(read).filter(|new| self.admit(new).is_ok());
+        let new = admitted.find(|new| vanished().all(|old| compare(old, new).is_err()));
+        new.map_or(Ok(()), |new| compare(old, new))
+    }
+
+    /// Whether each type in `read` had a recorded type to be compared with.
+    pub(super) fn covers(&self, read: &[StoredType]) -> bool {
+        self.is_complete || self.appeared(read).all(|new| self.types.iter().any(|old| compare(old, new).is_ok()))
+    }
+
+    fn appeared<'a>(&self, read: &'a [StoredType]) -> impl Iterator<Item = &'a StoredType> {
+        read.iter().filter(|new| self.types.iter().all(|old| old.name != new.name))
+    }
+}
+
+fn compare(old: &StoredType, new: &StoredType) -> Result<(), Change> {
+    new.clone().succeed(old, "snapshot item")
 }
 
 /// What this thread has seen of the snapshot that it is writing or restoring.

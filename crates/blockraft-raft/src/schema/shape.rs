@@ -9,10 +9,12 @@ use serde::{Deserialize, Serialize};
 #[serde(into = "Vec<Node>", try_from = "Vec<Node>")]
 pub(super) struct Shape {
     pub(super) kind: Kind,
-    /// The name and the aliases of a field or variant.
+    /// The name and the aliases of a field or variant. A tuple field may have the name of its type.
     pub(super) names: Vec<String>,
     /// Whether this is a variant that only an earlier program had. The log may still contain it.
     pub(super) is_retired: bool,
+    /// Where a type contains itself: which enclosing shape repeats here, counted from the parent. The kind is then unknown.
+    pub(super) ancestor: Option<usize>,
     pub(super) parts: Vec<Self>,
 }
 
@@ -44,11 +46,16 @@ impl Shape {
     /// The error describes the first change. `path` names the place of this shape in its type.
     pub(super) fn succeed(&mut self, old: &Self, path: &str) -> Result<(), String> {
         match (old.kind, self.kind) {
-            (Kind::Unknown, _) => Ok(()),
-            (_, Kind::Unknown) => {
-                (self.kind, self.parts) = (old.kind, old.parts.clone());
+            (_, Kind::Unknown) if self.ancestor.is_none() => {
+                self.kind = old.kind;
+                self.ancestor = old.ancestor;
+                self.parts.clone_from(&old.parts);
+                if self.names.is_empty() {
+                    self.names.extend(old.names.iter().filter(|name| is_type(name)).cloned());
+                }
                 Ok(())
             }
+            (Kind::Unknown, _) | (_, Kind::Unknown) => Ok(()),
             (Kind::Enum, Kind::Enum) => self.succeed_enum(old, path),
             (Kind::Fields, Kind::Fields) if old.parts.len() == self.parts.len() => {
                 refuse_moves("field", &old.positions(), &self.positions(), path)?;
@@ -61,11 +68,9 @@ impl Shape {
     }
 
     fn succeed_parts(&mut self, old: &Self, path: &str) -> Result<(), String> {
-        let is_list = self.kind == Kind::List;
-        self.parts.iter_mut().zip(&old.parts).enumerate().try_for_each(|(position, (new, old))| {
-            let path = if is_list { format!("{path}[]") } else { new.path(path, position) };
-            new.succeed(old, &path)
-        })
+        let kind = self.kind;
+        let mut pairs = self.parts.iter_mut().zip(&old.parts).enumerate();
+        pairs.try_for_each(|(position, (new, old))| new.succeed(old, &new.path_in(kind, path, position)))
     }
 
     /// Variants may be missing at the end, as after a rollback: decoding one of them fails.
@@ -101,6 +106,43 @@ impl Shape {
         now.values.into_iter().zip(before.values).try_for_each(|((path, new), (_, old))| new.succeed(old, &path))
     }
 
+    /// This shape with each recursion expanded once, so that a comparison sees what type is there.
+    pub(super) fn unfolded(&self) -> Self {
+        self.unfold(&mut Vec::new(), &mut { UNFOLDED_PARTS_MAX })
+    }
+
+    fn unfold<'a>(&'a self, ancestors: &mut Vec<&'a Self>, parts_left: &mut usize) -> Self {
+        let own = Self { kind: self.kind, names: self.names.clone(), is_retired: self.is_retired, ..Self::default() };
+        let repeated = self.ancestor.and_then(|ancestor| ancestors.iter().rev().nth(ancestor));
+        if let Some(repeated) = repeated.filter(|_| 0 < *parts_left) {
+            *parts_left = parts_left.saturating_sub(repeated.size());
+            return Self { kind: repeated.kind, parts: repeated.parts.clone(), ..own };
+        }
+        ancestors.push(self);
+        let parts = self.parts.iter().map(|part| part.unfold(ancestors, parts_left)).collect();
+        ancestors.pop();
+        Self { parts, ..own }
+    }
+
+    fn size(&self) -> usize {
+        1 + self.parts.iter().map(Self::size).sum::<usize>()
+    }
+
+    /// This shape as 0.6.0 describes it: without ancestors and the names of types.
+    pub(super) fn plain(&self) -> Self {
+        let names = self.names.iter().filter(|name| !is_type(name)).cloned().collect();
+        Self { names, ancestor: None, parts: self.parts.iter().map(Self::plain).collect(), ..*self }
+    }
+
+    /// The paths of the parts that couldn't be traced.
+    pub(super) fn unknown_parts(&self, path: &str) -> Vec<String> {
+        if self.kind == Kind::Unknown && self.ancestor.is_none() {
+            return vec![path.trim_start_matches('.').to_owned()];
+        }
+        let parts = self.parts.iter().enumerate();
+        parts.flat_map(|(position, part)| part.unknown_parts(&part.path_in(self.kind, path, position))).collect()
+    }
+
     fn positions(&self) -> Positions {
         let mut positions = Positions::new();
         self.parts.iter().enumerate().for_each(|(position, part)| part.enter(&mut positions, position));
@@ -113,9 +155,17 @@ impl Shape {
         }
     }
 
-    fn path(&self, parent: &str, position: usize) -> String {
-        self.names.first().map_or_else(|| format!("{parent}.{position}"), |name| format!("{parent}.{name}"))
+    fn path_in(&self, parent: Kind, path: &str, position: usize) -> String {
+        match self.names.first().filter(|name| !is_type(name)) {
+            _ if parent == Kind::List => format!("{path}[]"),
+            Some(name) => format!("{path}.{name}"),
+            None => format!("{path}.{position}"),
+        }
     }
+}
+
+fn is_type(name: &str) -> bool {
+    name.contains("::")
 }
 
 /// Where each name occurs.
@@ -149,7 +199,7 @@ impl<'a> Flat<'a> {
         }
         for (position, part) in shape.parts.iter_mut().enumerate() {
             part.enter(&mut self.positions, self.values.len());
-            let path = part.path(&path, position);
+            let path = part.path_in(Kind::Fields, &path, position);
             self.add(part, path);
         }
     }
@@ -174,12 +224,15 @@ impl Kind {
 }
 
 /// A shape with the number of its parts, which follow it. A flat list lets the decoder limit the nesting.
+///
+/// An ancestor is stored as a last name, such as `^1`. Release 0.6.0 takes that for an alias.
 type Node = (Kind, Vec<String>, bool, usize);
 
 impl From<Shape> for Vec<Node> {
     fn from(shape: Shape) -> Self {
         let (mut nodes, mut stack) = (Self::new(), vec![shape]);
-        while let Some(Shape { kind, names, is_retired, parts }) = stack.pop() {
+        while let Some(Shape { kind, mut names, is_retired, ancestor, parts }) = stack.pop() {
+            names.extend(ancestor.map(|ancestor| format!("^{ancestor}")));
             nodes.push((kind, names, is_retired, parts.len()));
             stack.extend(parts.into_iter().rev());
         }
@@ -192,10 +245,15 @@ impl TryFrom<Vec<Node>> for Shape {
 
     fn try_from(nodes: Vec<Node>) -> Result<Self, Self::Error> {
         fn take(nodes: &mut impl Iterator<Item = Node>, depth_left: u8) -> Option<Shape> {
-            let ((kind, names, is_retired, count), depth_left) = (nodes.next()?, depth_left.checked_sub(1)?);
+            let ((kind, mut names, is_retired, count), depth_left) = (nodes.next()?, depth_left.checked_sub(1)?);
             let parts = (0..count).map(|_| take(nodes, depth_left)).collect::<Option<_>>()?;
-            Some(Shape { kind, names, is_retired, parts })
+            let mark = names.pop_if(|name| kind == Kind::Unknown && name.starts_with('^'));
+            let ancestor = mark.and_then(|mark| mark.strip_prefix('^')?.parse().ok());
+            Some(Shape { kind, names, is_retired, ancestor, parts })
         }
         take(&mut nodes.into_iter(), 128).ok_or("the description of a type is incomplete or too deep")
     }
 }
+
+/// Further recursions aren't expanded.
+const UNFOLDED_PARTS_MAX: usize = 1 << 18;

@@ -1,8 +1,9 @@
 //! Finds the shape of a type by running its `Deserialize` implementation, once for each part.
 //!
 //! Each run follows a path to one part, notes what the type asks for there, and fails. So a type that validates its content
-//! never sees a value, unless it precedes the part in a tuple. It then gets a sample, and if it rejects all samples, the rest
-//! of that tuple is unknown. `serde-reflection` would need a call for each nested enum and each validating type.
+//! never sees a value. Only the fields before the part in a tuple need one. If such a field can't have a
+//! [sample](super::samples), the rest of that tuple is unknown. `serde-reflection` would need a call for each nested enum and
+//! each validating type.
 
 use core::any::type_name;
 use core::cell::Cell;
@@ -16,6 +17,7 @@ use serde::de::{
 };
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::schema::samples::{Sample, Sampled, is_standard, takes_samples};
 use crate::schema::shape::{Kind, Shape};
 
 pub(super) fn shape_of<T: DeserializeOwned>() -> Shape {
@@ -38,6 +40,8 @@ enum Step {
     Field(&'static str),
     /// Asks which field or variant has this name.
     Identify(&'static str),
+    /// Asks for the type at this position of a tuple.
+    TypeAt(usize),
 }
 
 #[derive(Clone, Copy)]
@@ -47,13 +51,14 @@ enum Found {
     Unnamed(Kind, &'static str, usize),
     Named(Kind, &'static str, &'static [&'static str]),
     Identity(u64),
+    Type(&'static str),
 }
 
 impl Tracer {
     fn run(&self) -> Option<Found> {
-        SAMPLES.iter().find_map(|sample| {
+        SAMPLE_VARIANTS.into_iter().find_map(|variant| {
             let found = Cell::new(None);
-            let probe = Probe { path: Some(&self.path), found: &found, sample, depth: 0 };
+            let probe = Probe { path: Some(&self.path), found: &found, sampled: Sampled::Other(""), variant, depth: 0 };
             let _unknown_after_a_panic = catch_unwind(AssertUnwindSafe(|| (self.deserialize)(probe)));
             found.get()
         })
@@ -77,7 +82,10 @@ impl Tracer {
             Some(Found::Named(kind, visitor, names)) => (kind, visitor, self.by_position(names)),
             _ => return Shape::default(),
         };
-        if self.ancestors.contains(&visitor) || self.parts_left == 0 {
+        if let Some(ancestor) = self.ancestors.iter().rev().position(|ancestor| *ancestor == visitor) {
+            return Shape { ancestor: Some(ancestor), ..Shape::default() };
+        }
+        if self.parts_left == 0 {
             return Shape::default();
         }
         self.parts_left = self.parts_left.saturating_sub(names.len());
@@ -91,7 +99,14 @@ impl Tracer {
         let by_name = names.first().filter(|_| parent == Kind::Fields).map(|name| Step::Field(name));
         let step = by_name.filter(|step| self.below(*step, |tracer| tracer.run()).is_some());
         let shape = self.below(step.unwrap_or(Step::Position(position)), Self::shape);
-        Shape { names: names.iter().map(|name| (*name).to_owned()).collect(), ..shape }
+        let own_type = if parent == Kind::Fields && names.is_empty() { self.type_at(position) } else { None };
+        Shape { names: names.iter().copied().chain(own_type).map(str::to_owned).collect(), ..shape }
+    }
+
+    /// The type of a tuple field serves as its name. A standard type says nothing about the meaning, nor does serde's wrapper.
+    fn type_at(&mut self, position: usize) -> Option<&'static str> {
+        let Found::Type(name) = self.below(Step::TypeAt(position), |tracer| tracer.run())? else { return None };
+        (!is_standard(name) && !name.contains("::__DeserializeWith")).then_some(name)
     }
 
     /// Serde lists aliases next to their names, as if they had positions of their own.
@@ -111,12 +126,12 @@ struct Probe<'a> {
     /// The remaining steps; `None` if this part should yield a sample.
     path: Option<&'a [Step]>,
     found: &'a Cell<Option<Found>>,
-    sample: &'static Sample,
+    /// The type that should yield a sample.
+    sampled: Sampled,
+    /// The variant for samples of enums.
+    variant: u32,
     depth: u8,
 }
-
-/// A variant, a text and bytes.
-struct Sample(u32, &'static str, &'static [u8]);
 
 impl<'a> Probe<'a> {
     fn report<T>(self, found: Found) -> Result<T, Error> {
@@ -124,20 +139,25 @@ impl<'a> Probe<'a> {
         Err(stop())
     }
 
-    fn leaf<T>(self, found: Found, sample: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    /// The probe for a value of the type `T`, within the one that this probe is for.
+    fn for_value<T>(self) -> Self {
+        if self.path.is_none() { Self { sampled: Sampled::of::<T>(), ..self } } else { self }
+    }
+
+    /// Reports `found` at the end of the path. Otherwise returns the sample for the visitor `V`.
+    fn leaf<'de, V: Visitor<'de>>(self, found: Found) -> Result<Sample, Error> {
         match self.path {
-            None => sample(),
+            None => self.sampled.sample_for::<V>().ok_or_else(stop),
             Some([]) => self.report(found),
             Some(_) => Err(stop()),
         }
     }
 
     /// Reports `found` at the end of the path. Otherwise returns the next step, if any, and the probe for that part.
-    fn enter(self, found: Found) -> Result<(Option<Step>, Self), Error> {
+    fn enter<'de, V: Visitor<'de>>(self, found: Found) -> Result<(Option<Step>, Self), Error> {
         match self.path {
-            None => Ok((None, self.deeper(None)?)),
-            Some([]) => self.report(found),
             Some([step, rest @ ..]) => Ok((Some(*step), self.deeper(Some(rest))?)),
+            _ => self.leaf::<V>(found).and_then(|_| Ok((None, self.deeper(None)?))),
         }
     }
 
@@ -156,7 +176,7 @@ impl<'a> Probe<'a> {
 macro_rules! leaves {
     ($($method:ident: $found:expr => $visit:ident($($sample:expr)?);)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            self.leaf($found, || visitor.$visit($($sample)?))
+            self.leaf::<V>($found).and_then(|_| visitor.$visit($($sample)?))
         }
     )*};
 }
@@ -193,7 +213,7 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     serde::forward_to_deserialize_any!(identifier ignored_any);
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.leaf(Found::Bytes, || visitor.visit_borrowed_str(self.sample.1))
+        visitor.visit_borrowed_str(self.leaf::<V>(Found::Bytes)?.text)
     }
 
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -201,7 +221,7 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.leaf(Found::Bytes, || visitor.visit_borrowed_bytes(self.sample.2))
+        visitor.visit_borrowed_bytes(self.leaf::<V>(Found::Bytes)?.bytes)
     }
 
     fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -213,11 +233,15 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_newtype_struct(self.deeper(self.path)?)
+        match (self.path, self.sampled) {
+            // Only as a tuple does a derived newtype show whether its field has `deserialize_with`.
+            (None, Sampled::Other(_)) => self.deserialize_tuple(1, visitor),
+            _ => visitor.visit_newtype_struct(self.deeper(self.path)?),
+        }
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.enter(Found::Named(Kind::Enum, type_name::<V>(), &["None", "Some"]))? {
+        match self.enter::<V>(Found::Named(Kind::Enum, type_name::<V>(), &["None", "Some"]))? {
             (None, _) => visitor.visit_none(),
             (Some(Step::Position(0)), _) => self.report(Found::Leaf(Kind::Fields)),
             (Some(Step::Position(_)), probe) => visitor.visit_some(probe),
@@ -226,20 +250,20 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let (step, probe) = self.enter(Found::Unnamed(Kind::List, type_name::<V>(), 1))?;
-        visitor.visit_seq(Parts { step, probe, count: step.map_or(0, |_| 1), taken: 0 })
+        let (step, probe) = self.enter::<V>(Found::Unnamed(Kind::List, type_name::<V>(), 1))?;
+        visitor.visit_seq(Parts::new::<V>(step, probe, step.map_or(0, |_| 1)))
     }
 
     /// A map is a list of pairs.
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let (_, pair) = self.enter(Found::Unnamed(Kind::List, type_name::<V>(), 1))?;
-        let (step, probe) = pair.enter(Found::Unnamed(Kind::Fields, type_name::<(V,)>(), 2))?;
-        visitor.visit_map(Parts { step, probe, count: step.map_or(0, |_| 2), taken: 0 })
+        let (_, pair) = self.enter::<V>(Found::Unnamed(Kind::List, type_name::<V>(), 1))?;
+        let (step, probe) = pair.enter::<V>(Found::Unnamed(Kind::Fields, type_name::<(V,)>(), 2))?;
+        visitor.visit_map(Parts::new::<V>(step, probe, step.map_or(0, |_| 2)))
     }
 
     fn deserialize_tuple<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Error> {
-        let (step, probe) = self.enter(Found::Unnamed(Kind::Fields, type_name::<V>(), count))?;
-        visitor.visit_seq(Parts { step, probe, count, taken: 0 })
+        let (step, probe) = self.enter::<V>(Found::Unnamed(Kind::Fields, type_name::<V>(), count))?;
+        visitor.visit_seq(Parts::new::<V>(step, probe, count))
     }
 
     fn deserialize_tuple_struct<V: Visitor<'de>>(
@@ -257,8 +281,8 @@ impl<'de> Deserializer<'de> for Probe<'_> {
         names: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let (step, probe) = self.enter(Found::Named(Kind::Fields, type_name::<V>(), names))?;
-        let parts = Parts { step, probe, count: names.len(), taken: 0 };
+        let (step, probe) = self.enter::<V>(Found::Named(Kind::Fields, type_name::<V>(), names))?;
+        let parts = Parts::new::<V>(step, probe, names.len());
         if matches!(step, None | Some(Step::Position(_))) { visitor.visit_seq(parts) } else { visitor.visit_map(parts) }
     }
 
@@ -268,8 +292,8 @@ impl<'de> Deserializer<'de> for Probe<'_> {
         names: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let (step, probe) = self.enter(Found::Named(Kind::Enum, type_name::<V>(), names))?;
-        visitor.visit_enum(Parts { step, probe, count: names.len(), taken: 0 })
+        let (step, probe) = self.enter::<V>(Found::Named(Kind::Enum, type_name::<V>(), names))?;
+        visitor.visit_enum(Parts::new::<V>(step, probe, names.len()))
     }
 }
 
@@ -279,11 +303,22 @@ struct Parts<'a> {
     probe: Probe<'a>,
     count: usize,
     taken: usize,
+    /// Whether the visitor of these parts may see samples.
+    takes_samples: bool,
 }
 
-/// Whether `T` is a type of the standard library that can't panic at a sample.
-fn takes_any_sample<T>() -> bool {
-    !type_name::<T>().contains("::") || [type_name::<String>(), type_name::<Vec<u8>>()].contains(&type_name::<T>())
+impl<'a> Parts<'a> {
+    fn new<V>(step: Option<Step>, probe: Probe<'a>, count: usize) -> Self {
+        Self { step, probe, count, taken: 0, takes_samples: step.is_none() || takes_samples::<V>() }
+    }
+
+    /// Follows the path into a part. It always fails, so that no enclosing type gets a value.
+    fn follow<'de, S: DeserializeSeed<'de>, T>(&self, seed: S) -> Result<T, Error> {
+        if let Some(Step::TypeAt(_)) = self.step {
+            return self.probe.report(Found::Type(type_name::<S::Value>()));
+        }
+        seed.deserialize(self.probe).and_then(|_| Err(stop()))
+    }
 }
 
 impl<'de> SeqAccess<'de> for Parts<'_> {
@@ -293,12 +328,14 @@ impl<'de> SeqAccess<'de> for Parts<'_> {
         if self.count <= self.taken {
             return Ok(None);
         }
-        let is_wanted = matches!(self.step, Some(Step::Position(position)) if position == self.taken);
-        if !is_wanted && cfg!(panic = "abort") && !takes_any_sample::<S::Value>() {
+        if matches!(self.step, Some(Step::Position(position) | Step::TypeAt(position)) if position == self.taken) {
+            return self.follow(seed);
+        }
+        if !self.takes_samples {
             return Err(stop());
         }
         self.taken += 1;
-        seed.deserialize(Probe { path: self.probe.path.filter(|_| is_wanted), ..self.probe }).map(Some)
+        seed.deserialize(Probe { path: None, ..self.probe }.for_value::<S::Value>()).map(Some)
     }
 }
 
@@ -317,8 +354,7 @@ impl<'de> MapAccess<'de> for Parts<'_> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
-        self.taken = self.count;
-        seed.deserialize(self.probe)
+        self.follow(seed)
     }
 
     /// Reaches the value of a map without a sample of its key.
@@ -327,8 +363,8 @@ impl<'de> MapAccess<'de> for Parts<'_> {
         key: K,
         value: S,
     ) -> Result<Option<(K::Value, S::Value)>, Error> {
-        if matches!(self.step, Some(Step::Position(1))) {
-            return self.next_value_seed(value).and_then(|_| Err(stop()));
+        if matches!(self.step, Some(Step::Position(1) | Step::TypeAt(1))) {
+            return self.follow(value);
         }
         self.next_key_seed(key)?.map(|key| Ok((key, self.next_value_seed(value)?))).transpose()
     }
@@ -340,9 +376,10 @@ impl<'de, 'a> EnumAccess<'de> for Parts<'a> {
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Probe<'a>), Error> {
         let position = match self.step {
-            None => self.probe.sample.0.min(u32::try_from(self.count.saturating_sub(1)).map_err(|_| stop())?),
+            None => self.probe.variant.min(u32::try_from(self.count.saturating_sub(1)).map_err(|_| stop())?),
             Some(Step::Position(position)) => u32::try_from(position).map_err(|_| stop())?,
             Some(Step::Identify(name) | Step::Field(name)) => return self.probe.identify(seed, name),
+            Some(Step::TypeAt(_)) => return Err(stop()),
         };
         Ok((seed.deserialize(U32Deserializer::<Error>::new(position))?, self.probe))
     }
@@ -352,11 +389,15 @@ impl<'de> VariantAccess<'de> for Probe<'_> {
     type Error = Error;
 
     fn unit_variant(self) -> Result<(), Error> {
-        self.leaf(Found::Leaf(Kind::Fields), || Ok(()))
+        match self.path {
+            None => Ok(()),
+            Some([]) => self.report(Found::Leaf(Kind::Fields)),
+            Some(_) => Err(stop()),
+        }
     }
 
     fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, Error> {
-        seed.deserialize(self)
+        seed.deserialize(self.for_value::<S::Value>())
     }
 
     fn tuple_variant<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Error> {
@@ -372,9 +413,8 @@ fn stop() -> Error {
     Error::custom("")
 }
 
-/// Enough for most numbers, UUIDs, hashes, URLs and timestamps.
-const SAMPLES: &[Sample; 3] =
-    &[Sample(0, "1", &[1; 16]), Sample(1, "a://a", &[1; 32]), Sample(u32::MAX, "2000-01-01T00:00:00Z", &[])];
+/// A variant may contain a type that gets no sample, so the first, the second and the last one are tried.
+const SAMPLE_VARIANTS: [u32; 3] = [0, 1, u32::MAX];
 
 /// Parts beyond these limits are unknown.
 const PARTS_MAX: usize = 8_192;

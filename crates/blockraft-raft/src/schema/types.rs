@@ -1,13 +1,15 @@
 //! The description of a stored type, and the changes that it refuses.
 
 use core::any::type_name;
+use std::collections::BTreeSet;
 
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::schema::shape::Shape;
+use crate::schema::shape::{Kind, Shape};
 use crate::schema::trace::shape_of;
 
 /// The description of a type whose values are stored.
@@ -20,22 +22,44 @@ pub struct StoredType {
 }
 
 impl StoredType {
+    /// Traces the type, and logs the parts that can't be traced, once per process.
     pub(crate) fn of<T: DeserializeOwned>() -> Self {
-        Self { name: type_name::<T>().to_owned(), shape: shape_of::<T>() }
+        static LOGGED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+        let name = type_name::<T>();
+        let shape = shape_of::<T>();
+        let unknown = shape.unknown_parts("");
+        if !unknown.is_empty() && LOGGED.lock().insert(name) {
+            let parts = unknown.get(..LOGGED_PARTS_MAX).unwrap_or(&unknown).join(", ");
+            warn!(name, parts, count = unknown.len(), "type_partly_unchecked");
+        }
+        Self { name: name.to_owned(), shape }
+    }
+
+    /// A description that matches every type.
+    pub(super) fn untraced<T>() -> Self {
+        Self { name: type_name::<T>().to_owned(), shape: Shape::default() }
+    }
+
+    pub(super) fn is_untraced(&self) -> bool {
+        self.shape.kind == Kind::Unknown
     }
 
     /// Checks that this type reads values of the type `old`, and keeps what only `old` knows.
     pub(crate) fn succeed(&mut self, old: &Self, role: &str) -> Result<(), Change> {
-        let mut shape = self.shape.clone();
-        shape.succeed(&old.shape, "").map_err(|change| {
-            let digest =
-                xxh3_64(&postcard::to_extend(&(role, &old.shape, &self.shape), Vec::new()).unwrap_or_default());
-            Change {
-                text: format!("the {role} type `{}` has changed: {change}", self.name),
-                id: format!("{digest:016x}"),
-            }
-        })?;
-        self.shape = shape;
+        let compare = |old: &Shape, new: &Shape| {
+            let mut merged = new.clone();
+            merged.succeed(old, "").map(|()| merged).map_err(|change| {
+                let digest = xxh3_64(&postcard::to_extend(&(role, old, new), Vec::new()).unwrap_or_default());
+                Change {
+                    text: format!("the {role} type `{}` has changed: {change}", self.name),
+                    id: format!("{digest:016x}"),
+                }
+            })
+        };
+        // First, so that a change keeps the id that 0.6.0 has given it.
+        compare(&old.shape.plain(), &self.shape.plain())?;
+        compare(&old.shape.unfolded(), &self.shape.unfolded())?;
+        self.shape = compare(&old.shape, &self.shape)?;
         Ok(())
     }
 }
@@ -68,3 +92,5 @@ pub(super) fn unless_accepted(accepted: &[String], outcome: Result<(), Change>) 
         outcome => outcome,
     }
 }
+
+const LOGGED_PARTS_MAX: usize = 16;

@@ -14,8 +14,8 @@ use crate::error::ErrorKind;
 use crate::machine::load;
 use crate::message::{Answer, Failure, Fetch, Message, Status};
 use crate::node::RaftNode;
-use crate::schema::items::{SNAPSHOT_TYPES, observe, write_snapshot};
-use crate::schema::{Schema, TYPES};
+use crate::schema::items::SNAPSHOT_TYPES;
+use crate::schema::{Schema, TYPES, TypeCheck};
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::checked_file;
 use crate::storage::files::RECEIVED;
@@ -35,7 +35,8 @@ fn all_formats_have_their_golden_bytes() {
     let mut applied = Applied::new(genesis.clone());
     assert!(applied.admit(BATCH));
     (applied.position.term.0, applied.position.index.0, applied.membership_index.0) = (4, 9, 6);
-    write_snapshot(files.as_ref(), &applied, Snapshot::of_items([1_u64, 300])).unwrap();
+    let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
+    schema.write_snapshot(files.as_ref(), &applied, Snapshot::of_items([1_u64, 300])).unwrap();
     let fetch = Fetch { transfer: 5, offset: 300 };
     let answer = |answer| Message::Answer { round: 9, answer }.encode();
     let failures = vec![Failure { receiver: node, number: 6, text: "full".to_owned() }];
@@ -44,13 +45,13 @@ fn all_formats_have_their_golden_bytes() {
     let (index, voters) = (LogIndex(300), [node, NodeId(4)].into());
     let voters_set = |refusal| Message::SetVotersResponse { token: 5, refusal }.encode();
     versions::store(files.as_ref(), 300).unwrap();
-    let (schema, items) = (Schema::new(&Older, Vec::new()), || Snapshot::of_items([1_u64, 300]));
+    let items = || Snapshot::of_items([1_u64, 300]);
     schema.record(files.as_ref());
     // Format 2, as 0.5.0 wrote it: the group version, and then the items.
     checked_file::encode(&|bytes| files.append("backup", bytes), 2, &applied, Snapshot::of_items([300_u64, 1, 300]))
         .unwrap();
-    backup::encode(&|bytes| files.append("backup-3", bytes), &applied, 300, items(), schema.types()).unwrap();
-    let (observed, described) = observe(items());
+    backup::encode(&|bytes| files.append("backup-3", bytes), &applied, 300, items(), &schema).unwrap();
+    let (observed, described) = schema.observe(items());
     observed.write_to(&mut io::sink()).unwrap();
     let described = described().of_file(files.as_ref(), "snapshot").unwrap();
     let mut text = String::new();
@@ -120,8 +121,8 @@ fn a_backup_whose_term_would_overflow_is_an_error() {
     for (term, expected) in [(4, Some(Term(1_000_000_000_004))), (u64::MAX - 1, None)] {
         let (files, mut applied) = (MemoryStorage::new().open().0, Applied::new(Membership::default()));
         applied.position.term = Term(term);
-        let types = Schema::new(&Older, Vec::new()).types();
-        backup::encode(&|bytes| files.append(RECEIVED, bytes), &applied, 0, Snapshot::of_items([1]), types).unwrap();
+        let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
+        backup::encode(&|bytes| files.append(RECEIVED, bytes), &applied, 0, Snapshot::of_items([1]), &schema).unwrap();
         assert_eq!(backup::open(files.as_ref()).ok().map(|(position, ..)| position.term), expected);
     }
 }

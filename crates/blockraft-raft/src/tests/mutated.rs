@@ -13,7 +13,7 @@ use crate::machine::load;
 use crate::message::Message;
 use crate::requests::deduplicated::Deduplicated;
 use crate::requests::request::Request;
-use crate::schema::Schema;
+use crate::schema::{Schema, TypeCheck};
 use crate::snapshot::SnapshotReader;
 use crate::storage::checked_file;
 use crate::storage::files::{RECEIVED, SNAPSHOT};
@@ -100,7 +100,7 @@ fn mutated_backups_start_in_a_later_term() {
 #[test]
 fn mutated_snapshot_and_identity_files_load_no_more_than_they_hold() {
     let (files, log) = MemoryStorage::new().open();
-    let schema = Schema::new(&List::default(), Vec::new());
+    let schema = Schema::new(&List::default(), TypeCheck::On, Vec::new());
     let samples = ["snapshot", "identity"].map(golden);
     check_parser(&samples.each_ref().map(|file| &file[..file.len() - 16]), |covered| {
         files.replace(SNAPSHOT, &[covered, &xxh3_128(covered).to_le_bytes()].concat()).unwrap();

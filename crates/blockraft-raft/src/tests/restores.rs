@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::applied::Applied;
 use crate::backup::{self, Imported};
 use crate::error::{Error, ErrorKind};
-use crate::schema::Schema;
+use crate::schema::{Schema, TypeCheck};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, RECEIVED, RESTORING, temporary};
@@ -90,13 +90,12 @@ fn backup_of(state: &[u8]) -> Vec<u8> {
     let (file, state) = (Mutex::new(Vec::new()), state.to_vec());
     let (applied, snapshot) =
         (Applied::new(Membership::default()), Snapshot::of_bytes(move |out| out.write_all(&state)));
-    backup::encode(&|bytes| io::Write::write_all(&mut *file.lock(), bytes), &applied, 0, snapshot, schema().types())
-        .unwrap();
+    backup::encode(&|bytes| io::Write::write_all(&mut *file.lock(), bytes), &applied, 0, snapshot, &schema()).unwrap();
     file.into_inner()
 }
 
 fn schema() -> Schema {
-    Schema::new(&List::default(), Vec::new())
+    Schema::new(&List::default(), TypeCheck::On, Vec::new())
 }
 
 fn import(path: &Path, files: &Arc<dyn Files>) -> Imported {

@@ -1,18 +1,25 @@
 //! Programs whose types differ from those of their stored or received data.
 
 use core::marker::PhantomData;
-use std::io;
+use std::fs;
+use std::io::{self, Read};
+use std::sync::Arc;
 
+use blockraft_transport::{Binding, TransportOpener};
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use tempfile::TempDir;
+use serde::{Deserialize, Deserializer, Serialize};
+use tempfile::{NamedTempFile, TempDir};
+use tracing::Dispatch;
 
+use crate::message::Message;
 use crate::schema::TYPES;
 use crate::schema::items::SNAPSHOT_TYPES;
 use crate::tests::group::{assert_error, pass, soon};
+use crate::tests::link::{Link, Traffic};
 use crate::{
-    App, Builder, Deduplicated, Error, ErrorKind, MemoryStorage, Network, NodeId, RaftConfig, RaftNode, Snapshot,
-    SnapshotReader,
+    App, Builder, Deduplicated, Error, ErrorKind, MemoryStorage, Network, NodeId, RaftConfig, RaftNode, Request,
+    RequestError, Snapshot, SnapshotReader,
 };
 
 #[derive(Default, Serialize, Deserialize)]
@@ -261,13 +268,199 @@ async fn a_program_may_try_an_item_that_an_older_snapshot_lacks() {
     assert_eq!(node.read(|app| app.0.0).await.unwrap(), 1);
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_edited_item_after_raw_bytes_is_refused() {
+    #[derive(Default)]
+    struct WithHeader<I>(PhantomData<I>);
+
+    impl<I: Stored> App for WithHeader<I> {
+        type Command = ();
+        type Reply = ();
+
+        fn apply(&mut self, (): ()) {}
+
+        fn snapshot(&self) -> Snapshot {
+            Snapshot::of_bytes(|out| {
+                out.write_all(&[1]).and_then(|()| Snapshot::of_items([I::default()]).write_to(out))
+            })
+        }
+
+        fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
+            snapshot.read_exact(&mut [0])?;
+            snapshot.item::<I>().map(drop)
+        }
+    }
+
+    async fn restart<I: Stored>(storage: &MemoryStorage, accepted: &str) -> Result<(), Error> {
+        let node = single(WithHeader::<I>::default(), storage).accept_type_change(accepted).start().await?;
+        node.append_entry(()).await?;
+        node.snapshot().await?;
+        node.shutdown().await;
+        Ok(())
+    }
+
+    let storage = MemoryStorage::new();
+    restart::<(String, u32)>(&storage, "").await.unwrap();
+    restart::<(String, u64)>(&storage, "").await.unwrap();
+    let error = restart::<(String, i64)>(&storage, "").await.unwrap_err();
+    assert_error(&error, ErrorKind::Failed, "has become a signed integer");
+    restart::<(String, i64)>(&storage, &id_in(&error)).await.unwrap();
+}
+
+/// Adds a member with the program `A` to a group with a snapshot. The messages that `is_lost` selects are lost for two seconds.
+async fn join_with_losses<A: App + Default>(is_lost: fn(&Message) -> bool, wire_version: Option<u8>) -> RaftNode<A> {
+    fn builder<A: App + Default>(id: u64, network: &Network, traffic: &Arc<Mutex<Traffic>>) -> Builder<A> {
+        let network = network.clone();
+        let traffic = Arc::clone(traffic);
+        let open = |binding: Binding| async move { Ok(Link::new(network.open(binding).await?, traffic)) };
+        RaftNode::builder(NodeId(id), A::default()).transport(open).in_memory(&MemoryStorage::new())
+    }
+
+    let network = Network::new();
+    let traffic = Arc::new(Mutex::new(Traffic { drops: Some(is_lost), wire_version, ..Traffic::default() }));
+    let first = builder::<Program<Old, Old>>(1, &network, &traffic).members("1=a:1").start().await.unwrap();
+    first.append_entry(Old::Remove).await.unwrap();
+    first.snapshot().await.unwrap();
+    pass(3_000).await;
+    let second = builder::<A>(2, &network, &traffic).members("1=a:1,2=b:1").start().await.unwrap();
+    let end_losses = async {
+        pass(2_000).await;
+        traffic.lock().drops = None;
+        pass(2_000).await;
+    };
+    let _added_or_not = tokio::join!(first.add_learner(NodeId(2), "b:1"), end_losses);
+    second
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_member_waits_for_the_lost_types_of_its_group() {
+    let is_lost = |message: &Message| matches!(message, Message::Types(_));
+    let edited = join_with_losses::<Program<Inserted, Old>>(is_lost, None).await;
+    assert_error(&soon(edited.stopped()).await, ErrorKind::Unsupported, MOVED);
+    let same = join_with_losses::<Program<Old, Old>>(is_lost, None).await;
+    assert_eq!(same.read_stale(|program| program.0).await.unwrap(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_waits_for_the_lost_description_of_a_snapshot() {
+    let is_lost = |message: &Message| matches!(message, Message::SnapshotTypes(_));
+    let edited = join_with_losses::<Program<Old, Inserted>>(is_lost, None).await;
+    assert_error(&soon(edited.stopped()).await, ErrorKind::Failed, MOVED);
+    let same = join_with_losses::<Program<Old, Old>>(is_lost, None).await;
+    assert_eq!(same.read_stale(|program| program.0).await.unwrap(), 1);
+}
+
+/// The lines with `event` that `work` logs.
+async fn logged(event: &str, work: impl Future<Output = ()>) -> Vec<String> {
+    // With a single subscriber, `tracing` lets another test's thread disable the event for all threads.
+    let _second = Dispatch::new(tracing_subscriber::registry());
+    let log = NamedTempFile::new().unwrap();
+    let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(log.reopen().unwrap()).finish();
+    let _default = tracing::subscriber::set_default(subscriber);
+    work.await;
+    fs::read_to_string(&log).unwrap().lines().filter(|line| line.contains(event)).map(str::to_owned).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_release_without_descriptions_is_not_awaited_but_logged() {
+    let is_lost = |message: &Message| matches!(message, Message::Types(_) | Message::SnapshotTypes(_));
+    let join = |is_lost, wire_version| async move {
+        let node = join_with_losses::<Program<Old, Old>>(is_lost, wire_version).await;
+        assert_eq!(node.read_stale(|program| program.0).await.unwrap(), 1);
+    };
+    let lines = logged("types_not_compared", join(is_lost, Some(3))).await;
+    assert!(
+        matches!(&lines[..], [one, two] if one.contains("commands") && two.contains("snapshot items")),
+        "{lines:?}"
+    );
+    assert_eq!(logged("types_not_compared", join(is_lost, None)).await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_parts_that_cannot_be_traced_are_logged_once() {
+    #[derive(Default, Serialize, Deserialize)]
+    #[serde(transparent)]
+    struct Opaque(u8);
+
+    let storage = MemoryStorage::new();
+    let starts = async {
+        for _ in 0..2 {
+            run(single(Program::<Option<(Opaque, u8)>, Old>::default(), &storage)).await.unwrap();
+        }
+    };
+    let lines = logged("type_partly_unchecked", starts).await;
+    assert!(matches!(&lines[..], [line] if line.contains("Opaque") && line.contains("\"Some.1\"")), "{lines:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_the_check_no_type_is_traced_or_compared() {
+    thread_local!(static ERRORS: core::cell::Cell<u32> = const { core::cell::Cell::new(0) });
+
+    #[derive(Default, Serialize)]
+    struct Strict(u8);
+
+    impl<'de> Deserialize<'de> for Strict {
+        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+            u8::deserialize(deserializer).map(Self).inspect_err(|_| ERRORS.set(ERRORS.get() + 1))
+        }
+    }
+
+    let storage = MemoryStorage::new();
+    let directory = TempDir::new().unwrap();
+    let strict = || single(Deduplicated::new(Program::<Strict, Strict, Strict>::default()), &storage);
+    for _ in 0..2 {
+        let node = strict().without_type_check().start().await.unwrap();
+        node.append_entry(Request::new("id", Strict(1))).await.unwrap().unwrap();
+        node.snapshot().await.unwrap();
+        node.backup(directory.path().join("backup")).await.unwrap();
+        node.shutdown().await;
+    }
+    assert_eq!(ERRORS.get(), 0);
+    let lines = logged("types_not_compared", async { strict().start().await.unwrap().shutdown().await }).await;
+    assert_eq!(lines.len(), 2, "{lines:?}");
+    assert_ne!(ERRORS.get(), 0);
+
+    let storage = MemoryStorage::new();
+    run(with_command::<Old>(&storage)).await.unwrap();
+    run(with_command::<Inserted>(&storage).without_type_check()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_skipped_variant_changes_no_command_and_no_stored_reply() {
+    #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+    enum Skipping {
+        #[serde(skip)]
+        #[expect(dead_code, reason = "it only takes a position")]
+        Local,
+        #[default]
+        Deposit,
+        Withdraw,
+    }
+
+    let error = run(with_command::<Skipping>(&MemoryStorage::new())).await.unwrap_err();
+    assert_error(&error, ErrorKind::Invalid, "becomes another variant");
+
+    let program = Deduplicated::new(Program::<(), (), Skipping>::default());
+    let node = single(program, &MemoryStorage::new()).start().await.unwrap();
+    for expected in [Ok(Skipping::Deposit), Err(RequestError::ReplyDropped)] {
+        assert_eq!(node.append_entry(Request::new("id", ())).await.unwrap(), expected);
+    }
+}
+
 #[cfg(seeded_bugs)]
 #[test]
 fn each_injected_bug_of_the_type_check_is_caught() {
-    let bugs: [(&str, fn()); 3] = [
+    let bugs: [(&str, fn()); 10] = [
         ("StoredTypesUnchecked", an_inserted_variant_is_refused_and_the_old_program_still_starts),
         ("RemovedVariantForgotten", a_rollback_starts_but_frees_no_position),
         ("ReceivedItemsUnchecked", a_new_member_refuses_other_commands_and_other_items),
+        ("ReplacedItemUnchecked", an_edited_item_after_raw_bytes_is_refused),
+        ("LostTypesNotAwaited", a_new_member_waits_for_the_lost_types_of_its_group),
+        ("LostDescriptionNotAwaited", a_member_waits_for_the_lost_description_of_a_snapshot),
+        ("EarlierReleaseAwaited", a_release_without_descriptions_is_not_awaited_but_logged),
+        ("UntracedPartsNotLogged", the_parts_that_cannot_be_traced_are_logged_once),
+        ("DisabledCheckTraces", without_the_check_no_type_is_traced_or_compared),
+        ("StoredReplyChangesVariant", a_skipped_variant_changes_no_command_and_no_stored_reply),
     ];
     for (bug, test) in bugs {
         crate::planted::choose(Some(bug));

@@ -18,7 +18,7 @@ use crate::block_hooks::BlockSnapshot;
 use crate::cancellable::cancellable;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
-use crate::schema::items::observe;
+use crate::schema::Schema;
 use crate::schema::notes::SnapshotTypes;
 use crate::storage::checked_file;
 use crate::storage::delays::Work;
@@ -27,6 +27,7 @@ use crate::storage::files::{Files, temporary, with_files};
 pub(crate) struct Export<A: App> {
     pub(crate) running: Arc<Running<A>>,
     pub(crate) files: Arc<dyn Files>,
+    pub(crate) schema: Arc<Schema>,
     pub(crate) peer: NodeId,
     pub(crate) accepts_list: bool,
     /// The peer's newest request. The peer repeats it while waiting.
@@ -111,11 +112,12 @@ impl<A: App> Export<A> {
         };
         // An earlier release would promote the receiver before it has the blocks.
         let is_list = self.accepts_list && !self.running.has_earlier_release();
+        let schema = Arc::clone(&self.schema);
         let write = move |files: &dyn Files| {
             let list = state.freeze_with(|app| is_list.then(|| app.block_snapshot(BlockSnapshot::List)).flatten())?;
             let (mut header, snapshot) = list.map_or_else(|| state.freeze(), Ok)?;
             header.is_installed = true;
-            let (snapshot, items) = observe(snapshot);
+            let (snapshot, items) = schema.observe(snapshot);
             let length = checked_file::write(files, &name, &header, cancellable(snapshot, is_wanted))?;
             Ok((header.position.index, length, items().of_file(files, &name)?))
         };

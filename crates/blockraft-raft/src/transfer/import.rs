@@ -17,12 +17,15 @@ use crate::applied::Applied;
 use crate::completeness::BLOCKS_SINCE;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
+use crate::schema::Schema;
+use crate::schema::items::checksum;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, RECEIVED, with_files};
 
 pub(crate) struct Import<A: App> {
     pub(crate) running: Arc<Running<A>>,
     pub(crate) files: Arc<dyn Files>,
+    pub(crate) schema: Arc<Schema>,
     pub(crate) chunks: mpsc::Receiver<Chunk>,
 }
 
@@ -75,11 +78,30 @@ impl<A: App> Import<A> {
                 break;
             }
         }
-        let mut install = core::pin::pin!(self.install());
+        let (applied, checksum) = self.holding_log(source, fetch, with_files(&self.files, verify)).await?;
+        // The description accompanies the first chunk, but on the control lane, which may lose it.
+        let mut requests = 0;
+        while self.schema.awaits_description(checksum, self.running.transport.wire_version(source)) {
+            if requests == DESCRIPTION_REQUESTS_MAX {
+                return Err(io::Error::other("the description of the snapshot's types hasn't arrived"));
+            }
+            if self.fetch(source, Fetch { transfer, offset: 0 }, last).await.is_none() {
+                return Ok(());
+            }
+            requests += 1;
+            sleep(REPEAT_INTERVAL).await;
+        }
+        self.holding_log(source, fetch, self.install(applied)).await;
+        Ok(())
+    }
+
+    /// Repeats the request for the `end` of the snapshot during `work`, so that the source keeps the log that follows it.
+    async fn holding_log<T>(&self, source: NodeId, end: Fetch, work: impl Future<Output = T>) -> T {
+        let mut work = core::pin::pin!(work);
         loop {
-            self.request(source, fetch);
-            if let Ok(installed) = timeout(REPEAT_INTERVAL, &mut install).await {
-                return installed;
+            self.request(source, end);
+            if let Ok(result) = timeout(REPEAT_INTERVAL, &mut work).await {
+                return result;
             }
         }
     }
@@ -117,21 +139,24 @@ impl<A: App> Import<A> {
         message.send(source, transport.as_ref());
     }
 
-    async fn install(&self) -> io::Result<()> {
-        let check = |files: &dyn Files| {
-            checked_file::verify(files, RECEIVED)?;
-            Ok(checked_file::open::<Applied>(files, RECEIVED)?.0)
-        };
-        let Applied { position, chain, membership, membership_index, .. } = with_files(&self.files, check).await?;
+    async fn install(&self, Applied { position, chain, membership, membership_index, .. }: Applied) {
         let snapshot = Snapshot { point: LogPoint { position, chain }, membership, membership_index };
         if self.running.driver.gate(Box::new(snapshot)).is_ok() {
             self.running.transfers.judged.notified().await;
         }
-        Ok(())
     }
 }
 
+/// The header and the checksum of the received snapshot.
+fn verify(files: &dyn Files) -> io::Result<(Applied, u128)> {
+    checked_file::verify(files, RECEIVED)?;
+    Ok((checked_file::open(files, RECEIVED)?.0, checksum(files, RECEIVED)?))
+}
+
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The transfer then fails and begins again: a source that has dropped the snapshot describes a new one.
+const DESCRIPTION_REQUESTS_MAX: u32 = 20;
 
 /// Unanswered requests after which a former leader is given up.
 const SILENCES_MAX: u64 = 6;

@@ -1,0 +1,89 @@
+//! Decides which types may be given a sample value.
+//!
+//! Hand-written code may panic at a value that its type never writes, and a panic hook or `panic = "abort"` then ends the process.
+//! So samples reach only serde's own code, derived code and a few well-known types. Rust identifies these only by their names.
+//! If a compiler spells one differently, that type gets no sample, and the check reports the fields after it as unchecked.
+
+use core::any::type_name;
+
+use serde::de::Visitor;
+
+/// A type that is asked for a sample value.
+#[derive(Clone, Copy)]
+pub(super) enum Sampled {
+    /// Its `Deserialize` is known to return an error for a value that it rejects.
+    Known(Sample),
+    /// It gets a sample only if its visitor shows that serde wrote the whole implementation.
+    Other(&'static str),
+}
+
+/// What a type gets if it asks for a string or for bytes.
+#[derive(Clone, Copy)]
+pub(super) struct Sample {
+    pub(super) text: &'static str,
+    pub(super) bytes: &'static [u8],
+}
+
+impl Sampled {
+    pub(super) fn of<T>() -> Self {
+        let name = without_pointers(type_name::<T>());
+        let without_arguments = name.split('<').next().unwrap_or(name);
+        match KNOWN_TYPES.iter().find(|(known, _)| *known == without_arguments) {
+            Some((_, sample)) => Self::Known(*sample),
+            None if is_standard(name) => Self::Known(ANY),
+            None => Self::Other(name),
+        }
+    }
+
+    /// The sample for the visitor `V`, unless hand-written code would see it.
+    ///
+    /// With `from`, `try_from` or `deserialize_with`, the visitor builds another type, which a function then converts.
+    pub(super) fn sample_for<'de, V: Visitor<'de>>(self) -> Option<Sample> {
+        match self {
+            Self::Known(sample) => Some(sample),
+            Self::Other(name) => (is_from_serde::<V>() && type_name::<V::Value>() == name).then_some(ANY),
+        }
+    }
+}
+
+/// Whether the visitor `V` may be given samples of its fields. The crate `time` writes its types as tuples.
+pub(super) fn takes_samples<V>() -> bool {
+    is_from_serde::<V>() || type_name::<V>().starts_with("time::serde::")
+}
+
+/// Whether the visitor `V` is one of serde's own, or belongs to a derived implementation of `Deserialize`.
+fn is_from_serde<V>() -> bool {
+    let name = type_name::<V>();
+    let is_derived =
+        name.contains("::_::<impl serde") && name.contains("::de::Deserialize") && name.contains("::__Visitor");
+    is_derived || name.starts_with("serde_core::") || name.starts_with("serde::")
+}
+
+/// Whether the type and all its arguments belong to the language or the standard library.
+pub(super) fn is_standard(name: &str) -> bool {
+    let paths = name.split(|character: char| !character.is_alphanumeric() && !"_:".contains(character));
+    paths.filter_map(|path| path.split_once("::")).all(|(library, _)| ["core", "alloc", "std"].contains(&library))
+}
+
+fn without_pointers(name: &str) -> &str {
+    let content = |pointer| name.strip_prefix(pointer)?.strip_suffix('>');
+    ["alloc::boxed::Box<", "alloc::sync::Arc<", "alloc::rc::Rc<"]
+        .into_iter()
+        .find_map(content)
+        .map_or(name, without_pointers)
+}
+
+const ANY: Sample = Sample { text: "1", bytes: &[1; 16] };
+
+/// Types with a hand-written `Deserialize` that are common in commands.
+const KNOWN_TYPES: [(&str, Sample); 9] = [
+    ("blockraft_blocks::multihash::Multihash", Sample { bytes: b"\x12\x20an arbitrary digest of 32 bytes.", ..ANY }),
+    ("bytes::bytes::Bytes", ANY),
+    ("chrono::datetime::DateTime", Sample { text: "2000-01-01T00:00:00Z", ..ANY }),
+    ("chrono::naive::date::NaiveDate", Sample { text: "2000-01-01", ..ANY }),
+    ("jiff::timestamp::Timestamp", Sample { text: "2000-01-01T00:00:00Z", ..ANY }),
+    ("serde_bytes::bytebuf::ByteBuf", ANY),
+    ("time::offset_date_time::OffsetDateTime", ANY),
+    ("url::Url", Sample { text: "a://a", ..ANY }),
+    ("uuid::Uuid", ANY),
+];
