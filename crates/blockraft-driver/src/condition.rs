@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_core::Status;
-use blockraft_types::{Incarnation, LogIndex, NodeId, Term};
+use blockraft_types::{Incarnation, LogIndex, NodeId};
 
 /// What a member reports to its leader. See [`DriverHandle::condition`](crate::DriverHandle::condition).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,22 +20,24 @@ pub struct Condition {
     pub is_obstructed: bool,
 }
 
+/// How long a leader's state machine may be behind a voter's before the leader hands over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LagLimit {
+    /// Three seconds, because the callers of all members wait for the leader's state machine.
+    Standard,
+    /// So many ticks.
+    Ticks(u64),
+    /// The state machine is paused on purpose, and no other member waits for it. This time doesn't count later either.
+    Unlimited,
+}
+
 /// The recent reports of the other members.
 #[derive(Debug)]
 pub(crate) struct Reports {
     /// The ticks for which a report counts, and for which a member may be behind another one.
     pub(crate) tolerance: u64,
     members: BTreeMap<NodeId, Report>,
-    overtaken: Option<Overtaken>,
-}
-
-/// The last attempt of this member to hand over to a faster one.
-#[derive(Clone, Copy, Debug)]
-struct Overtaken {
-    tick: u64,
-    term: Term,
-    /// The ticks for which it had been behind.
-    waited: u64,
 }
 
 #[derive(Debug, Default)]
@@ -64,7 +66,7 @@ impl Gap {
 
 impl Reports {
     pub(crate) const fn new(tolerance: u64) -> Self {
-        Self { tolerance, members: BTreeMap::new(), overtaken: None }
+        Self { tolerance, members: BTreeMap::new() }
     }
 
     /// Takes a report that arrives when this member has applied `applied`.
@@ -77,19 +79,11 @@ impl Reports {
 
     pub(crate) fn expire(&mut self, now: u64) {
         self.members.retain(|_, report| now < report.tick + self.tolerance);
-        self.overtaken.take_if(|last| last.tick + MEMORY_WAITS * last.waited <= now);
     }
 
-    /// Records a handover to a faster member. If this member leads again soon, it waits four times as long.
-    ///
-    /// The cause may be work that every leader does, such as freezing a large state for a new member. It would
-    /// otherwise be begun again at each leader, and never finish.
-    pub(crate) fn note_overtaken(&mut self, now: u64, term: Term) {
-        self.overtaken = Some(Overtaken { tick: now, term, waited: self.wait_in(term) });
-    }
-
-    fn wait_in(&self, term: Term) -> u64 {
-        self.overtaken.map_or(self.tolerance, |last| if last.term == term { last.waited } else { 4 * last.waited })
+    /// Forgets since when the other members have been ahead of this one.
+    pub(crate) fn forget_leads(&mut self) {
+        self.members.values_mut().for_each(|report| report.lead = Gap::default());
     }
 
     /// Whether `node` is known to keep up with the log, although its gate may be obstructed.
@@ -104,10 +98,14 @@ impl Reports {
         self.members.get(&node).is_none_or(|report| !report.condition.is_obstructed && self.keeps_up(node))
     }
 
-    /// The members whose state machines have long been ahead of this member's, which leads in `term`.
-    pub(crate) fn far_ahead(&self, term: Term, applied: LogIndex) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn unfit(&self) -> impl Iterator<Item = NodeId> {
+        self.members.keys().copied().filter(|node| !self.is_fit(*node))
+    }
+
+    /// The members whose state machines have been ahead of this member's for at least `ticks`.
+    pub(crate) fn far_ahead(&self, ticks: u64, applied: LogIndex) -> impl Iterator<Item = NodeId> {
         let is_ahead = move |Report { tick, lead, .. }: &Report| {
-            self.wait_in(term) <= lead.age(*tick) && lead.0.is_some_and(|(index, _)| applied < index)
+            ticks <= lead.age(*tick) && lead.0.is_some_and(|(index, _)| applied < index)
         };
         self.members.iter().filter(move |(_, report)| is_ahead(report)).map(|(node, _)| *node)
     }
@@ -129,6 +127,3 @@ impl Reports {
         needs(&status.membership.voters) || needs(&status.membership.outgoing)
     }
 }
-
-/// A handover to a faster member is forgotten after so many times its wait: two minutes for the first.
-const MEMORY_WAITS: u64 = 40;

@@ -200,6 +200,7 @@ impl Driver {
             role: watch::Sender::new(replica.role()),
             membership: watch::Sender::new(replica.status().core.in_force()),
             condition: watch::Sender::new(replica.condition()),
+            unfit: Mutex::default(),
             applied: watch::Sender::new(Applying::Running(applied.position.index)),
             apply_deadline: OnceLock::new(),
             stop: watch::Sender::new(None),
@@ -377,6 +378,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         for (promise, error) in expired {
             promise.keep(Err(error));
         }
+        *self.shared.unfit.lock() = self.replica.unfit_members();
         let condition = self.replica.condition();
         self.shared.condition.send_if_modified(|shown| {
             shown.applied = condition.applied;
@@ -462,7 +464,10 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
                 let (group, client) = (self.shared.group, Arc::clone(&self.client));
                 self.log.read(ReadJob { group, request, first, last, bytes_max, client });
             }
-            Effect::Apply(range) => apply.apply(range),
+            Effect::Apply(range) => {
+                self.shared.proposals.lock().answer_committed(range.last);
+                apply.apply(range);
+            }
             Effect::Accepted { ticket, position } => {
                 if let Some(promise) = self.entering.remove(ticket) {
                     self.shared.proposals.lock().accept(position, promise);

@@ -9,6 +9,8 @@ use core::convert::Infallible;
 use blockraft_core::{ProposalTicket, Snapshot, SnapshotOffer};
 use blockraft_types::{Entry, LogIndex, Membership, NodeId, Position, Term};
 use bytes::Bytes;
+
+use crate::condition::LagLimit;
 use thiserror::Error;
 
 /// Decides which entries may enter the log of this member now.
@@ -101,6 +103,12 @@ pub trait AppendGate: Send + 'static {
     /// seconds (of 10 ms a tick) if the same member becomes leader again. A member that
     /// [reports](crate::DriverHandle::take_condition) an obstruction isn't asked to take over.
     fn is_obstructed(&self) -> bool;
+
+    /// How long this member may lead while its state machine is behind a voter's. Asked at every tick.
+    #[doc(hidden)]
+    fn lag_limit(&self) -> LagLimit {
+        LagLimit::Standard
+    }
 
     /// Whether the gate answers [`LogEvent::SnapshotWanted`]. Read once, at the start.
     ///

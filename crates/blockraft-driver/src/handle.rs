@@ -73,7 +73,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         &self,
         body: Bytes,
     ) -> impl Future<Output = Result<Committed<SM::Output>, ProposeError>> + Send + use<SM, G> {
-        self.clone().propose_when_there_is_room(None, body)
+        self.clone().propose_when_there_is_room(None, body, None)
     }
 
     /// Like [`propose`](Self::propose), but the entry enters the log in `term` or never, however long it waits.
@@ -89,18 +89,28 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         term: Term,
         body: Bytes,
     ) -> impl Future<Output = Result<Committed<SM::Output>, ProposeError>> + Send + use<SM, G> {
-        self.clone().propose_when_there_is_room(Some(term), body)
+        self.clone().propose_when_there_is_room(Some(term), body, None)
+    }
+
+    /// Like [`propose_in`](Self::propose_in), but resolves at the commit, without waiting for the state machine.
+    #[doc(hidden)]
+    pub async fn commit_in(&self, term: Term, body: Bytes) -> Result<Committed<()>, ProposeError>
+    where
+        SM: StateMachine<Output = ()>,
+    {
+        self.clone().propose_when_there_is_room(Some(term), body, Some(())).await
     }
 
     async fn propose_when_there_is_room(
         self,
         term: Option<Term>,
         body: Bytes,
+        at_commit: Option<SM::Output>,
     ) -> Result<Committed<SM::Output>, ProposeError> {
         let shared = &self.shared;
         shared.check_size(&body)?;
         let permits = shared.wait_for_room(body.len()).await?;
-        let answer = shared.enqueue(term, body, permits)?;
+        let answer = shared.enqueue(term, body, permits, at_commit)?;
         outcome(answer).await
     }
 
@@ -116,7 +126,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     {
         self.shared.check_size(&body)?;
         let permits = self.shared.try_room(body.len())?;
-        let answer = self.shared.enqueue(None, body, permits)?;
+        let answer = self.shared.enqueue(None, body, permits, None)?;
         let handle = self.clone();
         Ok(async move {
             let outcome = outcome(answer).await;
@@ -335,6 +345,13 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         }
     }
 
+    /// Whether `node` has reported a full log, an obstruction or a long lag to this member. At most a tick old.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unfit_to_lead(&self, node: NodeId) -> bool {
+        self.shared.unfit.lock().contains(&node)
+    }
+
     /// Reports that the transport has a connection to `peer`.
     ///
     /// # Errors
@@ -449,6 +466,7 @@ pub(crate) struct Shared<O, E> {
     pub(crate) role: watch::Sender<RoleStatus>,
     pub(crate) membership: watch::Sender<InForce>,
     pub(crate) condition: watch::Sender<Condition>,
+    pub(crate) unfit: Mutex<Vec<NodeId>>,
     pub(crate) applied: watch::Sender<Applying>,
     /// Set at the end of the loop: the time from which queued entries are left to the next start.
     pub(crate) apply_deadline: OnceLock<Instant>,
@@ -540,9 +558,10 @@ impl<O, E> Shared<O, E> {
         term: Option<Term>,
         body: Bytes,
         permits: [OwnedSemaphorePermit; 2],
+        at_commit: Option<O>,
     ) -> Result<Answer<O>, ProposeError> {
         let (sender, answer) = oneshot::channel();
-        let promise = Promise { answer: sender, permits: Some(permits) };
+        let promise = Promise { answer: sender, permits: Some(permits), at_commit };
         self.inbox.push(Item::Propose { term, body, promise }).map_err(|_| ProposeError::Stopped)?;
         Ok(answer)
     }

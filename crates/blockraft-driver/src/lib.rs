@@ -207,6 +207,8 @@ pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, Sna
 pub use apply_thread::ApplyJob;
 pub use change::ChangeError;
 pub use condition::Condition;
+#[doc(hidden)]
+pub use condition::LagLimit;
 pub use config::{CompactionPolicy, DriverConfig, ReplicaOptions};
 pub use contradiction::{Contradiction, Finding};
 pub use driver::{Driver, DriverParts, StartError};

@@ -77,6 +77,11 @@ impl Persists {
         self.stall == Stall::GivenUp
     }
 
+    /// Whether the oldest batch is late, and the core doesn't know yet.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.stall == Stall::Told
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.under_way.len()
     }

@@ -13,6 +13,8 @@ pub(crate) struct Promise<O> {
     pub(crate) answer: oneshot::Sender<Result<Committed<O>, ProposeError>>,
     /// `None` once given back.
     pub(crate) permits: Option<[OwnedSemaphorePermit; 2]>,
+    /// The output for a caller that waits only for the commit.
+    pub(crate) at_commit: Option<O>,
 }
 
 impl<O> Promise<O> {
@@ -53,6 +55,7 @@ pub type Settled<W, O> = (W, Result<Committed<O>, ProposeError>);
 #[derive(Debug)]
 struct Open<W> {
     waiter: W,
+    position: Position,
     /// The tick at which the answer becomes `Unknown`; set when leadership is lost.
     deadline: Option<u64>,
 }
@@ -66,7 +69,7 @@ impl<W> Proposals<W> {
 
     /// The core put a proposal at `position`.
     pub fn accept(&mut self, position: Position, waiter: W) {
-        self.open.insert((position.index, position.term), Open { waiter, deadline: None });
+        self.open.insert((position.index, position.term), Open { waiter, position, deadline: None });
     }
 
     /// Entries were applied: returns the callers whose proposals are decided now.
@@ -136,6 +139,20 @@ impl<W> Proposals<W> {
     fn overwrite(&mut self, lost: impl Fn(LogIndex, Term) -> bool, last: LogIndex) -> Vec<W> {
         let lost = self.open.extract((last, Term(u64::MAX)), |(index, term), _| lost(index, term)).into_iter();
         lost.map(|open| open.waiter).collect()
+    }
+}
+
+impl<O> Proposals<Promise<O>> {
+    /// The entries up to `last` are committed: answers the callers that wait for no more than that.
+    ///
+    /// A proposal of an earlier term may have been overwritten, which only its apply tells.
+    pub(crate) fn answer_committed(&mut self, last: Position) {
+        let is_due = |(_, term), open: &Open<Promise<O>>| term == last.term && open.waiter.at_commit.is_some();
+        for Open { mut waiter, position, .. } in self.open.extract((last.index, last.term), is_due) {
+            if let Some(output) = waiter.at_commit.take() {
+                waiter.keep(Ok(Committed { position, output }));
+            }
+        }
     }
 }
 

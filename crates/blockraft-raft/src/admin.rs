@@ -65,7 +65,8 @@ impl<A: App> RaftNode<A> {
 
     /// Makes the voter `id` the leader, and returns once it leads. Works on every member.
     ///
-    /// The transfer starts when `id` is connected and has caught up. Commands wait during the transfer.
+    /// The transfer starts when `id` is connected and has applied the earlier commands. Commands wait during the transfer.
+    /// A member whose log is full, or that has recently failed to write a snapshot for another member, is refused.
     ///
     /// # Errors
     /// [`ErrorKind::Invalid`] unless `id` is a voter, and [`ErrorKind::Unsupported`] if the leader runs blockraft 0.3.0.
@@ -101,13 +102,14 @@ struct Transfer<'a, A: App> {
 }
 
 impl<A: App> Transfer<'_, A> {
-    /// Only the leader knows the logs of the others. Any other member relies on what `peer` reports.
+    /// Only the leader knows the logs of the others, but every member knows what they have applied.
     fn is_behind(&self, peer: &PeerHealth) -> bool {
-        if peer.match_index.is_none() {
-            return peer.last_applied.is_some_and(|applied| applied < self.goal);
+        if peer.last_applied.is_some_and(|applied| applied < self.goal) {
+            return true;
         }
         // `PeerHealth::connected` covers silence.
-        self.running.driver.status().core.check_successor(peer.id, self.goal, u32::MAX).is_err()
+        peer.match_index.is_some()
+            && self.running.driver.status().core.check_successor(peer.id, self.goal, u32::MAX).is_err()
     }
 }
 
@@ -132,6 +134,8 @@ impl<A: App> TransferPlan for Transfer<'_, A> {
         match peers.iter().find(|peer| peer.id == to) {
             Some(peer) if !peer.connected => Err(not_yet(&peer.unreachable_phrase())),
             Some(peer) if self.is_behind(peer) => Err(not_yet("hasn't caught up")),
+            None if self.running.driver.applied_index() < self.goal => Err(not_yet("hasn't caught up")),
+            _ if self.running.driver.is_unfit_to_lead(to) => Err(not_yet(UNFIT)),
             _ if peers.iter().any(|peer| peer.id == leader && peer.connected && peer.app_version.is_none()) => {
                 Err(ErrorKind::Unsupported.saying(format_args!(
                     "the leader, member {leader}, runs a blockraft release without leadership transfer: upgrade it"
@@ -146,7 +150,9 @@ impl<A: App> TransferPlan for Transfer<'_, A> {
     }
 
     fn not_elected(to: NodeId) -> Error {
-        let text = format!("member {to} didn't take over in time: check its connections, and repeat the call");
+        let text = format!(
+            "member {to} didn't take over in time: check its connections and its warnings, and repeat the call"
+        );
         ErrorKind::Unavailable.saying(text)
     }
 
@@ -154,3 +160,5 @@ impl<A: App> TransferPlan for Transfer<'_, A> {
         Message::HandOver { term, to }.send(leader, self.running.transport.as_ref());
     }
 }
+
+const UNFIT: &str = "applies commands late, has a full log, or can't write snapshots";

@@ -13,7 +13,7 @@ use crate::app::App;
 use crate::digest::Subject;
 use crate::formation::answer_of_member;
 use crate::message::{Fetch, Message};
-use crate::proposer::propose;
+use crate::proposer::propose_forwarded;
 use crate::repair::{Responder, Responses};
 use crate::running::Running;
 use crate::schema::Schema;
@@ -51,7 +51,7 @@ impl<A: App> Inbox<A> {
                 Some(Work::Forward(forwarded)) => {
                     let running = Arc::clone(&self.running);
                     self.tasks.spawn(async move {
-                        let result = propose(&running, forwarded.term, forwarded.commands.clone()).await;
+                        let result = propose_forwarded(&running, forwarded.term, forwarded.commands.clone()).await;
                         forwarded.answer(result);
                     });
                 }
@@ -78,6 +78,7 @@ impl<A: App> Inbox<A> {
             Message::Status(status) => self.running.take_status(from, status),
             Message::AskBlocks { token } => self.running.answer_block_question(from, token),
             Message::Blocks { status, answers } => self.running.take_block_status(from, status, answers),
+            Message::HandOver { to, .. } if self.running.driver.is_unfit_to_lead(to) => {}
             Message::HandOver { term, to } => self.running.requests.hand_over(term, to),
             Message::Compare { token } => self.compare(from.node, token, Subject::Snapshot),
             Message::CompareFingerprints { token } => self.compare(from.node, token, Subject::Fingerprint),

@@ -84,6 +84,7 @@ mod flusher;
 mod formation;
 mod health;
 mod inbox;
+mod lag;
 mod leadership;
 mod log_limit;
 mod machine;

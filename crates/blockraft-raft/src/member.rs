@@ -30,6 +30,7 @@ use crate::flusher::Flusher;
 use crate::formation::{Formation, closed};
 use crate::health::Health;
 use crate::inbox::Inbox;
+use crate::lag::LagRule;
 use crate::log_limit::LogLimit;
 use crate::machine::Machine;
 use crate::monitor::monitor;
@@ -161,6 +162,7 @@ impl<A: App> Member<A> {
         let flusher =
             Flusher::new(&mut replica, Arc::clone(state), files, observer, log_limit, Arc::clone(&self.shared.schema));
         let (writes, schema, reader) = (Arc::clone(&self.shared.writes), Arc::clone(&self.shared.schema), log.reader());
+        let lag_rule = LagRule::new(Arc::clone(&state.waits_for_reader), self.shared.request_timeout, self.config.tick);
         let parts = DriverParts {
             node: self.own.node,
             group: GROUP,
@@ -171,7 +173,7 @@ impl<A: App> Member<A> {
             log,
             outbox: Arc::<SparingOutbox>::clone(&outbox),
             state_machine: Machine::new(replica, flusher, writes, schema, reader),
-            gate: Gate(Arc::clone(&transfers), self.own.node),
+            gate: Gate(Arc::clone(&transfers), self.own.node, lag_rule),
         };
         let machine = parts.state_machine.handle();
         let driver = self.start_driver(parts, Arc::clone(state)).await?;

@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::forwarding::{Route, answer_of};
+use blockraft_driver::{Committed, ProposeError};
 use blockraft_frames::node::{ForwardResult, NotProposed};
 use blockraft_peers::Repeat;
 use blockraft_types::Term;
@@ -60,7 +61,7 @@ pub(crate) async fn send_until_refused<A: App>(
     let (mut is_in_doubt, mut resend_after) = (false, FIRST_RESEND_AFTER.max(time_needed));
     loop {
         let result = match Route::of(running.driver.node(), running.role()) {
-            Route::Here { term } => propose(running, term, body.clone()).await,
+            Route::Here { term } => result_of(running.driver.propose_in(term, body.clone()).await),
             Route::To { leader, term } => {
                 let forward = running.requests.forward(leader, term, body.clone(), Repeat::Safe, ());
                 let answer = running.requests.response_within(leader, resend_after, forward).await;
@@ -88,9 +89,13 @@ pub(crate) async fn send_until_refused<A: App>(
     }
 }
 
-/// Proposes a batch of any member at this member.
-pub(crate) async fn propose<A: App>(running: &Running<A>, term: Term, body: Bytes) -> ForwardResult {
-    match running.driver.propose_in(term, body).await {
+/// Proposes another member's batch. That member computes the replies, so the answer doesn't wait for this one's `apply`.
+pub(crate) async fn propose_forwarded<A: App>(running: &Running<A>, term: Term, body: Bytes) -> ForwardResult {
+    result_of(running.driver.commit_in(term, body).await)
+}
+
+fn result_of(proposed: Result<Committed<()>, ProposeError>) -> ForwardResult {
+    match proposed {
         Ok(committed) => ForwardResult::Committed { position: committed.position, outcomes: Bytes::new() },
         Err(error) => answer_of(error),
     }

@@ -25,6 +25,8 @@ pub(crate) struct State<A> {
     /// Each reader that a change has held up keeps a sender until it has read.
     held_up: Mutex<Option<(mpsc::Sender<()>, mpsc::Receiver<()>)>>,
     busy_since: Mutex<Option<Instant>>,
+    /// Set while a change waits for the lock.
+    pub(crate) waits_for_reader: Arc<AtomicBool>,
     /// Set before a shutdown, which waits for no full snapshot and no restore.
     pub(crate) is_stopping: AtomicBool,
     /// See [`Repairer::with_blocks`](crate::Repairer::with_blocks).
@@ -39,7 +41,8 @@ pub(crate) struct Replica<A> {
 impl<A: App> State<A> {
     pub(crate) fn new(has_apply_thread: bool) -> Self {
         let (replica, changed, held_up, busy_since, is_stopping, read_failure) = Default::default();
-        Self { replica, has_apply_thread, changed, held_up, busy_since, is_stopping, read_failure }
+        let waits_for_reader = Arc::default();
+        Self { replica, has_apply_thread, changed, held_up, busy_since, waits_for_reader, is_stopping, read_failure }
     }
 
     pub(crate) fn set(&self, replica: Option<Replica<A>>) {
@@ -102,7 +105,9 @@ impl<A: App> State<A> {
         }
         let readers = self.held_up.lock().take().map(|(_, readers)| readers);
         let _done_or_late = readers.map(|readers| readers.recv_timeout(TURN_TIME_MAX));
+        self.waits_for_reader.store(true, Ordering::Relaxed);
         let mut place = self.replica.write();
+        self.waits_for_reader.store(false, Ordering::Relaxed);
         let mut replica = place.take().ok_or_else(gone)?;
         let result = catching(|| change(&mut replica))?;
         *place = Some(replica);

@@ -1,18 +1,24 @@
 //! Hands leadership over when the leader can't do one of its duties, and another voter can.
 
-use blockraft_core::{Input, Status};
-use blockraft_types::{NodeId, Role};
+use std::collections::BTreeMap;
 
+use blockraft_core::{Input, Status};
+use blockraft_types::{Incarnation, NodeId, Role};
+
+use crate::condition::LagLimit;
 use crate::effect::{Alarm, Effect};
 use crate::gate::AppendGate;
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
     pub(super) fn hand_over_if_obstructed(&mut self) {
-        if self.role.role != Role::Leader || !self.handover.is_retry_due(self.tick) {
+        if self.role.role != Role::Leader {
+            return self.reports.forget_leads();
+        }
+        let faster = self.faster_members();
+        if !self.handover.is_retry_due(self.tick) {
             return;
         }
-        let faster: Vec<NodeId> = self.reports.far_ahead(self.role.term, self.backlog.applied()).collect();
         let is_obstructed = self.gate.is_obstructed() && self.handover.is_due(self.tick, self.role.term);
         let is_full = self.ticks_past_tolerance().is_some();
         if !is_obstructed && !is_full && faster.is_empty() {
@@ -24,22 +30,39 @@ impl<G: AppendGate> Replica<G> {
         });
         let silence_max = self.options.core.options().election_ticks_min;
         let Some(to) = self.handover.begin(self.tick, &status, silence_max) else { return };
-        if faster.contains(&to) {
-            self.reports.note_overtaken(self.tick, self.role.term);
-        }
         self.raft.step(Input::TransferLeadership { to });
         self.effects.push(Effect::Alarm(Alarm::ObstructedLeader { to }));
+    }
+
+    /// The members whose state machines have been ahead of this one's for longer than the gate allows.
+    fn faster_members(&mut self) -> Vec<NodeId> {
+        let ticks = match self.gate.lag_limit() {
+            LagLimit::Standard => self.reports.tolerance,
+            LagLimit::Ticks(ticks) => ticks,
+            LagLimit::Unlimited => {
+                self.reports.forget_leads();
+                return Vec::new();
+            }
+        };
+        self.reports.far_ahead(ticks, self.backlog.applied()).collect()
+    }
+
+    pub(crate) fn unfit_members(&self) -> Vec<NodeId> {
+        self.reports.unfit().collect()
     }
 
     /// Tells the core of a stalled disk, which ends a leadership.
     ///
     /// Members often share a disk or a storage service, and an election would only lengthen a common stall. So a leader
-    /// gives up early only if another voter keeps storing entries.
+    /// gives up early only if another voter keeps storing entries, and never if an election needs its own stored vote.
     pub(super) fn watch_disk(&mut self) {
         let timeout = u64::from(self.raft.storage_ticks_max());
         // Batches that wait for an installation say nothing about the disk.
         if self.persists.stalls_now(self.tick, timeout) && !self.writes.awaits_installation() {
             self.effects.push(Effect::Alarm(Alarm::PersistStalled));
+        }
+        if self.persists.is_stalled() && self.role.role == Role::Leader && !self.is_replaceable() {
+            return;
         }
         let stored_by_voters = || {
             let Status { progress, membership, .. } = self.raft.status();
@@ -48,6 +71,17 @@ impl<G: AppendGate> Replica<G> {
         if self.persists.gives_up_now(self.tick, timeout, stored_by_voters) {
             self.raft.step(Input::StorageStalled);
         }
+    }
+
+    /// Whether the other voters that respond could elect a leader without this one.
+    fn is_replaceable(&self) -> bool {
+        let Status { id, progress, membership, .. } = self.raft.status();
+        let silence_max = self.raft.election_ticks_max();
+        let responds =
+            |node: &&NodeId| **node != id && progress.get(*node).is_some_and(|peer| peer.silent_ticks < silence_max);
+        let has_majority =
+            |voters: &BTreeMap<NodeId, Incarnation>| voters.len() / 2 < voters.keys().filter(responds).count();
+        has_majority(&membership.voters) && (!membership.is_joint() || has_majority(&membership.outgoing))
     }
 
     /// The voter that takes over from a leader that stops: a fit one if possible, and else any that is up.

@@ -23,7 +23,8 @@ impl Table {
     fn accept(&mut self, term: u64, index: u64) -> Answer {
         let (sender, answer) = oneshot::channel();
         let permit = || Arc::clone(&self.room).try_acquire_owned().unwrap();
-        self.proposals.accept(at(term, index), Promise { answer: sender, permits: Some([permit(), permit()]) });
+        self.proposals
+            .accept(at(term, index), Promise { answer: sender, permits: Some([permit(), permit()]), at_commit: None });
         answer
     }
 

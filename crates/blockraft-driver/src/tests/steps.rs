@@ -6,6 +6,7 @@ use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, StreamEpoch}
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, LogIndex, Message, NodeId, Position, Term};
 use bytes::Bytes;
 
+use crate::condition::Condition;
 use crate::event::Event;
 use crate::proposal::NotProposed;
 use crate::tests::cluster::{Cluster, NOTHING_CAN_BE_KEPT, Node, SPACE_IS_SHORT, anchor_of, birth, membership, tight};
@@ -195,7 +196,7 @@ pub(super) fn another_entry_below_an_unchanged_last_position_is_taken_or_refused
 fn a_leader_whose_disk_alone_stands_still_steps_down() {
     let mut cluster = Cluster::new(3, tight());
     let leader = cluster.elect();
-    let ticks = ticks_until_deposed(&mut cluster, leader, true);
+    let ticks = ticks_until_deposed(&mut cluster, leader, true).unwrap();
     assert!((30..50).contains(&ticks), "{ticks} ticks");
     let node = cluster.node(leader);
     assert_eq!(node.replica.status().persist_stalls, 1);
@@ -207,12 +208,23 @@ fn a_leader_whose_disk_alone_stands_still_steps_down() {
 pub(super) fn a_leader_outlasts_a_short_stall_of_all_disks() {
     let mut cluster = Cluster::new(3, tight());
     let leader = cluster.elect();
-    let ticks = ticks_until_deposed(&mut cluster, leader, false);
+    let ticks = ticks_until_deposed(&mut cluster, leader, false).unwrap();
     assert!((145..160).contains(&ticks), "{ticks} ticks");
 }
 
+#[test]
+pub(super) fn a_leader_with_a_stalled_disk_stays_if_the_other_voters_are_no_quorum() {
+    for (voters, stopped) in [(1, 0), (2, 0), (3, 1)] {
+        let mut cluster = Cluster::new(voters, tight());
+        let leader = cluster.elect();
+        cluster.nodes.retain(|id, _| stopped == 0 || id.0 != leader % 3 + 1);
+        assert_eq!(ticks_until_deposed(&mut cluster, leader, true), None, "{voters} voters");
+        assert!(cluster.node(leader).alarms.iter().any(|alarm| alarm == "PersistStalled"));
+    }
+}
+
 /// Proposes now and then, while the leader's disk writes nothing.
-fn ticks_until_deposed(cluster: &mut Cluster, leader: u64, others_write: bool) -> u64 {
+fn ticks_until_deposed(cluster: &mut Cluster, leader: u64, others_write: bool) -> Option<u64> {
     let body = Bytes::from_static(b"stuck");
     cluster.announce(&body);
     for tick in 0..1_000 {
@@ -222,12 +234,13 @@ fn ticks_until_deposed(cluster: &mut Cluster, leader: u64, others_write: bool) -
         cluster.nodes.values_mut().for_each(|node| node.tick(1));
         cluster.nodes.iter_mut().filter(|(id, _)| others_write && id.0 != leader).for_each(|(_, node)| node.settle());
         cluster.gather();
+        cluster.packets.retain(|packet| cluster.nodes.contains_key(&packet.to));
         core::mem::take(&mut cluster.packets).into_iter().for_each(|packet| cluster.deliver(packet));
         if !cluster.node(leader).leads() {
-            return tick;
+            return Some(tick);
         }
     }
-    panic!("the leader stays")
+    None
 }
 
 /// The log was compacted up to the snapshot's position while the snapshot was on its way.
@@ -310,6 +323,27 @@ fn a_leader_whose_gate_is_obstructed_hands_over_and_rests_when_the_role_comes_ba
     assert_eq!(cluster.elect(), first, "the role went round the ring");
     cluster.run(2_000);
     assert_eq!(terms(&mut cluster), after_one_round);
+}
+
+/// The default suits a group whose followers get their responses from the leader's state machine.
+#[test]
+pub(super) fn a_leader_hands_over_to_a_faster_voter_after_three_seconds_each_time() {
+    let mut cluster = Cluster::new(3, tight());
+    let leader = cluster.elect();
+    let faster = leader % 3 + 1;
+    for _ in 0..3 {
+        let mut ticks = 0;
+        while cluster.node(leader).leads() && ticks < 1_000 {
+            let condition = Condition { applied: LogIndex(1_000), ..Condition::default() };
+            cluster.node(leader).replica.take_report(NodeId(faster), condition);
+            cluster.run(1);
+            ticks += 1;
+        }
+        assert!((300..310).contains(&ticks), "{ticks} ticks");
+        cluster.run(20);
+        cluster.node(faster).step(Event::TransferLeadership { to: NodeId(leader) });
+        cluster.run(20);
+    }
 }
 
 #[test]

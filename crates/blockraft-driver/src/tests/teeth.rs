@@ -5,7 +5,7 @@ use std::panic::catch_unwind;
 use super::{defaults, steps};
 use crate::planted;
 
-const NOTICED: [(&str, fn()); 10] = [
+const NOTICED: [(&str, fn()); 12] = [
     ("ReplacedProposalsHoldBlocks", steps::a_proposal_that_is_replaced_within_one_turn_ends_its_lease),
     (
         "KnownByLastEntry",
@@ -19,6 +19,8 @@ const NOTICED: [(&str, fn()); 10] = [
     ("LaggardLeftWithoutSnapshot", defaults::the_log_is_kept_until_an_absent_member_has_caught_up),
     ("CompactedAtOnce", defaults::a_compaction_drops_a_few_megabytes_at_a_time),
     ("CommonStallDeposes", steps::a_leader_outlasts_a_short_stall_of_all_disks),
+    ("IrreplaceableLeaderResigns", steps::a_leader_with_a_stalled_disk_stays_if_the_other_voters_are_no_quorum),
+    ("LagOfEarlierTermCounts", steps::a_leader_hands_over_to_a_faster_voter_after_three_seconds_each_time),
 ];
 
 #[test]

@@ -58,7 +58,7 @@ async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_lea
     };
     let (blocked, free) = tokio::join!(start(1), start(2));
     let [one, two, three] = [1, 2, 3].map(NodeId);
-    blocked.transfer_leadership(two).await.unwrap();
+    blocked.transfer_leadership(one).await.unwrap();
     let ((reading, is_reading), (release, released)) = (oneshot::channel(), mpsc::channel());
     let read = blocked.read_blocking(move |_| {
         reading.send(()).unwrap();
@@ -68,8 +68,8 @@ async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_lea
         is_reading.await.unwrap();
         free.append_entry(Command::Push(1)).await.unwrap();
         let (written, new) = (free.stats().last_applied, start(3).await);
-        // First as a follower, and then as the leader.
-        for leader in [two, one] {
+        // First as the leader, and then as a follower.
+        for leader in [one, two] {
             blocked.transfer_leadership(leader).await.unwrap();
             blocked.add_learner(three, "host:3").await.unwrap();
             blocked.add_member(three, "host:3").await.unwrap();
@@ -78,7 +78,6 @@ async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_lea
             blocked.set_voters([one, two, three]).await.unwrap();
             free.demote_member(three).await.unwrap();
         }
-        free.transfer_leadership(two).await.unwrap();
         assert!(blocked.stats().last_applied < written);
         release.send(()).unwrap();
         new

@@ -1,5 +1,6 @@
 //! An application whose snapshots fail, or that blocks or panics.
 
+use core::sync::atomic::Ordering;
 use std::io;
 use std::sync::{Arc, mpsc};
 
@@ -110,6 +111,7 @@ async fn a_blocking_read_leaves_the_runtime_free_and_is_named_when_commands_time
         is_reading.await.unwrap();
         let expire = async {
             until(|| node.if_running().unwrap().state.busy_for().is_some()).await;
+            until(|| node.if_running().unwrap().state.waits_for_reader.load(Ordering::Relaxed)).await;
             time::pause();
             time::advance(PATIENCE).await;
             time::resume();
@@ -120,5 +122,6 @@ async fn a_blocking_read_leaves_the_runtime_free_and_is_named_when_commands_time
     };
     assert_eq!(tokio::join!(read, write).0.unwrap(), Ok(0));
     assert_eq!(node.read_blocking(|sum| sum.0).await.unwrap(), 7);
+    assert!(!node.if_running().unwrap().state.waits_for_reader.load(Ordering::Relaxed));
     node.shutdown().await;
 }

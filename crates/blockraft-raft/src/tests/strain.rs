@@ -40,6 +40,11 @@ impl Hangs {
 }
 
 async fn group(size: u64) -> (Group, Hangs) {
+    let (group, hangs) = planned(size);
+    (group.started().await, hangs)
+}
+
+fn planned(size: u64) -> (Group, Hangs) {
     let (mut group, hangs) = (Group::planned(size), Hangs::default());
     group.config = RaftConfig::default().with_max_log_bytes(LIMIT);
     for id in 1..=4 {
@@ -53,7 +58,7 @@ async fn group(size: u64) -> (Group, Hangs) {
             }
         });
     }
-    (group.started().await, hangs)
+    (group, hangs)
 }
 
 /// Writes a 64th of the limit so many times, and returns the most entries that any log has had meanwhile.
@@ -76,40 +81,98 @@ pub(super) async fn a_leader_that_applies_nothing_hands_over_to_a_voter_that_doe
     group.write(healthy, 1).await;
     let (began, term) = (Instant::now(), group[healthy].current_term());
     until(|| group[healthy].is_leader()).await;
-    assert!(began.elapsed() < Duration::from_secs(5));
+    assert!(began.elapsed() < Duration::from_secs(12));
     assert_eq!(group[healthy].current_term(), term.next());
     hangs.end();
     group.check().await;
 }
 
 #[tokio::test(start_paused = true)]
-pub(super) async fn work_that_blocks_every_leader_is_finished_in_the_end() {
+async fn a_member_that_hangs_again_loses_the_leadership_just_as_fast() {
     let (group, hangs) = group(3).await;
-    let (finished, term) = (Arc::new(Notify::new()), group[1].current_term());
-    for (id, node) in group.nodes.clone() {
-        let (hangs, finished) = (hangs.clone(), Arc::clone(&finished));
-        // Like a long read, the block outlasts a task that is dropped.
-        let scan = move |_| {
-            let (hangs, finished) = (hangs.clone(), Arc::clone(&finished));
-            hangs.begin(id, APPLY);
-            let read = tokio::spawn(async move {
-                pass(6_000).await;
-                hangs.0.lock().remove(&Hangs::key(id, APPLY));
-            });
-            async move { read.await.map(|()| finished.notify_one()).unwrap() }
-        };
-        tokio::spawn(async move { node.while_leader(scan).await });
+    let [leader, follower, _] = group.roles();
+    for _ in 0..3 {
+        hangs.begin(leader, APPLY);
+        group.write(follower, 1).await;
+        let began = Instant::now();
+        until(|| !group[leader].is_leader()).await;
+        assert!((10..12).contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+        hangs.end();
+        group[follower].transfer_leadership(NodeId(leader)).await.unwrap();
+        until(|| group[leader].is_leader()).await;
     }
-    for node in group.nodes.clone().into_values() {
-        tokio::spawn(async move {
-            loop {
-                let _maybe_blocked = node.append_entry(Command::Ignore(String::new())).await;
-                pass(500).await;
-            }
-        });
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_pause_of_the_leader_that_is_shorter_than_the_request_timeout_cancels_no_task() {
+    let (group, hangs) = group(3).await;
+    let [leader, follower, _] = group.roles();
+    let writer = group.keep_writing(follower, Duration::from_millis(500));
+    let finished = Notify::new();
+    let task = group[leader].while_leader(|_| async {
+        for _ in 0..3 {
+            hangs.begin(leader, APPLY);
+            pass(8_000).await;
+            hangs.end();
+            group[leader].append_entry(Command::Ignore(String::new())).await.unwrap();
+        }
+        finished.notify_one();
+    });
+    tokio::select! {
+        reason = task => panic!("{reason}"),
+        () = soon(finished.notified()) => writer.await.unwrap(),
     }
-    soon(finished.notified()).await;
-    assert!(group[1].current_term().0 <= term.0 + 3);
+}
+
+/// A member in memory has no thread that a read could block, so the test sets the flag of a waiting change.
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_long_read_at_the_leader_holds_up_no_follower_and_keeps_the_leadership() {
+    let (mut group, hangs) = planned(3);
+    group.config = RaftConfig::default();
+    let group = group.started().await;
+    let [leader, follower, _] = group.roles();
+    let term = group[leader].current_term();
+    let waits_for_reader = Arc::clone(&group[leader].if_running().unwrap().state.waits_for_reader);
+    hangs.begin(leader, APPLY);
+    waits_for_reader.store(true, Ordering::Relaxed);
+    // More batches than the leader has places for unanswered proposals.
+    group.write(follower, 4_200).await;
+    pass(60_000).await;
+    waits_for_reader.store(false, Ordering::Relaxed);
+    // The leader needs a while to catch up.
+    pass(2_000).await;
+    hangs.end();
+    group.check().await;
+    assert_eq!(group[leader].current_term(), term);
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn no_member_transfers_the_leadership_to_one_that_hangs() {
+    for caller in 0..3 {
+        let (group, hangs) = group(3).await;
+        let roles @ [leader, stuck, _] = group.roles();
+        hangs.begin(stuck, APPLY);
+        group.write(leader, 1).await;
+        let refusal = group[roles[caller]].transfer_leadership(NodeId(stuck)).await.unwrap_err();
+        assert_eq!(refusal.kind(), ErrorKind::Unavailable);
+        assert!(group[leader].is_leader());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn no_member_transfers_the_leadership_to_one_whose_log_is_full() {
+    let (mut group, _) = group(3).await;
+    let [leader, full, other] = group.roles();
+    group.host(full).lock().has_broken_snapshots = true;
+    fill(&group, leader, 58).await.unwrap();
+    for (caller, words) in [(leader, "has a full log"), (other, "its warnings")] {
+        assert_error(
+            &group[caller].transfer_leadership(NodeId(full)).await.unwrap_err(),
+            ErrorKind::Unavailable,
+            words,
+        );
+        assert!(group[leader].is_leader());
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,9 +5,14 @@ use std::panic::catch_unwind;
 use crate::log_limit;
 use crate::tests::{overload, strain};
 
-const CAUGHT_BY: [(&str, fn()); 19] = [
+const CAUGHT_BY: &[(&str, fn())] = &[
     ("SlowLeaderStays", strain::a_leader_that_applies_nothing_hands_over_to_a_voter_that_does),
-    ("LeadershipCircles", strain::work_that_blocks_every_leader_is_finished_in_the_end),
+    ("PauseDeposesLeader", strain::a_pause_of_the_leader_that_is_shorter_than_the_request_timeout_cancels_no_task),
+    ("ReadDeposesLeader", strain::a_long_read_at_the_leader_holds_up_no_follower_and_keeps_the_leadership),
+    ("ReadCountsAsLag", strain::a_long_read_at_the_leader_holds_up_no_follower_and_keeps_the_leadership),
+    ("ForwardWaitsForApply", strain::a_long_read_at_the_leader_holds_up_no_follower_and_keeps_the_leadership),
+    ("TransferToHangingMember", strain::no_member_transfers_the_leadership_to_one_that_hangs),
+    ("TransferToUnfitMember", strain::no_member_transfers_the_leadership_to_one_whose_log_is_full),
     ("LogIgnoresVolume", log_limit::tests::a_small_volume_lowers_the_limit_whatever_the_snapshots_need),
     ("SnapshotOutlastsShutdown", strain::a_snapshot_that_a_shutdown_cancels_leaves_the_stored_one),
     ("FullLeaderStays", strain::a_leader_whose_snapshots_fail_hands_over_when_its_log_is_full),
@@ -29,7 +34,7 @@ const CAUGHT_BY: [(&str, fn()); 19] = [
 
 #[test]
 fn each_mutation_of_a_rule_under_strain_is_caught() {
-    for (mutation, test) in CAUGHT_BY {
+    for &(mutation, test) in CAUGHT_BY {
         crate::planted::choose(Some(mutation));
         blockraft_driver::planted::choose(Some(mutation));
         assert!(catch_unwind(test).is_err(), "nothing catches {mutation}");

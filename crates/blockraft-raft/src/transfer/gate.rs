@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_driver::{
-    Admission, AppendGate, GateChanges, LogEvent, ProposalTicket, Snapshot, SnapshotOffer, SnapshotSupport,
+    Admission, AppendGate, GateChanges, LagLimit, LogEvent, ProposalTicket, Snapshot, SnapshotOffer, SnapshotSupport,
 };
 use blockraft_types::{Entry, LogIndex, NodeId};
 use bytes::Bytes;
@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
+use crate::lag::LagRule;
 use crate::log_limit::LogLimit;
 
 #[derive(Debug)]
@@ -38,7 +39,7 @@ impl Transfers {
 }
 
 #[derive(Debug)]
-pub(crate) struct Gate(pub(crate) Arc<Transfers>, pub(crate) NodeId);
+pub(crate) struct Gate(pub(crate) Arc<Transfers>, pub(crate) NodeId, pub(crate) LagRule);
 
 impl AppendGate for Gate {
     type Event = Box<Snapshot>;
@@ -88,6 +89,10 @@ impl AppendGate for Gate {
 
     fn log_bytes_max(&self) -> Option<u64> {
         Some(self.0.log_limit.bytes())
+    }
+
+    fn lag_limit(&self) -> LagLimit {
+        self.2.limit()
     }
 
     fn is_obstructed(&self) -> bool {

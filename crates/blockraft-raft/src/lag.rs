@@ -1,0 +1,36 @@
+//! How long a leader's state machine may be behind a voter's before the leader hands over.
+//!
+//! Followers compute their own replies, and a forwarded batch is answered at its commit. So the leader's state machine
+//! holds up only the leader's own callers. A handover would cancel its `while_leader` work, which the next leader begins
+//! again, so it is worthwhile only if `apply` seems to hang.
+
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_driver::LagLimit;
+
+#[derive(Debug)]
+pub(crate) struct LagRule {
+    /// Set while a change of the state waits for a read, or for the start of a snapshot.
+    waits_for_reader: Arc<AtomicBool>,
+    ticks_max: u64,
+}
+
+impl LagRule {
+    pub(crate) fn new(waits_for_reader: Arc<AtomicBool>, request_timeout: Duration, tick: Duration) -> Self {
+        let ticks_max = request_timeout.max(HANG_TIME_MIN).as_nanos() / tick.as_nanos().max(1);
+        Self { waits_for_reader, ticks_max: u64::try_from(ticks_max).unwrap_or(u64::MAX) }
+    }
+
+    pub(crate) fn limit(&self) -> LagLimit {
+        if self.waits_for_reader.load(Ordering::Relaxed) {
+            LagLimit::Unlimited
+        } else {
+            LagLimit::Ticks(self.ticks_max)
+        }
+    }
+}
+
+/// The default request timeout. A shorter one asks for early refusals, and doesn't make a slow `apply` a hang.
+const HANG_TIME_MIN: Duration = Duration::from_secs(10);
