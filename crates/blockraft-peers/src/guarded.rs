@@ -5,7 +5,8 @@
 //! lost.
 //!
 //! A process that displaces a connected process of its node is greeted a second later. If the displaced process reconnects
-//! meanwhile, the newcomer is no restart but a copy, and the policy can refuse it before it takes part.
+//! meanwhile, the newcomer is no restart, and one of the two is a copy. The policy can then refuse the newcomer before it takes
+//! part. If the policy can't tell which is the copy, the newcomer waits for as long as the other process keeps returning.
 //!
 //! Without a policy, only versions are exchanged. The node then sees every peer at once, with version 1 until it greets.
 
@@ -16,7 +17,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_transport::{
     Bulk, BulkError, CertificateEnds, ConnectFailure, IdentityPolicy, IdentityRefusal, Incoming, Peer, PeerAddress,
-    PeerStatus, SendError, Transport,
+    PeerStatus, Probe, SendError, Transport,
 };
 use blockraft_types::NodeId;
 use bytes::Bytes;
@@ -137,7 +138,8 @@ impl Guarded {
             self.inner.set_peer(peer.node, None);
             return false;
         }
-        if verdict.is_ok() && self.takeover(peer.node).is_some_and(|takeover| takeover.newcomer == peer) {
+        // Frames go to whichever process is connected now, which must not get the verdict on another one.
+        if verdict.is_ok() && self.must_wait(peer) || self.successor_of(peer).is_some() {
             return false;
         }
         let kind = match verdict {
@@ -156,12 +158,19 @@ impl Guarded {
         self.takeovers.lock().get(&node).copied().filter(|takeover| takeover.at.elapsed() < RECONNECT_TIME)
     }
 
+    fn must_wait(&self, peer: Peer) -> bool {
+        self.takeover(peer.node).is_some_and(|takeover| takeover.newcomer == peer)
+    }
+
+    /// The process that is connected in the place of `peer`. Events arrive later than the changes that they report.
+    fn successor_of(&self, peer: Peer) -> Option<Peer> {
+        let mut connected = self.inner.peers().into_iter().filter_map(|status| status.connected);
+        connected.find(|other| other.node == peer.node && *other != peer)
+    }
+
     /// Records a takeover if the connection to `displaced` ended because another process of its node connected.
     fn note_takeover(&self, displaced: Peer) {
-        let mut connected = self.inner.peers().into_iter().filter_map(|status| status.connected);
-        if let Some(newcomer) =
-            connected.find(|peer| *peer != displaced && Peer { boot: displaced.boot, ..*peer } == displaced)
-        {
+        if let Some(newcomer) = self.successor_of(displaced).filter(|peer| peer.incarnation == displaced.incarnation) {
             let takeover = Takeover { displaced, newcomer, is_announced: false, at: Instant::now() };
             self.takeovers.lock().insert(displaced.node, takeover);
         }
@@ -212,7 +221,9 @@ impl Guarded {
             Incoming::Disconnected(node) => {
                 let was_shown = self.shows(*node);
                 let link = self.links.lock().remove(node);
-                if let Some(link) = link.filter(|_| was_shown && self.policy.is_some()) {
+                // Also during its greeting, an admitted process has the earlier claim.
+                let had_claim = |link: &Link| was_shown || !self.must_wait(link.peer) && self.admit(link.peer).is_ok();
+                if let Some(link) = link.filter(|link| self.policy.is_some() && had_claim(link)) {
                     self.note_takeover(link.peer);
                 }
                 was_shown.then_some(incoming)
@@ -236,7 +247,7 @@ impl Guarded {
         };
         let is_admitted = match kind {
             GREETING => self.notify(from, ANSWER),
-            ANSWER => self.admit(from).is_ok(),
+            ANSWER => self.admit(from).is_ok() && !self.must_wait(from),
             OTHER_INCARNATION => refused(IdentityRefusal::OtherIncarnation),
             REMOVED => refused(IdentityRefusal::Removed),
             SUPERSEDED => refused(IdentityRefusal::Superseded),
@@ -319,6 +330,10 @@ impl Transport for Guarded {
             None => "it is connected, but sends no greeting",
         };
         Some(ConnectFailure::Other(cause.to_owned()))
+    }
+
+    async fn probe(&self, address: &PeerAddress) -> Probe {
+        self.inner.probe(address).await
     }
 
     fn certificate_ends(&self) -> Option<CertificateEnds> {

@@ -46,12 +46,18 @@ impl HeardStarts {
 
     /// Records that `newcomer` connected while `running`, another process of its node, was connected and still responded.
     ///
-    /// The newcomer is superseded for good, unless it is the one that takes part, or `running` was superseded before.
-    pub(crate) fn met_beside(&self, newcomer: Peer, running: Peer) {
-        let takes_part = self.lock().get(&newcomer.node).is_some_and(|starts| starts.front() == Some(&newcomer.boot));
-        if !takes_part && !self.is_superseded(running) {
+    /// Returns whether the newcomer must give way. It is superseded for good only if `running` takes part. A follower
+    /// may have heard neither process, and may meet them in another order than the leader: both would then exit.
+    pub(crate) fn met_beside(&self, newcomer: Peer, running: Peer) -> bool {
+        let gives_way = !self.takes_part(newcomer) && !self.is_superseded(running);
+        if gives_way && self.takes_part(running) {
             remember(&mut self.copies.lock(), newcomer);
         }
+        gives_way
+    }
+
+    fn takes_part(&self, peer: Peer) -> bool {
+        self.lock().get(&peer.node).is_some_and(|starts| starts.front() == Some(&peer.boot))
     }
 
     /// Records that `member` has raised its mark, which supersedes other processes that were told the lower mark.
@@ -125,17 +131,18 @@ mod tests {
     }
 
     #[test]
-    fn a_newcomer_beside_a_running_process_is_superseded_unless_it_takes_part() {
-        for (heard, superseded) in [
-            (&[][..], [false, true]),
-            (&[1], [false, true]),
-            (&[2], [false, false]),
-            (&[1, 2], [true, false]),
-            (&[1, 3], [true, false]),
+    fn a_newcomer_is_superseded_only_beside_a_process_that_takes_part() {
+        for (heard, gives_way, superseded) in [
+            (&[][..], true, [false, false]),
+            (&[3], true, [false, false]),
+            (&[1], true, [false, true]),
+            (&[2], false, [false, false]),
+            (&[1, 2], false, [true, false]),
+            (&[1, 3], false, [true, false]),
         ] {
             let starts = HeardStarts::default();
             heard.iter().for_each(|boot| starts.heard(start(*boot)));
-            starts.met_beside(start(2), start(1));
+            assert_eq!(starts.met_beside(start(2), start(1)), gives_way, "{heard:?}");
             assert_eq!([1, 2].map(|boot| starts.is_superseded(start(boot))), superseded, "{heard:?}");
         }
     }

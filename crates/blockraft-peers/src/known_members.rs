@@ -179,8 +179,11 @@ impl IdentityPolicy for KnownMembers {
     fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
         // A node that is still starting has heard neither process.
         let starts = self.starts.get().ok_or(IdentityRefusal::Superseded)?;
-        starts.met_beside(newcomer, running);
-        if starts.is_superseded(newcomer) { Err(IdentityRefusal::Superseded) } else { Ok(()) }
+        if starts.met_beside(newcomer, running) || starts.is_superseded(newcomer) {
+            Err(IdentityRefusal::Superseded)
+        } else {
+            Ok(())
+        }
     }
 
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {

@@ -14,6 +14,7 @@ use blockraft_types::{Incarnation, Membership, NodeId};
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
 
+use crate::addresses::cause_in_parentheses;
 use crate::error::{Error, ErrorKind};
 use crate::message::{Answer, Message};
 use crate::schema::Schema;
@@ -126,7 +127,9 @@ impl Formation<'_> {
 
     fn obstacles(&self, round: &Round) -> String {
         let obstacle = |(node, address): (&NodeId, &PeerAddress)| match round.get(node) {
-            None => (*node != self.own.node).then(|| format!("member {node} at {address} doesn't answer")),
+            None => (*node != self.own.node).then(|| {
+                format!("member {node} at {address} doesn't answer{}", cause_in_parentheses(self.transport, *node))
+            }),
             Some(answer) => self.found(answer).is_none().then(|| format!("member {node} lists other ids")),
         };
         self.listed.iter().filter_map(obstacle).collect::<Vec<_>>().join("; ")

@@ -66,6 +66,7 @@
 //! A command has at most [`COMMAND_BYTES_MAX`] bytes, and a group at most 16 members. Snapshots are written to files,
 //! so the data directory needs space for two snapshots, and for one more per member that is receiving a snapshot.
 
+mod addresses;
 mod admin;
 mod app;
 mod applied;

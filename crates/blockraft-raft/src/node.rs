@@ -147,11 +147,15 @@ impl<A: App> RaftNode<A> {
     /// stays connected. For a present voter, the call records the address and waits for a connection. With a replicated block
     /// store, it also waits until the member [has all blocks](crate::BlockHealth::is_complete), or makes no more progress.
     ///
-    /// The address isn't verified: a new member that connects to this one is added even with a wrong address. Repeat the call
-    /// to correct it. If the snapshot for the new member can't be written or stored, the call fails with the cause. The member
+    /// If the transport can [tell who responds](blockraft_transport::Transport::probe) at a new address, as QUIC can, the call
+    /// changes nothing if that is another process, or if it is nobody while the member runs elsewhere. Otherwise a new member
+    /// that connects to this one is added even with a wrong address. Repeat the call to correct it.
+    ///
+    /// If the snapshot for the new member can't be written or stored, the call fails with the cause. The member
     /// then stays a learner, and retries the transfer with pauses of up to two minutes.
     ///
     /// # Errors
+    /// [`ErrorKind::Invalid`] for the id of a removed member, or if another process responds at `address`.
     /// After [`ErrorKind::Unavailable`] the change may have begun: repeat the call, or remove the member.
     #[doc(alias = "add_voter")]
     pub async fn add_member(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {

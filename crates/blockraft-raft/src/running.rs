@@ -13,6 +13,7 @@ use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membershi
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
+use crate::addresses::cause_in_parentheses;
 use crate::app::App;
 use crate::error::{Error, ErrorKind, failed, unavailable};
 use crate::flusher::Flusher;
@@ -179,8 +180,10 @@ impl<A: App> Running<A> {
             }
         };
         timeout(self.request_timeout, answer).await.map_err(|_| {
+            let cause = cause_in_parentheses(self.transport.as_ref(), node);
             ErrorKind::Unavailable.saying(format_args!(
-                "member {node} is recorded at {address}, but doesn't answer: start it, under a new id if it has lost its data"
+                "member {node} is recorded at {address}, but doesn't answer{cause}: start it, under a new id if it has \
+                 lost its data"
             ))
         })
     }
@@ -198,7 +201,7 @@ impl<A: App> Running<A> {
     async fn incarnation_of(&self, node: NodeId, address: &PeerAddress) -> Result<Incarnation, Error> {
         let membership = self.membership();
         match membership.incarnation(node) {
-            Some(incarnation) => return Ok(incarnation),
+            Some(incarnation) => return self.check_address(node, incarnation, address).await.map(|()| incarnation),
             None if node < membership.next_id() => {
                 return Err(ErrorKind::Invalid.saying(ChangeRefusal::IdUsed { node, next: membership.next_id() }));
             }
@@ -224,18 +227,19 @@ impl<A: App> Running<A> {
         };
         let heard = timeout(self.request_timeout, inquiry).await.ok().flatten();
         // Another caller may have added the node meanwhile.
-        heard.or_else(|| self.membership().incarnation(node)).ok_or_else(|| {
-            self.transport.set_peer(node, earlier);
-            if let Some(version) = too_old {
-                return ErrorKind::Unsupported.saying(format_args!(
-                    "member {node} runs application version {version}, but the group has reached version {}: upgrade it",
-needed()
-                ));
-            }
-            ErrorKind::Unavailable.saying(format_args!(
-                "no member {node} waits at {address}: start it on an empty storage, with a list that also names this member"
-            ))
-        })
+        let found = match (heard.or_else(|| self.membership().incarnation(node)), too_old) {
+            (Some(incarnation), _) => self.check_address(node, incarnation, address).await.map(|()| incarnation),
+            (None, Some(version)) => Err(ErrorKind::Unsupported.saying(format_args!(
+                "member {node} runs application version {version}, but the group has reached version {}: upgrade it",
+                needed()
+            ))),
+            (None, None) => Err(ErrorKind::Unavailable.saying(format_args!(
+                "no member {node} waits at {address}{}: start it on an empty storage, with a list that also names this \
+                 member",
+                cause_in_parentheses(self.transport.as_ref(), node)
+            ))),
+        };
+        found.inspect_err(|_| self.transport.set_peer(node, earlier))
     }
 }
 

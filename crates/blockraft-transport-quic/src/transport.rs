@@ -10,8 +10,8 @@ use async_trait::async_trait;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::connections::Connections;
 use blockraft_transport::{
-    Bulk, BulkError, CertificateEnds, ConnectFailure, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError,
-    Transport,
+    Bulk, BulkError, CertificateEnds, ConnectFailure, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, Probe,
+    SendError, Transport,
 };
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
 use bytes::Bytes;
@@ -314,6 +314,10 @@ impl Transport for QuicTransport {
         cause.filter(|_| self.shared.connections.connected(peer).is_none())
     }
 
+    async fn probe(&self, address: &PeerAddress) -> Probe {
+        self.shared.dialling().probe(address).await
+    }
+
     fn certificate_ends(&self) -> Option<CertificateEnds> {
         *self.shared.certificate_ends.lock()
     }
@@ -469,7 +473,12 @@ impl Shared {
             && !self.handshakes.is_address_of(node, remote)
             && responds(&route.control).await
         {
-            return self.ourselves.policy.admit_beside(newcomer, running).map_err(Refusal::of_identity);
+            let policy = &self.ourselves.policy;
+            let Err(reason) = policy.admit_beside(newcomer, running) else { return Ok(()) };
+            // Another node may have met the two in the other order. So that only one exits, the order alone proves nothing.
+            let is_proved =
+                policy.admit(newcomer).is_err() || self.handshakes.is_address_of(node, route.control.remote_address());
+            return Err(if is_proved { Refusal::of_identity(reason) } else { Refusal::Settled });
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
 use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
+use crate::probe::Probe;
 use crate::send::SendError;
 use crate::status::{CertificateEnds, PeerStatus};
 use crate::transport::{Incoming, Transport};
@@ -138,6 +139,10 @@ impl Transport for Faulty {
 
     fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
         self.inner.connect_error(peer)
+    }
+
+    async fn probe(&self, address: &PeerAddress) -> Probe {
+        self.inner.probe(address).await
     }
 
     fn certificate_ends(&self) -> Option<CertificateEnds> {

@@ -10,6 +10,7 @@ use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
 use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
+use crate::probe::Probe;
 use crate::send::SendError;
 use crate::status::PeerStatus;
 use crate::transport::{Incoming, Transport};
@@ -39,6 +40,14 @@ pub trait Hooks: Send + Sync + 'static {
 
     fn peers(&self) -> Vec<PeerStatus> {
         self.inner().peers()
+    }
+
+    fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
+        self.inner().connect_error(peer)
+    }
+
+    fn probe(&self, address: &PeerAddress) -> impl Future<Output = Probe> + Send {
+        async move { self.inner().probe(address).await }
     }
 
     fn wire_version(&self, _peer: NodeId) -> u16 {
@@ -93,7 +102,11 @@ impl<H: Hooks> Transport for Hooked<H> {
     }
 
     fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
-        self.0.inner().connect_error(peer)
+        self.0.connect_error(peer)
+    }
+
+    async fn probe(&self, address: &PeerAddress) -> Probe {
+        self.0.probe(address).await
     }
 
     async fn close(&self) {

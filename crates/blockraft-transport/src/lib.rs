@@ -72,6 +72,7 @@ pub mod suite;
 pub mod transport;
 
 mod connect_failure;
+mod probe;
 
 pub use address::PeerAddress;
 pub use bulk::{Bulk, BulkError};
@@ -81,6 +82,7 @@ pub use network::Network;
 pub use opener::{Binding, TransportOpener};
 pub use peer::Peer;
 pub use policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
+pub use probe::Probe;
 pub use send::SendError;
 pub use status::{CertificateEnds, PathStatus, PeerStatus};
 #[doc(hidden)]

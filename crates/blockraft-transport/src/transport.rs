@@ -11,6 +11,7 @@ use crate::bulk::{Bulk, BulkError};
 pub use crate::connect_failure::AWAITS_ADMISSION;
 use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
+use crate::probe::Probe;
 use crate::send::SendError;
 use crate::status::{CertificateEnds, PeerStatus};
 
@@ -119,6 +120,13 @@ pub trait Transport: Send + Sync + Debug + 'static {
     /// [causes](ConnectFailure) apart. A wrapper passes both calls through.
     fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
         self.connect_failure(peer).map(ConnectFailure::from_text)
+    }
+
+    /// Finds out who responds at `address`, within a bounded time, and without affecting any connection.
+    ///
+    /// A node asks before it records a new address for a member. A wrapper passes the call through.
+    async fn probe(&self, _address: &PeerAddress) -> Probe {
+        Probe::Unsupported
     }
 
     /// The last moments of the certificates by which peers know this node; `None` for a transport without certificates.

@@ -10,6 +10,7 @@ use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
 use tokio::time::{advance, timeout};
 
 use super::{Guarded, RECONNECT_TIME, REPEAT_INTERVAL};
+use crate::heard_starts::HeardStarts;
 use crate::known_members::KnownMembers;
 
 /// A custom transport that reports the given version.
@@ -131,9 +132,7 @@ async fn a_process_that_displaces_another_waits_and_is_refused_if_the_other_reco
     for member_reconnects in [true, false] {
         let network = Network::new();
         let [ours, member] = pair(&network, 1);
-        let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
-        policy.judge_starts_by(Arc::default());
-        let ours = Guarded::new(ours, Arc::new(policy), 7);
+        let ours = guarded(ours, Some(peer(2)));
         let greet = |process: &dyn Transport| process.send(NodeId(1), GREETING.into()).unwrap();
         greet(&*member);
         assert_eq!(events(&ours, 1).await, [Incoming::Connected(peer(2))]);
@@ -158,13 +157,76 @@ async fn a_process_that_displaces_another_waits_and_is_refused_if_the_other_reco
     }
 }
 
+/// Guards the transport of node 1, which has `heard` a process of node 2 in consensus, or none.
+fn guarded(transport: Arc<dyn Transport>, heard: Option<Peer>) -> Guarded {
+    let starts = Arc::new(HeardStarts::default());
+    heard.into_iter().for_each(|peer| starts.heard(peer));
+    let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
+    policy.judge_starts_by(starts);
+    Guarded::new(transport, Arc::new(policy), 7)
+}
+
+/// Connects a process of node 2, and returns the notices that it gets after its greeting.
+async fn notices_for(process: Peer, network: &Network, ours: &Guarded) -> (Endpoint, Vec<Incoming>) {
+    let endpoint = network.endpoint(process);
+    endpoint.send(NodeId(1), GREETING.into()).unwrap();
+    events(ours, 1).await;
+    let notices = events(&endpoint, 1).await.split_off(1);
+    (endpoint, notices)
+}
+
+/// The leader knows that the original takes part, and stops the clone. The follower must not stop the original.
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_meets_a_clone_first_lets_the_original_wait_until_the_clone_has_exited() {
+    let network = Network::new();
+    let (original, clone) = (Peer { boot: BootNonce(2), ..peer(2) }, peer(2));
+    let [ours, _first] = pair(&network, 1);
+    let ours = guarded(ours, None);
+    let mut connected = notices_for(clone, &network, &ours).await.0;
+    for _ in 0..10 {
+        let (_displaced, notices) = notices_for(original, &network, &ours).await;
+        assert_eq!(notices, []);
+        advance(RECONNECT_TIME / 3).await;
+        connected = notices_for(clone, &network, &ours).await.0;
+    }
+    drop(connected);
+    events(&ours, 1).await;
+    advance(RECONNECT_TIME).await;
+    let (_original, notices) = notices_for(original, &network, &ours).await;
+    assert_eq!(notices, [frame(1, GREETING), frame(1, "bS\x02\x07\0")]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_clone_that_displaces_the_original_during_its_greeting_is_refused() {
+    let network = Network::new();
+    let clone = Peer { boot: BootNonce(2), ..peer(2) };
+    let [ours, _original] = pair(&network, 1);
+    let ours = guarded(ours, Some(peer(2)));
+    assert_eq!(events(&ours, 1).await, []);
+    let (_clone, notices) = notices_for(clone, &network, &ours).await;
+    assert_eq!(notices, []);
+    let _original = notices_for(peer(2), &network, &ours).await;
+    assert_eq!(notices_for(clone, &network, &ours).await.1[0], frame(1, "bS\x05\x07\0"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_is_not_sent_to_the_process_that_has_connected_since() {
+    let network = Network::new();
+    let [ours, _earlier] = pair(&network, 1);
+    let ours = guarded(ours, None);
+    let _wiped = network.endpoint(Peer { incarnation: peer(9).incarnation, ..peer(2) });
+    assert_eq!(events(&ours, 1).await, []);
+    // The repetition of the refusal is due before the new connection is noticed.
+    advance(REPEAT_INTERVAL).await;
+    let (_member, notices) = notices_for(peer(2), &network, &ours).await;
+    assert!(notices.contains(&frame(1, GREETING)) && !notices.contains(&frame(1, "bS\x03\x07\0")), "{notices:?}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_queued_reconnection_from_before_a_restart_does_not_make_the_new_process_a_copy() {
     let network = Network::new();
     let [ours, member] = pair(&network, 1);
-    let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
-    policy.judge_starts_by(Arc::default());
-    let ours = Guarded::new(ours, Arc::new(policy), 7);
+    let ours = guarded(ours, Some(peer(2)));
     member.send(NodeId(1), GREETING.into()).unwrap();
     assert_eq!(events(&ours, 1).await, [Incoming::Connected(peer(2))]);
 
@@ -186,6 +248,22 @@ async fn a_refusal_is_the_connect_failure_until_the_peer_greets() {
         theirs.send(NodeId(1), notice.into()).unwrap();
         events(&ours, 1).await;
         assert_eq!(ours.connect_failure(NodeId(2)).as_deref(), cause);
+    }
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn each_mutation_that_lets_a_clone_stop_its_original_is_caught() {
+    for (mutation, test) in [
+        (
+            "LaterArrivalIsTheCopy",
+            a_follower_that_meets_a_clone_first_lets_the_original_wait_until_the_clone_has_exited as fn(),
+        ),
+        ("TakeoverDuringGreetingMissed", a_clone_that_displaces_the_original_during_its_greeting_is_refused),
+        ("RefusalMisdelivered", a_refusal_is_not_sent_to_the_process_that_has_connected_since),
+    ] {
+        crate::planted::choose(Some(mutation));
+        assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }
 

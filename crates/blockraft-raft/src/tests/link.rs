@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_frames::node::{self, NodeMessage};
 use blockraft_transport::hooked::{Hooked, Hooks};
-use blockraft_transport::{Binding, Bulk, PeerAddress, SendError, Transport};
+use blockraft_transport::{Binding, Bulk, ConnectFailure, PeerAddress, Probe, SendError, Transport};
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -39,6 +39,10 @@ pub(super) struct Traffic {
     pub(super) transfers: BTreeSet<u64>,
     /// The members whose address a transport was given.
     pub(super) dialled: BTreeSet<NodeId>,
+    /// Who responds at an address. A probe of any other address tells nothing.
+    pub(super) probes: BTreeMap<&'static str, Probe>,
+    /// Why no member can be connected, if it isn't.
+    pub(super) connect_failure: Option<ConnectFailure>,
     /// The newest process of each member.
     pub(super) bindings: BTreeMap<u64, Binding>,
 }
@@ -96,6 +100,14 @@ impl Hooks for Link {
     fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
         self.traffic.lock().dialled.extend(address.is_some().then_some(node));
         self.inner.set_peer(node, address);
+    }
+
+    fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
+        self.traffic.lock().connect_failure.clone().or_else(|| self.inner.connect_error(peer))
+    }
+
+    async fn probe(&self, address: &PeerAddress) -> Probe {
+        self.traffic.lock().probes.get(address.as_str()).cloned().unwrap_or(Probe::Unsupported)
     }
 
     fn exchanges_versions(&self) -> bool {

@@ -2,7 +2,8 @@
 
 use core::time::Duration;
 
-use blockraft_types::NodeId;
+use blockraft_transport::{ConnectFailure, Probe};
+use blockraft_types::{Incarnation, NodeId};
 
 use crate::error::ErrorKind;
 use crate::tests::group::{Group, MANY, assert_error, pass};
@@ -121,4 +122,76 @@ async fn a_group_outlives_all_its_founders() {
         group.write(id, 1).await;
     }
     group.check().await;
+}
+
+/// What a probe finds at the address of the running member `id`.
+fn reached(group: &Group, id: u64) -> Probe {
+    Probe::Reached { node: NodeId(id), incarnation: group[id].shared().writes.own.incarnation }
+}
+
+fn no_route() -> ConnectFailure {
+    ConnectFailure::Other("no route".to_owned())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_running_member_gets_a_new_address_only_if_it_responds_there() {
+    let group = Group::of(3).await;
+    let newcomer = Probe::Reached { node: NodeId(3), incarnation: Incarnation::from_bytes([9; 16]) };
+    for (probe, kind, words) in [
+        (newcomer, ErrorKind::Invalid, "not that member's data: start a new member on an empty storage as 4"),
+        (reached(&group, 2), ErrorKind::Invalid, "member 2 responds at new:3"),
+        (Probe::Failed(no_route()), ErrorKind::Unavailable, "can't be reached at new:3 (no route)"),
+    ] {
+        group.traffic.lock().probes.insert("new:3", probe);
+        for caller in [1, 3] {
+            assert_error(&group[caller].add_member(NodeId(3), "new:3").await.unwrap_err(), kind, words);
+        }
+        assert_eq!(group[1].members().await.unwrap().addresses[&NodeId(3)], "host:3");
+    }
+    let moved = reached(&group, 3);
+    group.traffic.lock().probes.insert("new:3", moved);
+    group[1].add_member(NodeId(3), "new:3").await.unwrap();
+    assert_eq!(group[1].members().await.unwrap().addresses[&NodeId(3)], "new:3");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_member_is_not_added_with_the_address_of_another() {
+    let mut group = Group::of(2).await;
+    group.start(3).await.unwrap();
+    let other = reached(&group, 2);
+    group.traffic.lock().probes.insert("host:2", other);
+    assert_error(
+        &group[1].add_learner(NodeId(3), "host:2").await.unwrap_err(),
+        ErrorKind::Invalid,
+        "member 2 responds",
+    );
+    assert_eq!(group[1].members().await.unwrap().members().count(), 2);
+    group[1].add_member(NodeId(3), "host:3").await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_reaches_nobody_names_the_cause() {
+    let mut group = Group::of(3).await;
+    group.crash(3).await;
+    group.traffic.lock().connect_failure = Some(no_route());
+    group.traffic.lock().probes.insert("new:3", Probe::Failed(no_route()));
+    for id in [3, 4] {
+        let error = group[1].add_member(NodeId(id), format!("new:{id}")).await.unwrap_err();
+        assert_error(&error, ErrorKind::Unavailable, "(no route): start it");
+    }
+    assert_eq!(group[1].members().await.unwrap().addresses[&NodeId(3)], "new:3", "it may start there later");
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn each_mutation_of_the_check_of_addresses_is_caught() {
+    for (mutation, test) in [
+        ("AddressOfOtherDataRecorded", a_running_member_gets_a_new_address_only_if_it_responds_there as fn()),
+        ("SilentAddressRecorded", a_running_member_gets_a_new_address_only_if_it_responds_there),
+        ("AddressOfOtherMemberRecorded", a_new_member_is_not_added_with_the_address_of_another),
+        ("ConnectFailureHidden", a_call_that_reaches_nobody_names_the_cause),
+    ] {
+        crate::planted::choose(Some(mutation));
+        assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
+    }
 }

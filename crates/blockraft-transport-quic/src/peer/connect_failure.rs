@@ -17,6 +17,11 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
         DialError::NotAdmitted => return Some(NotAdmitted),
         DialError::AddressReused => return another_node(),
         DialError::Connect(_) => return Some(Other(format!("this node's socket can't send to {address}"))),
+        DialError::OtherIpVersion => {
+            return Some(Other(format!(
+                "this node's socket can't send to {address}: use either IPv4 or IPv6 addresses for all members"
+            )));
+        }
         DialError::TimedOut | DialError::Connection(ConnectionError::TimedOut) => {
             return Some(Other(format!("no response over UDP at {address}")));
         }

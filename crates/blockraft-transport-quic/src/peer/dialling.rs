@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use blockraft_transport::connections::{Connection, Connections};
-use blockraft_transport::{ConnectFailure, PeerAddress};
+use blockraft_transport::{ConnectFailure, PeerAddress, Probe};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
@@ -93,6 +93,34 @@ impl Dialling<'_> {
         self.step(node, control.remote_address(), self.greet(node, control, bulk)).await
     }
 
+    /// Reads the certificate of the process at `address`. No Hello is sent, so no connection is replaced.
+    pub(crate) async fn probe(&self, address: &PeerAddress) -> Probe {
+        let attempt = |remote| async move {
+            timeout(self.limits.handshake_time_max, self.identify(remote)).await.unwrap_or(Err(DialError::TimedOut))
+        };
+        let error = match look_up(address).await {
+            Ok(addresses) => match race(addresses, attempt).await {
+                Ok(reached) => return reached,
+                Err(errors) => errors.into_iter().max_by_key(progress).unwrap_or(DialError::NoHost),
+            },
+            Err(error) => DialError::Lookup(error),
+        };
+        describe(&error, address, self.trust).map_or(Probe::Unsupported, Probe::Failed)
+    }
+
+    async fn identify(&self, remote: SocketAddr) -> Result<Probe, DialError> {
+        let endpoint = self.endpoint.lock().clone().ok_or(DialError::RefusedByUs(Refusal::Closing))?;
+        let config = self.configs.lock().control.clone();
+        let connection = endpoint.connect_with(config, self.reachable(remote)?, SERVER_NAME)?.await?;
+        let found = subject(&connection);
+        Refusal::Closing.close(&connection);
+        match found.map_err(DialError::RefusedByUs)? {
+            Subject::Node { node: NodeId(0), .. } => Err(DialError::NotAdmitted),
+            Subject::Node { node, incarnation, .. } => Ok(Probe::Reached { node, incarnation }),
+            _ => Err(DialError::RefusedByUs(Refusal::WrongRole)),
+        }
+    }
+
     /// Runs one step of a dial within the handshake timeout, and counts a refusal by this node.
     async fn step<T>(
         &self,
@@ -119,8 +147,9 @@ impl Dialling<'_> {
         remote: SocketAddr,
     ) -> Result<(quinn::Connection, quinn::Connection), DialError> {
         let endpoint = self.endpoint.lock().clone().ok_or(DialError::RefusedByUs(Refusal::Closing))?;
+        let remote = self.reachable(remote)?;
         let lane = |config| {
-            let connecting = endpoint.connect_with(config, self.reachable(remote), SERVER_NAME);
+            let connecting = endpoint.connect_with(config, remote, SERVER_NAME);
             async move {
                 let connection = connecting?.await?;
                 let refusal = match subject(&connection) {
@@ -186,11 +215,14 @@ impl Dialling<'_> {
         }
     }
 
-    /// An IPv6 socket reaches IPv4 addresses only in mapped form.
-    fn reachable(&self, remote: SocketAddr) -> SocketAddr {
+    /// An IPv6 socket reaches IPv4 addresses only in mapped form, and not if it is bound to one IPv6 address.
+    fn reachable(&self, remote: SocketAddr) -> Result<SocketAddr, DialError> {
         match (self.local.ip(), remote.ip()) {
-            (IpAddr::V6(_), IpAddr::V4(ip)) => SocketAddr::new(ip.to_ipv6_mapped().into(), remote.port()),
-            _ => remote,
+            (IpAddr::V6(local), IpAddr::V4(ip)) if local.is_unspecified() || local.to_ipv4_mapped().is_some() => {
+                Ok(SocketAddr::new(ip.to_ipv6_mapped().into(), remote.port()))
+            }
+            _ if self.local.is_ipv4() == remote.is_ipv4() => Ok(remote),
+            _ => Err(DialError::OtherIpVersion),
         }
     }
 }
@@ -202,7 +234,7 @@ fn source_of(error: &DialError) -> String {
 /// How far an attempt got. Of a name's addresses, the one that got furthest explains the failure best.
 const fn progress(error: &DialError) -> u8 {
     match error {
-        DialError::Lookup(_) | DialError::NoHost | DialError::Connect(_) => 0,
+        DialError::Lookup(_) | DialError::NoHost | DialError::Connect(_) | DialError::OtherIpVersion => 0,
         DialError::TimedOut => 1,
         DialError::Connection(_)
         | DialError::NotAdmitted

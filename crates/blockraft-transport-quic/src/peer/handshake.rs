@@ -46,6 +46,8 @@ pub(crate) enum DialError {
     NoHost,
     #[error("the address can't be dialled")]
     Connect(#[from] ConnectError),
+    #[error("the socket has another IP version than the address")]
+    OtherIpVersion,
     #[error("the connection failed")]
     Connection(#[from] ConnectionError),
     #[error("the peer closed it: {0}")]

@@ -8,6 +8,7 @@ use blockraft_types::NodeId;
 use tokio::net::UdpSocket;
 
 use crate::policy::{IdentityPolicy, IdentityRefusal};
+use crate::refusal::Refusal;
 use crate::tests::harness::{Cluster, Node, failure, loopback, peer, start};
 use crate::tests::line::line;
 use crate::transport::QuicConfig;
@@ -72,4 +73,17 @@ async fn the_process_at_the_members_address_replaces_a_clone_that_connected_firs
     one.expect(Incoming::Disconnected(NodeId(2))).await;
     one.expect(Incoming::Connected(peer(2, 1))).await;
     assert_eq!(failure(&clone, 1).await, "it reports that another process runs as this node");
+}
+
+#[tokio::test]
+async fn a_process_is_not_told_to_exit_only_because_it_came_second() {
+    // Node 1 doesn't know the address of node 2, and its policy has heard neither process.
+    let [one, member, clone] = processes();
+    clone.dial(&one, 1);
+    one.expect(Incoming::Connected(peer(2, 2))).await;
+    member.dial(&one, 1);
+    one.refuses(Refusal::Settled).await;
+    assert_eq!(member.transport.connect_failure(NodeId(1)), None);
+    clone.transport.close().await;
+    member.expect(Incoming::Connected(peer(1, 1))).await;
 }

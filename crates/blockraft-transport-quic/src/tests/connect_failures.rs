@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_transport::{ConnectFailure, Incoming, Transport};
+use blockraft_transport::{ConnectFailure, Incoming, Probe, Transport};
 use blockraft_types::NodeId;
 use tokio::net::UdpSocket;
 
@@ -47,4 +47,31 @@ async fn a_peer_without_an_identity_is_reported_as_not_admitted() {
     one.dial(&empty, 2);
     failure(&one, 2).await;
     assert_eq!(one.transport.connect_error(NodeId(2)), Some(ConnectFailure::NotAdmitted));
+}
+
+#[tokio::test]
+async fn an_address_of_another_ip_version_is_named_with_advice() {
+    let node = Cluster::new().start(peer(1, 1));
+    node.transport.set_peer(NodeId(2), Some("[::1]:1".parse().unwrap()));
+    let cause = "this node's socket can't send to [::1]:1: use either IPv4 or IPv6 addresses for all members";
+    assert_eq!(failure(&node, 2).await, cause);
+}
+
+#[tokio::test]
+async fn a_probe_tells_who_responds_and_leaves_the_connection_alone() {
+    let cluster = Cluster::new();
+    let (one, two) = (cluster.start(peer(1, 1)), cluster.start(peer(2, 1)));
+    one.dial(&two, 2);
+    two.expect(Incoming::Connected(peer(1, 1))).await;
+    for (node, identity) in [(&one, peer(1, 1)), (&two, peer(2, 1))] {
+        let reached = Probe::Reached { node: identity.node, incarnation: identity.incarnation };
+        assert_eq!(one.transport.probe(&node.address()).await, reached);
+    }
+    let foreign = Cluster::new().start(peer(2, 1));
+    let cause = ConnectFailure::Other("it has another cluster's secret or CA".to_owned());
+    assert_eq!(one.transport.probe(&foreign.address()).await, Probe::Failed(cause));
+
+    one.expect(Incoming::Connected(peer(2, 1))).await;
+    one.transport.send(NodeId(2), "still here".into()).unwrap();
+    two.expect(Incoming::Message { from: peer(1, 1), frame: "still here".into() }).await;
 }

@@ -1,0 +1,49 @@
+//! Checks who responds at an address before the group records it, and says why a member can't be reached.
+
+use blockraft_transport::{PeerAddress, Probe, Transport};
+use blockraft_types::{Incarnation, NodeId};
+
+use crate::app::App;
+use crate::error::{Error, ErrorKind};
+use crate::running::Running;
+
+impl<A: App> Running<A> {
+    /// Fails if `address` is new for the member, and is known to lead elsewhere.
+    ///
+    /// A connection to the member proves nothing: the member may have dialled it, or it may use the old address.
+    pub(crate) async fn check_address(
+        &self,
+        node: NodeId,
+        incarnation: Incarnation,
+        address: &PeerAddress,
+    ) -> Result<(), Error> {
+        let membership = self.membership();
+        if membership.addresses.get(&node).is_some_and(|recorded| recorded == address.as_str()) {
+            return Ok(());
+        }
+        match self.transport.probe(address).await {
+            Probe::Reached { node: found, .. } if found != node => Err(ErrorKind::Invalid
+                .saying(format_args!("member {found} responds at {address}, not member {node}: check the address"))),
+            Probe::Reached { incarnation: found, .. } if found != incarnation => {
+                Err(ErrorKind::Invalid.saying(format_args!(
+                    "the process at {address} has the id {node}, but not that member's data: start a new member on an \
+                     empty storage as {} or higher",
+                    membership.next_id().max(NodeId(node.0.saturating_add(1)))
+                )))
+            }
+            // A member that is down may start there later, and a new one may be reachable only from other members.
+            Probe::Failed(cause) if membership.incarnation(node).is_some() && self.is_connected(node) => {
+                Err(ErrorKind::Unavailable.saying(format_args!(
+                    "member {node} is running, but can't be reached at {address} ({cause}), so it keeps its address: \
+                     check the address, or use a new id for a new member"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Why `transport` can't connect to `node`, in parentheses after a space. Empty if the transport doesn't know.
+pub(crate) fn cause_in_parentheses(transport: &dyn Transport, node: NodeId) -> String {
+    transport.connect_error(node).map(|cause| format!(" ({cause})")).unwrap_or_default()
+}
