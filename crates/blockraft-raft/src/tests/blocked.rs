@@ -67,6 +67,8 @@ async fn a_member_with_a_blocked_state_machine_changes_members_and_transfers_lea
     let operate = async {
         is_reading.await.unwrap();
         free.append_entry(Command::Push(1)).await.unwrap();
+        // A reply may arrive before the applied index is published, which a read waits for.
+        free.read(|_| ()).await.unwrap();
         let (written, new) = (free.stats().last_applied, start(3).await);
         // First as the leader, and then as a follower.
         for leader in [one, two] {
