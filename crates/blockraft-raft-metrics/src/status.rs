@@ -15,6 +15,7 @@ pub(crate) struct Status {
     /// Each with the value that was last added up to. A restarted member thus continues its predecessor's counters.
     counters: [(Figure, Counter, u64); 2],
     leader_changes: Counter,
+    backlog: Gauge,
     /// The last term whose leader was counted.
     counted: Option<Term>,
     /// Everyone who has been a peer. The facade can't remove a series, so one that no longer applies is set to NaN.
@@ -40,7 +41,9 @@ impl Status {
         let counters = COUNTERS.map(|(name, help, figure)| (figure, registry.counter(name, help, &[]), 0));
         let help = "Terms in which this node has seen a leader.";
         let leader_changes = registry.counter("blockraft_leader_changes_total", help, &[]);
-        Self { registry, info, roles, gauges, counters, leader_changes, counted: None, peers: BTreeMap::new() }
+        let help = "How long the oldest committed command has waited to be applied, here or at a majority.";
+        let backlog = registry.gauge("blockraft_apply_backlog_seconds", help, &[]);
+        Self { registry, info, roles, gauges, counters, leader_changes, backlog, counted: None, peers: BTreeMap::new() }
     }
 
     pub(crate) fn record(&mut self, status: &MemberStatus) {
@@ -59,6 +62,7 @@ impl Status {
             self.counted = Some(status.stats.term);
             self.leader_changes.increment(1);
         }
+        self.backlog.set(status.apply_backlog);
         self.record_peers(status);
     }
 

@@ -111,6 +111,7 @@ async fn writes_reads_and_snapshots_are_measured() {
     assert_eq!(number(&recorder, "commit_index"), stats.commit_index.0);
     assert_eq!(number(&recorder, "applied_index"), stats.last_applied.0);
     assert_eq!(number(&recorder, "term"), stats.term.0);
+    assert_eq!(number(&recorder, "apply_backlog_seconds"), 0);
 
     node.snapshot().await.unwrap();
     next_status().await;

@@ -20,9 +20,11 @@ use crate::schema::Schema;
 use crate::storage::files::Files;
 use crate::tasks::Tasks;
 use crate::transfer::export::Export;
+use crate::writes::Writes;
 
 pub(crate) struct Inbox<A: App> {
     pub(crate) running: Arc<Running<A>>,
+    pub(crate) writes: Arc<Writes<A::Reply>>,
     pub(crate) files: Arc<dyn Files>,
     pub(crate) genesis: Membership,
     pub(crate) schema: Arc<Schema>,
@@ -76,6 +78,7 @@ impl<A: App> Inbox<A> {
             Message::SnapshotTypes(types) => self.schema.receive(types),
             _ if !self.running.is_member(from) => {}
             Message::Status(status) => self.running.take_status(from, status),
+            Message::Backlog(report) => self.writes.take_report(from.node, report),
             Message::AskBlocks { token } => self.running.answer_block_question(from, token),
             Message::Blocks { status, answers } => self.running.take_block_status(from, status, answers),
             Message::HandOver { to, .. } if self.running.driver.is_unfit_to_lead(to) => {}

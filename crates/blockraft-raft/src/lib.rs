@@ -68,6 +68,7 @@
 
 mod addresses;
 mod admin;
+mod admission;
 mod app;
 mod applied;
 mod backup;
@@ -100,7 +101,6 @@ mod observer;
 mod observing;
 mod opened;
 mod outbox;
-mod pacing;
 mod policy;
 mod proposer;
 mod recovery;

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::warn;
 
+use crate::admission::cost::Apply;
 use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
 use crate::batch;
@@ -20,7 +21,6 @@ use crate::cancellable::Cancellable;
 use crate::digest::{Digests, Subject};
 use crate::flusher::Flusher;
 use crate::observer::Measurement;
-use crate::pacing::ApplyCost;
 use crate::salvage::salvage;
 use crate::schema::Schema;
 use crate::snapshot::{SnapshotReader, decode};
@@ -144,14 +144,15 @@ impl<A: App> Machine<A> {
             index = applied.position.index;
             is_removed_now = !was_removed && applied.membership.is_removed(self.writes.own.node);
             app.database().map_or(Ok(()), |database| database.commit(&applied.to_record()?))?;
-            Ok::<_, io::Error>((commands.len(), applied.membership.voters.len() + applied.membership.learners.len()))
+            Ok::<_, io::Error>(commands.len())
         });
-        let (commands, members) = changed.map_err(|error| ApplyError { index, source: error.into() })?;
-        let (mut replies, mut now) = (replies.into_iter(), None);
+        let commands = changed.map_err(|error| ApplyError { index, source: error.into() })?;
+        let now = Instant::now();
+        let time = now.saturating_duration_since(began);
+        self.writes.applied(Apply { time, commands, own_commands: replies.len(), last: index }, now);
+        let mut replies = replies.into_iter();
         for (batch, count) in own {
-            let now = *now.get_or_insert_with(Instant::now);
-            let cost = ApplyCost { time: now.saturating_duration_since(began), commands, members };
-            self.writes.executed(batch, replies.by_ref().take(count).collect(), cost, now);
+            self.writes.executed(batch, replies.by_ref().take(count).collect(), now);
         }
         if is_removed_now {
             self.writes.removed();

@@ -37,9 +37,8 @@ use crate::monitor::monitor;
 use crate::observing::report_statuses;
 use crate::opened::{Joined, Opened};
 use crate::outbox::SparingOutbox;
-use crate::pacing::BATCHES_MAX;
 use crate::policy::{Policy, REDIAL_TIME};
-use crate::proposer::propose_batches;
+use crate::proposer::spawn_proposers;
 use crate::repair::{Peers, Repairer, Responder, Responses};
 use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
@@ -282,6 +281,7 @@ impl<A: App> Member<A> {
         let repairs = Arc::<Responses>::default();
         let inbox = Inbox {
             running: Arc::clone(running),
+            writes: Arc::clone(&self.shared.writes),
             files: files(),
             genesis,
             schema: Arc::clone(&self.shared.schema),
@@ -295,8 +295,7 @@ impl<A: App> Member<A> {
             inbox.await;
             drop(is_receiving);
         });
-        (0..BATCHES_MAX)
-            .for_each(|_| tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(&self.shared.writes))));
+        spawn_proposers(tasks, running, &self.shared.writes);
         let schema = Arc::clone(&self.shared.schema);
         tasks.spawn(Import { running: Arc::clone(running), files: files(), schema, chunks }.run(self.own.boot.0));
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));

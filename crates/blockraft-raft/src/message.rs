@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
+use crate::admission::backlog::BacklogReport;
 use crate::block_hooks::BlockReport;
 use crate::digest::Progress;
 use crate::schema::notes::SnapshotTypes;
@@ -85,6 +86,7 @@ pub(crate) enum Message {
         status: BlockStatus,
         answers: Option<(BootNonce, u64)>,
     },
+    Backlog(BacklogReport),
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

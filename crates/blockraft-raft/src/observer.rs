@@ -80,6 +80,9 @@ pub struct MemberStatus {
     pub log_write_stalls: u64,
     /// The messages from other members that were dropped since the start, because this member couldn't keep up.
     pub messages_dropped: u64,
+    /// For how long the oldest committed command has waited to be applied, at this member or at a majority of the
+    /// voters. Under overload, it approaches half the request timeout.
+    pub apply_backlog: Duration,
     /// Whether the member has stopped. If so, this is the last status.
     pub has_stopped: bool,
 }

@@ -4,30 +4,56 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::forwarding::{Route, answer_of};
-use blockraft_driver::{Committed, ProposeError};
+use blockraft_driver::{Committed, ProposeError, RoleStatus};
 use blockraft_frames::node::{ForwardResult, NotProposed};
 use blockraft_peers::Repeat;
 use blockraft_types::Term;
 use bytes::Bytes;
-use tokio::time::{Instant, sleep};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 
+use crate::admission::BATCHES_MAX;
+use crate::admission::backlog::{Progress, sample_interval};
 use crate::app::App;
+use crate::message::Message;
 use crate::running::{RETRY_PAUSE, Running};
+use crate::tasks::Tasks;
 use crate::writes::{Outgoing, Writes};
 
-/// Sends one batch at a time. The commands that arrive meanwhile form the next batch.
-pub(crate) async fn propose_batches<A: App>(running: Arc<Running<A>>, writes: Arc<Writes<A::Reply>>) {
-    let (mut roles, mut has_many_callers) = (running.roles.clone(), false);
+/// Starts one sender for each batch that may be under way, and the reports of the backlog.
+pub(crate) fn spawn_proposers<A: App>(tasks: &Tasks, running: &Arc<Running<A>>, writes: &Arc<Writes<A::Reply>>) {
+    let mut roles = running.roles.clone();
     roles.mark_changed();
+    let roles = Arc::new(Mutex::new(roles));
+    for _ in 0..BATCHES_MAX {
+        tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(writes), Arc::clone(&roles)));
+    }
+    tasks.spawn(report_backlog(Arc::clone(running), Arc::clone(writes)));
+}
+
+/// Sends one batch at a time. The commands that arrive meanwhile form the next batch.
+///
+/// `roles` counts as changed until any sender has caught up in the present role.
+async fn propose_batches<A: App>(
+    running: Arc<Running<A>>,
+    writes: Arc<Writes<A::Reply>>,
+    roles: Arc<Mutex<watch::Receiver<RoleStatus>>>,
+) {
+    let mut has_many_callers = false;
+    let mut back_off = BackOff::default();
     loop {
-        writes.any_queued().await;
+        writes.any_admitted().await;
         if has_many_callers {
             // The first caller's wake-up runs this task ahead of the other callers, whose commands should share the batch.
             tokio::task::yield_now().await;
         }
         // A member that was away might get its own batch within a snapshot, and so without the replies.
-        if roles.borrow_and_update().has_changed() || running.transfers.offer.borrow().is_some() {
+        if roles.lock().borrow().has_changed() || running.transfers.offer.borrow().is_some() {
+            let mut present = running.roles.clone();
+            present.mark_unchanged();
             running.catch_up().await;
+            *roles.lock() = present;
         }
         let Some(Outgoing { sequence, body, commands, time_needed, settled }) = writes.begin(Instant::now()) else {
             continue;
@@ -35,16 +61,33 @@ pub(crate) async fn propose_batches<A: App>(running: Arc<Running<A>>, writes: Ar
         has_many_callers = 1 < commands;
         tokio::select! {
             biased;
-            _ = settled => {}
+            _ = settled => back_off = BackOff::default(),
             refusal = send_until_refused(&running, &body, time_needed, || writes.is_awaited(sequence)) => {
                 match refusal {
                     Some(reason) => writes.refused(sequence, reason == NotProposed::Overloaded),
                     None => writes.forget(sequence),
                 }
-                roles.mark_changed();
-                sleep(RETRY_PAUSE).await;
+                roles.lock().mark_changed();
+                back_off.wait(&running, refusal).await;
+                writes.resume();
             }
         }
+    }
+}
+
+/// Measures this member's backlog, and tells the other members while it is busy.
+async fn report_backlog<A: App>(running: Arc<Running<A>>, writes: Arc<Writes<A::Reply>>) {
+    let (own, status) = (running.driver.node(), running.driver.watch_status());
+    loop {
+        let membership = running.membership();
+        let committed = status.borrow().commit_index();
+        let progress = Progress { committed, applied: running.driver.applied_index(), membership: &membership };
+        if let Some(report) = writes.sample(progress).filter(|_| membership.voters.contains_key(&own)) {
+            for (node, _) in membership.members().filter(|(node, _)| *node != own) {
+                Message::Backlog(report).send(node, running.transport.as_ref());
+            }
+        }
+        sleep(sample_interval(running.request_timeout)).await;
     }
 }
 
@@ -59,6 +102,7 @@ pub(crate) async fn send_until_refused<A: App>(
     is_awaited: impl Fn() -> bool,
 ) -> Option<NotProposed> {
     let (mut is_in_doubt, mut resend_after) = (false, FIRST_RESEND_AFTER.max(time_needed));
+    let mut back_off = BackOff::default();
     loop {
         let result = match Route::of(running.driver.node(), running.role()) {
             Route::Here { term } => result_of(running.driver.propose_in(term, body.clone()).await),
@@ -72,16 +116,19 @@ pub(crate) async fn send_until_refused<A: App>(
             }
             Route::Nowhere => ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None },
         };
-        match result {
+        let refusal = match result {
             ForwardResult::Committed { position, .. } => {
                 let _stop_is_reported_elsewhere = running.driver.wait_applied(position.index).await;
                 return None;
             }
-            ForwardResult::Unknown => is_in_doubt = true,
+            ForwardResult::Unknown => {
+                is_in_doubt = true;
+                None
+            }
             ForwardResult::NotProposed { reason, .. } if !is_in_doubt => return Some(reason),
-            ForwardResult::NotProposed { .. } => {}
-        }
-        sleep(RETRY_PAUSE).await;
+            ForwardResult::NotProposed { reason, .. } => Some(reason),
+        };
+        back_off.wait(running, refusal).await;
         if !is_awaited() {
             running.catch_up().await;
             return None;
@@ -100,6 +147,26 @@ fn result_of(proposed: Result<Committed<()>, ProposeError>) -> ForwardResult {
         Err(error) => answer_of(error),
     }
 }
+
+/// The pause before the next attempt. It doubles while the leader has no space, since each attempt sends a whole batch.
+#[derive(Default)]
+struct BackOff(Duration);
+
+impl BackOff {
+    async fn wait<A: App>(&mut self, running: &Running<A>, refusal: Option<NotProposed>) {
+        let longest = if refusal == Some(NotProposed::Overloaded) { BACK_OFF_MAX } else { RETRY_PAUSE };
+        // A command that waits must get several attempts.
+        self.0 = (2 * self.0).min(longest).min(running.request_timeout / 4).max(RETRY_PAUSE);
+        let mut roles = running.roles.clone();
+        roles.mark_unchanged();
+        sleep(RETRY_PAUSE).await;
+        if RETRY_PAUSE < self.0 {
+            let _new_leader_or_due = timeout(self.0.saturating_sub(RETRY_PAUSE), roles.changed()).await;
+        }
+    }
+}
+
+const BACK_OFF_MAX: Duration = Duration::from_secs(1);
 
 /// The time after which a forward counts as lost. It doubles with each loss, so that repetitions don't fill a slow link.
 const FIRST_RESEND_AFTER: Duration = Duration::from_secs(1);

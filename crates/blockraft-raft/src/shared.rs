@@ -109,12 +109,14 @@ impl<A: App> Shared<A> {
             log_bytes: 0,
             log_write_stalls: 0,
             messages_dropped: 0,
+            apply_backlog: Duration::ZERO,
             has_stopped: false,
         };
         let running =
             if let Phase::Running(running) = &*self.phase.borrow() { Some(Arc::clone(running)) } else { None };
         if let Some(running) = running {
             let driver = running.driver.status();
+            status.apply_backlog = self.writes.backlog();
             (status.peers, status.last_index, status.log_bytes) =
                 (running.peers(), driver.last().index, driver.log_bytes);
             (status.log_write_stalls, status.messages_dropped) = (driver.persist_stalls, driver.messages_dropped);

@@ -1,5 +1,7 @@
 //! Tests of whole members. All but those on directories run in virtual time.
 
+#[cfg(seeded_bugs)]
+mod admission_mutations;
 mod backups;
 mod batches;
 mod blocked;
@@ -24,6 +26,7 @@ mod power_cuts;
 mod recovery;
 mod requests;
 mod restores;
+mod service;
 mod services;
 mod slow_links;
 mod stalls;

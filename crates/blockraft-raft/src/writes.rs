@@ -14,20 +14,23 @@ use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
 use blockraft_transport::Peer;
-use blockraft_types::Sequence;
+use blockraft_types::{NodeId, Sequence};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
+use crate::admission::backlog::{BacklogReport, Progress};
+use crate::admission::cost::Apply;
+use crate::admission::{Admission, BATCH_BYTES_MAX, Pending, Window};
 use crate::batch::{self, BatchId, Call};
 use crate::block_hooks::OriginalCommand;
 use crate::error::{Error, ErrorKind, removed, unavailable};
-use crate::pacing::{ApplyCost, Pacing};
 
 pub(crate) struct Writes<R> {
     pub(crate) own: Peer,
     commands: Mutex<Commands<R>>,
+    /// Notified when a command arrives, or the window may have opened.
     arrived: Notify,
     room: Notify,
 }
@@ -35,19 +38,34 @@ pub(crate) struct Writes<R> {
 struct Commands<R> {
     /// Commands that no log can execute yet.
     queue: VecDeque<Command<R>>,
-    queued_bytes: usize,
+    queued: Amount,
+    /// Set when overload has made a command wait too long, until the queue is empty. Calls that find more commands in
+    /// the queue are refused at once.
+    queued_max: Option<usize>,
+    /// Whether the last batch left commands in the queue, or the window kept them there.
+    is_saturated: bool,
     /// Batches that may be in a log.
     open: BTreeMap<Sequence, Open<R>>,
     /// The highest number that this process has given out or seen executed.
     newest: Sequence,
     closed: Option<Error>,
-    pacing: Pacing,
+    admission: Admission,
     /// Whether the leader has refused the last batch for lack of space.
     is_leader_full: bool,
+    /// Set from such a refusal until [`Writes::resume`].
+    is_backing_off: bool,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Amount {
+    /// The application's commands, of which a call may have several.
+    commands: usize,
+    bytes: usize,
 }
 
 struct Open<R> {
     commands: Vec<Command<R>>,
+    amount: Amount,
     began: Instant,
     _settled: oneshot::Sender<()>,
 }
@@ -55,6 +73,8 @@ struct Open<R> {
 struct Command<R> {
     call: Call,
     deadline: Instant,
+    /// The commands that were in the queue at its arrival.
+    behind: usize,
     /// `None` once answered. Dropping the sender reports an unknown outcome.
     caller: Option<oneshot::Sender<Result<Replies<R>, Error>>>,
 }
@@ -77,12 +97,15 @@ impl<R> Writes<R> {
     pub(crate) fn new(own: Peer, request_timeout: Duration) -> Self {
         let commands = Commands {
             queue: VecDeque::new(),
-            queued_bytes: 0,
+            queued: Amount::default(),
+            queued_max: None,
+            is_saturated: false,
             open: BTreeMap::new(),
             newest: Sequence(0),
             closed: None,
-            pacing: Pacing::new(request_timeout),
+            admission: Admission::new(request_timeout),
             is_leader_full: false,
+            is_backing_off: false,
         };
         Self { own, commands: Mutex::new(commands), arrived: Notify::new(), room: Notify::new() }
     }
@@ -90,28 +113,29 @@ impl<R> Writes<R> {
     /// Queues a command once there is room, and waits for its reply.
     pub(crate) async fn write(&self, call: Call, deadline: Instant) -> Result<Replies<R>, Error> {
         let (caller, reply) = oneshot::channel();
-        let mut command = Command { call, deadline, caller: Some(caller) };
+        let mut command = Command { call, deadline, behind: 0, caller: Some(caller) };
         while let Some(back) = self.push(command)? {
             command = back;
-            timeout_at(deadline, self.room.notified()).await.map_err(|_| self.commands.lock().too_late())?;
+            timeout_at(deadline, self.room.notified()).await.map_err(|_| self.commands.lock().too_late(deadline))?;
         }
         reply.await.unwrap_or_else(|_| Err(ErrorKind::Unknown.saying(UNKNOWN)))
     }
 
     /// Returns the command if the queue is full.
-    fn push(&self, command: Command<R>) -> Result<Option<Command<R>>, Error> {
+    fn push(&self, mut command: Command<R>) -> Result<Option<Command<R>>, Error> {
         let mut commands = self.commands.lock();
         if let Some(error) = &commands.closed {
             return Err(error.clone());
         }
-        if !commands.pacing.has_time_behind(commands.queued_bytes) {
-            return Err(overloaded());
+        if commands.is_queue_too_long() {
+            return Err(commands.overloaded());
         }
-        if QUEUED_BYTES_MAX <= commands.queued_bytes {
+        if QUEUED_BYTES_MAX <= commands.queued.bytes {
             return Ok(Some(command));
         }
         let was_empty = commands.queue.is_empty();
-        commands.queued_bytes += command.size();
+        command.behind = commands.queued.commands;
+        commands.queued.add(&command);
         commands.queue.push_back(command);
         drop(commands);
         if was_empty {
@@ -120,42 +144,47 @@ impl<R> Writes<R> {
         Ok(None)
     }
 
-    /// Waits until the queue has a command.
-    pub(crate) async fn any_queued(&self) {
-        while self.commands.lock().queue.is_empty() {
+    /// Waits until the queue has a command that the window admits.
+    pub(crate) async fn any_admitted(&self) {
+        while !self.commands.lock().admits_next() {
             self.arrived.notified().await;
         }
     }
 
-    /// Makes a batch of the oldest commands, if any still have callers and enough time.
+    /// Makes a batch of the oldest commands, if any still have callers and enough time, and the window admits them.
     pub(crate) fn begin(&self, now: Instant) -> Option<Outgoing> {
         let all = &mut *self.commands.lock();
-        let (mut commands, mut count, mut size) = (Vec::with_capacity(all.queue.len().min(1024)), 0, 0);
-        let time_needed = all.pacing.time_needed();
-        while let Some(mut command) =
-            all.queue.pop_front_if(|next| count == 0 || all.pacing.fits(count + next.count(), size + next.size()))
-        {
-            all.queued_bytes -= command.size();
-            if command.deadline <= now + time_needed {
-                command.answer(Err(all.too_late()));
-            }
-            if command.is_awaited() {
-                (count, size) = (count + command.count(), size + command.size());
-                commands.push(command);
-            }
+        let window = all.window(now);
+        let time_needed = all.admission.time_needed(&window, now);
+        let mut commands = Vec::with_capacity(all.queue.len().min(1024));
+        let mut amount = Amount::default();
+        loop {
+            all.refuse_late(&window, time_needed, now);
+            let fits = |next: &mut Command<R>| match commands.len() {
+                0 => window.admits(next.count()),
+                calls => {
+                    window.takes(calls, amount.commands, next.count()) && amount.bytes + next.size() <= BATCH_BYTES_MAX
+                }
+            };
+            let Some(command) = all.queue.pop_front_if(fits) else { break };
+            all.queued.remove(&command);
+            amount.add(&command);
+            commands.push(command);
         }
+        all.is_saturated = !all.queue.is_empty();
         if !all.queue.is_empty() {
             self.arrived.notify_one();
             self.room.notify_waiters();
         }
         commands.first()?;
+        all.admission.began(&window, amount.commands, now);
         let sequence = all.newest.plus(1);
         let id = BatchId { node: self.own.node, boot: self.own.boot, sequence };
         let body = batch::encode(id, commands.iter().flat_map(|command| command.call.commands()));
         let (sender, settled) = oneshot::channel();
         let outgoing = Outgoing { sequence, body, commands: commands.len(), time_needed, settled };
         all.newest = sequence;
-        all.open.insert(sequence, Open { commands, began: now, _settled: sender });
+        all.open.insert(sequence, Open { commands, amount, began: now, _settled: sender });
         Some(outgoing)
     }
 
@@ -163,7 +192,7 @@ impl<R> Writes<R> {
     pub(crate) fn withdraw(&self, sequence: Sequence) {
         let mut commands = self.commands.lock();
         for command in commands.open.remove(&sequence).into_iter().flat_map(|open| open.commands).rev() {
-            commands.queued_bytes += command.size();
+            commands.queued.add(&command);
             commands.queue.push_front(command);
         }
         self.arrived.notify_one();
@@ -171,8 +200,16 @@ impl<R> Writes<R> {
 
     /// As [`withdraw`](Self::withdraw), after a leader's refusal.
     pub(crate) fn refused(&self, sequence: Sequence, is_leader_full: bool) {
-        self.commands.lock().is_leader_full = is_leader_full;
+        let mut commands = self.commands.lock();
+        commands.is_leader_full = is_leader_full;
+        commands.is_backing_off = is_leader_full;
+        drop(commands);
         self.withdraw(sequence);
+    }
+
+    /// Ends the pause after a refusal.
+    pub(crate) fn resume(&self) {
+        self.commands.lock().is_backing_off = false;
     }
 
     pub(crate) fn is_awaited(&self, sequence: Sequence) -> bool {
@@ -195,15 +232,13 @@ impl<R> Writes<R> {
     }
 
     /// Takes the replies to an executed batch of this member, which an earlier process may have sent.
-    pub(crate) fn executed(&self, batch: BatchId, replies: Vec<R>, cost: ApplyCost, now: Instant) {
+    pub(crate) fn executed(&self, batch: BatchId, replies: Vec<R>, now: Instant) {
         let mut commands = self.commands.lock();
         commands.newest = commands.newest.max(batch.sequence);
         let open = if batch.boot == self.own.boot { commands.open.remove(&batch.sequence) } else { None };
         if let Some(open) = &open {
             commands.is_leader_full = false;
-            commands.pacing.applied(cost, (open.commands.len() == 1).then_some(replies.len()));
-            let size = open.commands.iter().map(Command::size).sum();
-            commands.pacing.answered(now.saturating_duration_since(open.began), replies.len(), size);
+            commands.admission.answered(open.began, now);
         }
         let overtaken: Vec<Sequence> = commands.open.range(..=batch.sequence).map(|(sequence, _)| *sequence).collect();
         drop(commands);
@@ -215,6 +250,28 @@ impl<R> Writes<R> {
                 command.answer(Ok((earlier, last)));
             }
         }
+    }
+
+    /// Records a call of the state machine, before its batches are [`executed`](Self::executed).
+    pub(crate) fn applied(&self, apply: Apply, now: Instant) {
+        self.commands.lock().admission.applied(apply, now);
+    }
+
+    /// See [`Admission::sample`].
+    pub(crate) fn sample(&self, progress: Progress<'_>) -> Option<BacklogReport> {
+        let report = self.commands.lock().admission.sample(progress, Instant::now());
+        self.arrived.notify_one();
+        report
+    }
+
+    pub(crate) fn take_report(&self, from: NodeId, report: BacklogReport) {
+        self.commands.lock().admission.take_report(from, report, Instant::now());
+        self.arrived.notify_one();
+    }
+
+    /// See [`Admission::backlog`].
+    pub(crate) fn backlog(&self) -> Duration {
+        self.commands.lock().admission.backlog()
     }
 
     /// A snapshot has replaced the state, and doesn't tell which of the batches up to `executed` it contains.
@@ -229,11 +286,13 @@ impl<R> Writes<R> {
         let mut commands = self.commands.lock();
         let is_late = |command: &&mut Command<R>| command.deadline <= now;
         if commands.queue.iter_mut().any(|command| is_late(&command)) {
-            let error = commands.too_late();
+            let error = commands.too_late(now);
             commands.queue.iter_mut().filter(is_late).for_each(|command| command.answer(Err(error.clone())));
         }
         commands.queue.retain(Command::is_awaited);
-        commands.queued_bytes = commands.queue.iter().map(Command::size).sum();
+        let mut queued = Amount::default();
+        commands.queue.iter().for_each(|command| queued.add(command));
+        commands.queued = queued;
         let sent = commands.open.values_mut().flat_map(|open| &mut open.commands);
         sent.filter(is_late).for_each(|command| command.caller = None);
         self.room.notify_waiters();
@@ -266,15 +325,82 @@ impl<R> Writes<R> {
 }
 
 impl<R> Commands<R> {
+    fn window(&self, now: Instant) -> Window {
+        let sent = self.open.values().map(|open| open.amount.commands).sum();
+        let bytes = self.open.values().map(|open| open.amount.bytes).sum();
+        self.admission.window(Pending { batches: self.open.len(), sent, bytes, queued: self.queued.commands }, now)
+    }
+
+    fn admits_next(&mut self) -> bool {
+        let Some(next) = self.queue.front().filter(|_| !self.is_backing_off) else { return false };
+        let admits = self.window(Instant::now()).admits(next.count());
+        self.is_saturated |= !admits;
+        admits
+    }
+
+    fn is_queue_too_long(&mut self) -> bool {
+        if self.queued_max.is_some_and(|queued_max| queued_max < self.queued.commands) {
+            // Commands that are too late already must not keep out one that isn't.
+            let now = Instant::now();
+            let window = self.window(now);
+            self.refuse_late(&window, self.admission.time_needed(&window, now), now);
+        }
+        self.queued_max.take_if(|_| self.queue.is_empty());
+        self.queued_max.is_some_and(|queued_max| queued_max < self.queued.commands)
+    }
+
+    /// Removes commands from the front of the queue until one has a caller, and more than `time_needed` left.
+    fn refuse_late(&mut self, window: &Window, time_needed: Duration, now: Instant) {
+        while let Some(mut late) =
+            self.queue.pop_front_if(|next| next.deadline <= now + time_needed || !next.is_awaited())
+        {
+            self.queued.remove(&late);
+            if late.is_awaited() {
+                late.answer(Err(self.too_late(now)));
+                if self.is_overloaded(now) {
+                    // Half of the queue that it found leaves a margin. Two batches fill the next, even if some are late.
+                    let queued_max = self.queued_max.unwrap_or(usize::MAX).min(late.behind / 2);
+                    self.queued_max = Some(queued_max.max(2 * window.batch));
+                }
+            }
+        }
+    }
+
+    /// Whether commands wait for other commands, rather than for a leader or a majority.
+    fn is_overloaded(&self, now: Instant) -> bool {
+        !self.is_leader_full && (self.admission.is_backlogged() || self.is_saturated && self.admission.is_moving(now))
+    }
+
     /// The error of a command that has run out of time in the queue.
-    fn too_late(&self) -> Error {
+    fn too_late(&self, now: Instant) -> Error {
         if self.is_leader_full {
             ErrorKind::Unavailable.saying(LOG_FULL)
-        } else if self.pacing.is_saturated() {
-            overloaded()
+        } else if self.is_overloaded(now) {
+            self.overloaded()
         } else {
             unavailable()
         }
+    }
+
+    fn overloaded(&self) -> Error {
+        ErrorKind::Unavailable.saying(format_args!(
+            "the group is overloaded, and can't apply the command within the request timeout (the backlog of `apply` is \
+             {} ms, and {} more commands wait at this member): the command had no effect, so repeat it later",
+            self.admission.backlog().as_millis(),
+            self.queued.commands
+        ))
+    }
+}
+
+impl Amount {
+    const fn add<R>(&mut self, command: &Command<R>) {
+        self.commands += command.count();
+        self.bytes += command.size();
+    }
+
+    const fn remove<R>(&mut self, command: &Command<R>) {
+        self.commands -= command.count();
+        self.bytes -= command.size();
     }
 }
 
@@ -304,13 +430,6 @@ impl<R> Command<R> {
             let _caller_is_gone = caller.send(result);
         }
     }
-}
-
-fn overloaded() -> Error {
-    ErrorKind::Unavailable.saying(
-        "the group is overloaded, and can't apply the command within the request timeout: the command had no effect, \
-         so repeat it later",
-    )
 }
 
 /// Further callers wait.

@@ -1,6 +1,6 @@
 //! `cargo xtask sim --raft`: runs the simulations of `RaftNode` and of the replicated block store with chosen seeds.
 //!
-//! Both simulations are unit tests, which read their seeds from `BLOCKRAFT_SEEDS`.
+//! The simulations are unit tests, which read their seeds from `BLOCKRAFT_SEEDS`.
 
 use core::ops::Range;
 use std::hash::{BuildHasher, RandomState};
@@ -13,7 +13,7 @@ use clap::Parser;
 use crate::process;
 use crate::workspace::Workspace;
 
-/// Simulate Raft groups and replicated block stores under faults, one run of each per seed
+/// Simulate Raft groups and replicated block stores under faults and load, one run of each per seed
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask sim --raft", no_binary_name = true)]
 pub(crate) struct RaftSim {
@@ -59,7 +59,8 @@ fn first_seed(text: &str) -> Result<u64, ParseIntError> {
     if text == "random" { Ok(RandomState::new().hash_one(()) % 1_000_000_000) } else { text.parse() }
 }
 
-const TESTS: [&str; 2] = [
+const TESTS: [&str; 3] = [
+    "tests::service::generated_workloads_get_their_service",
     "simulation::tests::chosen_seeds_violate_no_invariant",
     "tests::faults::no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete",
 ];

@@ -1,11 +1,14 @@
 //! The bytes that members store and send. Later releases must read them.
 
 use core::fmt::Write;
+use core::time::Duration;
 use std::io;
 
 use blockraft_log::LogStore;
 use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, NodeId, Sequence, Term};
 
+use crate::admission::backlog::BacklogReport;
+use crate::admission::cost::Cost;
 use crate::app::App;
 use crate::applied::Applied;
 use crate::batch::{self, BatchId};
@@ -55,6 +58,7 @@ fn all_formats_have_their_golden_bytes() {
     observed.write_to(&mut io::sink()).unwrap();
     let described = described().of_file(files.as_ref(), "snapshot").unwrap();
     let mut text = String::new();
+    let cost = Cost { fixed: Duration::from_millis(2), per_command: Duration::from_micros(3) };
     for (name, bytes) in [
         ("identity", files.read("identity").unwrap().into()),
         ("snapshot", files.read("snapshot").unwrap().into()),
@@ -87,6 +91,7 @@ fn all_formats_have_their_golden_bytes() {
         ("backup-3", files.read("backup-3").unwrap().into()),
         ("types-file", files.read(TYPES).unwrap().into()),
         ("snapshot-types-file", files.read(SNAPSHOT_TYPES).unwrap().into()),
+        ("backlog", Message::Backlog(BacklogReport { applied: index, delay: cost.fixed * 999, cost }).encode()),
         ("types", Message::Types(schema.types()).encode()),
         ("snapshot-types", Message::SnapshotTypes(described).encode()),
     ] {

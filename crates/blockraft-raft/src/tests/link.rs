@@ -28,6 +28,8 @@ pub(super) struct Traffic {
     /// The next message that fits is lost.
     pub(super) loses: Option<fn(&NodeMessage) -> bool>,
     pub(super) doubles_requests: bool,
+    /// The bytes of all frames on the control lane.
+    pub(super) bytes: usize,
     /// All messages that fit are lost.
     pub(super) drops: Option<fn(&Message) -> bool>,
     /// The wire version that all greetings state, if not the current one.
@@ -72,6 +74,7 @@ impl Hooks for Link {
             (Some(version), [b'b', b'S', kind, ..]) => vec![b'b', b'S', *kind, version, 0].into(),
             _ => frame,
         };
+        traffic.bytes += frame.len();
         let copies = match node::decode(frame.clone()) {
             Ok(message) if traffic.loses.take_if(|fits| fits(&message)).is_some() => 0,
             Ok(_) if traffic.doubles_requests => 2,

@@ -2,15 +2,19 @@
 
 use core::time::Duration;
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use blockraft_driver::RaftConfig;
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::error::ErrorKind;
+use crate::node::RaftNode;
+use crate::observer::Measurement;
 use crate::storage::delays::Work;
-use crate::tests::group::{Group, assert_error};
-use crate::tests::list::Command;
+use crate::tests::group::{Group, assert_error, pass};
+use crate::tests::list::{Command, List};
 
 /// Three members that need `fixed` for each call of the application, and `each` more for each command.
 async fn group(fixed: Duration, each: Duration) -> Group {
@@ -47,8 +51,10 @@ pub(super) async fn the_excess_is_refused_early_and_the_rest_succeeds() {
         calls.iter().for_each(|(outcome, _)| *counts.entry(outcome.unwrap()).or_default() += 1);
         let (succeeded, refused) = (counts[&Ok(())], counts[&Err(ErrorKind::Unavailable)]);
         assert!(CAPACITY <= succeeded && succeeded + refused == 2 * CAPACITY, "{pick:?}: {counts:?}");
-        let at_once = calls.iter().filter(|(_, time)| time.is_zero()).count() as u32;
-        assert!(refused * 8 / 10 < at_once, "{pick:?}: only {at_once} of {refused} refusals came at once");
+        let within = |limit| calls.iter().filter(|(outcome, time)| *outcome != Some(Ok(())) && *time <= limit).count();
+        assert!(refused as usize * 9 / 10 < within(Duration::from_secs(6)), "{pick:?}: refusals came late");
+        let at_once = within(Duration::ZERO);
+        assert!(1 < pick.len() || refused as usize / 2 < at_once, "{pick:?}: {at_once} of {refused} came at once");
         assert_eq!(group[1].read(|list| list.numbers.len()).await.unwrap(), 1 + succeeded as usize);
         assert_eq!(group[1].current_term(), term, "all members are equally slow");
     }
@@ -77,10 +83,49 @@ pub(super) async fn a_burst_is_applied_in_batches_that_meet_the_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-pub(super) async fn a_high_cost_per_batch_refuses_nothing() {
+async fn a_high_cost_per_batch_refuses_nothing() {
     let group = group(Duration::from_millis(500), Duration::ZERO).await;
     let calls = offer(&group, &[1], Duration::MAX).await;
     assert!(calls.iter().all(|(outcome, _)| *outcome == Some(Ok(()))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_backlog_is_reported_and_an_idle_group_forgets_it() {
+    let (group, backlogs) = (group(Duration::ZERO, COST).await, Arc::new(Mutex::new(Vec::new())));
+    let seen = Arc::clone(&backlogs);
+    let observer = move |measurement: Measurement<'_>| {
+        if let Measurement::Status(status) = measurement {
+            seen.lock().push(status.apply_backlog);
+        }
+    };
+    group[1].observe(observer).unwrap();
+    let burst = |calls, bytes| {
+        let nodes = (0..calls).map(|_| group[1].clone());
+        let call =
+            move |node: RaftNode<List>| async move { node.append_entry(Command::Ignore("x".repeat(bytes))).await };
+        JoinSet::from_iter(nodes.map(call)).join_all()
+    };
+    let refusal = burst(2_000, 1).await.into_iter().find_map(Result::err).unwrap();
+    assert_error(&refusal, ErrorKind::Unavailable, "the backlog of `apply` is");
+    pass(2_000).await;
+    let longest = backlogs.lock().iter().copied().max().unwrap();
+    assert!((2..5).contains(&longest.as_secs()), "{longest:?}");
+    assert_eq!(backlogs.lock().last(), Some(&Duration::ZERO));
+    assert!(burst(20, 200_000).await.iter().all(Result::is_ok));
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_follower_backs_off_while_the_log_of_the_leader_is_full() {
+    let mut group = Group::planned(3);
+    group.config = RaftConfig::default().with_max_log_bytes(256 << 10);
+    (1..=3).for_each(|id| group.host(id).lock().has_broken_snapshots = true);
+    let group = group.started().await;
+    let write = || group[group.roles()[1]].append_entry(Command::Ignore("x".repeat(100_000)));
+    while write().await.is_ok() {}
+    let before = group.traffic.lock().bytes;
+    assert_error(&write().await.unwrap_err(), ErrorKind::Unavailable, "max_log_bytes");
+    let attempts = (group.traffic.lock().bytes - before) / 100_000;
+    assert!((5..25).contains(&attempts), "{attempts} attempts in ten seconds");
 }
 
 const COST: Duration = Duration::from_millis(20);

@@ -25,10 +25,6 @@ const CAUGHT_BY: &[(&str, fn())] = &[
     ("LogSizeForgotten", strain::a_restart_remembers_the_size_of_the_log),
     ("NoLogSpaceForTransfer", strain::a_large_state_catches_up_although_more_than_the_limit_is_written_meanwhile),
     ("TransferHoldsFullLog", strain::a_transfer_that_never_ends_is_given_up_before_writes_wait),
-    ("OverloadRefusedLate", overload::the_excess_is_refused_early_and_the_rest_succeeds),
-    ("LateCommandSent", overload::a_burst_is_applied_in_batches_that_meet_the_deadline),
-    ("BatchIgnoresApplyTime", overload::a_burst_is_applied_in_batches_that_meet_the_deadline),
-    ("BatchesShrinkToOneCommand", overload::a_high_cost_per_batch_refuses_nothing),
     ("AbandonedBatchFreesItsPlace", overload::the_work_of_callers_that_gave_up_keeps_its_place),
 ];
 

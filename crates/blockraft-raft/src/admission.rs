@@ -1,0 +1,280 @@
+//! The admission rule: the commands that a majority has yet to apply may take half the request timeout.
+//!
+//! By Little's law (J. D. C. Little, "A Proof for the Queuing Formula: L = λW", 1961), a queue that moves λ commands a
+//! second delays each by W if it holds λW of them. That number is the group's *window*, with λ measured at the slowest
+//! member of the fastest majority. Every member sees all commands, so each can compute its own part of the window, and
+//! the leader needn't take part. A command counts against that part from its batch until a majority has applied it.
+//! Further commands wait in the member's queue, where they can still be refused without any effect.
+
+pub(crate) mod backlog;
+pub(crate) mod cost;
+
+use core::time::Duration;
+use std::collections::VecDeque;
+
+use blockraft_types::{LogIndex, NodeId};
+use tokio::time::Instant;
+
+use crate::admission::backlog::{Backlog, BacklogReport, Progress, sample_interval};
+use crate::admission::cost::{Apply, Cost, Meter};
+
+#[derive(Debug)]
+pub(crate) struct Admission {
+    request_timeout: Duration,
+    meter: Meter,
+    backlog: Backlog,
+    /// The commands that this member has sent and applied, but a majority hasn't applied, by their entries.
+    ahead: VecDeque<(LogIndex, usize)>,
+    ahead_commands: usize,
+    /// How long the newest batches took. Predictions use the median, so that one pause or election refuses nothing.
+    latencies: [Duration; 3],
+    answered: Option<Instant>,
+    began: Option<Instant>,
+    /// Set from the start of a long batch until the next sample or answer.
+    is_staggering: bool,
+}
+
+/// This member's part of the group's window.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Window {
+    pub(crate) commands: usize,
+    /// The commands that count against the window now.
+    used: usize,
+    queued: usize,
+    /// A batch with so many commands takes no further call.
+    pub(crate) batch: usize,
+    /// A batch may always have so many calls.
+    calls_min: usize,
+    is_closed: bool,
+    per_command: Duration,
+}
+
+/// The commands of this member that it hasn't applied yet.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pending {
+    pub(crate) batches: usize,
+    /// The commands in those batches.
+    pub(crate) sent: usize,
+    pub(crate) bytes: usize,
+    pub(crate) queued: usize,
+}
+
+impl Admission {
+    pub(crate) fn new(request_timeout: Duration) -> Self {
+        Self {
+            request_timeout,
+            // Two windows. With one, a member would overrate its share just after its own batch, when it sends the next.
+            meter: Meter::new(request_timeout),
+            backlog: Backlog::new(request_timeout),
+            ahead: VecDeque::new(),
+            ahead_commands: 0,
+            latencies: Default::default(),
+            answered: None,
+            began: None,
+            is_staggering: false,
+        }
+    }
+
+    pub(crate) fn window(&self, pending: Pending, now: Instant) -> Window {
+        let used = pending.sent + self.ahead_commands;
+        let queued = pending.queued;
+        let is_behind = self.request_timeout.mul_f64(OWN_BACKLOG_MAX) < self.backlog.own_work();
+        // Commands that nobody has measured lately may cost much more than the earlier ones.
+        let tried = FIRST_COMMANDS_MAX.max((GROWTH_MAX * self.meter.recent_commands(now)) as usize);
+        let Some(own_cost) = self.meter.cost() else {
+            let (commands, per_command) = (BATCHES * tried, Duration::ZERO);
+            let is_closed = is_behind || BATCHES <= pending.batches;
+            return Window { commands, used, queued, batch: tried, calls_min: 1, is_closed, per_command };
+        };
+        let Cost { fixed, per_command } = own_cost.max(self.backlog.majority_cost());
+        let equal_share = 1.0 / self.backlog.members() as f64;
+        let share = self.meter.own_share(equal_share, per_command, now);
+        let time = self.request_timeout.mul_f64(WINDOW * (EQUAL_PART * equal_share + (1.0 - EQUAL_PART) * share));
+        // A second batch keeps the group busy while the first travels. If other members' batches do that, it isn't
+        // worth a fixed cost of more than an eighth of its time.
+        let batches = if share < 0.5 && time / 16 < fixed { 1 } else { BATCHES };
+        let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
+        let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;
+        // A majority that is behind pays the fixed cost for each batch, however quickly this member has applied it.
+        let unapplied = pending.batches + self.ahead.len();
+        let is_fragmented = batches < unapplied && time.mul_f64(FIXED_PART_MAX) < fixed * unapplied as u32;
+        let has_place = pending.batches < batches || 1 < batches && self.has_further_place(pending, now);
+        Window {
+            commands,
+            used,
+            queued,
+            batch: commands.div_ceil(batches).min(tried),
+            // Only batches of different sizes reveal a fixed cost.
+            calls_min: if self.meter.knows_fixed_cost() { 1 } else { 2 },
+            is_closed: is_behind || self.is_staggering || is_fragmented || !has_place,
+            per_command,
+        }
+    }
+
+    /// If batches take long, as at a distant member, more of them start at even intervals. Commands would otherwise wait
+    /// for most of a round trip.
+    fn has_further_place(&self, pending: Pending, now: Instant) -> bool {
+        let interval = self.latency(now) / BATCHES_MAX as u32;
+        let is_due = self.began.is_none_or(|began| interval <= now.saturating_duration_since(began));
+        let is_distant = sample_interval(self.request_timeout) <= interval;
+        is_distant && is_due && pending.batches < BATCHES_MAX && pending.bytes < BATCH_BYTES_MAX
+    }
+
+    /// Zero unless it has been measured lately.
+    fn latency(&self, now: Instant) -> Duration {
+        let mut latencies = self.latencies;
+        latencies.sort_unstable();
+        if self.is_moving(now) { latencies[1] } else { Duration::ZERO }
+    }
+
+    /// The time that a command must have left to be sent in the next batch. A fresh command always has it.
+    pub(crate) fn time_needed(&self, window: &Window, now: Instant) -> Duration {
+        let latency = self.latency(now);
+        let commands = window.used.max(window.commands.min(window.used + window.queued.min(window.batch)));
+        let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
+        let needed = latency.mul_f64(LATENCY_MARGIN).max(work.min(self.request_timeout).mul_f64(WORK_MARGIN));
+        // A member that is nearly too far behind sends only fresh commands.
+        let own_work = self.backlog.own_work().min(self.request_timeout.mul_f64(OWN_BACKLOG_MAX));
+        let behind = own_work.mul_f64(LATENCY_MARGIN);
+        let is_behind = self.request_timeout.mul_f64(WINDOW) < own_work;
+        if is_behind { behind } else { needed.min(self.request_timeout.mul_f64(NEEDED_MAX)) }
+    }
+
+    /// Whether a batch of this member was answered within the request timeout.
+    pub(crate) fn is_moving(&self, now: Instant) -> bool {
+        self.answered.is_some_and(|answered| now.saturating_duration_since(answered) < self.request_timeout)
+    }
+
+    /// For how long the oldest committed command has waited to be applied, here or at a majority.
+    pub(crate) fn backlog(&self) -> Duration {
+        self.backlog.own().max(self.backlog.majority_delay())
+    }
+
+    /// Whether the backlog fills at least half of the group's window.
+    pub(crate) fn is_backlogged(&self) -> bool {
+        self.request_timeout.mul_f64(WINDOW / 2.0) <= self.backlog()
+    }
+
+    /// Records the start of a batch. Two batches that start together are applied and answered together, and leave the
+    /// group idle for a round trip. So the next one waits a moment, if that is little compared to the work of this one.
+    pub(crate) fn began(&mut self, window: &Window, commands: usize, now: Instant) {
+        self.began = Some(now);
+        let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
+        self.is_staggering = 2 * sample_interval(self.request_timeout) <= work;
+    }
+
+    /// Records a call of this member's state machine.
+    pub(crate) fn applied(&mut self, apply: Apply, now: Instant) {
+        self.meter.record(apply, now);
+        if apply.own_commands == 0 || self.backlog.majority_applied().is_none_or(|applied| apply.last <= applied) {
+            return;
+        }
+        let is_full = AHEAD_MAX <= self.ahead.len();
+        let merged = self.ahead.pop_back_if(|_| is_full).map_or(0, |(_, commands)| commands);
+        self.ahead.push_back((apply.last, merged + apply.own_commands));
+        self.ahead_commands += apply.own_commands;
+    }
+
+    /// Records the replies to a batch of this member.
+    pub(crate) fn answered(&mut self, began: Instant, now: Instant) {
+        if !self.is_moving(now) {
+            self.latencies = Default::default();
+        }
+        self.latencies.rotate_right(1);
+        self.latencies[0] = now.saturating_duration_since(began);
+        self.answered = Some(now);
+        self.is_staggering = false;
+    }
+
+    /// Measures this member's backlog. Returns what to tell the others, unless the member is idle.
+    pub(crate) fn sample(&mut self, progress: Progress<'_>, now: Instant) -> Option<BacklogReport> {
+        let cost = self.meter.cost().unwrap_or_default();
+        self.is_staggering = false;
+        let is_busy = self.backlog.sample(progress, cost, now);
+        self.release();
+        is_busy.then(|| BacklogReport { applied: progress.applied, delay: self.backlog.own(), cost })
+    }
+
+    pub(crate) fn take_report(&mut self, from: NodeId, report: BacklogReport, now: Instant) {
+        self.backlog.take_report(from, report, now);
+        self.release();
+    }
+
+    fn release(&mut self) {
+        let applied = self.backlog.majority_applied();
+        while let Some((_, commands)) = self.ahead.pop_front_if(|(last, _)| applied.is_none_or(|up_to| *last <= up_to))
+        {
+            self.ahead_commands -= commands;
+        }
+    }
+}
+
+impl Window {
+    /// Whether a batch may begin with a call of `commands`. A call that exceeds the window is sent alone.
+    pub(crate) fn admits(&self, commands: usize) -> bool {
+        // Waiting for space keeps batches from splitting into ever smaller ones. The other batch may have exceeded its
+        // size by most of a call, and noise in the cost by an eighth.
+        let slack = self.batch / 8 + commands.saturating_sub(1);
+        let wanted = commands.max(self.queued.min(self.batch.saturating_sub(slack)));
+        !self.is_closed && (self.used == 0 || self.used + wanted <= self.commands)
+    }
+
+    /// Whether a batch that has `calls` with `commands` takes a further call of `next` commands.
+    pub(crate) const fn takes(&self, calls: usize, commands: usize, next: usize) -> bool {
+        calls < self.calls_min || commands < self.batch && self.used + commands + next <= self.commands
+    }
+}
+
+/// Batches of one member that are under way at the same time: one travels while the other is applied.
+const BATCHES: usize = 2;
+
+/// With so many, a command waits for at most a quarter of a window, which is half of the time that it may wait.
+pub(crate) const BATCHES_MAX: usize = 4;
+
+/// A call that exceeds this size has a batch of its own.
+pub(crate) const BATCH_BYTES_MAX: usize = 1 << 20;
+
+/// The group's window, as a share of the request timeout. A larger window covers a longer round trip, and a smaller one
+/// a larger error in the cost. At one half, commands that cost twice as much as measured are still answered.
+const WINDOW: f64 = 0.5;
+
+/// This part of the window is divided equally, and the rest by each member's share of the recent commands. So a single
+/// writer gets over three quarters, and each round brings writers that all want more a quarter closer to equal parts.
+const EQUAL_PART: f64 = 0.25;
+
+/// The most time that a command needs, as a share of the request timeout. It divides the time outside the window equally
+/// between the queue and errors in the prediction.
+const NEEDED_MAX: f64 = WINDOW.midpoint(1.0);
+
+/// A command needs this multiple of the measured latency, and so the most when the group's window is full.
+const LATENCY_MARGIN: f64 = NEEDED_MAX / WINDOW;
+
+/// It also needs this multiple of its member's work ahead of it, which a burst raises before any latency shows it. Other
+/// members' batches don't vary that work, so half the margin suffices.
+const WORK_MARGIN: f64 = LATENCY_MARGIN.midpoint(1.0);
+
+/// A member with a longer backlog, as a share of the request timeout, is slower than the majority. It sends nothing,
+/// since it would compute the replies too late. This is halfway between the window and the most that a command needs.
+const OWN_BACKLOG_MAX: f64 = WINDOW.midpoint(NEEDED_MAX);
+
+/// A batch may always take this multiple of the fixed cost, which smaller batches would only repeat.
+const FIXED_COSTS_MIN: f64 = 1.5;
+
+/// The fixed costs of small batches may fill this part of a window. A majority that keeps up never reaches it, since its
+/// reports are at most two intervals old, which is an eighth of the window.
+const FIXED_PART_MAX: f64 = 0.25;
+
+/// The size of a batch while nothing is known about the cost of commands.
+const FIRST_COMMANDS_MAX: usize = 32;
+
+/// A batch has at most this multiple of the recently measured commands.
+const GROWTH_MAX: f64 = 16.0;
+
+/// The window of commands that take no measurable time.
+const COMMANDS_MAX: f64 = 1e9;
+
+/// Further applies are counted together.
+const AHEAD_MAX: usize = 1_024;
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,159 @@
+//! How far this member and a majority of the voters are behind in applying.
+//!
+//! A voter counts as behind only while it says so. One that is down, or runs 0.6.0 or earlier, therefore holds up nobody.
+//! Otherwise the loss of a fast member would stop all writes until a slow one had caught up.
+
+use core::cmp::Reverse;
+use core::time::Duration;
+use std::collections::{BTreeMap, VecDeque};
+
+use blockraft_types::{LogIndex, Membership, NodeId};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use crate::admission::cost::Cost;
+
+#[derive(Debug)]
+pub(crate) struct Backlog {
+    request_timeout: Duration,
+    /// Commit indexes that this member hasn't applied, each with the time at which it was first seen.
+    unapplied: VecDeque<(LogIndex, Instant)>,
+    own: Duration,
+    own_cost: Cost,
+    applied: LogIndex,
+    members: usize,
+    voters: usize,
+    /// The last report of each other voter, with its arrival.
+    reports: BTreeMap<NodeId, (BacklogReport, Instant)>,
+    majority: Majority,
+}
+
+/// What a busy voter tells the other members.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct BacklogReport {
+    pub(crate) applied: LogIndex,
+    /// For how long its oldest committed entry has waited.
+    pub(crate) delay: Duration,
+    pub(crate) cost: Cost,
+}
+
+/// This member's state at a sample.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Progress<'a> {
+    pub(crate) committed: LogIndex,
+    pub(crate) applied: LogIndex,
+    pub(crate) membership: &'a Membership,
+}
+
+/// A majority of the voters has reported these values, or worse ones.
+#[derive(Debug, Default)]
+struct Majority {
+    applied: Option<LogIndex>,
+    delay: Duration,
+    cost: Cost,
+}
+
+impl Backlog {
+    pub(crate) fn new(request_timeout: Duration) -> Self {
+        Self {
+            request_timeout,
+            unapplied: VecDeque::new(),
+            own: Duration::ZERO,
+            own_cost: Cost::default(),
+            applied: LogIndex::ZERO,
+            members: 1,
+            voters: 1,
+            reports: BTreeMap::new(),
+            majority: Majority::default(),
+        }
+    }
+
+    /// Returns whether this member has applied entries since the last sample, or has any to apply.
+    pub(crate) fn sample(&mut self, progress: Progress<'_>, cost: Cost, now: Instant) -> bool {
+        let Progress { committed, applied, membership } = progress;
+        self.own_cost = cost;
+        while self.unapplied.pop_front_if(|(index, _)| *index <= applied).is_some() {}
+        if self.unapplied.back().map_or(applied, |(index, _)| *index) < committed {
+            let is_full = SAMPLES_MAX <= self.unapplied.len();
+            let since = self.unapplied.pop_back_if(|_| is_full).map_or(now, |(_, since)| since);
+            self.unapplied.push_back((committed, since));
+        }
+        self.own = self.unapplied.front().map_or(Duration::ZERO, |(_, since)| now.saturating_duration_since(*since));
+        self.members = membership.members().count().max(1);
+        self.voters = membership.voters.len();
+        self.reports.retain(|node, _| membership.voters.contains_key(node));
+        self.update_majority(now);
+        core::mem::replace(&mut self.applied, applied) < applied || applied < committed
+    }
+
+    /// Takes the report of a voter.
+    pub(crate) fn take_report(&mut self, from: NodeId, mut report: BacklogReport, now: Instant) {
+        // No batch could be answered at a higher cost, which might overflow.
+        report.cost.fixed = report.cost.fixed.min(self.request_timeout);
+        self.reports.insert(from, (report, now));
+        self.update_majority(now);
+    }
+
+    pub(crate) const fn own(&self) -> Duration {
+        self.own
+    }
+
+    /// The time that this member needs for its backlog. If it is slower than the majority, that is more than its age.
+    pub(crate) fn own_work(&self) -> Duration {
+        let pace = self.majority.cost.per_command;
+        let slowness = if pace.is_zero() { 1.0 } else { self.own_cost.per_command.div_duration_f64(pace).max(1.0) };
+        Duration::try_from_secs_f64(self.own.as_secs_f64() * slowness).unwrap_or(Duration::MAX)
+    }
+
+    pub(crate) const fn members(&self) -> usize {
+        self.members
+    }
+
+    /// An entry beyond which a majority has applied nothing, if one is known.
+    pub(crate) const fn majority_applied(&self) -> Option<LogIndex> {
+        self.majority.applied
+    }
+
+    pub(crate) const fn majority_delay(&self) -> Duration {
+        self.majority.delay
+    }
+
+    pub(crate) const fn majority_cost(&self) -> Cost {
+        self.majority.cost
+    }
+
+    /// Costs stay until the next report, to size the first batches after a pause. Every majority has a running member,
+    /// which renews them.
+    fn update_majority(&mut self, now: Instant) {
+        let lifetime = REPORT_INTERVALS * sample_interval(self.request_timeout);
+        let costs = || self.reports.values().map(|(report, _)| report.cost).chain([self.own_cost]);
+        let is_recent = |(_, arrival): &&(BacklogReport, Instant)| now.saturating_duration_since(*arrival) < lifetime;
+        let recent = || self.reports.values().filter(is_recent).map(|(report, _)| report);
+        self.majority = Majority {
+            applied: self.reached_by_majority(recent().map(|report| Reverse(report.applied))).map(|index| index.0),
+            delay: self.reached_by_majority(recent().map(|report| report.delay)).unwrap_or_default(),
+            cost: Cost {
+                fixed: self.reached_by_majority(costs().map(|cost| cost.fixed)).unwrap_or_default(),
+                per_command: self.reached_by_majority(costs().map(|cost| cost.per_command)).unwrap_or_default(),
+            },
+        };
+    }
+
+    /// The highest value that a majority of the voters reaches.
+    fn reached_by_majority<T: Ord>(&self, values: impl Iterator<Item = T>) -> Option<T> {
+        let mut values = Vec::from_iter(values);
+        values.sort_unstable();
+        values.into_iter().nth_back(self.voters / 2)
+    }
+}
+
+/// A sixteenth of the window, which is about as much of it as the wait for a report wastes.
+pub(crate) fn sample_interval(request_timeout: Duration) -> Duration {
+    (request_timeout / 32).max(Duration::from_millis(10))
+}
+
+/// A report counts for so many intervals, so that the next two may be lost.
+const REPORT_INTERVALS: u32 = 4;
+
+/// Further samples are merged, which overstates a backlog of more than 32 request timeouts.
+const SAMPLES_MAX: usize = 1_024;

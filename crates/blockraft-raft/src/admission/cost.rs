@@ -1,0 +1,174 @@
+//! Measures what this member's state machine needs for a command, and how many of the commands are its own.
+
+use core::time::Duration;
+
+use blockraft_types::LogIndex;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+/// One call of the state machine.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Apply {
+    pub(crate) time: Duration,
+    pub(crate) commands: usize,
+    /// Those of the commands that this member sent.
+    pub(crate) own_commands: usize,
+    pub(crate) last: LogIndex,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Cost {
+    /// The time of an apply, whatever its size.
+    pub(crate) fixed: Duration,
+    /// The mean time of a command, including its part of the fixed cost.
+    pub(crate) per_command: Duration,
+}
+
+#[derive(Debug)]
+pub(crate) struct Meter {
+    /// The time constant with which measurements lose their weight.
+    memory: Duration,
+    updated: Option<Instant>,
+    sums: Sums,
+    /// In seconds. `None` until applies have differed in size.
+    fixed: Option<f64>,
+    was_surprised: bool,
+}
+
+/// Weighted sums over the applies, for a least-squares line through their sizes and times.
+#[derive(Debug, Default)]
+struct Sums {
+    applies: f64,
+    commands: f64,
+    own_commands: f64,
+    seconds: f64,
+    commands_squared: f64,
+    commands_by_seconds: f64,
+}
+
+impl Cost {
+    pub(crate) fn max(self, other: Self) -> Self {
+        Self { fixed: self.fixed.max(other.fixed), per_command: self.per_command.max(other.per_command) }
+    }
+}
+
+impl Meter {
+    pub(crate) fn new(memory: Duration) -> Self {
+        Self { memory, updated: None, sums: Sums::default(), fixed: None, was_surprised: false }
+    }
+
+    pub(crate) fn record(&mut self, apply: Apply, now: Instant) {
+        if apply.commands == 0 {
+            return;
+        }
+        let commands = apply.commands as f64;
+        let seconds = self.without_outlier(commands, apply.time.as_secs_f64());
+        let weight = self.weight(now);
+        let add = |sum: &mut f64, value: f64| *sum = *sum * weight + value;
+        add(&mut self.sums.applies, 1.0);
+        add(&mut self.sums.commands, commands);
+        add(&mut self.sums.own_commands, apply.own_commands as f64);
+        add(&mut self.sums.seconds, seconds);
+        add(&mut self.sums.commands_squared, commands * commands);
+        add(&mut self.sums.commands_by_seconds, commands * seconds);
+        self.fixed = self.sums.intercept().or(self.fixed).map(|fixed| fixed.min(seconds));
+        self.updated = Some(now);
+    }
+
+    /// `None` before the first command.
+    pub(crate) fn cost(&self) -> Option<Cost> {
+        let per_command = Duration::try_from_secs_f64(self.sums.seconds / self.sums.commands).ok()?;
+        Some(Cost { fixed: Duration::try_from_secs_f64(self.fixed.unwrap_or(0.0)).ok()?, per_command })
+    }
+
+    pub(crate) const fn knows_fixed_cost(&self) -> bool {
+        self.fixed.is_some()
+    }
+
+    pub(crate) fn recent_commands(&self, now: Instant) -> f64 {
+        self.sums.commands * self.weight(now)
+    }
+
+    /// This member's share of the recent commands. It returns to `idle_share` when the group has little to do, so that
+    /// the shares of members that begin together add up to one.
+    pub(crate) fn own_share(&self, idle_share: f64, per_command: Duration, now: Instant) -> f64 {
+        let seconds_each = per_command.as_secs_f64() * self.weight(now);
+        let idle = self.memory.as_secs_f64() * IDLE_WORK;
+        (self.sums.own_commands * seconds_each + idle_share * idle) / (self.sums.commands * seconds_each + idle)
+    }
+
+    /// One slow apply may have waited for a read. Only the second in a row counts in full.
+    fn without_outlier(&mut self, commands: f64, seconds: f64) -> f64 {
+        if self.updated.is_none() {
+            return seconds;
+        }
+        let plausible = 2.0 * self.sums.seconds * (commands / self.sums.commands).max(1.0 / self.sums.applies);
+        let was_surprised = core::mem::replace(&mut self.was_surprised, plausible < seconds);
+        if was_surprised { seconds } else { seconds.min(plausible) }
+    }
+
+    /// What remains of the weight that the sums had at their last update.
+    fn weight(&self, now: Instant) -> f64 {
+        let age = self.updated.map_or(Duration::ZERO, |updated| now.saturating_duration_since(updated));
+        (-age.as_secs_f64() / self.memory.as_secs_f64()).exp()
+    }
+}
+
+impl Sums {
+    /// The time of an apply without commands, if the sizes differ enough to tell.
+    fn intercept(&self) -> Option<f64> {
+        let commands = self.commands / self.applies;
+        let seconds = self.seconds / self.applies;
+        let variance = self.commands_squared / self.applies - commands * commands;
+        let covariance = self.commands_by_seconds / self.applies - commands * seconds;
+        let is_telling = (SPREAD_MIN * commands).powi(2) < variance;
+        is_telling.then(|| (seconds - commands * (covariance / variance).max(0.0)).max(0.0))
+    }
+}
+
+/// A group that is busy for this share of the time is halfway between idle and busy. The first batches of a writer
+/// in a group of up to eight are more work than that, so its share grows within one round trip.
+const IDLE_WORK: f64 = 1.0 / 32.0;
+
+/// The least standard deviation of the sizes, as a share of their mean. Noise in the times then reaches the fixed cost
+/// with at most eight times its size.
+const SPREAD_MIN: f64 = 1.0 / 8.0;
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::{Apply, Duration, Instant, LogIndex, Meter};
+
+    /// Records applies that follow each other, each with its commands and milliseconds.
+    fn meter(applies: &[(usize, u64)]) -> (Meter, Instant) {
+        let (mut meter, mut now) = (Meter::new(Duration::from_secs(5)), Instant::now());
+        for &(commands, milliseconds) in applies {
+            let time = Duration::from_millis(milliseconds);
+            now += time;
+            meter.record(Apply { time, commands, own_commands: commands, last: LogIndex(1) }, now);
+        }
+        (meter, now)
+    }
+
+    #[test]
+    pub(crate) fn only_applies_of_different_sizes_reveal_a_fixed_cost() {
+        let fixed = |applies| meter(applies).0.cost().unwrap().fixed.as_secs_f64();
+        assert!(fixed(&[(50, 500); 9]) < 1e-6);
+        assert!(fixed(&[(50, 500), (100, 1_000), (50, 500)]) < 1e-6);
+        assert!((fixed(&[(50, 450), (100, 500), (50, 450)]) - 0.4).abs() < 1e-6);
+    }
+
+    #[test]
+    pub(crate) fn one_slow_apply_counts_little_and_a_second_in_full() {
+        let per_command = |applies| meter(applies).0.cost().unwrap().per_command.as_millis();
+        assert!(per_command(&[(1, 10), (1, 10), (1, 5_000)]) <= 20);
+        assert!(2_000 < per_command(&[(1, 10), (1, 10), (1, 5_000), (1, 5_000)]));
+    }
+
+    #[test]
+    pub(crate) fn measurements_expire() {
+        let (meter, now) = meter(&[(100, 1_000); 9]);
+        let (cost, later) = (Duration::from_millis(10), now + Duration::from_secs(60));
+        assert!(0.9 < meter.own_share(0.2, cost, now) && 100.0 < meter.recent_commands(now));
+        assert!(meter.own_share(0.2, cost, later) < 0.21 && meter.recent_commands(later) < 1.0);
+    }
+}

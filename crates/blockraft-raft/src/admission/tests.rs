@@ -1,0 +1,110 @@
+//! The window of one member, with made-up measurements.
+
+use core::time::Duration;
+
+use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
+use tokio::time::Instant;
+
+use crate::admission::backlog::{BacklogReport, Progress};
+use crate::admission::cost::{Apply, Cost};
+use crate::admission::{Admission, Pending};
+
+#[test]
+pub(crate) fn batches_grow_whatever_the_fixed_cost_of_an_apply() {
+    for milliseconds in [1, 30, 45, 60, 80, 200, 400] {
+        let (mut admission, mut now) = (Admission::new(TIMEOUT), Instant::now());
+        let (time, mut commands) = (Duration::from_millis(milliseconds), 1);
+        for _ in 0..100 {
+            now += time;
+            admission.applied(Apply { time, commands, own_commands: commands, last: LogIndex(1) }, now);
+            let window = admission.window(IDLE, now);
+            commands = (1..5_000).find(|commands| !window.takes(*commands, *commands, 1)).unwrap_or(5_000);
+        }
+        assert_eq!(commands, 5_000, "{milliseconds} ms: {admission:?}");
+    }
+}
+
+#[test]
+pub(crate) fn only_a_majority_that_keeps_reporting_holds_the_window() {
+    let (mut admission, now) = with_stuck_majority(Duration::ZERO);
+    admission.applied(apply(1_000, 1), now);
+    assert!(!admission.window(IDLE, now).admits(1));
+    assert_eq!(admission.backlog(), TIMEOUT);
+    let later = now + TIMEOUT / 4;
+    admission.take_report(NodeId(2), stuck(Duration::ZERO), later);
+    assert!(admission.window(IDLE, later).admits(1));
+    assert_eq!(admission.backlog(), Duration::ZERO);
+}
+
+#[test]
+pub(crate) fn small_batches_wait_for_a_majority_with_a_high_fixed_cost() {
+    for (fixed, is_admitted) in [(Duration::ZERO, true), (TIMEOUT / 20, false)] {
+        let (mut admission, now) = with_stuck_majority(fixed);
+        (1..=5).for_each(|index| admission.applied(apply(1, index), now));
+        assert_eq!(admission.window(IDLE, now).admits(1), is_admitted, "{fixed:?}");
+    }
+}
+
+#[test]
+pub(crate) fn a_slower_member_stops_sending_at_a_younger_backlog() {
+    for (slowness, is_admitted) in [(1, true), (3, false)] {
+        let (mut admission, now) = with_stuck_majority(Duration::ZERO);
+        admission.applied(Apply { time: COMMAND * slowness, own_commands: 0, ..apply(1, 1) }, now);
+        for at in [now, now + TIMEOUT / 4] {
+            admission.sample(Progress { committed: LogIndex(9), applied: LogIndex(1), membership: &trio() }, at);
+        }
+        assert_eq!(admission.window(IDLE, now + TIMEOUT / 4).admits(1), is_admitted, "{slowness}");
+    }
+}
+
+#[test]
+pub(crate) fn the_windows_of_all_members_add_up_to_half_the_timeout() {
+    let window = |own_commands| {
+        let (mut admission, now) = with_stuck_majority(Duration::ZERO);
+        admission.applied(Apply { own_commands, ..apply(900, 1) }, now);
+        admission.window(IDLE, now).commands
+    };
+    for shares in [[300, 300, 300], [900, 0, 0], [100, 200, 600]] {
+        let total: usize = shares.into_iter().map(window).sum();
+        assert!((500..=503).contains(&total), "{shares:?}: {total}");
+    }
+}
+
+#[test]
+pub(crate) fn a_long_batch_delays_the_next_until_a_sample() {
+    for (commands, is_admitted) in [(10, true), (100, false)] {
+        let (mut admission, now) = with_stuck_majority(Duration::ZERO);
+        admission.applied(apply(900, 0), now);
+        admission.began(&admission.window(IDLE, now), commands, now);
+        assert_eq!(admission.window(IDLE, now).admits(1), is_admitted, "{commands}");
+        admission.sample(Progress { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
+        assert!(admission.window(IDLE, now).admits(1));
+    }
+}
+
+/// Member 1 of three, whose peers report that they have applied nothing.
+fn with_stuck_majority(fixed: Duration) -> (Admission, Instant) {
+    let (mut admission, now) = (Admission::new(TIMEOUT), Instant::now());
+    admission.sample(Progress { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
+    (2..=3).for_each(|id| admission.take_report(NodeId(id), stuck(fixed), now));
+    (admission, now)
+}
+
+fn trio() -> Membership {
+    Membership {
+        voters: (1..=3).map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16]))).collect(),
+        ..Membership::default()
+    }
+}
+
+const fn stuck(fixed: Duration) -> BacklogReport {
+    BacklogReport { applied: LogIndex::ZERO, delay: TIMEOUT, cost: Cost { fixed, per_command: COMMAND } }
+}
+
+fn apply(commands: usize, index: u64) -> Apply {
+    Apply { time: COMMAND * commands as u32, commands, own_commands: commands, last: LogIndex(index) }
+}
+
+const TIMEOUT: Duration = Duration::from_secs(1);
+const COMMAND: Duration = Duration::from_millis(1);
+const IDLE: Pending = Pending { batches: 0, sent: 0, bytes: 0, queued: 1 };

@@ -1,0 +1,35 @@
+//! Each mutation of the admission rule must make a test fail.
+
+use std::panic::catch_unwind;
+
+use crate::admission::{self, cost};
+use crate::tests::{overload, service};
+
+const CAUGHT_BY: &[(&str, fn())] = &[
+    ("OverloadRefusedLate", overload::the_excess_is_refused_early_and_the_rest_succeeds),
+    ("LateCommandSent", overload::a_burst_is_applied_in_batches_that_meet_the_deadline),
+    ("BatchIgnoresApplyTime", overload::a_burst_is_applied_in_batches_that_meet_the_deadline),
+    ("BatchesShrinkToOneCommand", admission::tests::batches_grow_whatever_the_fixed_cost_of_an_apply),
+    ("FixedCostNeverProbed", admission::tests::batches_grow_whatever_the_fixed_cost_of_an_apply),
+    ("WorkTakenForFixedCost", cost::tests::only_applies_of_different_sizes_reveal_a_fixed_cost),
+    ("ReadTakenForWork", cost::tests::one_slow_apply_counts_little_and_a_second_in_full),
+    ("MeasurementsNeverExpire", cost::tests::measurements_expire),
+    ("WindowForEachMember", admission::tests::the_windows_of_all_members_add_up_to_half_the_timeout),
+    ("WindowKeptForIdleMembers", service::a_distant_writer_can_use_the_whole_capacity),
+    ("SlowMajorityIgnored", service::a_slower_majority_sets_the_pace),
+    ("SilentVoterHoldsWindow", admission::tests::only_a_majority_that_keeps_reporting_holds_the_window),
+    ("SlowMemberSends", service::a_slow_member_refuses_the_calls_that_it_would_answer_too_late),
+    ("BacklogIgnoresSlowness", admission::tests::a_slower_member_stops_sending_at_a_younger_backlog),
+    ("SmallBatchesFloodMajority", admission::tests::small_batches_wait_for_a_majority_with_a_high_fixed_cost),
+    ("RefusedBatchFloodsLeader", overload::a_follower_backs_off_while_the_log_of_the_leader_is_full),
+    ("BatchesStartTogether", admission::tests::a_long_batch_delays_the_next_until_a_sample),
+    ("TwoBatchesForAnyDistance", service::a_distant_writer_can_use_the_whole_capacity),
+];
+
+#[test]
+fn each_mutation_of_the_admission_rule_is_caught() {
+    for &(mutation, test) in CAUGHT_BY {
+        crate::planted::choose(Some(mutation));
+        assert!(catch_unwind(test).is_err(), "nothing catches {mutation}");
+    }
+}

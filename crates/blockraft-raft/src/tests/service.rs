@@ -1,0 +1,110 @@
+//! Generated workloads, and the service that a group must give under them.
+
+mod checker;
+mod run;
+mod workload;
+
+use std::collections::BTreeMap;
+
+use blockraft_test_inputs::{replay_hint, rounds, seeds};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+
+use crate::error::ErrorKind;
+use crate::tests::service::checker::{Violation, check};
+use crate::tests::service::run::{Record, run};
+use crate::tests::service::workload::{Load, Member, Workload};
+
+#[test]
+fn generated_workloads_get_their_service() {
+    let (mut failed, mut exemptions) = (Vec::new(), BTreeMap::<_, u32>::new());
+    for seed in seeds(0..rounds(8, 200)) {
+        let mut chance = StdRng::seed_from_u64(seed);
+        let workload = Workload::draw(&mut chance);
+        println!("{}\n{workload:.4?}", replay_hint(seed));
+        let verdict = check(&workload, &run(&workload, &mut chance));
+        verdict.exemptions.iter().for_each(|exemption| *exemptions.entry(*exemption).or_default() += 1);
+        if !verdict.violations.is_empty() {
+            println!("violated: {:?}", verdict.violations);
+            failed.push(seed);
+        }
+    }
+    println!("exemptions: {exemptions:?}");
+    assert!(failed.is_empty(), "these seeds failed: {failed:?}");
+}
+
+#[test]
+pub(super) fn a_slower_majority_sets_the_pace() {
+    assert_served(&plain(&[(0.002, 0.8), (0.008, 0.1), (0.008, 0.1)]));
+}
+
+#[test]
+pub(super) fn a_slow_member_refuses_the_calls_that_it_would_answer_too_late() {
+    assert_served(&plain(&[(0.004, 0.3), (0.004, 0.3), (0.005, 0.4)]));
+}
+
+#[test]
+pub(super) fn a_distant_writer_can_use_the_whole_capacity() {
+    let mut workload = plain(&[(0.004, 0.0), (0.004, 0.0), (0.004, 0.0), (0.004, 0.0), (0.004, 1.0)]);
+    workload.members.iter_mut().for_each(|member| member.delay = 0.05);
+    assert_served(&workload);
+}
+
+#[test]
+fn large_calls_at_all_members_share_one_limit() {
+    assert_served(&Workload { call_sizes: vec![12], ..plain(&[(0.004, 0.2); 5]) });
+}
+
+#[test]
+fn the_checker_notices_each_violation() {
+    let workload = plain(&[(0.01, 0.1), (0.01, 0.45), (0.01, 0.45)]);
+    let record = run(&workload, &mut StdRng::seed_from_u64(0));
+    let found = |damage: fn(&mut Record)| {
+        let mut record = record.clone();
+        damage(&mut record);
+        Vec::from_iter(check(&workload, &record).violations.into_iter().map(|(violation, _)| violation))
+    };
+    fn fail(record: &mut Record, kind: ErrorKind, is_chosen: fn(usize, usize) -> bool) {
+        let calls = record.periods[1].calls.iter_mut().enumerate();
+        calls.filter(|(place, call)| is_chosen(*place, call.member)).for_each(|(_, call)| call.result = Err(kind));
+    }
+    assert_eq!(found(|_| {}), []);
+    assert_eq!(
+        found(|record| record.periods[0].calls[0].result = Err(ErrorKind::Unavailable)),
+        [Violation::FailedCall]
+    );
+    assert_eq!(found(|record| record.periods[0].elections = 1), [Violation::Election]);
+    assert_eq!(found(|record| record.outage = Some(2.1)), [Violation::LongOutage]);
+    assert_eq!(
+        found(|record| fail(record, ErrorKind::Unknown, |call, _| call % 50 == 0)),
+        [Violation::UnknownOutcomes]
+    );
+    assert!(
+        found(|record| fail(record, ErrorKind::Unavailable, |call, _| call % 3 == 0))
+            .contains(&Violation::LowThroughput)
+    );
+    assert!(
+        found(|record| fail(record, ErrorKind::Unavailable, |_, member| member == 0)).contains(&Violation::Starvation)
+    );
+}
+
+/// Nearby members, each with its time for a command and its share of a steady load.
+fn plain(members: &[(f64, f64)]) -> Workload {
+    let member = |&(per_command, share): &(f64, f64)| Member { fixed: 0.0, per_command, delay: 0.001, share };
+    Workload {
+        timeout: 1.0,
+        heartbeat: 0.05,
+        members: members.iter().map(member).collect(),
+        call_sizes: vec![2],
+        burst_period: None,
+        leader_task: 0.0,
+        pause: 0.0,
+        loads: [Load::Half, Load::Double],
+        crashes: true,
+    }
+}
+
+fn assert_served(workload: &Workload) {
+    let verdict = check(workload, &run(workload, &mut StdRng::seed_from_u64(0)));
+    assert_eq!(verdict.violations, []);
+}

@@ -1,0 +1,132 @@
+//! Judges the service that a group gave under a workload.
+//!
+//! | offered load | must hold |
+//! |---|---|
+//! | half the capacity | no call fails, and the leader stays |
+//! | twice the capacity | 0.8 of the capacity completes, under 1 % of the calls end as `Unknown`, and no member of the fastest quorum starves |
+//! | either | after the leader stops, writes resume within two request timeouts |
+
+use crate::error::ErrorKind;
+use crate::tests::service::run::{MEASURED_TIMEOUTS, Period, Record, SETTLING_TIMEOUTS};
+use crate::tests::service::workload::{Load, Member, TASK_PERIOD, TIMER_STEP, Workload};
+
+#[derive(Debug, Default)]
+pub(super) struct Verdict {
+    pub(super) violations: Vec<(Violation, String)>,
+    pub(super) exemptions: Vec<Exemption>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Violation {
+    FailedCall,
+    Election,
+    LowThroughput,
+    UnknownOutcomes,
+    Starvation,
+    LongOutage,
+}
+
+/// The kinds of workload that can't meet a row. Only the parameters decide, never the outcome.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Exemption {
+    /// A burst, a leader's task and a call of each writer together take more than three quarters of the timeout. A
+    /// call may then be too late without any overload, so the first row doesn't apply.
+    LongWait,
+    /// A member outside the fastest quorum can't apply half the capacity, with the fixed cost for each call, or
+    /// is still catching up after the overload. Replies are computed locally,
+    /// so its own calls may fail, and if it leads, it may hand over.
+    SlowMember,
+    /// One call of each writer and a leader's task take more than half the timeout. Calls aren't split, each writer
+    /// may always have one under way, and a task gives no warning,
+    /// so the second row doesn't apply.
+    LongRound,
+    /// The fastest quorum is offered less than its capacity, and the other members fall behind. Only the load at that
+    /// quorum must complete.
+    LoadAtSlowMembers,
+    /// A group of one or two has no majority without its leader, so the third row doesn't apply.
+    NoMajorityLeft,
+}
+
+pub(super) fn check(workload: &Workload, record: &Record) -> Verdict {
+    let mut verdict = Verdict::default();
+    for period in &record.periods {
+        match period.load {
+            Load::Half => verdict.check_half_load(workload, period),
+            Load::Double => verdict.check_overload(workload, period),
+        }
+    }
+    match record.outage {
+        Some(outage) => verdict.require(outage <= 2.0 * workload.timeout, Violation::LongOutage, format!("{outage} s")),
+        None => verdict.exemptions.push(Exemption::NoMajorityLeft),
+    }
+    verdict
+}
+
+impl Verdict {
+    fn check_half_load(&mut self, workload: &Workload, period: &Period) {
+        let offered = workload.offered(Load::Half);
+        let wait_at = |member: &Member| {
+            let per_command = member.per_command.max(workload.pacemaker().per_command);
+            let burst = workload.burst_period.unwrap_or(0.0) * offered * per_command;
+            burst + workload.leader_task + workload.round() * per_command / workload.pacemaker().per_command
+        };
+        if 0.75 * workload.timeout < wait_at(&workload.pacemaker()) {
+            return self.exemptions.push(Exemption::LongWait);
+        }
+        let keeps_up = |place: usize| {
+            let member = &workload.members[place];
+            let busy = offered * (member.per_command + (member.fixed + TIMER_STEP) / workload.mean_call_size());
+            let blocked = workload.leader_task / (TASK_PERIOD * workload.timeout);
+            let overload = if workload.loads[0] == Load::Double { SETTLING_TIMEOUTS + MEASURED_TIMEOUTS } else { 0.0 };
+            let backlog = overload * (member.per_command / workload.pacemaker().per_command - 1.0);
+            let spare = workload.pause / workload.timeout + SETTLING_TIMEOUTS * (0.9 - busy - blocked);
+            let has_time = busy + blocked < 0.9 && backlog < spare && wait_at(member) <= 0.75 * workload.timeout;
+            // Its task makes the leader the slowest among equals.
+            let as_fast = workload.members.iter().filter(|other| other.per_command <= member.per_command).count();
+            let is_spare = place == period.leader && 0.0 < blocked && workload.members.len().div_ceil(2) < as_fast;
+            workload.is_in_fastest_quorum(member) && !is_spare || has_time
+        };
+        if !(0..workload.members.len()).all(keeps_up) {
+            self.exemptions.push(Exemption::SlowMember);
+        }
+        let failed = period.calls.iter().filter(|call| call.result.is_err() && keeps_up(call.member));
+        let failed = Vec::from_iter(failed);
+        let text = format!("{} of {}, first {:?}", failed.len(), period.calls.len(), failed.first());
+        self.require(failed.is_empty(), Violation::FailedCall, text);
+        let may_hand_over = !keeps_up(period.leader);
+        self.require(period.elections == 0 || may_hand_over, Violation::Election, period.elections.to_string());
+    }
+
+    fn check_overload(&mut self, workload: &Workload, period: &Period) {
+        if workload.timeout / 2.0 < workload.round() + workload.leader_task {
+            return self.exemptions.push(Exemption::LongRound);
+        }
+        let capacity = workload.capacity() * period.seconds;
+        let mut at_quorum = 0.0;
+        for (place, _) in workload.members.iter().enumerate().filter(|(_, at)| workload.is_in_fastest_quorum(at)) {
+            let calls = || period.calls.iter().filter(|call| call.member == place);
+            let offered = calls().map(|call| call.commands).sum::<usize>() as f64;
+            let completed = calls().filter(|call| call.result.is_ok()).map(|call| call.commands).sum::<usize>() as f64;
+            let fair = offered.min(capacity / workload.writers());
+            let text = format!("member {place} completed {completed}, and its fair share is {fair:.0}");
+            self.require(fair / 4.0 <= completed, Violation::Starvation, text);
+            at_quorum += offered;
+        }
+        if at_quorum < capacity {
+            self.exemptions.push(Exemption::LoadAtSlowMembers);
+        }
+        let completed: usize = period.calls.iter().filter(|call| call.result.is_ok()).map(|call| call.commands).sum();
+        let possible = capacity.min(at_quorum);
+        let text = format!("{completed} of {possible:.0} commands");
+        self.require(0.8 * possible <= completed as f64, Violation::LowThroughput, text);
+        let unknown = Vec::from_iter(period.calls.iter().filter(|call| call.result == Err(ErrorKind::Unknown)));
+        let text = format!("{} of {}, first {:?}", unknown.len(), period.calls.len(), unknown.first());
+        self.require(100 * unknown.len() < period.calls.len(), Violation::UnknownOutcomes, text);
+    }
+
+    fn require(&mut self, holds: bool, violation: Violation, details: String) {
+        if !holds {
+            self.violations.push((violation, details));
+        }
+    }
+}
