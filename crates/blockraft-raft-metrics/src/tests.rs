@@ -241,6 +241,13 @@ async fn every_metric_has_a_help_text_and_is_in_the_manual_with_its_type() {
             new.insert(name.trim_start_matches("blockraft_"));
         }
     }
-    let expected = ["apply_seconds", "leader_changes_total", "request_seconds", "requests_total", "snapshot_seconds"];
+    let expected = [
+        "apply_backlog_seconds",
+        "apply_seconds",
+        "leader_changes_total",
+        "request_seconds",
+        "requests_total",
+        "snapshot_seconds",
+    ];
     assert_eq!(new, expected.into());
 }
