@@ -26,7 +26,7 @@ pub(crate) struct Admission {
     /// The commands that this member has sent and applied, but a majority hasn't applied, by their entries.
     ahead: VecDeque<(LogIndex, usize)>,
     ahead_commands: usize,
-    /// How long the newest batches took. Predictions use the median, so that one pause or election refuses nothing.
+    /// How long the newest batches took. Predictions follow the median, so that one pause or election refuses nothing.
     latencies: [Duration; 3],
     answered: Option<Instant>,
     began: Option<Instant>,
@@ -129,7 +129,8 @@ impl Admission {
 
     /// The time that a command must have left to be sent in the next batch. A fresh command always has it.
     pub(crate) fn time_needed(&self, window: &Window, now: Instant) -> Duration {
-        let latency = self.latency(now);
+        // Other members' batches make the latency vary from round to round. More than double is taken for a pause.
+        let latency = self.latencies.into_iter().max().unwrap_or_default().min(2 * self.latency(now));
         let commands = window.used.max(window.commands.min(window.used + window.queued.min(window.batch)));
         let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
         let needed = latency.mul_f64(LATENCY_MARGIN).max(work.min(self.request_timeout).mul_f64(WORK_MARGIN));
