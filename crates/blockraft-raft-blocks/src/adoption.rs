@@ -1,112 +1,167 @@
-//! Decides which blocks an adoption lists, and reports the others.
+//! Lists blocks that are already in this member's store.
 //!
 //! A listed block that its only holder can't send would keep all members incomplete, and deleting it would erase its file. So
-//! each new block is read before it is listed.
+//! each new block is read before it is listed. A file whose block was deleted is left alone, and a delete that comes between
+//! that check and the log entry makes the adoption [void](crate::recent_deletes).
 
-use core::fmt;
+mod outcome;
+
+use core::sync::atomic::Ordering;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{Error, RaftNode};
+use blockraft_raft::{Error, ErrorKind, RaftNode};
 use cid::Cid;
 use futures::stream::{self, StreamExt};
-use parking_lot::Mutex;
 use tokio::task::yield_now;
-use tracing::warn;
 
+use self::outcome::Skipped;
+pub use self::outcome::{Adopted, PartialAdoption};
+use crate::calls::{BlockError, RAW, append, in_entries};
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::{CidCommand, check_hash_function};
 use crate::cid_store::CidStore;
 use crate::exchange::BLOCK_BYTES_MAX;
-use crate::replica::Replica;
+use crate::recent_deletes::RecentDeletes;
+use crate::replica::{Replica, is_refusal};
+use crate::rows::Set;
 
-/// The result of [`BlockNode::adopt`](crate::BlockNode::adopt).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Adopted {
-    /// The blocks that weren't replicated before.
-    pub added: usize,
-    /// The replicated blocks of which no member has an intact copy, such as damaged files.
-    /// [`CidBlocks::list_missing`] names them.
-    pub lost: usize,
+pub(crate) async fn adopt<S: CidStore>(
+    node: &RaftNode<CidBlocks<S>>,
+    listing: impl Iterator<Item = io::Result<Cid>> + Send,
+) -> Result<Adopted, BlockError> {
+    let skipped = Skipped::default();
+    let added = Adoption::begin(node, &skipped).await?.list_all(listing).await?;
+    if let Err(error) = node.until_blocks_are_replicated().await {
+        let cause = node.read_stale(read_error).await.ok().flatten();
+        return Err(cause.map_or(BlockError::Raft(error), BlockError::Store));
+    }
+    let lost = node.wait_for(completion).await??;
+    Ok(skipped.into_result(Adopted { added, lost })?)
 }
 
-/// An adoption that has skipped some blocks, and replicated all others. See
-/// [`BlockError::partial_adoption`](crate::BlockError::partial_adoption).
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct PartialAdoption {
-    /// The result for the other blocks.
-    pub adopted: Adopted,
-    /// The number of skipped blocks and of errors in the listing. One such error may stand for many blocks.
-    pub skipped: usize,
-    /// The first 20 reasons. The warning `block_not_adopted` logs the others too.
-    pub errors: Vec<io::Error>,
+/// A call of `adopt`, until it has listed its blocks.
+struct Adoption<'a, S: CidStore> {
+    node: &'a RaftNode<CidBlocks<S>>,
+    replica: Arc<Replica<CidBackend<S>>>,
+    skipped: &'a Skipped,
 }
 
-impl fmt::Display for PartialAdoption {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "adopted {} new blocks, but skipped {}", self.adopted.added, self.skipped)?;
-        let mut separator = ":";
-        for error in &self.errors {
-            write!(f, "{separator} {error}")?;
-            separator = ";";
+/// What the list says about a block in the store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Standing {
+    New,
+    /// It is replicated already, or was deleted.
+    Settled,
+    /// It is settled under another CID, which counts if the store has one file for both.
+    Aliased,
+}
+
+impl<'a, S: CidStore> Adoption<'a, S> {
+    async fn begin(node: &'a RaftNode<CidBlocks<S>>, skipped: &'a Skipped) -> Result<Self, BlockError> {
+        let replica = node.read(|blocks| check_durable(blocks).map(|()| Arc::clone(&blocks.0))).await??;
+        replica.adoptions.fetch_add(1, Ordering::Relaxed);
+        Ok(Self { node, replica, skipped })
+    }
+
+    /// Returns the number of new blocks. `delete_untracked` is refused until a call has got through without skipping any.
+    async fn list_all(self, listing: impl Iterator<Item = io::Result<Cid>> + Send) -> Result<usize, BlockError> {
+        let mut listing = listing.peekable();
+        let mut added = 0;
+        if listing.peek().is_some() {
+            self.replica.spawn(|replica| replica.change_record(|record| record.is_adopting = true)).await?;
+            let start = self.start_mark().await?;
+            let commands = self.skipped.without_errors(listing).map(|cid| Ok(CidCommand::adopt(cid, None)));
+            let cids_of = |entry: Vec<CidCommand<S>>| Vec::from_iter(entry.iter().map(|command| command.cid));
+            added = in_entries(commands, |entry| self.list(cids_of(entry), start)).await?;
         }
-        match self.skipped.saturating_sub(self.errors.len()) {
-            0 => Ok(()),
-            more => write!(f, "; and {more} more"),
+        if self.skipped.is_empty() {
+            let finish = |replica: &Replica<CidBackend<S>>| {
+                replica.change_record(|record| record.is_adopting &= 1 < replica.adoptions.load(Ordering::Relaxed))
+            };
+            self.replica.spawn(finish).await?;
+        }
+        Ok(added)
+    }
+
+    /// Has the group record its deletes, and returns the mark of the next one; `None` while a member runs release 0.6.
+    async fn start_mark(&self) -> Result<Option<u64>, Error> {
+        let earlier = self.node.read(mark).await?;
+        // No adoption with the mark 0 takes effect.
+        match append(self.node, vec![CidCommand::adopt(Cid::default(), Some(0))]).await {
+            Ok(_) => Ok(Some(earlier.unwrap_or(0))),
+            Err(error) if error.kind() == ErrorKind::Unsupported => Ok(None),
+            Err(error) => Err(error),
         }
     }
-}
 
-impl core::error::Error for PartialAdoption {}
-
-/// What a running adoption has skipped.
-#[derive(Default)]
-pub(crate) struct Skipped(Mutex<Reasons>);
-
-#[derive(Default)]
-struct Reasons {
-    count: usize,
-    first: Vec<io::Error>,
-    /// The error at which the listing was abandoned.
-    fatal: Option<io::Error>,
-}
-
-impl Skipped {
-    /// Records the errors of a listing. It is abandoned after many errors in a row, since a broken cursor may never end.
-    pub(crate) fn without_errors(
-        &self,
-        mut listing: impl Iterator<Item = io::Result<Cid>> + Send,
-    ) -> impl Iterator<Item = Cid> + Send {
-        core::iter::from_fn(move || {
-            for _ in 0..ERRORS_IN_A_ROW_MAX {
-                match listing.next()? {
-                    Ok(cid) => return Some(cid),
-                    Err(error) => self.add(error),
-                }
+    /// Lists one entry's blocks, and repeats that for those whose adoption was void.
+    async fn list(&self, cids: Vec<Cid>, start: Option<u64>) -> Result<usize, BlockError> {
+        let (_, new) = self.unsettled(cids, start).await?;
+        let checks = stream::iter(new).map(|(cid, _)| self.check_block(cid));
+        let results: Vec<io::Result<Cid>> = checks.buffered(READS_MAX).collect().await;
+        let mut cids =
+            Vec::from_iter(results.into_iter().filter_map(|it| it.map_err(|why| self.skipped.add(why)).ok()));
+        let mut added = 0;
+        for _ in 0..ATTEMPTS_MAX {
+            let (mark, new) = self.unsettled(cids, start).await?;
+            let present = self.present(new).await?;
+            let commands = present.iter().map(|cid| CidCommand::adopt(*cid, start.and(mark)));
+            let replies = append(self.node, commands.collect()).await?;
+            added += replies.iter().filter(|is_added| **is_added).count();
+            cids = present.into_iter().zip(replies).filter_map(|(cid, is_added)| (!is_added).then_some(cid)).collect();
+            if cids.is_empty() {
+                return Ok(added);
             }
-            listing.next()?.map_err(|error| self.0.lock().fatal = Some(error)).ok()
-        })
+        }
+        Err(io::Error::other("too many deletes keep overtaking the adoption: repeat it once they have ended").into())
     }
 
-    fn add(&self, error: io::Error) {
-        warn!(%error, "block_not_adopted");
-        let mut reasons = self.0.lock();
-        reasons.count += 1;
-        if reasons.first.len() < ERRORS_MAX {
-            reasons.first.push(error);
-        }
+    /// The blocks that aren't settled, and the mark for which that holds.
+    async fn unsettled(
+        &self,
+        cids: Vec<Cid>,
+        start: Option<u64>,
+    ) -> Result<(Option<u64>, Vec<(Cid, Standing)>), BlockError> {
+        let select = move |blocks: &CidBlocks<S>| {
+            let standings = cids.into_iter().map(|cid| Ok((cid, standing(blocks, &cid, start)?)));
+            let mut standings = standings.collect::<io::Result<Vec<_>>>()?;
+            standings.retain(|(_, standing)| *standing != Standing::Settled);
+            Ok::<_, io::Error>((mark(blocks), standings))
+        };
+        Ok(self.node.read_blocking(select).await??)
     }
 
-    /// Fails if anything was skipped, so that no caller takes a part of the store for all of it.
-    pub(crate) fn into_result(self, adopted: Adopted) -> io::Result<Adopted> {
-        let reasons = self.0.into_inner();
-        if let Some(error) = reasons.fatal {
-            return Err(error);
+    /// Fails if the members couldn't verify or fetch the block.
+    async fn check_block(&self, cid: Cid) -> io::Result<Cid> {
+        check_hash_function::<S>(&cid).map_err(|error| invalid(format!("block {cid}: {error}")))?;
+        // A store may block instead of yielding.
+        yield_now().await;
+        let bytes = self.replica.store.read(&cid).await.map_err(|error| about(&cid, &error))?;
+        let length = bytes.map_or(0, |bytes| bytes.len());
+        if BLOCK_BYTES_MAX < length {
+            return Err(invalid(format!(
+                "block {cid} has {length} bytes, and members can send at most {BLOCK_BYTES_MAX}"
+            )));
         }
-        let Some(kind) = reasons.first.first().map(io::Error::kind) else { return Ok(adopted) };
-        Err(io::Error::new(kind, PartialAdoption { adopted, skipped: reasons.count, errors: reasons.first }))
+        Ok(cid)
+    }
+
+    /// Keeps the blocks that have a file of their own in the store, and reports those that have none.
+    async fn present(&self, blocks: Vec<(Cid, Standing)>) -> io::Result<Vec<Cid>> {
+        let check = move |replica: &Replica<CidBackend<S>>| {
+            let found: Vec<_> = replica.wait(replica.store.has_each(blocks.iter().map(|(cid, _)| *cid)).collect());
+            let each = blocks.into_iter().zip(found);
+            Ok(Vec::from_iter(each.map(|((cid, standing), found)| check_present(replica, cid, standing, found))))
+        };
+        let results = self.replica.spawn(check).await?;
+        Ok(results.into_iter().filter_map(|result| result.map_err(|why| self.skipped.add(why)).ok()?).collect())
+    }
+}
+
+impl<S: CidStore> Drop for Adoption<'_, S> {
+    fn drop(&mut self) {
+        self.replica.adoptions.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -118,68 +173,67 @@ pub(crate) fn check_durable<S: CidStore>(blocks: &CidBlocks<S>) -> io::Result<()
     }
 }
 
-/// Keeps the adoptions of the blocks that are replicated already, or that this member can supply.
-pub(crate) async fn select<S: CidStore>(
-    node: &RaftNode<CidBlocks<S>>,
-    entry: Vec<CidCommand<S>>,
-    skipped: &Skipped,
-) -> Result<Vec<CidCommand<S>>, Error> {
-    // These reads may take long, so they don't hold up the member's commands.
-    let replica = node.read_stale(|blocks| Arc::clone(&blocks.0)).await?;
-    let checks = entry.into_iter().map(|command| check_block(&replica, command.cid));
-    let results: Vec<io::Result<Cid>> = stream::iter(checks).buffered(READS_MAX).collect().await;
-    drop(replica);
-    let passed = |result: io::Result<Cid>| result.map_err(|error| skipped.add(error)).ok();
-    let cids = Vec::from_iter(results.into_iter().filter_map(passed));
-
-    // This comes last, since a block may have been deleted meanwhile.
-    let results = node.read_blocking(move |blocks| check_present(blocks, &cids)).await?;
-    Ok(results.into_iter().filter_map(passed).map(CidCommand::adopt).collect())
+fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> Option<u64> {
+    blocks.0.copies.read().list().rules().recent_deletes.as_ref().map(RecentDeletes::mark)
 }
 
-/// Fails if the members couldn't verify or fetch a block that isn't replicated yet.
-async fn check_block<S: CidStore>(replica: &Replica<CidBackend<S>>, cid: Cid) -> io::Result<Cid> {
-    if replica.has(&key(&cid)) {
-        return Ok(cid);
+fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: Option<u64>) -> io::Result<Standing> {
+    if blocks.has(cid) {
+        return Ok(Standing::Settled);
     }
-    check_hash_function::<S>(&cid).map_err(|error| invalid(format!("block {cid}: {error}")))?;
-    // A store may block instead of yielding.
-    yield_now().await;
-    let bytes = replica.store.read(&cid).await.map_err(|error| about(&cid, &error))?;
-    let length = bytes.map_or(0, |bytes| bytes.len());
-    if BLOCK_BYTES_MAX < length {
-        return Err(invalid(format!("block {cid} has {length} bytes, and members can send at most {BLOCK_BYTES_MAX}")));
+    let key = key(cid);
+    let copies = blocks.0.copies.read();
+    let list = copies.list();
+    let deletes = list.rules().recent_deletes.as_ref().zip(start);
+    if list.rows.contains(Set::Deleted, &key)? || deletes.is_some_and(|(deletes, start)| deletes.has_since(start, &key))
+    {
+        return Ok(Standing::Settled);
     }
-    Ok(cid)
-}
-
-fn check_present<S: CidStore>(blocks: &CidBlocks<S>, cids: &[Cid]) -> Vec<io::Result<Cid>> {
-    let found: Vec<io::Result<bool>> = blocks.0.wait(blocks.0.store.has_each(cids.iter().copied()).collect());
-    let check = |(cid, found): (&Cid, io::Result<bool>)| match found {
-        Ok(true) => Ok(*cid),
-        _ if blocks.has(cid) => Ok(*cid),
-        Ok(false) => Err(invalid(format!("this member's store lacks block {cid}: adopt it at the member that has it"))),
-        Err(error) => Err(about(cid, &error)),
+    // A store that is keyed by multihash lists all its files under raw CIDs. Any other CID is a name that the caller wants.
+    let is_aliased = match list.first_alias(Set::Listed, &key)? {
+        Some(_) => cid.codec() == RAW,
+        None => list.first_alias(Set::Deleted, &key)?.is_some(),
     };
-    cids.iter().zip(found).map(check).collect()
+    Ok(if is_aliased { Standing::Aliased } else { Standing::New })
+}
+
+/// `None` for a block that is settled after all.
+fn check_present<S: CidStore>(
+    replica: &Replica<CidBackend<S>>,
+    cid: Cid,
+    standing: Standing,
+    found: io::Result<bool>,
+) -> io::Result<Option<Cid>> {
+    if !found.map_err(|error| about(&cid, &error))? {
+        // The file of a deleted block may have gone since it was listed.
+        let copies = replica.copies.read();
+        if copies.list().rules().recent_deletes.as_ref().is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
+            return Ok(None);
+        }
+        return Err(invalid(format!("this member's store lacks block {cid}: adopt it at the member that has it")));
+    }
+    if standing == Standing::New {
+        return Ok(Some(cid));
+    }
+    let probe = replica.store.has_each([Cid::new_v1(UNUSED_CODEC, *cid.hash())].into_iter());
+    let is_shared = replica.wait(core::pin::pin!(probe).next()).transpose().map_err(|error| about(&cid, &error))?;
+    Ok((is_shared == Some(false)).then_some(cid))
 }
 
 /// The number of blocks that no member has, once this member has all others. An error if its store keeps it from getting there.
-pub(crate) fn completion<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Result<usize>> {
-    let index = blocks.0.index.read();
-    let health = index.report().health;
+fn completion<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Result<usize>> {
+    let health = blocks.0.copies.read().report().health;
     if health.is_complete() {
         return Some(Ok(health.lost as usize));
     }
     // A repair may still overcome any other read error.
-    let is_stuck = index.unrepairable.as_ref().is_some_and(|key| index.is_missing(key).unwrap_or(false));
-    drop(index);
+    let is_stuck = blocks.0.copies.read().is_unrepairable();
     read_error(blocks).filter(|_| is_stuck).map(Err)
 }
 
 /// The failed read that keeps this member incomplete, if there is one.
-pub(crate) fn read_error<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Error> {
-    let error = blocks.0.store_error().filter(|error| error.kind() != io::ErrorKind::StorageFull)?;
+fn read_error<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Error> {
+    let error = blocks.0.copies.read().store_error().filter(|error| !is_refusal(error))?;
     let text = format!("this member can't read a replicated block, so fix its store and repeat the call: {error}");
     Some(io::Error::new(error.kind(), text))
 }
@@ -192,8 +246,10 @@ fn invalid(text: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, text)
 }
 
-const ERRORS_MAX: usize = 20;
-const ERRORS_IN_A_ROW_MAX: usize = 1_000;
-
 /// For each of the entries that are under way.
 const READS_MAX: usize = 2;
+
+const ATTEMPTS_MAX: usize = 100;
+
+/// The last codec that is reserved for private use.
+const UNUSED_CODEC: u64 = 0x3f_ffff;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use blockraft_blocks::store::WriteError;
+use blockraft_raft::Requirements;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -16,8 +17,13 @@ use crate::key::Key;
 pub(crate) enum Effect<Block> {
     Put(Block),
     Delete,
-    /// Lists a block that members find in their stores, or fetch.
-    Adopt,
+    /// Lists a block that members find in their stores, or fetch. It is void if the block was deleted since the `mark` of the
+    /// [recent deletes](crate::recent_deletes).
+    Adopt {
+        mark: Option<u64>,
+    },
+    /// Makes all CIDs with the same multihash name one block.
+    IgnoreCodecs,
 }
 
 /// The fetched blocks that the store had already, and then failed to read, by their place in the batch. Their copies may be
@@ -27,7 +33,7 @@ pub(crate) type Unreadable = BTreeMap<usize, io::Error>;
 /// A user's store, with the types and formats of its API.
 pub(crate) trait Backend: Send + Sync + 'static {
     type Id: Display + Send + Sync;
-    type Block: Send + Sync;
+    type Block: Clone + Send + Sync + 'static;
     type Command: Clone + Serialize + DeserializeOwned + Send + 'static;
 
     /// The first byte of a full snapshot. The other formats are counted from it.
@@ -43,11 +49,16 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn parse_put(command: &[u8]) -> Option<(Self::Id, &[u8])>;
     /// The block in memory of its own. `None` if its bytes have changed.
     fn copy(block: Self::Block) -> Option<Self::Block>;
+    /// The block under another key with the same multihash.
+    fn with_key(block: Self::Block, key: &Key) -> io::Result<Self::Block>;
     fn bytes(block: &Self::Block) -> &Bytes;
     /// `block` was read with [`get`](Self::get).
     fn put_command(block: Self::Block) -> Self::Command;
     fn delete_command(id: Self::Id) -> Self::Command;
     fn split(command: Self::Command) -> (Key, Effect<Self::Block>);
+    fn requirements(command: &Self::Command) -> Requirements;
+    /// Whether every member can decode the command.
+    fn is_decodable(command: &Self::Command) -> bool;
 
     /// Verifies the block. `None` without an intact copy.
     fn get(&self, id: Self::Id) -> impl Future<Output = io::Result<Option<Self::Block>>> + Send;
@@ -58,6 +69,9 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn put_fetched(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<Unreadable>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;
+    /// `None` also for a store that keeps no label.
+    fn owner(&self) -> impl Future<Output = io::Result<Option<String>>>;
+    fn set_owner(&self, label: &str) -> impl Future<Output = io::Result<()>>;
 }
 
 /// The error has the kind [`io::ErrorKind::StorageFull`] if one of its causes is a lack of space.

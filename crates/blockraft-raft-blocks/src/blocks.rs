@@ -6,16 +6,13 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::{LIST_LIMIT_MAX, PutOutcome};
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, Page};
-use blockraft_raft::{
-    App, BlockAddition, BlockSnapshot, Database, EncodedCommand, LogIndex, OriginalCommand, Repairer, Snapshot,
-    SnapshotReader,
-};
+use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Requirements, Snapshot, SnapshotReader};
 use blockraft_table::Table;
 use bytes::Bytes;
 
 use crate::backend::{Backend, Effect, Unreadable, store_failed};
 use crate::command::{Command, parse_put};
-use crate::flush::Handle;
+use crate::database::Handle;
 use crate::key::Key;
 use crate::replica::{Replica, needs_restart};
 use crate::rows::Set;
@@ -32,7 +29,7 @@ use crate::rows::Set;
 /// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
 /// store has to wait while an `in_memory` member runs on a current-thread runtime.
 #[doc(alias = "ReplicatedBlockStore")]
-pub struct Blocks(Handle<Arc<dyn BlockStore>>);
+pub struct Blocks(pub(crate) Handle<Arc<dyn BlockStore>>);
 
 impl Blocks {
     /// Replicates a store that may lose its blocks, like [`CidBlocks::volatile`](crate::CidBlocks::volatile).
@@ -70,7 +67,7 @@ impl Blocks {
     /// The store failed, or the copy is damaged or missing ([`io::ErrorKind::InvalidData`]). The block is then repaired
     /// in the background.
     pub fn get(&self, multihash: Multihash) -> io::Result<Option<Block>> {
-        self.has(multihash).then(|| self.0.wait(self.0.read(&key(&multihash)))).transpose()
+        self.has(multihash).then(|| self.0.read_blocking(&key(&multihash))).transpose()
     }
 
     /// As [`get`](Self::get), but as a future that also waits for a repair, like
@@ -79,7 +76,7 @@ impl Blocks {
     /// # Errors
     /// Neither this member nor a connected one has an intact copy.
     pub fn fetch(&self, multihash: Multihash) -> impl Future<Output = io::Result<Option<Block>>> + Send + use<> {
-        self.0.fetch(key(&multihash))
+        self.0.fetch(&key(&multihash))
     }
 
     /// Whether a block is replicated.
@@ -160,32 +157,16 @@ impl App for Blocks {
         self.0.snapshot(Some(Arc::default()))
     }
 
+    fn external_data(&self) -> Option<ExternalData<Self>> {
+        Some(ExternalData::new(self.0.external()))
+    }
+
     fn repairer(&self) -> Option<Repairer> {
         Some(self.0.repairer())
     }
 
     fn database(&mut self) -> Option<&mut dyn Database> {
         self.0.database()
-    }
-
-    fn block_snapshot(&self, kind: BlockSnapshot) -> Option<Snapshot> {
-        self.0.block_snapshot(kind)
-    }
-
-    fn salvage(&mut self, commands: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
-        self.0.salvage(commands).map_err(needs_restart)
-    }
-
-    fn original_command(command: &Self::Command) -> Option<OriginalCommand> {
-        Some(Box::new(command.clone()))
-    }
-
-    fn decode_commands(&self, commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<Self::Command>> {
-        self.0.decode(commands)
-    }
-
-    fn block_addition(command: &Self::Command) -> Option<BlockAddition> {
-        matches!(command, Command::Put(_)).then_some(BlockAddition::Put)
     }
 }
 
@@ -230,6 +211,10 @@ impl Backend for Arc<dyn BlockStore> {
         block.with_copy(Bytes::copy_from_slice(block.bytes()))
     }
 
+    fn with_key(block: Block, _: &Key) -> io::Result<Block> {
+        Ok(block)
+    }
+
     fn bytes(block: &Block) -> &Bytes {
         block.bytes()
     }
@@ -247,6 +232,16 @@ impl Backend for Arc<dyn BlockStore> {
             Command::Put(block) => (key(block.multihash()), Effect::Put(block)),
             Command::Delete(multihash) => (key(&multihash), Effect::Delete),
         }
+    }
+
+    fn requirements(command: &Command) -> Requirements {
+        let mut requirements = Requirements::default();
+        requirements.adds_blocks = matches!(command, Command::Put(_));
+        requirements
+    }
+
+    fn is_decodable(_: &Command) -> bool {
+        true
     }
 
     async fn get(&self, multihash: Multihash) -> io::Result<Option<Block>> {
@@ -293,6 +288,14 @@ impl Backend for Arc<dyn BlockStore> {
 
     /// The writes of a [`BlockStore`] are durable when they return.
     async fn flush(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    async fn owner(&self) -> io::Result<Option<String>> {
+        Ok(None)
+    }
+
+    async fn set_owner(&self, _: &str) -> io::Result<()> {
         Ok(())
     }
 }

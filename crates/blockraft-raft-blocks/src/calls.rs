@@ -5,11 +5,10 @@ use std::io;
 use blockraft_raft::{COMMAND_BYTES_MAX, Error, ErrorKind, RaftNode};
 use bytes::Bytes;
 use cid::Cid;
-use futures::TryFutureExt;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use tokio::time::{Duration, Instant, sleep};
 
-use crate::adoption::{Adopted, PartialAdoption, Skipped, check_durable, completion, read_error, select};
+use crate::adoption::{Adopted, PartialAdoption, adopt};
 use crate::cid_blocks::CidBlocks;
 use crate::cid_command::{CidCommand, InvalidBlock, cid_of};
 use crate::cid_store::CidStore;
@@ -74,6 +73,9 @@ pub trait BlockNode: sealed::Sealed {
     /// returns once a majority of the voters has them all; until then, this member may have the only copy. If it is
     /// interrupted, repeat it. All members must be up, with blockraft 0.6 or later.
     ///
+    /// A block that is deleted before or during the call stays deleted, although the listing may still have its file. While a
+    /// member runs blockraft 0.6, that holds only for deletes before the call.
+    ///
     /// # Errors
     /// The call skips an error in `cids`, and a block that the store lacks or can't read, that has an unknown hash function, or
     /// that is larger than 64 MiB less 6 bytes. It adopts all other blocks, and then fails with an error that has a
@@ -82,6 +84,13 @@ pub trait BlockNode: sealed::Sealed {
         &self,
         cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
     ) -> impl Future<Output = Result<Adopted, BlockError>> + Send;
+
+    /// Makes the group identify blocks by their multihash alone, as Kubo does. This can't be undone, and may be repeated.
+    ///
+    /// From now on, `get`, `has`, puts and deletes treat all CIDs with the same multihash as one block, whatever their version
+    /// and codec. So the CIDs that Kubo prints find the blocks of an adopted repository, which are listed under raw CIDs. An
+    /// inline CID is always present, since it contains its bytes. All members must be up, with blockraft 0.7 or later.
+    fn ignore_codecs(&self) -> impl Future<Output = Result<(), BlockError>> + Send;
 }
 
 mod sealed {
@@ -104,7 +113,7 @@ impl<S: CidStore> BlockNode for RaftNode<CidBlocks<S>> {
     ) -> Result<usize, BlockError> {
         let put =
             |(cid, bytes): (Cid, B)| CidCommand::put(cid, bytes).map_err(|why| BlockError::Invalid(cid.into(), why));
-        append_all(self, blocks.into_iter().map(put), |entry| async { Ok(entry) }).await
+        in_entries(blocks.into_iter().map(put), |entry| count_changes(self, entry)).await
     }
 
     async fn get(&self, cid: &Cid) -> Result<Option<Bytes>, BlockError> {
@@ -124,49 +133,46 @@ impl<S: CidStore> BlockNode for RaftNode<CidBlocks<S>> {
         &self,
         cids: impl IntoIterator<Item = Cid, IntoIter: Send> + Send,
     ) -> Result<usize, BlockError> {
-        append_all(self, cids.into_iter().map(CidCommand::delete).map(Ok), |entry| async { Ok(entry) }).await
+        in_entries(cids.into_iter().map(CidCommand::delete).map(Ok), |entry| count_changes(self, entry)).await
     }
 
     async fn adopt(
         &self,
         cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
     ) -> Result<Adopted, BlockError> {
-        self.read(check_durable).await??;
-        // Otherwise a restart could replay an earlier delete of a block that has no copy in the log.
-        self.snapshot().await?;
-        let skipped = Skipped::default();
-        let commands = skipped.without_errors(cids.into_iter()).map(CidCommand::adopt).map(Ok);
-        let added = append_all(self, commands, |entry| select(self, entry, &skipped).err_into()).await?;
-        if let Err(error) = self.until_blocks_are_replicated().await {
-            let cause = self.read_stale(read_error).await.ok().flatten();
-            return Err(cause.map_or(BlockError::Raft(error), BlockError::Store));
+        adopt(self, cids.into_iter()).await
+    }
+
+    async fn ignore_codecs(&self) -> Result<(), BlockError> {
+        if !self.read(CidBlocks::ignores_codecs).await? {
+            append(self, vec![CidCommand::ignore_codecs()]).await?;
         }
-        let lost = self.wait_for(completion).await??;
-        Ok(skipped.into_result(Adopted { added, lost })?)
+        Ok(())
     }
 }
 
-/// Appends the commands in entries of a moderate size, of which `select` may drop some. Returns how many changed the list.
-async fn append_all<S: CidStore, F: Future<Output = Result<Vec<CidCommand<S>>, BlockError>> + Send>(
-    node: &RaftNode<CidBlocks<S>>,
+/// Passes the commands to `submit` in entries of a moderate size, several at a time. Returns the sum of its results.
+pub(crate) async fn in_entries<S: CidStore, F: Future<Output = Result<usize, BlockError>> + Send>(
     commands: impl Iterator<Item = Result<CidCommand<S>, BlockError>> + Send,
-    select: impl Fn(Vec<CidCommand<S>>) -> F + Sync,
+    submit: impl Fn(Vec<CidCommand<S>>) -> F + Send,
 ) -> Result<usize, BlockError> {
     let mut commands = commands.fuse().peekable();
-    let select = &select;
     let mut under_way = stream::FuturesUnordered::new();
     let mut changed = 0;
     loop {
         while under_way.len() < ENTRIES_MAX && commands.peek().is_some() {
-            let entry = next_entry(&mut commands)?;
-            under_way.push(async move {
-                let entry = select(entry).await?;
-                if entry.is_empty() { Ok(0) } else { append(node, entry).await }
-            });
+            under_way.push(submit(next_entry(&mut commands)?));
         }
         let Some(count) = under_way.next().await else { return Ok(changed) };
         changed += count?;
     }
+}
+
+async fn count_changes<S: CidStore>(
+    node: &RaftNode<CidBlocks<S>>,
+    entry: Vec<CidCommand<S>>,
+) -> Result<usize, BlockError> {
+    Ok(append(node, entry).await?.into_iter().filter(|has_changed| *has_changed).count())
 }
 
 fn next_entry<S: CidStore>(
@@ -186,22 +192,26 @@ fn next_entry<S: CidStore>(
 }
 
 /// Repeats the entry through elections and overload.
-async fn append<S: CidStore>(node: &RaftNode<CidBlocks<S>>, entry: Vec<CidCommand<S>>) -> Result<usize, BlockError> {
-    let (start, mut unknown) = (Instant::now(), None);
+pub(crate) async fn append<S: CidStore>(
+    node: &RaftNode<CidBlocks<S>>,
+    entry: Vec<CidCommand<S>>,
+) -> Result<Vec<bool>, Error> {
+    let start = Instant::now();
+    let mut unknown = None;
     loop {
         let error = match node.append_entries(entry.iter().cloned()).await {
-            Ok(replies) => return Ok(replies.into_iter().filter(|has_changed| *has_changed).count()),
+            Ok(replies) => return Ok(replies),
             Err(error) => error,
         };
         if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) || RETRY_TIME <= start.elapsed() {
-            return Err(unknown.unwrap_or(error).into());
+            return Err(unknown.unwrap_or(error));
         }
         unknown = unknown.or_else(|| Some(error).filter(|error| error.kind() == ErrorKind::Unknown));
         sleep(RETRY_PAUSE).await;
     }
 }
 
-const RAW: u64 = 0x55;
+pub(crate) const RAW: u64 = 0x55;
 
 /// A larger block gets an entry of its own.
 const ENTRY_BYTES: usize = COMMAND_BYTES_MAX / 4;

@@ -4,19 +4,16 @@ use core::fmt;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{
-    App, BlockAddition, BlockSnapshot, Database, EncodedCommand, LogIndex, OriginalCommand, Repairer, Snapshot,
-    SnapshotReader,
-};
+use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Requirements, Snapshot, SnapshotReader};
 use blockraft_table::Table;
 use bytes::Bytes;
 use cid::Cid;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 
 use crate::backend::{Backend, Effect, Unreadable, store_failed};
-use crate::cid_command::{CidCommand, parse_cid, parse_put, verify, verify_all, verify_each};
+use crate::cid_command::{Action, CidCommand, IDENTITY, parse_cid, parse_put, verify, verify_all, verify_each};
 use crate::cid_store::CidStore;
-use crate::flush::Handle;
+use crate::database::Handle;
 use crate::key::Key;
 use crate::replica::{Replica, needs_restart};
 use crate::rows::Set;
@@ -34,7 +31,7 @@ use crate::rows::Set;
 /// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
 /// store has to wait while an `in_memory` member runs on a current-thread runtime.
 #[doc(alias = "ReplicatedBlockStore")]
-pub struct CidBlocks<S>(pub(crate) Handle<CidBackend<S>>);
+pub struct CidBlocks<S>(pub(crate) Handle<CidBackend<S>, (Cid, Bytes)>);
 
 impl<S: CidStore> CidBlocks<S> {
     /// Replicates a store that keeps its blocks across restarts, once they are [flushed](CidStore::flush). The list of CIDs is
@@ -74,14 +71,26 @@ impl<S: CidStore> CidBlocks<S> {
     /// # Errors
     /// Neither this member nor a connected one has an intact copy.
     pub fn get(&self, cid: &Cid) -> impl Future<Output = io::Result<Option<Bytes>>> + Send + use<S> {
-        let block = self.0.fetch(key(cid));
-        async { Ok(block.await?.map(|(_, bytes)| bytes)) }
+        let inline = self.is_inline(cid).then(|| Bytes::copy_from_slice(cid.hash().digest()));
+        let block = self.0.fetch(&key(cid));
+        async { if inline.is_some() { Ok(inline) } else { Ok(block.await?.map(|(_, bytes)| bytes)) } }
     }
 
     /// Whether a block is replicated.
     #[must_use]
     pub fn has(&self, cid: &Cid) -> bool {
-        self.0.has(&key(cid))
+        self.is_inline(cid) || self.0.has(&key(cid))
+    }
+
+    /// Whether the group [ignores codecs](crate::BlockNode::ignore_codecs).
+    #[must_use]
+    pub fn ignores_codecs(&self) -> bool {
+        self.0.copies.read().list().rules().ignores_codecs
+    }
+
+    /// Whether the block is read from the CID itself.
+    pub(crate) fn is_inline(&self, cid: &Cid) -> bool {
+        cid.hash().code() == IDENTITY && self.ignores_codecs()
     }
 
     /// The number of replicated blocks.
@@ -95,7 +104,7 @@ impl<S: CidStore> CidBlocks<S> {
         self.0.list(Set::Listed, after.as_ref().map(key))
     }
 
-    /// The number of replicated blocks that this member has yet to verify, fetch or flush.
+    /// The number of replicated blocks that this member has yet to store, or to verify, fetch and flush.
     ///
     /// `None` until a durable store has been checked after the start. That check reads no block, so it finds no
     /// damaged bytes. `RaftNode::compare_replicas` reads and repairs all blocks on every member.
@@ -113,9 +122,8 @@ impl<S: CidStore> CidBlocks<S> {
     /// Deletes blocks from this member's store, and skips those that are replicated. Call it in
     /// `RaftNode::read_blocking` with the store's own listing, to reclaim the space of deletes that the store missed.
     ///
-    /// A store misses deletes if it is rolled back, or if its list is in memory and its member crashes while it
-    /// installs a snapshot. Blocks that were in
-    /// the store before the first start are untracked too, so leave those that you need out of the listing.
+    /// A store misses deletes if it is rolled back, or if its list is in memory and its member crashes while it installs a
+    /// snapshot. Blocks that were in the store before the first start are untracked too, so adopt those that you need first.
     ///
     /// ```rust
     /// # use blockraft_raft::RaftNode;
@@ -126,7 +134,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// ```
     ///
     /// # Errors
-    /// The store failed.
+    /// The store failed, or an [adoption](crate::BlockNode::adopt) at this member is running, was interrupted or has skipped blocks.
     pub fn delete_untracked(&self, cids: impl IntoIterator<Item = Cid>) -> io::Result<()> {
         self.0.delete_untracked(cids.into_iter().map(|cid| key(&cid)))
     }
@@ -160,34 +168,16 @@ impl<S: CidStore> App for CidBlocks<S> {
         self.0.snapshot(Some(Arc::default()))
     }
 
+    fn external_data(&self) -> Option<ExternalData<Self>> {
+        Some(ExternalData::new(self.0.external()))
+    }
+
     fn repairer(&self) -> Option<Repairer> {
         Some(self.0.repairer())
     }
 
     fn database(&mut self) -> Option<&mut dyn Database> {
         self.0.database()
-    }
-
-    fn block_snapshot(&self, kind: BlockSnapshot) -> Option<Snapshot> {
-        self.0.block_snapshot(kind)
-    }
-
-    fn salvage(&mut self, commands: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
-        self.0.salvage(commands).map_err(needs_restart)
-    }
-
-    fn original_command(command: &Self::Command) -> Option<OriginalCommand> {
-        // Otherwise the trial decoding refuses the command.
-        parse_cid(&command.cid.to_bytes())?;
-        Some(Box::new(command.clone()))
-    }
-
-    fn decode_commands(&self, commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<Self::Command>> {
-        self.0.decode(commands)
-    }
-
-    fn block_addition(command: &Self::Command) -> Option<BlockAddition> {
-        if command.is_adoption { Some(BlockAddition::Adoption) } else { command.bytes().map(|_| BlockAddition::Put) }
     }
 }
 
@@ -286,6 +276,10 @@ impl<S: CidStore> Backend for CidBackend<S> {
         Some((cid, Bytes::copy_from_slice(&bytes)))
     }
 
+    fn with_key((_, bytes): (Cid, Bytes), key: &Key) -> io::Result<(Cid, Bytes)> {
+        Ok((Self::parse(key)?, bytes))
+    }
+
     fn bytes((_, bytes): &(Cid, Bytes)) -> &Bytes {
         bytes
     }
@@ -298,9 +292,29 @@ impl<S: CidStore> Backend for CidBackend<S> {
         CidCommand::delete(cid)
     }
 
-    fn split(CidCommand { cid, bytes, is_adoption, .. }: CidCommand<S>) -> (Key, Effect<(Cid, Bytes)>) {
-        let without_bytes = if is_adoption { Effect::Adopt } else { Effect::Delete };
-        (key(&cid), bytes.map_or(without_bytes, |bytes| Effect::Put((cid, bytes))))
+    fn split(CidCommand { cid, action, .. }: CidCommand<S>) -> (Key, Effect<(Cid, Bytes)>) {
+        let effect = match action {
+            Action::Put(bytes) => Effect::Put((cid, bytes)),
+            Action::Delete => Effect::Delete,
+            Action::Adopt { mark } => Effect::Adopt { mark },
+            Action::IgnoreCodecs => Effect::IgnoreCodecs,
+        };
+        (key(&cid), effect)
+    }
+
+    fn requirements(command: &CidCommand<S>) -> Requirements {
+        let mut requirements = Requirements::default();
+        requirements.adds_blocks = matches!(command.action, Action::Put(_) | Action::Adopt { .. });
+        requirements.since_release = match command.action {
+            Action::Put(_) | Action::Delete => 0,
+            Action::Adopt { mark: None } => 6,
+            Action::Adopt { mark: Some(_) } | Action::IgnoreCodecs => 7,
+        };
+        requirements
+    }
+
+    fn is_decodable(command: &CidCommand<S>) -> bool {
+        parse_cid(&command.cid.to_bytes()).is_some()
     }
 
     async fn get(&self, cid: Cid) -> io::Result<Option<(Cid, Bytes)>> {
@@ -335,6 +349,14 @@ impl<S: CidStore> Backend for CidBackend<S> {
 
     async fn flush(&self) -> io::Result<()> {
         self.0.flush().await.map_err(|error| store_failed(&*error))
+    }
+
+    async fn owner(&self) -> io::Result<Option<String>> {
+        self.0.owner().await.map_err(|error| store_failed(&*error))
+    }
+
+    async fn set_owner(&self, label: &str) -> io::Result<()> {
+        self.0.set_owner(label).await.map_err(|error| store_failed(&*error))
     }
 }
 

@@ -21,11 +21,22 @@ use crate::key::Raw;
 /// log's postcard.
 pub struct CidCommand<S> {
     pub(crate) cid: Cid,
-    pub(crate) bytes: Option<Bytes>,
-    /// Whether a command without bytes lists the block, instead of deleting it.
-    pub(crate) is_adoption: bool,
+    pub(crate) action: Action,
     is_verified: bool,
     store: PhantomData<fn() -> S>,
+}
+
+/// A command is encoded as a format number, its CID and optional bytes.
+#[derive(Clone)]
+pub(crate) enum Action {
+    Put(Bytes),
+    Delete,
+    /// The mark takes the place of the bytes, in little-endian order.
+    Adopt {
+        mark: Option<u64>,
+    },
+    /// The CID has no meaning.
+    IgnoreCodecs,
 }
 
 /// Why [`CidCommand::put`] refused a block.
@@ -56,17 +67,25 @@ impl<S: CidStore> CidCommand<S> {
     }
 
     pub(crate) const fn verified_put(cid: Cid, bytes: Bytes) -> Self {
-        Self { cid, bytes: Some(bytes), is_adoption: false, is_verified: true, store: PhantomData }
+        Self::new(cid, Action::Put(bytes))
     }
 
     /// Deletes a replicated block on every member.
     #[must_use]
     pub const fn delete(cid: Cid) -> Self {
-        Self { cid, bytes: None, is_adoption: false, is_verified: true, store: PhantomData }
+        Self::new(cid, Action::Delete)
     }
 
-    pub(crate) const fn adopt(cid: Cid) -> Self {
-        Self { cid, bytes: None, is_adoption: true, is_verified: true, store: PhantomData }
+    pub(crate) const fn adopt(cid: Cid, mark: Option<u64>) -> Self {
+        Self::new(cid, Action::Adopt { mark })
+    }
+
+    pub(crate) fn ignore_codecs() -> Self {
+        Self::new(Cid::default(), Action::IgnoreCodecs)
+    }
+
+    const fn new(cid: Cid, action: Action) -> Self {
+        Self { cid, action, is_verified: true, store: PhantomData }
     }
 
     /// The block that the command puts or deletes.
@@ -78,7 +97,7 @@ impl<S: CidStore> CidCommand<S> {
     /// The bytes of a put; `None` for a delete.
     #[must_use]
     pub const fn bytes(&self) -> Option<&Bytes> {
-        self.bytes.as_ref()
+        if let Action::Put(bytes) = &self.action { Some(bytes) } else { None }
     }
 }
 
@@ -120,7 +139,7 @@ pub(crate) fn verify_each<S: CidStore>(blocks: &[(Cid, Bytes)]) -> Vec<Result<()
 /// Verifies the puts that were deserialised.
 pub(crate) fn verify_all<S: CidStore>(commands: &[CidCommand<S>]) -> io::Result<()> {
     let unverified = commands.iter().filter(|command| !command.is_verified);
-    let blocks = Vec::from_iter(unverified.filter_map(|command| Some((command.cid, command.bytes.clone()?))));
+    let blocks = Vec::from_iter(unverified.filter_map(|command| Some((command.cid, command.bytes()?.clone()))));
     blocks.iter().zip(verify_each::<S>(&blocks)).try_for_each(|((cid, _), result)| {
         result.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("block {cid}: {error}")))
     })
@@ -140,36 +159,55 @@ pub(crate) fn parse_cid(bytes: &[u8]) -> Option<Cid> {
 impl<S: CidStore> Serialize for CidCommand<S> {
     fn serialize<T: Serializer>(&self, serializer: T) -> Result<T::Ok, T::Error> {
         // A wrong block in the log would stop every member.
-        if let Some(bytes) = self.bytes.as_ref().filter(|_| !self.is_verified) {
+        if let Some(bytes) = self.bytes().filter(|_| !self.is_verified) {
             verify::<S>(&self.cid, bytes).map_err(ser::Error::custom)?;
         }
-        let format = if self.is_adoption { ADOPTION_FORMAT } else { FORMAT };
-        (format, Raw(&self.cid.to_bytes()), self.bytes.as_deref().map(Raw)).serialize(serializer)
+        let mark_bytes;
+        let (format, bytes) = match &self.action {
+            Action::Put(bytes) => (FORMAT, Some(&**bytes)),
+            Action::Delete => (FORMAT, None),
+            Action::Adopt { mark: None } => (ADOPTION_FORMAT, None),
+            Action::Adopt { mark: Some(mark) } => {
+                mark_bytes = mark.to_le_bytes();
+                (MARKED_ADOPTION_FORMAT, Some(mark_bytes.as_slice()))
+            }
+            Action::IgnoreCodecs => (IGNORE_CODECS_FORMAT, None),
+        };
+        (format, Raw(&self.cid.to_bytes()), bytes.map(Raw)).serialize(serializer)
     }
 }
 
 impl<'de, S: CidStore> Deserialize<'de> for CidCommand<S> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (format, cid, bytes) = <(u8, &[u8], Option<&[u8]>)>::deserialize(deserializer)?;
-        let is_adoption = format == ADOPTION_FORMAT && bytes.is_none();
-        let cid = parse_cid(cid).filter(|_| format == FORMAT || is_adoption);
-        let cid = cid.ok_or_else(|| D::Error::custom("not a CID command"))?;
-        Ok(Self { cid, bytes: bytes.map(Bytes::copy_from_slice), is_adoption, is_verified: false, store: PhantomData })
+        let action = match (format, bytes) {
+            (FORMAT, Some(bytes)) => Some(Action::Put(Bytes::copy_from_slice(bytes))),
+            (FORMAT, None) => Some(Action::Delete),
+            (ADOPTION_FORMAT, None) => Some(Action::Adopt { mark: None }),
+            (MARKED_ADOPTION_FORMAT, Some(mark)) => {
+                mark.try_into().ok().map(|mark| Action::Adopt { mark: Some(u64::from_le_bytes(mark)) })
+            }
+            (IGNORE_CODECS_FORMAT, None) => Some(Action::IgnoreCodecs),
+            _ => None,
+        };
+        let (cid, action) = parse_cid(cid).zip(action).ok_or_else(|| D::Error::custom("not a CID command"))?;
+        Ok(Self { cid, action, is_verified: false, store: PhantomData })
     }
 }
 
 impl<S> Clone for CidCommand<S> {
     fn clone(&self) -> Self {
-        Self { bytes: self.bytes.clone(), ..*self }
+        Self { action: self.action.clone(), ..*self }
     }
 }
 
 impl<S> fmt::Debug for CidCommand<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.bytes {
-            Some(bytes) => write!(f, "Put({}, {} bytes)", self.cid, bytes.len()),
-            None if self.is_adoption => write!(f, "Adopt({})", self.cid),
-            None => write!(f, "Delete({})", self.cid),
+        match &self.action {
+            Action::Put(bytes) => write!(f, "Put({}, {} bytes)", self.cid, bytes.len()),
+            Action::Delete => write!(f, "Delete({})", self.cid),
+            Action::Adopt { .. } => write!(f, "Adopt({})", self.cid),
+            Action::IgnoreCodecs => write!(f, "IgnoreCodecs"),
         }
     }
 }
@@ -177,5 +215,7 @@ impl<S> fmt::Debug for CidCommand<S> {
 /// Far from the variants of [`Command`](crate::Command), so that neither state machine accepts the other's log.
 const FORMAT: u8 = 64;
 const ADOPTION_FORMAT: u8 = 65;
+const MARKED_ADOPTION_FORMAT: u8 = 66;
+const IGNORE_CODECS_FORMAT: u8 = 67;
 
-const IDENTITY: u64 = 0;
+pub(crate) const IDENTITY: u64 = 0;

@@ -11,9 +11,8 @@ pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 /// Your block store on one machine, which [`CidBlocks`](crate::CidBlocks) replicates. Implement it with `async fn`.
 ///
-/// The key is either the whole CID or only its multihash, as in Kubo's stores. A member finds out which, by asking `has` for an
-/// unused codec, and keeps a shared copy until the last of its CIDs is deleted. The
-/// store needn't verify hashes, and a batch needn't be atomic. Reads and flushes may run beside any other call.
+/// The key is either the whole CID or only its multihash, as in Kubo's stores. A member deletes no copy while any replicated CID
+/// has its multihash. The store needn't verify hashes, and a batch needn't be atomic. Reads and flushes may run beside any other call.
 #[doc(alias = "BlockStore")]
 pub trait CidStore: Send + Sync + 'static {
     /// Stores verified blocks, some of which may be present already.
@@ -46,6 +45,19 @@ pub trait CidStore: Send + Sync + 'static {
     /// page cache when it is opened.
     fn flush(&self) -> impl Future<Output = StoreResult<()>> + Send;
 
+    /// The label of the last [`set_owner`](Self::set_owner); `None` if the store has none.
+    fn owner(&self) -> impl Future<Output = StoreResult<Option<String>>> + Send {
+        async { Ok(None) }
+    }
+
+    /// Durably and atomically keeps one line of text on the same volume as the blocks.
+    ///
+    /// With this label, a member refuses the store of another group, and notices a volume that was swapped or isn't mounted.
+    /// Without one, it notices only a store that has none of its blocks.
+    fn set_owner(&self, _label: &str) -> impl Future<Output = StoreResult<()>> + Send {
+        async { Ok(()) }
+    }
+
     /// Adds hash functions: returns the digest of `bytes`, or `None` if you don't know the multihash `code` either.
     ///
     /// SHA2-256, SHA2-512, SHA3-256, BLAKE3, BLAKE2b-256 and the identity function are built in. Upgrade all members
@@ -76,6 +88,14 @@ impl<S: CidStore> CidStore for Arc<S> {
 
     async fn flush(&self) -> StoreResult<()> {
         S::flush(self).await
+    }
+
+    async fn owner(&self) -> StoreResult<Option<String>> {
+        S::owner(self).await
+    }
+
+    async fn set_owner(&self, label: &str) -> StoreResult<()> {
+        S::set_owner(self, label).await
     }
 
     fn digest(code: u64, bytes: &[u8]) -> Option<Vec<u8>> {

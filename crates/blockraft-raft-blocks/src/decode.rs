@@ -13,7 +13,7 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn decode(&self, encoded: impl Iterator<Item = EncodedCommand>) -> Option<Vec<B::Command>> {
         // `None` stands for the next of the puts.
         let (mut commands, mut puts) = (Vec::new(), Vec::new());
-        for EncodedCommand { bytes, original } in encoded {
+        for EncodedCommand { bytes, original, .. } in encoded {
             commands.push(if let Some(original) = original {
                 Some(self.detach(*original.downcast().ok()?)?)
             } else if let Some((id, block)) = B::parse_put(&bytes) {

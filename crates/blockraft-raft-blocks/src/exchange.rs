@@ -2,7 +2,8 @@
 //!
 //! A request is a list of keys. Its response has an optional block for each of the first keys. If the responder *denies* some of
 //! them, their places follow: it lists these blocks, and has no copy. A read error is no denial, and neither is a block that is
-//! too large for a response. All parts use postcard.
+//! too large for a response. A member with an unrecognised store denies nothing, and sends the places of the blocks that it lacks
+//! in a further list, which release 0.6 ignores. All parts use postcard.
 
 use core::time::Duration;
 use std::io;
@@ -12,104 +13,150 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::backend::Backend;
+use crate::copies::{Absence, REPAIR_KEYS_MAX};
 use crate::key::{Key, Raw};
-use crate::queue::REPAIR_KEYS_MAX;
-use crate::replica::Replica;
+use crate::replica::{Replica, is_refusal};
 
-/// What a response has brought.
-#[derive(Default)]
-pub(crate) struct Outcome {
+/// The result of a read of this member's own copy.
+pub(crate) enum Found<Block> {
+    Block(Block),
+    Nothing(Absence),
+    /// The store didn't respond in time.
+    Hanging,
+}
+
+/// A peer's response, as far as it is valid.
+pub(crate) struct Response<Block> {
     /// How many of the keys it covers.
     pub(crate) covered: usize,
+    /// Verified.
+    pub(crate) blocks: Vec<(Key, Block)>,
+    absences: Vec<(Key, Absence)>,
+}
+
+/// What a response has brought to the store.
+#[derive(Default)]
+pub(crate) struct Outcome {
+    pub(crate) covered: usize,
     pub(crate) stored: usize,
-    pub(crate) denied: Vec<Key>,
+    pub(crate) absences: Vec<(Key, Absence)>,
     /// Blocks that arrived intact, but that the store can't read back. Another peer's copy wouldn't help.
     pub(crate) unreadable: Vec<Key>,
     pub(crate) is_store_full: bool,
 }
 
+pub(crate) fn request(keys: &[Key]) -> io::Result<Vec<u8>> {
+    postcard::to_extend(keys, Vec::new()).map_err(io::Error::other)
+}
+
 impl<B: Backend> Replica<B> {
     pub(crate) fn respond(&self, request: &[u8]) -> Bytes {
-        let (mut blocks, mut denied, mut bytes, start) = (Vec::new(), Vec::new(), 0, Instant::now());
+        let start = Instant::now();
+        let mut blocks = Vec::new();
+        let mut denied = Vec::new();
+        let mut unconfirmed = Vec::new();
+        let mut bytes = 0;
         for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
-            let (mut block, is_absent) = self.find(key);
-            let length = block.as_ref().map_or(0, |block| B::bytes(block).len());
+            let mut block = None;
+            match self.find(key) {
+                Found::Block(found) => block = Some(B::bytes(&found).clone()),
+                Found::Nothing(Absence::Confirmed) => denied.push(blocks.len()),
+                Found::Nothing(Absence::Unconfirmed) => unconfirmed.push(blocks.len()),
+                Found::Nothing(Absence::Unknown) | Found::Hanging => {}
+            }
+            let length = block.as_ref().map_or(0, Bytes::len);
             if BLOCK_BYTES_MAX < length {
                 warn!(block = B::parse(key).ok().map(display), bytes = length, "block_too_large");
                 block = None;
             } else if SHARED_BLOCK_BYTES_MAX < length && !blocks.is_empty() {
                 break;
             }
-            denied.extend(is_absent.then_some(blocks.len()));
-            bytes += block.as_ref().map_or(0, |block| B::bytes(block).len());
+            bytes += block.as_ref().map_or(0, Bytes::len);
             blocks.push(block);
             if RESPONSE_BYTES <= bytes || RESPONSE_TIME <= start.elapsed() {
                 break;
             }
         }
-        let raw: Vec<_> = blocks.iter().map(|block| block.as_ref().map(|block| Raw(B::bytes(block)))).collect();
-        let response = postcard::to_extend(&raw, Vec::with_capacity(bytes + 8 * raw.len()));
-        let with_denials =
-            |response| if denied.is_empty() { Ok(response) } else { postcard::to_extend(&denied, response) };
-        response.and_then(with_denials).unwrap_or_default().into()
+        let raw = Vec::from_iter(blocks.iter().map(|block| block.as_deref().map(Raw)));
+        let buffer = Vec::with_capacity(bytes + 8 * raw.len());
+        let response = match (denied.is_empty(), unconfirmed.is_empty()) {
+            (true, true) => postcard::to_extend(&raw, buffer),
+            (false, true) => postcard::to_extend(&(raw, denied), buffer),
+            (_, false) => postcard::to_extend(&(raw, denied, unconfirmed), buffer),
+        };
+        response.unwrap_or_default().into()
     }
 
-    /// Reads a block. Also returns whether it is listed, and certainly has no copy on this member.
-    pub(crate) fn find(&self, key: &Key) -> (Option<B::Block>, bool) {
-        let settled_state = || Some(self.index.read()).filter(|index| index.is_settled()).map(|index| index.restores);
-        let (before, found) = (settled_state(), self.wait(self.lookup(key)));
-        let is_absent = matches!(found, Ok(None))
-            && before.is_some()
-            && before == settled_state()
-            && self.index.read().is_missing(key).unwrap_or(false);
-        (found.ok().flatten(), is_absent)
+    /// Reads and verifies this member's copy.
+    pub(crate) fn find(&self, key: &Key) -> Found<B::Block> {
+        let mark = self.copies.read().read_mark();
+        match self.wait_for_read(self.lookup(key)) {
+            Some(Ok(Some(block))) => Found::Block(block),
+            Some(Ok(None)) => Found::Nothing(self.copies.read().absence(key, mark)),
+            Some(Err(_)) => Found::Nothing(Absence::Unknown),
+            None => {
+                self.note_hanging_read(key);
+                Found::Hanging
+            }
+        }
     }
 
-    /// Stores the intact blocks of a response.
-    pub(crate) fn store_response(&self, keys: &[Key], response: &Bytes) -> io::Result<Outcome> {
+    pub(crate) fn read_response(&self, keys: &[Key], response: &Bytes) -> Response<B::Block> {
         let (found, rest) = postcard::take_from_bytes::<Vec<Option<&[u8]>>>(response).unwrap_or_default();
-        let places = postcard::from_bytes::<Vec<usize>>(rest).unwrap_or_default();
-        let denied = keys.iter().enumerate().filter(|(place, _)| places.contains(place)).map(|(_, key)| key.clone());
-        let mut outcome =
-            Outcome { covered: found.len().min(keys.len()), denied: denied.collect(), ..Outcome::default() };
+        let (denied, rest) = postcard::take_from_bytes::<Vec<usize>>(rest).unwrap_or_default();
+        let unconfirmed = postcard::from_bytes::<Vec<usize>>(rest).unwrap_or_default();
+        let mut absences = Vec::new();
+        for (place, key) in keys.iter().enumerate() {
+            if unconfirmed.contains(&place) {
+                absences.push((key.clone(), Absence::Unconfirmed));
+            } else if denied.contains(&place) {
+                absences.push((key.clone(), Absence::Confirmed));
+            }
+        }
+        let covered = found.len().min(keys.len());
         let extract = |(key, bytes): (&Key, Option<&[u8]>)| {
             Some((key.clone(), (B::parse(key).ok()?, self.extract(response, bytes?))))
         };
         let (keys, blocks): (Vec<Key>, Vec<_>) = keys.iter().zip(found).filter_map(extract).unzip();
         let verified = keys.into_iter().zip(B::verify_many(blocks));
-        let mut blocks = Vec::from_iter(verified.filter_map(|(key, block)| Some((key, block?))));
-        let writing = self.writes.lock();
+        Response { covered, blocks: verified.filter_map(|(key, block)| Some((key, block?))).collect(), absences }
+    }
+
+    /// Stores the intact blocks of a response.
+    pub(crate) fn store_response(&self, keys: &[Key], response: &Bytes) -> io::Result<Outcome> {
+        let Response { covered, mut blocks, absences } = self.read_response(keys, response);
+        let mut outcome = Outcome { covered, absences, ..Outcome::default() };
+        if blocks.is_empty() {
+            return Ok(outcome);
+        }
+        let _writing = self.writes.lock();
         // A put would bring back a block that was deleted in the meantime.
-        blocks.retain(|(key, _)| self.index.read().is_missing(key).unwrap_or(false));
+        blocks.retain(|(key, _)| self.copies.read().is_missing(key).unwrap_or(false));
         let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
-        let stored = self.put(&writing, &blocks, self.store.put_fetched(&blocks))?;
-        let mut index = self.index.write();
+        if keys.is_empty() {
+            return Ok(outcome);
+        }
+        let stored = match self.write(self.store.put_fetched(&blocks), true) {
+            Err(error) if !is_refusal(&error) => return Err(error),
+            stored => stored,
+        };
+        let mut copies = self.copies.write();
+        if let Err(error) = &stored {
+            outcome.is_store_full = true;
+            if !copies.report().health.is_full {
+                warn!(%error, "block_store_full");
+            }
+        }
         for (place, (key, block)) in keys.into_iter().zip(blocks).enumerate() {
-            let error = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&place));
-            let Some(error) = error else {
-                index.set_repaired(&key)?;
-                index.is_full = false;
+            let Some(error) = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&place)) else {
+                copies.fetched(&key, &block)?;
                 outcome.stored += 1;
                 continue;
             };
-            // The block stays missing, but it isn't lost, and the reads that wait for it succeed.
-            let lost = index.lost();
-            index.rows.set(lost, &key, false)?;
-            index.record_error(&key, error);
-            index.queue.take_waiters(&key).into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
-            if stored.is_ok() {
-                index.unrepairable = Some(key.clone());
-                outcome.unreadable.push(key);
-            }
+            copies.fetched_in_vain(&key, error)?.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
+            outcome.unreadable.extend(stored.is_ok().then_some(key));
         }
-        if let Err(error) = stored {
-            if !core::mem::replace(&mut index.is_full, true) {
-                warn!(%error, "block_store_full");
-            }
-            index.queue.pause();
-            outcome.is_store_full = true;
-        }
-        Ok(outcome)
+        copies.limit_rows(false).map(|()| outcome)
     }
 }
 

@@ -24,22 +24,57 @@
 #![doc = include_str!("../examples/block_store.rs")]
 //! ```
 //!
+//! # The states of a copy
+//!
+//! The replicated state is the *list* of blocks. A member *saves* that state from time to time, and compacts its log up to there.
+//! One state machine without I/O tracks what the member itself has of each block:
+//!
+//! | state | listed | meaning | what makes it durable | next |
+//! |---|---|---|---|---|
+//! | **held** | yes | A put was applied, and reads find the block in memory. | the log, or the saved state, which then contains the bytes | stored, once the store takes it |
+//! | **stored** | yes | The store has it. | the log until the next flush, and then the store | missing, if a read or the check after a start finds no intact copy |
+//! | **missing** | yes | The member has no copy that it trusts: the block came with a list or an adoption, or its copy is damaged or unreadable. | nothing | repaired, once a copy in the store is verified or a peer's is stored; held, after a put |
+//! | **lost** | yes | It is missing, and every member has denied having a copy. | nothing | as for missing |
+//! | **repaired** | yes | The store has a verified copy that no log entry protects. | nothing | stored, after a flush |
+//! | **deleted** | no | A delete was applied, and the file may still exist. | | gone, once the file is deleted; held or missing, if it is listed again |
+//!
+//! Any other file in the store is *untracked*.
+//!
+//! **A file is deleted** in three cases only:
+//!
+//! - Its block is deleted, or passed to `delete_untracked`, and no CID with its multihash is in the list, in the saved state, or in
+//!   a snapshot that is being written. After a start, a deleted block also waits until the member has caught up. A member saves
+//!   its state about once a second while deletes wait for that. A saved state that contains the bytes needs no file, so a volatile
+//!   store deletes at once.
+//! - It was read, and its bytes are wrong. A verified copy replaces it.
+//! - It can't be read, and a held block replaces it. That block stays durable until the new copy is flushed.
+//!
+//! **A member is complete** when it has checked its store since the start, no block is repaired, every missing block is lost, and
+//! no held block waits for space.
+//!
+//! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of its
+//! blocks. Otherwise its volume may not be mounted. All listed blocks are then missing, and the member denies none, so none is lost.
+//! It keeps its held blocks out of the store, unless a peer's store is recognised. It recognises the store again once no block is
+//! missing, or when the operator [accepts](blockraft_raft::RaftNode::accept_store) it.
+//!
+//! **A joining member** applies the group's past to its list alone, until it has caught up and saved that state. Puts become
+//! missing blocks, and their deletes remove no file, so the files that the member has brought along stay.
+//!
 //! # Why no block is lost
 //!
-//! A snapshot for a durable member has only the list of blocks, and the member fetches what it lacks afterwards. So a member may
-//! vote without having every block. These rules keep a copy of each acknowledged block on a majority of the voters:
+//! A snapshot for a durable member has only the list, and the member fetches what it lacks afterwards. So a member may vote
+//! without having every block. These invariants keep a copy of each acknowledged block on a majority of the voters:
 //!
 //! 1. **A put is acknowledged once a majority has it in the log**, and an adoption once a majority of the voters is complete.
-//! 2. **No member gives a copy up.** It compacts its log only after it has flushed the store, and not at all while a put waits
-//!    for space. Before a snapshot replaces its log, it stores and flushes the logged puts that the new list names. A copy that
-//!    several CIDs share stays until the last of them is deleted. An adopted block counts only once no restart can replay an
-//!    earlier delete of it. A repair deletes a copy only after reading wrong bytes, and doesn't count one that it can't read. A
-//!    put also replaces an unreadable copy, since the log has the block until the new one is flushed.
-//! 3. **A learner is promoted only when it is complete**: it has verified and flushed every listed block, except the lost ones.
+//! 2. **No member gives a copy up.** Each block in a saved state is flushed in the store, contained in that state, or recorded
+//!    there as missing. Before a snapshot replaces its log, the member holds the logged puts that the new list names. A failed
+//!    write or flush stops the member, and its restart repeats the puts since the saved state.
+//! 3. **A learner is promoted only when it is complete.**
 //! 4. **A member is demoted or removed only when a majority of the remaining voters is complete.** Only
 //!    [`force_remove_member`](blockraft_raft::RaftNode::force_remove_member) and a forced recovery skip this rule.
-//! 5. **A block is lost only if every member lists it and has no copy.** A member that is down, still replays its log, or gets a
-//!    read error says nothing about a block. Each check of rule 3 or 4 makes the members ask for lost blocks again.
+//! 5. **A block is lost only if every member lists it and has no copy.** A member that is down, still replays its log, gets a read
+//!    error or has an unrecognised store denies nothing. Each check of rule 3 or 4 makes the members ask for lost blocks again.
+//! 6. **An adoption undoes no delete.** It skips deleted blocks, and is void for a block that was deleted after it had looked.
 //!
 //! Rules 3 and 4 use fresh reports from members that have applied all entries committed before the call. Later puts reach a
 //! majority of the old voters by rule 1. A new voter that misses them and needs another snapshot has fewer copies until it has
@@ -51,9 +86,13 @@
 //!
 //! Blocks pass through the log, so a block and its CID must fit into [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX).
 //!
-//! A snapshot has all blocks if its sender or receiver is volatile, if a connected member runs blockraft 0.5 or earlier, or if an
-//! `App` other than [`Deduplicated`](blockraft_raft::Deduplicated) wraps the blocks. Both ends then need disk space for a copy,
-//! and a lost block fails the transfer. Such a wrapper also doesn't refuse puts when the store is full.
+//! Commands wait while more than 16 MiB of held blocks wait for a slow store. They don't wait for a full one, so that deletes
+//! get through. A member stops if it holds more than 1 GiB, or four times `max_log_bytes` if that is more. Only a learner with a
+//! full store gets there, since the full store of a voter stops puts.
+//!
+//! A snapshot has all blocks if its sender or receiver is volatile, if a connected member runs blockraft 0.5 or earlier, or if a
+//! wrapper doesn't forward [`external_data`](blockraft_raft::App::external_data). Both ends then need disk space for a copy, and a
+//! lost block fails the transfer.
 
 // The tests include an example that names this crate.
 #[cfg(test)]
@@ -68,25 +107,30 @@ mod cid_blocks;
 mod cid_command;
 mod cid_store;
 mod command;
+mod copies;
+mod database;
 mod decode;
 mod exchange;
-mod flush;
-mod index;
+mod external;
 mod key;
+mod labels;
+mod list;
 // `blockraft-flatfs` tests the guides, since they use its store.
 #[cfg(all(doc, not(doctest)))]
 pub mod manual;
-mod queue;
 mod reads;
+mod recent_deletes;
 mod repair;
 mod replica;
 mod restore;
 mod rows;
 mod snapshot;
 pub mod suite;
+mod task;
 #[cfg(test)]
 mod tests;
-mod writes;
+mod threads;
+mod work;
 
 pub use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
 pub use bytes::Bytes;

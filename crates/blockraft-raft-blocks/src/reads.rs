@@ -1,33 +1,30 @@
 //! Reads blocks from the store, and has them repaired if necessary.
 
+use core::pin::pin;
 use core::time::Duration;
 use std::io;
 use std::sync::{Arc, mpsc};
 
+use bytes::Bytes;
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use crate::backend::Backend;
-use crate::index::Index;
+use crate::copies::{Copies, REPAIR_KEYS_MAX, Waiter};
 use crate::key::Key;
-use crate::queue::{REPAIR_KEYS_MAX, Waiter};
 use crate::replica::{Replica, block_of, damaged, parse_all};
 
 impl<B: Backend> Replica<B> {
     /// Reads and verifies this member's copy. A listed block without an intact copy is queued for repair.
     pub(crate) async fn lookup(&self, key: &Key) -> io::Result<Option<B::Block>> {
-        let unstored = self.index.read().unstored().get(key).cloned();
-        let found = match unstored {
-            Some(bytes) => block_of::<B>(key, bytes).map(Some),
-            None => self.store.get(B::parse(key)?).await,
-        };
+        if let Some(block) = self.copies.read().held_block(key) {
+            return Ok(Some(block));
+        }
+        let found = self.store.get(B::parse(key)?).await;
         if !matches!(found, Ok(Some(_))) {
-            let mut index = self.index.write();
-            self.mark_missing(&mut index, key)?;
-            match &found {
-                Err(error) if index.is_missing(key)? => index.record_error(key, error),
-                Err(_) => {}
-                Ok(_) => index.forget_errors(key),
-            }
+            self.copies.write().not_read(key, found.as_ref().err())?;
+            self.wake.notify_one();
         }
         found
     }
@@ -37,76 +34,144 @@ impl<B: Backend> Replica<B> {
         self.lookup(key).await?.ok_or_else(|| damaged::<B>(key))
     }
 
-    /// Does nothing for a block that has been deleted meanwhile.
-    fn mark_missing(&self, index: &mut Index, key: &Key) -> io::Result<()> {
-        if index.has(key)? && !index.is_missing(key)? {
-            index.queue.has_found_damage = true;
-            index.add_missing(key)?;
-            self.repair_wanted.notify_one();
-        }
-        Ok(())
+    /// As [`read`](Self::read), but blocks, for the request timeout at most.
+    pub(crate) fn read_blocking(&self, key: &Key) -> io::Result<B::Block> {
+        self.wait_for_read(self.read(key)).unwrap_or_else(|| Err(self.note_hanging_read(key)))
+    }
+
+    /// A copy that can't be read in time doesn't count.
+    pub(crate) fn note_hanging_read(&self, key: &Key) -> io::Error {
+        let error = io::Error::new(io::ErrorKind::TimedOut, "the block store doesn't respond");
+        let _the_list_reports_its_own_failure = self.copies.write().not_read(key, Some(&error));
+        self.wake.notify_one();
+        error
     }
 
     /// Queues the blocks for repair that the store lacks. Reads none.
     pub(crate) fn find_missing(&self, keys: &[Key]) -> io::Result<()> {
-        let stored = parse_all::<B>(keys).and_then(|ids| self.wait(self.store.has_many(&ids)));
+        // These leave the held blocks only after the store has them.
+        let keys = Vec::from_iter(keys.iter().filter(|key| self.copies.read().held_block(key).is_none()).cloned());
+        let ids = parse_all::<B>(&keys)?;
         // If the store can't tell, the repair reads each block.
-        let stored = stored.unwrap_or_else(|_| vec![false; keys.len()]);
+        let stored = self.wait_for_read(self.store.has_many(&ids)).and_then(Result::ok);
+        let stored = stored.unwrap_or_else(|| vec![false; keys.len()]);
         let mut absent = keys.iter().zip(stored).filter(|(_, is_stored)| !is_stored);
-        // One lock for all, so that the repairer takes them as one batch.
-        let mut index = self.index.write();
-        absent.try_for_each(|(key, _)| self.mark_missing(&mut index, key))
+        // One lock for all, so that the task takes them as one batch.
+        let mut copies = self.copies.write();
+        self.wake.notify_one();
+        absent.try_for_each(|(key, _)| copies.not_read(key, None))
     }
 
-    /// Reads a block if it is listed now, and waits for its repair if necessary.
-    pub(crate) fn fetch(self: &Arc<Self>, key: Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
-        let replica = self.index.read().has(&key).map(|is_listed| is_listed.then(|| Arc::clone(self)));
+    /// Reads a block if it is listed now. If necessary, it waits for a peer's copy, for the request timeout in total.
+    pub(crate) fn fetch(self: &Arc<Self>, key: &Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
+        let listed = self.copies.read().list().find(key).map(|listed| listed.map(|key| (key, Arc::clone(self))));
         async move {
-            let Some(replica) = replica? else { return Ok(None) };
-            // A delete and a put may race with any attempt, so a failed read alone proves no damage.
-            let mut last_error = None;
-            for _ in 0..READS_MAX {
-                let error = match replica.read(&key).await {
-                    Ok(block) => return Ok(Some(block)),
-                    Err(_) if !replica.index.read().has(&key)? => return Ok(None),
-                    Err(error) => error,
-                };
-                let (sender, ended) = oneshot::channel();
-                replica.request_repair(&key, Box::new(|block| drop(sender.send(block))));
-                if let Ok(bytes) = ended.await {
-                    return block_of::<B>(&key, bytes).map(Some);
-                }
-                if replica.index.read().is_missing(&key)? {
-                    return Err(error);
-                }
-                last_error = Some(error);
+            let Some((key, replica)) = listed? else { return Ok(None) };
+            let mut own = pin!(replica.read(&key));
+            let first = replica.within_quarters(1, &mut own).await;
+            if let Some(Ok(block)) = first {
+                return Ok(Some(block));
             }
-            Err(last_error.unwrap_or_else(|| damaged::<B>(&key)))
+            let rest = async {
+                match first {
+                    Some(result) => replica.recover(&key, result).await,
+                    None => replica.recover(&key, replica.race_with_peers(&key, own).await).await,
+                }
+            };
+            // Boxed, to keep the future of every other read small.
+            Box::pin(replica.within_quarters(3, rest)).await.unwrap_or_else(|| Err(replica.late(&key)))
         }
+    }
+
+    /// Limits `future` to so many quarters of the request timeout, if there is a member and a runtime.
+    async fn within_quarters<T>(&self, quarters: u32, future: impl Future<Output = T>) -> Option<T> {
+        match self.member.get().filter(|_| Handle::try_current().is_ok()) {
+            Some(member) => timeout(member.request_timeout / 4 * quarters, future).await.ok(),
+            None => Some(future.await),
+        }
+    }
+
+    /// The store may be slow, or hang for ever.
+    async fn race_with_peers(
+        &self,
+        key: &Key,
+        own: impl Future<Output = io::Result<B::Block>>,
+    ) -> io::Result<B::Block> {
+        self.note_hanging_read(key);
+        tokio::select! {
+            biased;
+            result = own => result,
+            Ok(bytes) = self.enqueue(key, Copies::await_relay) => block_of::<B>(key, bytes),
+        }
+    }
+
+    /// Waits for repairs until `result` is a block. A delete and a put may race with any read, so a failed one proves no damage.
+    async fn recover(&self, key: &Key, mut result: io::Result<B::Block>) -> io::Result<Option<B::Block>> {
+        for _ in 0..REPAIRS_MAX {
+            let Err(error) = result else { break };
+            if !self.copies.read().list().has(key)? {
+                return Ok(None);
+            }
+            if let Ok(bytes) = self.enqueue(key, Copies::await_repair).await {
+                return block_of::<B>(key, bytes).map(Some);
+            }
+            if self.copies.read().is_missing(key)? {
+                return Err(self.explain(key, error));
+            }
+            result = self.read(key).await;
+        }
+        result.map(Some)
+    }
+
+    fn enqueue(&self, key: &Key, wait: fn(&mut Copies<B>, &Key, Waiter)) -> oneshot::Receiver<Bytes> {
+        let (sender, ended) = oneshot::channel();
+        wait(&mut self.copies.write(), key, Box::new(|block| drop(sender.send(block))));
+        self.wake.notify_one();
+        ended
+    }
+
+    fn late(&self, key: &Key) -> io::Error {
+        let id = B::parse(key).map(|id| id.to_string()).unwrap_or_default();
+        let cause = self.copies.read().store_error().map(|error| format!(" ({error})")).unwrap_or_default();
+        let text =
+            format!("neither this member's store nor a peer has supplied block {id} in time{cause}: repeat the read");
+        io::Error::new(io::ErrorKind::TimedOut, text)
+    }
+
+    /// Replaces the advice to give a block up, if a volume may only be unmounted.
+    fn explain(&self, key: &Key, error: io::Error) -> io::Error {
+        let copies = self.copies.read();
+        if !copies.is_unrecognised() && !copies.is_unconfirmed_loss(key).unwrap_or(false) {
+            return error;
+        }
+        let id = B::parse(key).map(|id| id.to_string()).unwrap_or_default();
+        let owner = if copies.is_unrecognised() { "this member" } else { "another member" };
+        let text = format!(
+            "no connected member has block {id}, and the block store of {owner} isn't the one that it had before: is its \
+             volume mounted? If that store is gone for good, call `accept_store` on that member"
+        );
+        io::Error::new(error.kind(), text)
     }
 
     /// Reads a block for a snapshot, and blocks until it is repaired if necessary and possible. Missing blocks among the
     /// `later` ones are repaired meanwhile.
     pub(crate) fn read_for_snapshot(&self, key: &Key, later: &[Key]) -> io::Result<B::Block> {
-        self.wait(self.read(key)).or_else(|error| {
-            if self.index.read().queue.has_threads != Some(true) {
+        let read = self.read_blocking(key).or_else(|error| {
+            if self.thread_timeout().is_none() || !self.copies.read().has_task() {
                 return Err(error);
             }
             self.find_missing(later.chunks(REPAIR_KEYS_MAX - 1).next().unwrap_or_default())?;
             let (sender, ended) = mpsc::channel();
-            self.request_repair(key, Box::new(move |block| drop(sender.send(block))));
+            self.copies.write().await_repair(key, Box::new(move |block| drop(sender.send(block))));
+            self.wake.notify_one();
             let unstored = ended.recv_timeout(REPAIR_TIMEOUT);
-            unstored.map_or_else(|_dropped_or_late| self.wait(self.read(key)), |bytes| block_of::<B>(key, bytes))
-        })
-    }
-
-    fn request_repair(&self, key: &Key, waiter: Waiter) {
-        self.index.write().queue.wait(key, waiter);
-        self.repair_wanted.notify_one();
+            unstored.map_or_else(|_dropped_or_late| self.read_blocking(key), |bytes| block_of::<B>(key, bytes))
+        });
+        read.map_err(|error| self.explain(key, error))
     }
 }
 
-const READS_MAX: usize = 4;
+const REPAIRS_MAX: usize = 4;
 
-/// Ends the wait of a snapshot that a program writes on the very thread that runs the repairer.
+/// Ends the wait of a snapshot that a program writes on the very thread that runs the task.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! One member's blocks: the index of the replicated keys, and the user's store with their bytes.
+//! One member's blocks: the state machine for its copies, the user's store, and the locks between them.
 //!
 //! A failed write or flush is never retried, since a second sync may report success for lost data. Only a put that finds the store
 //! full is.
@@ -6,83 +6,84 @@
 //! The user declares whether a store is durable, since either default would be wrong: one loses a volatile store's blocks, and
 //! the other doubles a durable store's disk use.
 
-use core::pin::pin;
-use core::sync::atomic::AtomicBool;
+use core::sync::atomic::{AtomicBool, AtomicUsize};
 use std::io;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_raft::Attachment;
 use blockraft_table::Table;
 use bytes::Bytes;
-use futures::FutureExt;
-use futures::executor::block_on;
-use parking_lot::{Mutex, MutexGuard, RwLock};
+use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
-use tokio::task::{block_in_place, unconstrained};
 
 use crate::backend::Backend;
-use crate::index::Index;
+use crate::copies::Copies;
 use crate::key::Key;
 use crate::rows::{Page, Rows, Set};
+use crate::threads::Threads;
 
-pub(crate) struct Replica<B> {
+pub(crate) struct Replica<B, Block = <B as Backend>::Block> {
     pub(crate) store: B,
     /// Whether the store outlasts the process, so that snapshots can omit the blocks.
     pub(crate) is_durable: bool,
-    runtime: Option<Handle>,
     /// Never locked during a call of the store.
-    pub(crate) index: RwLock<Index>,
-    pub(crate) repair_wanted: Notify,
-    pub(crate) flush_wanted: Notify,
-    /// Locked before the index, and throughout each write, so that no write overtakes another.
+    pub(crate) copies: RwLock<Copies<B, Block>>,
+    /// Tells the task that a job may be due.
+    pub(crate) wake: Notify,
+    /// Locked before `copies`, from the decision on a write to its result, so that no write overtakes another.
     pub(crate) writes: Mutex<()>,
     /// Locked before `writes`.
     pub(crate) flushing: Mutex<()>,
+    /// Locked before `copies`, while the member's record of its store is changed.
+    pub(crate) recording: Mutex<()>,
+    /// `None` if the state machine is called directly, or through a wrapper that forwards neither hook.
+    pub(crate) member: OnceLock<Attachment>,
+    pub(crate) runtime: Option<Handle>,
+    pub(crate) threads: Arc<Threads>,
     /// The first failed write or flush of a durable store. A later flush could report success for lost data.
-    failure: OnceLock<String>,
+    pub(crate) failure: OnceLock<String>,
     /// Whether the member uses the list as its database.
     pub(crate) is_database: AtomicBool,
+    /// The calls of `adopt` that are listing blocks.
+    pub(crate) adoptions: AtomicUsize,
 }
-
-/// Proves that the caller holds [`Replica::writes`].
-pub(crate) type Writing<'a> = MutexGuard<'a, ()>;
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn new(store: B, is_durable: bool) -> Arc<Self> {
-        Self::with_index(store, is_durable, Index::new(Rows::default()))
+        Self::with_copies(store, is_durable, Copies::new(is_durable))
     }
 
     pub(crate) fn open(store: B, table: Arc<dyn Table>) -> io::Result<Arc<Self>> {
-        let mut index = Index::new(Rows::open(table, B::SNAPSHOT_FORMAT)?);
-        index.load_prefixes()?;
-        Ok(Self::with_index(store, true, index))
+        Ok(Self::with_copies(store, true, Copies::load(Rows::open(table, B::SNAPSHOT_FORMAT)?)?))
     }
 
-    fn with_index(store: B, is_durable: bool, index: Index) -> Arc<Self> {
-        let (repair_wanted, flush_wanted, writes, flushing, failure, is_database) = Default::default();
-        let (runtime, index) = (Handle::try_current().ok(), RwLock::new(index));
+    fn with_copies(store: B, is_durable: bool, copies: Copies<B>) -> Arc<Self> {
         Arc::new(Self {
             store,
             is_durable,
-            runtime,
-            index,
-            repair_wanted,
-            flush_wanted,
-            writes,
-            flushing,
-            failure,
-            is_database,
+            copies: RwLock::new(copies),
+            wake: Notify::new(),
+            writes: Mutex::new(()),
+            flushing: Mutex::new(()),
+            recording: Mutex::new(()),
+            member: OnceLock::new(),
+            runtime: Handle::try_current().ok(),
+            threads: Arc::default(),
+            failure: OnceLock::new(),
+            is_database: AtomicBool::new(false),
+            adoptions: AtomicUsize::new(0),
         })
     }
 
     /// If the list can't be read, the member discards the result of this call and of [`list`](Self::list), and stops.
     pub(crate) fn has(&self, key: &Key) -> bool {
-        self.index.read().has(key).unwrap_or(false)
+        self.copies.read().list().find(key).is_ok_and(|listed| listed.is_some())
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.index.read().rows.count(Set::Listed) as usize
+        self.copies.read().list().count() as usize
     }
 
     pub(crate) fn list(&self, set: Set, after: Option<Key>) -> impl Iterator<Item = B::Id> {
@@ -90,44 +91,34 @@ impl<B: Backend> Replica<B> {
     }
 
     pub(crate) fn missing_blocks(&self) -> Option<usize> {
-        self.index.read().report().health.missing.map(|count| count as usize)
+        self.copies.read().missing_blocks().map(|count| count as usize)
     }
 
     pub(crate) fn keys(&self, set: Set, after: Option<Key>) -> impl Iterator<Item = io::Result<Key>> {
-        paged(after, move |after| self.index.read().rows.page(set, after, PAGE_KEYS))
+        paged(after, move |after| self.copies.read().list().rows.page(set, after, PAGE_KEYS))
     }
 
-    /// Makes a write or a flush of the store.
-    pub(crate) fn write(&self, call: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+    /// Makes a write or a flush of the store. A lack of space is final too, unless the call `may_be_refused`.
+    pub(crate) fn write<T>(&self, call: impl Future<Output = io::Result<T>>, may_be_refused: bool) -> io::Result<T> {
         self.check_failure()?;
-        self.wait(call).inspect_err(|error| self.record_failure(error))
-    }
-
-    pub(crate) fn record_failure(&self, error: &io::Error) {
-        if self.is_durable {
-            self.failure.get_or_init(|| error.to_string());
-        }
+        self.wait(call).inspect_err(|error| {
+            if self.is_durable && !(may_be_refused && is_refusal(error)) {
+                self.failure.get_or_init(|| error.to_string());
+            }
+        })
     }
 
     pub(crate) fn check_failure(&self) -> io::Result<()> {
-        self.index.read().rows.check()?;
-        self.failure.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())))
+        if let Some(failure) = self.failure.get() {
+            return Err(io::Error::other(failure.clone()));
+        }
+        self.copies.read().list().rows.check()
     }
+}
 
-    /// The store's last error about a block that this member still lacks.
-    pub(crate) fn store_error(&self) -> Option<io::Error> {
-        let index = self.index.read();
-        let (key, error) = index.last_error()?;
-        Some(io::Error::new(error.kind(), format!("block {}: {error}", B::parse(key).ok()?)))
-    }
-
-    /// Blocks until a call of the store has finished.
-    pub(crate) fn wait<T>(&self, call: impl Future<Output = T>) -> T {
-        let _context = self.runtime.as_ref().map(Handle::enter);
-        // The caller can't yield, so tokio's cooperative budget would never be refilled.
-        let mut call = pin!(unconstrained(call));
-        call.as_mut().now_or_never().unwrap_or_else(|| block_in_place(|| block_on(call)))
-    }
+/// Whether the store had no space.
+pub(crate) fn is_refusal(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::StorageFull
 }
 
 /// The keys behind `after`, which `read` supplies in pages. It ends at the first error.

@@ -4,8 +4,17 @@
 //! block store has been flushed. So the table never lists a block that a power cut could take, whenever it syncs by itself.
 //! Without a table, the one layer is the whole state.
 //!
-//! A row's key is the tag of its set followed by the block's key, and its value is empty. The tag 0 is the [`Header`], and the tag
-//! 4 has the request records of `Deduplicated`. Tags from `0xf0` on belong to one process, and are deleted at the next start.
+//! A row's key is the tag of its set followed by the block's key, and its value is empty. The other tags:
+//!
+//! | tag | key continues with | value |
+//! |---|---|---|
+//! | 0 | nothing | the [`Header`] |
+//! | 4 | a number | a request record of `Deduplicated` |
+//! | 5 | a block's key | the bytes of a held block |
+//! | 6 | nothing | the [`Rules`](crate::list::Rules) |
+//! | from `0xf0` on | | sets that belong to one process, and are deleted at the next start |
+//!
+//! The header has version 2 while the table has held blocks or rules, which release 0.6 would ignore. Otherwise it has version 1.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,6 +22,7 @@ use std::ops::Bound;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_table::{Change, KeyRange, Table, WriteBatch};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::backend::with_causes;
@@ -28,6 +38,8 @@ pub(crate) enum Set {
     Deleted,
     /// Missing blocks that every other member lacks too, as found in one inquiry.
     Lost(u64),
+    /// The same, while one of those members has an unrecognised store.
+    Unconfirmed,
     /// The keys that have entered or left the list since a snapshot was taken.
     Toggled(u64),
 }
@@ -39,6 +51,7 @@ impl Set {
             Self::Missing => [&[2], key].concat(),
             Self::Deleted => [&[3], key].concat(),
             Self::Lost(number) => [&[TEMPORARY, 0][..], &number.to_be_bytes(), key].concat(),
+            Self::Unconfirmed => [&[TEMPORARY, 2], key].concat(),
             Self::Toggled(number) => [&[TEMPORARY, 1][..], &number.to_be_bytes(), key].concat(),
         }
     }
@@ -52,14 +65,16 @@ pub(crate) struct Page {
 }
 
 #[derive(Default)]
-pub(crate) struct Layer {
+struct Layer {
     /// `false` hides a key of an older layer.
     sets: BTreeMap<Set, BTreeMap<Key, bool>>,
     records: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     dropped: Vec<Set>,
+    /// Of the state at which the layer was sealed.
+    header: Header,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct Header {
     version: u8,
     /// The snapshot format, which tells `Blocks` from `CidBlocks`.
@@ -69,7 +84,6 @@ struct Header {
     position: Option<Vec<u8>>,
 }
 
-#[derive(Default)]
 pub(crate) struct Rows {
     table: Option<Arc<dyn Table>>,
     kind: u8,
@@ -78,9 +92,72 @@ pub(crate) struct Rows {
     sealed: Vec<Arc<Layer>>,
     counts: BTreeMap<Set, u64>,
     /// The position of the last commit.
-    pub(crate) position: Option<Vec<u8>>,
+    position: Option<Vec<u8>>,
+    /// Whether commands have changed the rows since then.
+    has_uncommitted: bool,
+    pub(crate) layer_rows_max: usize,
     /// The first error of the table.
     pub(crate) failure: Arc<OnceLock<String>>,
+}
+
+impl Default for Rows {
+    fn default() -> Self {
+        Self {
+            table: None,
+            kind: 0,
+            recent: Layer::default(),
+            sealed: Vec::new(),
+            counts: BTreeMap::new(),
+            position: None,
+            has_uncommitted: false,
+            layer_rows_max: LAYER_ROWS_MAX,
+            failure: Arc::default(),
+        }
+    }
+}
+
+/// The layers that a flush writes. It doesn't keep the table open, since the flush of the store before it may hang.
+pub(crate) struct SealedRows {
+    layers: Vec<Arc<Layer>>,
+    held: Vec<(Key, Option<Bytes>)>,
+    /// Whether the table gets the header of version 2.
+    pub(crate) is_extended: bool,
+}
+
+impl SealedRows {
+    /// Adds a held block to the table, or removes it.
+    pub(crate) fn set_held(&mut self, key: &Key, block: Option<Bytes>) {
+        self.held.push((key.clone(), block));
+    }
+
+    /// One batch in key order, so that the table rewrites each page once for all layers.
+    fn batch(&self) -> io::Result<WriteBatch> {
+        let change = |key, value| match value {
+            Some(value) => Change::Set { key, value },
+            None => Change::Remove { key },
+        };
+        let mut changes = Vec::with_capacity(self.layers.iter().map(|layer| layer.rows() + 1).sum());
+        for layer in &self.layers {
+            for (set, keys) in &layer.sets {
+                let row = |(key, is_set): (&Key, &bool)| change(set.row(key.as_bytes()), is_set.then(Vec::new));
+                changes.extend(keys.iter().map(row));
+            }
+            changes.extend(layer.records.iter().map(|(row, record)| change(row.clone(), record.clone())));
+        }
+        for (key, block) in &self.held {
+            changes.push(change([&[HELD], key.as_bytes()].concat(), block.as_deref().map(<[u8]>::to_vec)));
+        }
+        if let Some(layer) = self.layers.last() {
+            let version = if self.is_extended { EXTENDED_VERSION } else { VERSION };
+            let header = postcard::to_extend(&Header { version, ..layer.header.clone() }, Vec::new());
+            changes.push(change(HEADER.to_vec(), Some(header.map_err(io::Error::other)?)));
+        }
+        // The sort is stable, so the newest change of a row comes last.
+        changes.sort_by(|one, other| row_of(one).cmp(row_of(other)));
+        let dropped = self.layers.iter().flat_map(|layer| &layer.dropped);
+        changes.extend(dropped.map(|set| Change::RemoveRange { first: set.row(&[]), end: set.row(&BEYOND) }));
+        Ok(WriteBatch { changes })
+    }
 }
 
 impl Rows {
@@ -88,14 +165,16 @@ impl Rows {
         let mut rows = Self { kind, ..Self::default() };
         let invalid = |text| io::Error::new(io::ErrorKind::InvalidData, text);
         if let Some(bytes) = rows.checked(table.get(&HEADER))? {
-            let header = postcard::from_bytes::<Header>(&bytes).ok().filter(|header| header.version == VERSION);
+            let header = postcard::from_bytes::<Header>(&bytes).ok();
+            let header = header.filter(|header| matches!(header.version, VERSION | EXTENDED_VERSION));
             let header = header.ok_or_else(|| invalid("the block list is damaged, or a newer release wrote it"))?;
             if header.kind != kind {
                 return Err(invalid(
                     "the block list has another kind of key: don't switch between `Blocks` and `CidBlocks`",
                 ));
             }
-            (rows.counts, rows.position) = (STORED_SETS.into_iter().zip(header.counts).collect(), header.position);
+            rows.counts = STORED_SETS.into_iter().zip(header.counts).collect();
+            rows.position = header.position;
         } else if !rows.checked(table.view().scan(KeyRange { first: &[], end: &BEYOND }, 1))?.is_empty() {
             return Err(invalid("the table holds other data: give the block list a table of its own"));
         }
@@ -177,54 +256,106 @@ impl Rows {
         Ok(pairs.iter().filter_map(|(row, _)| Some((Key::new(row.get(tag.len()..)?), true))).collect())
     }
 
-    pub(crate) fn requests(&self) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        let range = KeyRange { first: &[REQUESTS], end: &[REQUESTS + 1] };
+    /// All rows with `tag`, without that tag.
+    fn records(&self, tag: u8) -> io::Result<impl Iterator<Item = (Vec<u8>, Vec<u8>)>> {
+        let range = KeyRange { first: &[tag], end: &[tag + 1] };
         let stored = self.table.as_ref().map(|table| self.checked(table.view().scan(range, usize::MAX))).transpose()?;
         let mut all = BTreeMap::from_iter(stored.into_iter().flatten().map(|(row, record)| (row, Some(record))));
         all.extend(self.layers().flat_map(|layer| layer.records.clone()));
-        let number = |row: &[u8]| Some(u64::from_be_bytes(row.strip_prefix(&[REQUESTS])?.try_into().ok()?));
-        Ok(all.into_iter().filter_map(|(row, record)| number(&row).zip(record)).collect())
+        Ok(all.into_iter().filter_map(move |(row, record)| Some((row.strip_prefix(&[tag])?.to_vec(), record?))))
+    }
+
+    pub(crate) fn held(&self) -> io::Result<Vec<(Key, Vec<u8>)>> {
+        Ok(self.records(HELD)?.map(|(key, bytes)| (Key::new(&key), bytes)).collect())
+    }
+
+    pub(crate) fn rules(&self) -> io::Result<Option<Vec<u8>>> {
+        Ok(self.records(RULES)?.next().map(|(_, rules)| rules))
+    }
+
+    pub(crate) fn set_rules(&mut self, rules: Vec<u8>) {
+        self.recent.records.insert(vec![RULES], Some(rules));
+    }
+
+    pub(crate) fn requests(&self) -> io::Result<Vec<(u64, Vec<u8>)>> {
+        let numbered = |(number, record): (Vec<u8>, _)| Some((u64::from_be_bytes(number.try_into().ok()?), record));
+        Ok(self.records(REQUESTS)?.filter_map(numbered).collect())
     }
 
     pub(crate) fn set_request(&mut self, number: u64, record: Option<&[u8]>) {
+        self.begin_change();
         self.recent.records.insert([&[REQUESTS][..], &number.to_be_bytes()].concat(), record.map(<[u8]>::to_vec));
+    }
+
+    /// Begins a transaction, unless one is open.
+    pub(crate) const fn begin_change(&mut self) {
+        self.has_uncommitted = true;
+    }
+
+    pub(crate) const fn has_uncommitted(&self) -> bool {
+        self.has_uncommitted
+    }
+
+    pub(crate) fn commit(&mut self, position: &[u8]) {
+        self.position = Some(position.to_vec());
+        self.has_uncommitted = false;
+    }
+
+    pub(crate) fn position(&self) -> Option<&[u8]> {
+        self.position.as_deref()
     }
 
     pub(crate) fn recent_rows(&self) -> usize {
         self.recent.rows()
     }
 
+    pub(crate) fn is_layer_full(&self) -> bool {
+        self.has_table() && self.layer_rows_max <= self.recent_rows()
+    }
+
     /// Ends the recent layer, if there is a table for it.
-    pub(crate) fn seal(&mut self) -> io::Result<()> {
+    pub(crate) fn seal(&mut self, has_rules: bool) {
         if self.has_table() {
-            let (counts, position) = (STORED_SETS.map(|set| self.count(set)), self.position.clone());
-            let header =
-                postcard::to_extend(&Header { version: VERSION, kind: self.kind, counts, position }, Vec::new());
-            self.recent.records.insert(HEADER.to_vec(), Some(header.map_err(io::Error::other)?));
+            self.recent.header = Header {
+                version: if has_rules { EXTENDED_VERSION } else { VERSION },
+                kind: self.kind,
+                counts: STORED_SETS.map(|set| self.count(set)),
+                position: self.position.clone(),
+            };
             self.sealed.push(Arc::new(core::mem::take(&mut self.recent)));
         }
-        Ok(())
     }
 
     pub(crate) const fn sealed_layers(&self) -> usize {
         self.sealed.len()
     }
 
-    /// The work of making the sealed layers durable, which needs no lock. Pass its result to [`forget`](Self::forget).
-    pub(crate) fn saving(&self) -> impl FnOnce() -> io::Result<usize> + use<> {
+    /// `None` if no layer is sealed.
+    pub(crate) fn sealed_rows(&self) -> Option<SealedRows> {
+        let is_extended = self.sealed.last()?.header.version == EXTENDED_VERSION;
+        Some(SealedRows { layers: self.sealed.clone(), held: Vec::new(), is_extended })
+    }
+
+    /// The work of making sealed rows durable, which needs no lock. Call [`forget`](Self::forget) afterwards.
+    pub(crate) fn writer(&self) -> impl FnOnce(&SealedRows) -> io::Result<()> + use<> {
         let rows = Self { table: self.table.clone(), failure: Arc::clone(&self.failure), ..Self::default() };
-        let layers = self.sealed.clone();
-        move || {
-            let Some(table) = rows.table.as_ref().filter(|_| !layers.is_empty()) else { return Ok(0) };
+        move |sealed| {
             rows.check()?;
-            rows.checked(table.write(batch_of(&layers)))?;
-            rows.checked(table.flush()).map(|()| layers.len())
+            let Some(table) = &rows.table else { return Ok(()) };
+            rows.checked(table.write(sealed.batch()?))?;
+            rows.checked(table.flush())
         }
     }
 
-    /// Drops the oldest layers, which the table now has.
-    pub(crate) fn forget(&mut self, layers: usize) {
-        self.sealed.drain(..layers.min(self.sealed.len()));
+    /// Drops the layers that the table now has.
+    pub(crate) fn forget(&mut self, written: &SealedRows) {
+        self.sealed.drain(..written.layers.len().min(self.sealed.len()));
+    }
+
+    /// Releases the table, although a call of the store that hangs may keep these rows alive.
+    pub(crate) fn close(&mut self) {
+        self.failure.get_or_init(|| "the member has stopped".to_owned());
+        self.table = None;
     }
 
     pub(crate) fn check(&self) -> io::Result<()> {
@@ -242,26 +373,6 @@ impl Rows {
     }
 }
 
-/// One batch in key order, so that the table rewrites each page once for all layers.
-fn batch_of(layers: &[Arc<Layer>]) -> WriteBatch {
-    let change = |key, value| match value {
-        Some(value) => Change::Set { key, value },
-        None => Change::Remove { key },
-    };
-    let mut changes = Vec::with_capacity(layers.iter().map(|layer| layer.rows() + layer.dropped.len()).sum());
-    for layer in layers {
-        for (set, keys) in &layer.sets {
-            changes.extend(keys.iter().map(|(key, is_set)| change(set.row(key.as_bytes()), is_set.then(Vec::new))));
-        }
-        changes.extend(layer.records.iter().map(|(row, record)| change(row.clone(), record.clone())));
-    }
-    // The sort is stable, so the newest change of a row comes last.
-    changes.sort_by(|one, other| row_of(one).cmp(row_of(other)));
-    let dropped = layers.iter().flat_map(|layer| &layer.dropped);
-    changes.extend(dropped.map(|set| Change::RemoveRange { first: set.row(&[]), end: set.row(&BEYOND) }));
-    WriteBatch { changes }
-}
-
 fn row_of(change: &Change) -> &[u8] {
     let (Change::Set { key, .. } | Change::Remove { key } | Change::RemoveRange { first: key, .. }) = change;
     key
@@ -273,10 +384,16 @@ impl Layer {
     }
 }
 
+/// About 9 MiB. In a larger layer, more rows share the write of a table's page.
+const LAYER_ROWS_MAX: usize = 1 << 17;
+
 const VERSION: u8 = 1;
+const EXTENDED_VERSION: u8 = 2;
 const STORED_SETS: [Set; 3] = [Set::Listed, Set::Missing, Set::Deleted];
 const HEADER: [u8; 1] = [0];
 const REQUESTS: u8 = 4;
+const HELD: u8 = 5;
+const RULES: u8 = 6;
 const TEMPORARY: u8 = 0xf0;
 
 /// Sorts behind every key and every multihash, since no varint has so many bytes.

@@ -1,4 +1,4 @@
-//! Writes snapshots. Each begins with a format number and a count, followed by the sorted keys.
+//! Writes snapshots. After the optional [`sections`], each has a format number and a count, followed by the sorted keys.
 //!
 //! | kind | `Blocks` | `CidBlocks` | continues with |
 //! |---|---|---|---|
@@ -13,16 +13,20 @@
 //! log therefore repeats every write that the store may have lost. A full snapshot reads one block at a time while commands
 //! continue, and blocks that are deleted meanwhile stay in the store until it ends.
 
+pub(crate) mod sections;
+
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use blockraft_raft::{BlockSnapshot, Snapshot};
+use blockraft_raft::{Snapshot, SnapshotPurpose};
 
 use crate::backend::Backend;
 use crate::key::Key;
+use crate::list::Rules;
 use crate::replica::{PAGE_KEYS, Replica, paged};
 use crate::rows::Set;
+use crate::snapshot::sections::Sections;
 
 /// The distance from [`Backend::SNAPSHOT_FORMAT`].
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,41 +50,53 @@ impl Format {
 impl<B: Backend> Replica<B> {
     /// With `lost`, the snapshot omits and counts the blocks that no member has. Otherwise they fail it.
     pub(crate) fn snapshot(self: &Arc<Self>, lost: Option<Arc<AtomicU64>>) -> Snapshot {
-        let (frozen, replica) = (Frozen::new(self, true), Arc::clone(self));
+        let frozen = Frozen::new(self, true);
+        let replica = Arc::clone(self);
         Snapshot::of_bytes(move |out| {
             let written = frozen.write_blocks(lost.as_deref(), out);
             drop(frozen);
-            written.and(replica.sweep(&replica.writes.lock()))
+            let has_task = replica.copies.read().has_task();
+            written.and(if has_task { Ok(()) } else { replica.remove_all() })
         })
     }
 
-    pub(crate) fn block_snapshot(self: &Arc<Self>, kind: BlockSnapshot) -> Option<Snapshot> {
-        match kind {
-            BlockSnapshot::Backup(lost) => Some(self.snapshot(Some(lost))),
-            BlockSnapshot::List => {
-                let frozen = self.is_durable.then(|| Frozen::new(self, false))?;
-                Some(Snapshot::of_bytes(move |out| frozen.write_keys(Format::List, out)))
+    pub(crate) fn snapshot_for(self: &Arc<Self>, purpose: SnapshotPurpose) -> Option<Snapshot> {
+        match purpose {
+            SnapshotPurpose::Backup(lost) => Some(self.snapshot(Some(lost))),
+            SnapshotPurpose::CatchUp if self.is_durable => {
+                let frozen = Frozen::new(self, false);
+                Some(Snapshot::of_bytes(move |out| frozen.write_keys(Format::List, Vec::new(), out)))
             }
+            _ => None,
         }
     }
 
     pub(crate) fn local_snapshot(self: &Arc<Self>) -> Option<Snapshot> {
-        let is_in_memory = !self.index.read().rows.has_table();
+        let is_in_memory = !self.copies.read().list().rows.has_table();
         let frozen = (self.is_durable && is_in_memory).then(|| Frozen::new(self, false))?;
-        // A sweep or a repair may run beside this call. What it takes out of these sets is flushed below.
-        let [deleted, missing] =
-            [Set::Deleted, Set::Missing].map(|set| self.keys(set, None).collect::<io::Result<Vec<Key>>>());
+        let mark = self.copies.read().held_mark();
+        // A removal or a repair may run beside this call. What it takes out of these sets is flushed below.
+        let deleted = self.keys(Set::Deleted, None).collect::<io::Result<Vec<Key>>>();
+        let missing = self.keys(Set::Missing, None).collect::<io::Result<Vec<Key>>>();
         Some(Snapshot::of_bytes(move |out| {
-            let (deleted, missing) = (deleted?, missing?);
             // The log is compacted after this snapshot, and can then no longer replace a lost write.
-            frozen.replica.flush_all()?;
-            frozen.write_keys(if missing.is_empty() { Format::Local } else { Format::LocalWithMissing }, out)?;
-            [Some(deleted), Some(missing).filter(|keys| !keys.is_empty())].into_iter().flatten().try_for_each(|keys| {
-                Snapshot::of_items([keys.len() as u64]).write_to(out)?;
-                Snapshot::of_items(keys).write_to(out)
-            })
+            let held = frozen.replica.offload(move |replica| {
+                replica.store_held(mark)?;
+                let held = replica.copies.read().held_before(mark);
+                replica.flush().map(|()| held)
+            })?;
+            let missing = missing?;
+            let format = if missing.is_empty() { Format::Local } else { Format::LocalWithMissing };
+            frozen.write_keys(format, held, out)?;
+            write_set(deleted?, out)?;
+            if format == Format::LocalWithMissing { write_set(missing, out) } else { Ok(()) }
         }))
     }
+}
+
+fn write_set(keys: Vec<Key>, out: &mut dyn Write) -> io::Result<()> {
+    Snapshot::of_items([keys.len() as u64]).write_to(out)?;
+    Snapshot::of_items(keys).write_to(out)
 }
 
 /// The list as it was when a snapshot was taken.
@@ -88,21 +104,24 @@ struct Frozen<B: Backend> {
     replica: Arc<Replica<B>>,
     view: u64,
     count: u64,
+    rules: Rules,
 }
 
 impl<B: Backend> Frozen<B> {
-    fn new(replica: &Arc<Replica<B>>, holds_blocks: bool) -> Self {
-        let mut index = replica.index.write();
-        Self { replica: Arc::clone(replica), view: index.freeze(holds_blocks), count: index.rows.count(Set::Listed) }
+    fn new(replica: &Arc<Replica<B>>, needs_blocks: bool) -> Self {
+        let mut copies = replica.copies.write();
+        let view = copies.freeze(needs_blocks);
+        Self { replica: Arc::clone(replica), view, count: copies.list().count(), rules: copies.list().rules().clone() }
     }
 
     fn pages(&self) -> impl Iterator<Item = io::Result<Vec<Key>>> {
-        let mut keys = paged(None, |after| self.replica.index.read().frozen_page(self.view, after, PAGE_KEYS));
+        let mut keys = paged(None, |after| self.replica.copies.read().list().frozen_page(self.view, after, PAGE_KEYS));
         let page = move || keys.by_ref().take(PAGE_KEYS).collect::<io::Result<Vec<Key>>>();
         core::iter::repeat_with(page).take_while(|page| !page.as_ref().is_ok_and(Vec::is_empty))
     }
 
-    fn write_keys(&self, format: Format, out: &mut dyn Write) -> io::Result<()> {
+    fn write_keys(&self, format: Format, held: Vec<B::Block>, out: &mut dyn Write) -> io::Result<()> {
+        Sections::<B> { rules: self.rules.clone(), held: held.into_iter().map(B::put_command).collect() }.write(out)?;
         Snapshot::of_items([(format.number::<B>(), self.count)]).write_to(out)?;
         let mut written = 0;
         for keys in self.pages() {
@@ -115,22 +134,23 @@ impl<B: Backend> Frozen<B> {
     }
 
     fn write_blocks(&self, lost: Option<&AtomicU64>, out: &mut dyn Write) -> io::Result<()> {
-        self.write_keys(Format::Full, out)?;
-        let (replica, mut pages) = (&self.replica, self.pages());
+        self.write_keys(Format::Full, Vec::new(), out)?;
+        let replica = &self.replica;
+        let mut pages = self.pages();
         while let Some(keys) = pages.next().transpose()? {
             let mut unread = keys.iter();
             while let Some(key) = unread.next() {
                 let command = match (replica.read_for_snapshot(key, unread.as_slice()), lost) {
                     (Ok(block), _) => B::put_command(block),
-                    (Err(_), Some(lost)) if replica.index.read().is_lost(key)? => {
+                    (Err(_), Some(lost)) if replica.copies.read().is_lost(key)? => {
                         lost.fetch_add(1, Ordering::Relaxed);
                         B::delete_command(B::parse(key)?)
                     }
                     (Err(error), _) => {
                         // Without threads nothing waits for a repair, so all damage is queued for the next attempt.
-                        if replica.index.read().queue.has_threads == Some(false) {
+                        if replica.thread_timeout().is_none() && replica.copies.read().has_task() {
                             let later = unread.cloned().chain(pages.map_while(Result::ok).flatten());
-                            later.for_each(|key| drop(replica.wait(replica.lookup(&key))));
+                            later.for_each(|key| drop(replica.read_blocking(&key)));
                         }
                         return Err(error);
                     }
@@ -144,6 +164,7 @@ impl<B: Backend> Frozen<B> {
 
 impl<B: Backend> Drop for Frozen<B> {
     fn drop(&mut self) {
-        self.replica.index.write().release(self.view);
+        self.replica.copies.write().release(self.view);
+        self.replica.wake.notify_one();
     }
 }

@@ -6,8 +6,7 @@ use blockraft_types::LogIndex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::block_hooks::{BlockAddition, BlockSnapshot, EncodedCommand, OriginalCommand};
-use crate::repair::Repairer;
+use crate::external::{ExternalData, Repairer};
 use crate::schema::types::StoredType;
 use crate::snapshot::{Snapshot, SnapshotReader};
 
@@ -47,7 +46,7 @@ pub trait App: Send + Sync + 'static {
     /// must not depend on where a batch ends.
     ///
     /// A batch may split a log entry, and indexes have gaps. Take every command and return one reply for each, or the member
-    /// stops. If your `App` wraps another, forward this method, `local_snapshot` and `repairer`.
+    /// stops. If your `App` wraps another, forward this method, `local_snapshot` and `external_data`.
     ///
     /// This store keeps a revision with each value:
     ///
@@ -120,9 +119,21 @@ pub trait App: Send + Sync + 'static {
         self.snapshot()
     }
 
-    /// The task that repairs a replicated block store from the other members. Called once, at the start.
+    /// The block store that this state lists blocks of, such as one of `blockraft-raft-blocks`.
     ///
-    /// If your state contains a store of `blockraft-raft-blocks`, return that store's repairer.
+    /// With it, members catch up by fetching only the blocks that they lack, repair their stores, and refuse puts while a store
+    /// is full. If your `App` contains such a store, return the store's value through [`ExternalData::wrap`].
+    fn external_data(&self) -> Option<ExternalData<Self>>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
+    /// For a wrapper that can't provide [`external_data`](Self::external_data): return the repairer of the inner store.
+    ///
+    /// The store is then repaired, but snapshots for other members contain all blocks and fail on a lost one, and puts are never
+    /// refused. Called once, at the start.
     fn repairer(&self) -> Option<Repairer> {
         None
     }
@@ -194,43 +205,6 @@ pub trait App: Send + Sync + 'static {
     /// The type of the replies that are part of the state.
     #[doc(hidden)]
     fn stored_reply(&self) -> Option<StoredType> {
-        None
-    }
-
-    /// A snapshot that omits blocks. An application that has one also implements [`salvage`](Self::salvage).
-    #[doc(hidden)]
-    fn block_snapshot(&self, _kind: BlockSnapshot) -> Option<Snapshot> {
-        None
-    }
-
-    /// Follows the `restore` of a snapshot from elsewhere, with the commands of the log that is then discarded. They may be
-    /// uncommitted.
-    #[doc(hidden)]
-    fn salvage(&mut self, _commands: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
-        Ok(())
-    }
-
-    /// A copy of `command` for [`decode_commands`](Self::decode_commands). Such a command isn't decoded on trial.
-    #[doc(hidden)]
-    fn original_command(_command: &Self::Command) -> Option<OriginalCommand>
-    where
-        Self: Sized,
-    {
-        None
-    }
-
-    /// Decodes all commands of an `apply_batch` together. After `None`, they are decoded one by one, which reports any error.
-    #[doc(hidden)]
-    fn decode_commands(&self, _commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<Self::Command>> {
-        None
-    }
-
-    /// How `command` adds a block, if it does.
-    #[doc(hidden)]
-    fn block_addition(_command: &Self::Command) -> Option<BlockAddition>
-    where
-        Self: Sized,
-    {
         None
     }
 }

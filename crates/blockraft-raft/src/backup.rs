@@ -19,8 +19,8 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::applied::Applied;
-use crate::block_hooks::BlockSnapshot;
 use crate::error::{Error, ErrorKind, failed};
+use crate::external::{SnapshotPurpose, snapshot_for};
 use crate::node::RaftNode;
 use crate::schema::notes::Items;
 use crate::schema::types::Types;
@@ -40,7 +40,7 @@ impl<A: App> RaftNode<A> {
     /// written. An existing file is replaced only by a complete and synced backup. The directory must exist.
     ///
     /// A backup of a block store only names the blocks that [no member has](crate::BlockHealth::lost). It then logs a warning,
-    /// and refuses to replace an existing file.
+    /// and refuses to replace an existing file. It fails if an [unrecognised store](Self::accept_store) may hide such a block.
     ///
     /// # Errors
     /// As [`read`](Self::read), [`ErrorKind::Invalid`] if `path` names one of the member's own files, or
@@ -64,7 +64,7 @@ impl<A: App> RaftNode<A> {
         let write = move |_: &dyn Files| {
             let lost = Arc::<AtomicU64>::default();
             let lenient =
-                running.state.freeze_with(|app| app.block_snapshot(BlockSnapshot::Backup(Arc::clone(&lost))))?;
+                running.state.freeze_with(|app| snapshot_for(app, SnapshotPurpose::Backup(Arc::clone(&lost))))?;
             let (applied, snapshot) = lenient.map_or_else(|| running.state.freeze(), Ok)?;
             let snapshot = reporting_losses(snapshot, lost, path.clone());
             // Read after the freeze, since the state may contain commands of a version that was just reached.

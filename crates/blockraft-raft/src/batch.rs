@@ -5,7 +5,7 @@ use std::io;
 use blockraft_types::{BootNonce, Entry, EntryKind, NodeId, Sequence};
 use bytes::Bytes;
 
-use crate::block_hooks::OriginalCommand;
+use crate::external::OriginalCommand;
 
 /// The name of a batch, which is the same in every repetition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +66,7 @@ pub(crate) struct Call {
     pub(crate) splits: Vec<usize>,
     /// The commands that the application wants back, by their places in the call.
     pub(crate) originals: Vec<(usize, OriginalCommand)>,
+    pub(crate) adds_blocks: bool,
 }
 
 impl Call {

@@ -19,6 +19,7 @@ use tokio::task::spawn_blocking;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, failed};
+use crate::external::StoreLimits;
 use crate::member::{Member, WIRE_VERSION};
 use crate::member_list;
 use crate::node::RaftNode;
@@ -230,6 +231,7 @@ impl<A: App> Builder<A> {
         let listed = member_list::parse(&members)?;
         let address = listed.get(&id).ok_or_else(|| missing(&format!("the list of members needs `{id}=host:port`")))?;
         let request_timeout = config.request_timeout;
+        let limits = StoreLimits { request_timeout, max_log_bytes: config.max_log_bytes };
         let config = config.driver_config().map_err(|error| ErrorKind::Invalid.saying(error))?;
 
         let new = Identity { node: id, incarnation: Incarnation::from_bytes(chance.random()), genesis: None };
@@ -237,7 +239,7 @@ impl<A: App> Builder<A> {
         origin.lists_only_itself = listed.len() == 1;
         let has_backup = origin.backup.is_some();
         let schema = Arc::new(Schema::new(&app, type_check, accepted_changes));
-        let opened = storage.open(app, new, origin, Arc::clone(&schema), in_use).await?;
+        let opened = storage.open(app, new, origin, Arc::clone(&schema), limits, in_use).await?;
         let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(chance.random()) };
         let known = Arc::new(KnownMembers::new(opened.membership.clone()));
         let policy = Arc::new(Policy::new(Arc::clone(&known)));
@@ -246,7 +248,7 @@ impl<A: App> Builder<A> {
         let transport = transport.map_err(failed("opening the transport"))?;
         let transport = Arc::new(Guarded::new(transport, Arc::<Policy>::clone(&policy), WIRE_VERSION));
 
-        let shared = Arc::new(Shared::new(own, request_timeout, schema));
+        let shared = Arc::new(Shared::new(own, request_timeout, schema, opened.app.external_data()));
         let node = RaftNode::new(Arc::clone(&shared));
         let needs_no_peer =
             opened.identity.genesis.is_some() || has_backup || listed.len() == 1 && opened.files.blocks();
@@ -273,12 +275,13 @@ impl Storage {
         new: Identity,
         origin: Origin,
         schema: Arc<Schema>,
+        limits: StoreLimits,
         in_use: oneshot::Sender<()>,
     ) -> Result<Opened<A>, Error> {
         match self {
             Self::Memory(storage) => {
                 let (files, log) = storage.open();
-                Opened::new(app, files, Box::new(log), new, &origin, schema)
+                Opened::new(app, files, Box::new(log), new, &origin, schema, limits)
             }
             Self::Disk(path, open_log) => {
                 let open = move || {
@@ -286,7 +289,7 @@ impl Storage {
                     let directory = Directory::open(&path, in_use).map_err(failed(&what))?;
                     let log =
                         open_log(&directory.log_path()).map_err(|error| ErrorKind::Failed.because(what, &*error))?;
-                    Opened::new(app, Arc::new(directory), log, new, &origin, schema)
+                    Opened::new(app, Arc::new(directory), log, new, &origin, schema, limits)
                 };
                 spawn_blocking(open).await.map_err(failed("loading the state"))?
             }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use blockraft_transport::{Bulk, Transport};
 use tokio::sync::mpsc;
 
+use crate::external::peers::Responses;
 use crate::message::Message;
-use crate::repair::Responses;
 use crate::transfer::import::Chunk;
 
 /// Runs until the transport is closed. A transfer that finds its queue full is dropped, and requested again.

@@ -14,10 +14,12 @@ use blockraft_types::{BootNonce, LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::app::App;
-use crate::block_hooks::{BlockAddition, BlockReport};
-use crate::error::{Error, ErrorKind};
+use crate::error::{Error, ErrorKind, failed};
+use crate::external::{BlockReport, StoreCondition, StoreReport};
 use crate::message::{BlockStatus, Message};
+use crate::node::RaftNode;
 use crate::running::Running;
+use crate::storage::files::with_files;
 
 /// The members that must be complete.
 #[derive(Default)]
@@ -40,8 +42,8 @@ enum Shortfall {
 impl<A: App> Running<A> {
     /// Waits until `holders` are complete, for as long as one of them makes progress. The membership must be fresh.
     pub(crate) async fn until_complete(&self, holders: &Holders) -> Result<(), Error> {
-        let Some(report) = &self.block_report else { return Ok(()) };
-        report(true);
+        let Some(store) = &self.store else { return Ok(()) };
+        store.recheck_lost();
         let first_token = self.health.block_questions.fetch_add(1, Ordering::Relaxed) + 1;
         let (goal, mut earlier, mut progressed) = (self.committed(), BTreeMap::new(), Instant::now());
         let (mut pause, all) = (PAUSE_MIN, &holders.promoted | &holders.voters);
@@ -65,7 +67,7 @@ impl<A: App> Running<A> {
             if lacking.iter().any(is_progress) {
                 progressed = Instant::now();
             } else if self.request_timeout <= progressed.elapsed() {
-                return Err(refusal(&lacking, has_majority));
+                return Err(self.refusal(&lacking, has_majority));
             }
             let question = Message::AskBlocks { token: self.health.block_questions.load(Ordering::Relaxed) };
             all.iter()
@@ -79,7 +81,7 @@ impl<A: App> Running<A> {
 
     fn shortfall(&self, id: NodeId, first_token: u64, goal: LogIndex) -> Option<Shortfall> {
         let status = if id == self.driver.node() {
-            self.block_status()
+            self.store_status().0
         } else {
             let process =
                 self.transport.peers().into_iter().find(|link| link.node == id).and_then(|link| link.connected);
@@ -100,19 +102,39 @@ impl<A: App> Running<A> {
     }
 
     /// The index is read first, so that the report covers at least the entries up to there.
-    pub(crate) fn block_status(&self) -> BlockStatus {
+    fn store_status(&self) -> (BlockStatus, Option<StoreReport>) {
         let applied = self.driver.applied_index();
-        BlockStatus { applied, report: self.block_report.as_ref().map(|report| report(false)) }
+        let report = self.store.as_ref().map(|store| store.report());
+        (BlockStatus { applied, report: report.as_ref().map(StoreReport::blocks) }, report)
+    }
+
+    /// This member's regular report, or its response to the question of a process.
+    pub(crate) fn store_messages(&self, answers: Option<(BootNonce, u64)>) -> Vec<Message> {
+        let (status, report) = self.store_status();
+        let condition = report.map(|report| Message::Store(report.condition()));
+        condition.into_iter().chain([Message::Blocks { status, answers }]).collect()
     }
 
     /// A block that was lost may have been found since, so a new question makes this member ask for it again.
     pub(crate) fn answer_block_question(&self, asker: Peer, token: u64) {
         let earlier = self.health.table.lock().block_askers.insert(asker.node, (asker, token));
-        if let Some(report) = self.block_report.as_ref().filter(|_| earlier != Some((asker, token))) {
-            report(true);
+        if let Some(store) = self.store.as_ref().filter(|_| earlier != Some((asker, token))) {
+            store.recheck_lost();
         }
-        let answer = Message::Blocks { status: self.block_status(), answers: Some((asker.boot, token)) };
-        answer.send(asker.node, self.transport.as_ref());
+        for message in self.store_messages(Some((asker.boot, token))) {
+            message.send(asker.node, self.transport.as_ref());
+        }
+    }
+
+    pub(crate) fn take_store_condition(&self, from: Peer, condition: StoreCondition) {
+        self.health.table.lock().store_conditions.insert(from.node, (from, condition));
+    }
+
+    /// What the connected process of a peer has last said about its store.
+    pub(crate) fn store_condition(&self, id: NodeId) -> Option<StoreCondition> {
+        let process = self.transport.peers().into_iter().find(|link| link.node == id)?.connected?;
+        let table = self.health.table.lock();
+        table.store_conditions.get(&id).filter(|(from, _)| *from == process).map(|(_, condition)| condition.clone())
     }
 
     /// Keeps a peer's regular report, or its answer to a question of this process.
@@ -133,49 +155,77 @@ impl<A: App> Running<A> {
         self.peers().iter().any(|peer| peer.connected && self.transport.wire_version(peer.id) < BLOCKS_SINCE)
     }
 
-    /// Refuses a command that a voter has no space for, or that a member may be unable to read.
-    pub(crate) fn admit_blocks(&self, addition: BlockAddition) -> Result<(), Error> {
-        let is_unknown = |id| self.transport.wire_version(id) < BLOCKS_SINCE;
-        if addition == BlockAddition::Adoption
-            && let Some(peer) = self.peers().iter().find(|peer| !peer.connected || is_unknown(peer.id))
-        {
-            return Err(if peer.connected { ErrorKind::Unsupported } else { ErrorKind::Unavailable }.saying(
-                format_args!(
-                    "adopting blocks needs all members up, with blockraft 0.6 or later: check member {}",
-                    peer.id
-                ),
-            ));
-        }
-        let own = self.block_report.as_ref().filter(|report| report(false).health.is_full).map(|_| self.driver.node());
-        let is_any_full = self.health.table.lock().blocks.values().any(|(_, health)| health.is_full);
-        let peers = if is_any_full { self.peers() } else { Vec::new() };
-        let full =
-            peers.iter().find(|peer| peer.is_voter && peer.connected && peer.blocks.is_some_and(|it| it.is_full));
-        own.or_else(|| full.map(|peer| peer.id)).map_or(Ok(()), |id| {
-            Err(ErrorKind::StorageFull.saying(format_args!(
-                "the block store of member {id} is full: delete blocks, or give the store more space"
-            )))
-        })
+    fn refusal(&self, lacking: &BTreeMap<NodeId, Shortfall>, has_majority: bool) -> Error {
+        let own = self.store.as_ref().map(|store| store.report().condition());
+        let condition = |id: NodeId| if id == self.driver.node() { own.clone() } else { self.store_condition(id) };
+        let describe = |(id, shortfall): (&NodeId, &Shortfall)| match shortfall {
+            Shortfall::Unreachable => format!("member {id} is unreachable"),
+            Shortfall::Silent => format!("member {id} doesn't respond"),
+            Shortfall::Behind(_) => format!("member {id} hasn't caught up"),
+            Shortfall::Incomplete(BlockReport { health, progress }) => {
+                let report = StoreReport::of_peer(*health, *progress, condition(*id));
+                let state = match health.missing {
+                    None => "is checking its store".to_owned(),
+                    Some(missing) if health.is_full => format!("lacks {missing} blocks, and its store is full"),
+                    Some(missing) => format!("lacks {missing} blocks"),
+                };
+                format!("member {id} {state}{}", report.error_suffix())
+            }
+        };
+        let mut members = self.membership().members().map(|(id, _)| id).collect::<Vec<_>>().into_iter();
+        let advice = match members.find(|id| condition(*id).is_some_and(|it| !it.is_recognised)) {
+            Some(id) => format!(
+                "the block store of member {id} isn't the one that it had before: is its volume mounted? If that store is \
+                 gone for good, call `accept_store` on member {id}"
+            ),
+            None => {
+                "repeat the call once that is fixed; if a member is gone for good, `force_remove_member` gives up the \
+                     blocks that only it has"
+                    .to_owned()
+            }
+        };
+        let rule = if has_majority { "a new voter" } else { "a majority of the voters" };
+        let shortfalls = lacking.iter().map(describe).collect::<Vec<_>>().join(", ");
+        ErrorKind::Unavailable.saying(format_args!("{rule} must have all blocks, but {shortfalls}: {advice}"))
     }
 }
 
-fn refusal(lacking: &BTreeMap<NodeId, Shortfall>, has_majority: bool) -> Error {
-    let describe = |(id, shortfall): (&NodeId, &Shortfall)| match shortfall {
-        Shortfall::Unreachable => format!("member {id} is unreachable"),
-        Shortfall::Silent => format!("member {id} doesn't respond"),
-        Shortfall::Behind(_) => format!("member {id} hasn't caught up"),
-        Shortfall::Incomplete(BlockReport { health, .. }) => match health.missing {
-            None => format!("member {id} is checking its store"),
-            Some(missing) if health.is_full => format!("member {id} lacks {missing} blocks, and its store is full"),
-            Some(missing) => format!("member {id} lacks {missing} blocks"),
-        },
-    };
-    let rule = if has_majority { "a new voter" } else { "a majority of the voters" };
-    ErrorKind::Unavailable.saying(format_args!(
-        "{rule} must have all blocks, but {}: repeat the call once that is fixed; if a member is gone for good, \
-         `force_remove_member` gives up the blocks that only it has",
-        lacking.iter().map(describe).collect::<Vec<_>>().join(", ")
-    ))
+impl<A: App> RaftNode<A> {
+    /// Waits until a majority of the voters [has all blocks](crate::BlockHealth::is_complete) that were listed before the call.
+    /// Without a block store, it returns at once.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Unavailable`] with the reason, if those members make no progress for the request timeout.
+    pub async fn until_blocks_are_replicated(&self) -> Result<(), Error> {
+        let running = self.with_fresh_membership().await?;
+        let voters = running.membership().voters.into_keys().collect();
+        self.until_stopped(running.until_complete(&Holders { voters, ..Holders::default() })).await
+    }
+
+    /// Accepts this member's block store in place of the one that it had before. **Blocks that only that one had are lost.**
+    ///
+    /// A member recognises its store at each start. If the store was replaced or emptied, the member refills it from the others,
+    /// and then accepts it by itself. But if it lacks blocks that no member has, its volume may just not be mounted. Puts,
+    /// backups, promotions and removals then fail, until the member is restarted with its volume, or this is called. For a
+    /// recognised store, and without a block store, the call does nothing.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read), or [`ErrorKind::Failed`] if the store or the member's directory can't be written.
+    pub async fn accept_store(&self) -> Result<(), Error> {
+        let running = self.in_time(self.caught_up()).await?;
+        let Some(store) = running.store.clone() else { return Ok(()) };
+        // Afterwards, a start trusts the store except for the blocks that the saved state has as missing.
+        let is_checked = |_: &A| {
+            let report = store.report();
+            (report.is_recognised || report.health.missing.is_some()).then_some(report.is_recognised)
+        };
+        if self.wait_for(is_checked).await? {
+            return Ok(());
+        }
+        self.snapshot().await?;
+        let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
+        with_files(&flusher.files, move |_| store.accept()).await.map_err(failed("accepting the block store"))
+    }
 }
 
 /// The wire version that introduced block reports, list snapshots and adoption.

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::block_hooks::BlockHealth;
 use crate::error::Error;
+use crate::external::{BlockHealth, StoreCondition};
 use crate::message::{BlockStatus, Failure, Status};
 use crate::storage::files::Files;
 use crate::versions::Versions;
@@ -76,6 +76,7 @@ pub(crate) struct Table {
     failure_count: u64,
     /// The newest regular block report of each member, with the process that sent it.
     pub(crate) blocks: BTreeMap<NodeId, (Peer, BlockHealth)>,
+    pub(crate) store_conditions: BTreeMap<NodeId, (Peer, StoreCondition)>,
     /// The same for answers to questions, with their tokens.
     pub(crate) block_answers: BTreeMap<NodeId, (Peer, u64, BlockStatus)>,
     /// The last question of each member.

@@ -11,10 +11,10 @@ use tokio::sync::watch;
 
 use crate::app::App;
 use crate::digest::Subject;
+use crate::external::peers::{Responder, Responses};
 use crate::formation::answer_of_member;
 use crate::message::{Fetch, Message};
 use crate::proposer::propose_forwarded;
-use crate::repair::{Responder, Responses};
 use crate::running::Running;
 use crate::schema::Schema;
 use crate::storage::files::Files;
@@ -79,6 +79,7 @@ impl<A: App> Inbox<A> {
             _ if !self.running.is_member(from) => {}
             Message::Status(status) => self.running.take_status(from, status),
             Message::Backlog(report) => self.writes.take_report(from.node, report),
+            Message::Store(condition) => self.running.take_store_condition(from, condition),
             Message::AskBlocks { token } => self.running.answer_block_question(from, token),
             Message::Blocks { status, answers } => self.running.take_block_status(from, status, answers),
             Message::HandOver { to, .. } if self.running.driver.is_unfit_to_lead(to) => {}

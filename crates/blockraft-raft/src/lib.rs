@@ -73,7 +73,6 @@ mod app;
 mod applied;
 mod backup;
 mod batch;
-mod block_hooks;
 mod builder;
 mod bulk_lane;
 mod cancellable;
@@ -82,6 +81,7 @@ mod comparison;
 mod completeness;
 mod digest;
 mod error;
+mod external;
 mod flusher;
 mod formation;
 mod health;
@@ -104,11 +104,9 @@ mod outbox;
 mod policy;
 mod proposer;
 mod recovery;
-mod repair;
 mod reports;
 mod requests;
 mod running;
-mod salvage;
 mod schema;
 mod shared;
 mod snapshot;
@@ -131,19 +129,17 @@ pub use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 pub use app::BackgroundSync;
 pub use app::{App, Database, RequestTable};
 pub use batch::COMMAND_BYTES_MAX;
-pub use block_hooks::BlockHealth;
-#[doc(hidden)]
-pub use block_hooks::{BlockAddition, BlockReport, BlockSnapshot, EncodedCommand, OriginalCommand};
 pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};
+pub use external::{
+    Attachment, BlockHealth, EncodedCommand, ExternalCommands, ExternalData, ExternalStore, OriginalCommand, Peers,
+    Repairer, Requirements, SnapshotPurpose, StoreFuture, StoreRecord, StoreReport,
+};
 pub use health::PeerHealth;
 pub use leadership::Leadership;
 pub use node::RaftNode;
 pub use observer::{Measurement, MemberStatus, RequestKind, RequestOutcome};
-#[doc(hidden)]
-pub use repair::Peers;
-pub use repair::Repairer;
 pub use requests::deduplicated::Deduplicated;
 pub use requests::request::{Request, RequestError};
 #[doc(hidden)]

@@ -16,12 +16,12 @@ use crate::admission::cost::Apply;
 use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
 use crate::batch;
-use crate::block_hooks::EncodedCommand;
 use crate::cancellable::Cancellable;
 use crate::digest::{Digests, Subject};
+use crate::external::salvage::salvage;
+use crate::external::{EncodedCommand, ExternalData};
 use crate::flusher::Flusher;
 use crate::observer::Measurement;
-use crate::salvage::salvage;
 use crate::schema::Schema;
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::Replica;
@@ -35,6 +35,7 @@ pub(crate) struct Machine<A: App> {
     digests: Arc<Digests>,
     schema: Arc<Schema>,
     log: Arc<dyn LogReader>,
+    external: Option<ExternalData<A>>,
 }
 
 /// The parts of a state machine that requests use beside the driver.
@@ -72,18 +73,23 @@ fn restore<A: App>(
     if !body.fill_buf()?.is_empty() {
         return Err(io::Error::other("`App::restore` must read all that `App::snapshot` wrote"));
     }
-    if applied.is_installed {
-        salvage(app, log, passed.next(), applied.position.index)?;
+    let external = app.external_data().filter(|_| applied.is_installed);
+    if let Some(data) = &external {
+        salvage(data, log, passed.next(), applied.position.index)?;
     }
     if let Some(database) = app.database() {
         database.commit(&applied.to_record()?)?;
         database.sync()?;
         files.remove(SNAPSHOT)?;
-    } else if let Some(local) = app.local_snapshot()
-        && let Err(error) = schema.write_snapshot(files, &applied, local)
-    {
+        return Ok(applied);
+    }
+    // Only a local snapshot can keep the salvaged blocks that the store hasn't taken.
+    let is_needed = external.map(|data| data.store().report()).is_some_and(|it| it.health.is_full || !it.is_recognised);
+    match app.local_snapshot().map(|local| schema.write_snapshot(files, &applied, local)) {
+        Some(Err(error)) if is_needed => return Err(error),
         // The file may be a full snapshot, which only takes more space.
-        warn!(storage = %files, %error, "snapshot_not_written");
+        Some(Err(error)) => warn!(storage = %files, %error, "snapshot_not_written"),
+        Some(Ok(_)) | None => {}
     }
     Ok(applied)
 }
@@ -97,8 +103,9 @@ impl<A: App> Machine<A> {
         log: Arc<dyn LogReader>,
     ) -> Self {
         writes.skipped(replica.applied.executed(writes.own.node));
+        let external = replica.app.external_data();
         flusher.state.set(Some(replica));
-        Self { flusher: Arc::new(flusher), writes, digests: Arc::default(), schema, log }
+        Self { flusher: Arc::new(flusher), writes, digests: Arc::default(), schema, log, external }
     }
 
     pub(crate) fn handle(&self) -> MachineHandle<A> {
@@ -135,9 +142,11 @@ impl<A: App> Machine<A> {
                 }
             }
             for (part, first) in commands.chunks(APPLIED_COMMANDS_MAX).zip((0..).step_by(APPLIED_COMMANDS_MAX)) {
-                let decoded = app.decode_commands(&mut part.iter().zip(first..).map(|(command, place)| {
-                    EncodedCommand { bytes: command.body.slice_ref(command.bytes), original: originals.remove(&place) }
-                }));
+                let encoded = part.iter().zip(first..).map(|(command, place)| EncodedCommand {
+                    bytes: command.body.slice_ref(command.bytes),
+                    original: originals.remove(&place),
+                });
+                let decoded = self.external.as_ref().and_then(|data| data.decode(encoded));
                 let all = apply_commands(app, part, decoded.unwrap_or_default(), &mut index)?.into_iter().zip(part);
                 replies.extend(all.filter(|(_, command)| command.is_own).map(|(reply, _)| reply));
             }

@@ -20,12 +20,13 @@ use blockraft_transport::{IdentityRefusal, Peer, PeerAddress, Transport};
 use blockraft_types::{Membership, NodeId};
 use parking_lot::Mutex;
 use tokio::sync::{broadcast, mpsc, oneshot};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::warn;
 
 use crate::app::App;
-use crate::block_hooks::BlockSnapshot;
 use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
+use crate::external::peers::{Responder, Responses};
+use crate::external::{Peers, SnapshotPurpose, snapshot_for};
 use crate::flusher::Flusher;
 use crate::formation::{Formation, closed};
 use crate::health::Health;
@@ -39,7 +40,6 @@ use crate::opened::{Joined, Opened};
 use crate::outbox::SparingOutbox;
 use crate::policy::{Policy, REDIAL_TIME};
 use crate::proposer::spawn_proposers;
-use crate::repair::{Peers, Repairer, Responder, Responses};
 use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
 use crate::state::{Replica, State};
@@ -91,6 +91,7 @@ impl<A: App> Member<A> {
             None => self.find_group(opened.app.app_version()).await?,
         };
         let (first, observer, fenced_by) = (genesis.clone(), Arc::clone(&self.shared.observer), opened.fenced_by);
+        let store = opened.store.clone();
         let Joined { replica, log, log_state, in_force, marks } =
             self.blocking(move || opened.join(first, observer)).await??;
         if self.listed.len() == 1 && 1 < in_force.members().count() {
@@ -106,7 +107,7 @@ impl<A: App> Member<A> {
             files.upgrade().ok_or_else(|| io::Error::other("the member has stopped"))?.replace(FENCED, bytes)
         });
         self.known.report_removals_to(guard.removal_fence());
-        let state = Arc::new(State::new(self.files.blocks()));
+        let state = Arc::new(State::new(self.files.blocks(), store));
         let reason = self.take_part(replica, &state, log.clone(), guard, genesis).await;
         self.blocking(move || (log.join(), state.set(None))).await?;
         reason
@@ -152,11 +153,9 @@ impl<A: App> Member<A> {
             return Err(self.rolled_back(&found).await);
         }
         let log_limit = Arc::new(LogLimit::new(self.config.replica.compaction.bytes_max.saturating_mul(2)));
-        let (transfers, repairer) = (Arc::new(Transfers::new(Arc::clone(&log_limit))), replica.app.repairer());
+        let transfers = Arc::new(Transfers::new(Arc::clone(&log_limit)));
         let outbox = Arc::new(SparingOutbox::new(GuardedOutbox::new(Arc::clone(&guard))));
-        let accepts_lists = replica.app.block_snapshot(BlockSnapshot::List).is_some();
-        let (block_report, read_failure) = repairer.as_ref().and_then(|repairer| repairer.blocks.clone()).unzip();
-        read_failure.into_iter().for_each(|failure| drop(state.read_failure.set(failure)));
+        let accepts_lists = snapshot_for(&replica.app, SnapshotPurpose::CatchUp).is_some();
         let (files, observer) = (Arc::clone(&self.files), Arc::clone(&self.shared.observer));
         let flusher =
             Flusher::new(&mut replica, Arc::clone(state), files, observer, log_limit, Arc::clone(&self.shared.schema));
@@ -191,14 +190,15 @@ impl<A: App> Member<A> {
             newcomers: broadcast::Sender::new(NEWCOMERS_MAX),
             request_timeout,
             boot: self.own.boot,
-            block_report,
+            store: state.store.clone(),
             accepts_lists,
         });
         self.tasks.spawn(confirm_rounds(askers, running.requests.clone()));
-        let (receiving, peers) = self.spawn_tasks(&running, genesis.clone(), repairer.as_ref());
+        let (receiving, peers) = self.spawn_tasks(&running, genesis.clone());
         let write_witness = self.keep_witness(guard);
         // Dropped before the driver's shutdown, which waits for snapshots that may be waiting for a repair.
-        let repair = repairer.map_or_else(|| Box::pin(pending()) as _, |repairer| (repairer.run)(peers));
+        let repair =
+            state.store.as_ref().map_or_else(|| Box::pin(pending()) as _, |store| store.run(Arc::clone(&peers)));
         self.shared.phase.send_replace(Phase::Running(Arc::clone(&running)));
         let reason = tokio::select! {
             biased;
@@ -212,8 +212,14 @@ impl<A: App> Member<A> {
             by = self.bootstrapped_by_mistake(&running, &genesis) => self.wiped(by, true).await,
             _ = receiving => closed(),
             outdated = running.monitor() => outdated,
-            error = repair => failed("repairing the block store")(error),
+            error = repair => failed("maintaining the block store")(error),
         };
+        if let Some(store) = &state.store {
+            store.stop();
+            if reason.kind() == ErrorKind::Stopped {
+                let _the_next_start_continues = timeout(request_timeout, store.finish(peers)).await;
+            }
+        }
         state.is_stopping.store(true, Ordering::Relaxed);
         running.driver.shutdown().await;
         if let Err(error) = with_files(&self.files, write_witness).await {
@@ -270,12 +276,7 @@ impl<A: App> Member<A> {
     }
 
     /// The receiver resolves when the transport has closed.
-    fn spawn_tasks(
-        &self,
-        running: &Arc<Running<A>>,
-        genesis: Membership,
-        repairer: Option<&Repairer>,
-    ) -> (oneshot::Receiver<()>, Peers) {
+    fn spawn_tasks(&self, running: &Arc<Running<A>>, genesis: Membership) -> (oneshot::Receiver<()>, Arc<Peers>) {
         let (tasks, files) = (&self.tasks, || Arc::clone(&self.files));
         let (chunk_sender, chunks) = mpsc::channel(bulk_lane::QUEUED_MAX);
         let repairs = Arc::<Responses>::default();
@@ -287,7 +288,7 @@ impl<A: App> Member<A> {
             schema: Arc::clone(&self.shared.schema),
             tasks: tasks.clone(),
             exports: BTreeMap::new(),
-            responder: Responder::new(repairer, self.transport(), files()),
+            responder: Responder::new(running.store.clone(), self.transport()),
             repairs: Arc::clone(&repairs),
         };
         let ((is_receiving, receiving), inbox) = (oneshot::channel(), inbox.run(Arc::clone(&self.transport)));
@@ -306,7 +307,7 @@ impl<A: App> Member<A> {
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(report_statuses(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, Arc::clone(&repairs)));
-        (receiving, Peers::new(Arc::<Running<A>>::clone(running), files(), self.own.boot.0, repairs))
+        (receiving, Arc::new(Peers::new(Arc::<Running<A>>::clone(running), files(), self.own.boot.0, repairs)))
     }
 
     /// Writes the marks of the peers whenever they have changed. The result writes them once more.
@@ -410,7 +411,7 @@ fn of_disowned(disowned: Disowned) -> Error {
 }
 
 /// The version of the messages between members.
-pub(crate) const WIRE_VERSION: u16 = 4;
+pub(crate) const WIRE_VERSION: u16 = 5;
 
 /// Every version states its term with a request for a read index.
 const ASKER_STATE_SINCE: u16 = 1;

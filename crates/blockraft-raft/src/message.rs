@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use crate::admission::backlog::BacklogReport;
-use crate::block_hooks::BlockReport;
 use crate::digest::Progress;
+use crate::external::{BlockReport, StoreCondition};
 use crate::schema::notes::SnapshotTypes;
 use crate::schema::types::Types;
 
@@ -49,7 +49,7 @@ pub(crate) enum Message {
         token: u64,
         progress: Progress,
     },
-    /// A request to the peer's [`Repairer`](crate::Repairer).
+    /// A request to the peer's [`ExternalStore`](crate::ExternalStore).
     Repair {
         token: u64,
         request: Vec<u8>,
@@ -87,6 +87,8 @@ pub(crate) enum Message {
         answers: Option<(BootNonce, u64)>,
     },
     Backlog(BacklogReport),
+    /// Precedes each `Blocks`.
+    Store(StoreCondition),
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -11,9 +11,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::app::App;
 use crate::batch::{COMMAND_BYTES_MAX, Call};
-use crate::block_hooks::BlockAddition;
-use crate::completeness::Holders;
 use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
+use crate::external::{ExternalData, Requirements};
 use crate::leadership::Leadership;
 use crate::observer::RequestKind;
 use crate::running::Running;
@@ -46,7 +45,7 @@ impl<A: App> RaftNode<A> {
     /// After [`ErrorKind::Unknown`] the command may take effect; after any other kind it never does.
     #[doc(alias = "propose", alias = "client_write")]
     pub fn append_entry(&self, command: A::Command) -> impl Future<Output = Result<A::Reply, Error>> + Send {
-        let call = encode_call::<A>(&command, core::iter::empty());
+        let call = encode_call(self.shared().external.as_ref(), &command, core::iter::empty());
         async move { Ok(self.timed_write(call).await?.1) }
     }
 
@@ -63,7 +62,7 @@ impl<A: App> RaftNode<A> {
         commands: impl IntoIterator<Item = A::Command>,
     ) -> impl Future<Output = Result<Vec<A::Reply>, Error>> + Send {
         let mut commands = commands.into_iter();
-        let call = commands.next().map(|first| encode_call::<A>(&first, commands));
+        let call = commands.next().map(|first| encode_call(self.shared().external.as_ref(), &first, commands));
         self.write_all(call)
     }
 
@@ -126,7 +125,8 @@ impl<A: App> RaftNode<A> {
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
         let files = Arc::clone(&flusher.files);
         let flush = move |_: &dyn Files| {
-            let anchor = running.save(&flusher)?.ok_or_else(|| io::Error::other("the block store is full"))?;
+            let anchor =
+                running.save(&flusher)?.ok_or_else(|| io::Error::other("the database has put its sync off"))?;
             running.transfers.compaction_wanted.lock().replace(anchor.position.index);
             Ok(anchor.position.index)
         };
@@ -171,7 +171,7 @@ impl<A: App> RaftNode<A> {
     /// # Errors
     /// After [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
     pub async fn remove_member(&self, id: NodeId) -> Result<(), Error> {
-        if self.in_time(self.0.shared.running()).await?.block_report.is_none() {
+        if self.in_time(self.0.shared.running()).await?.store.is_none() {
             return self.force_remove_member(id).await;
         }
         let removal = async { self.with_fresh_membership().await?.remove_block_holder(id).await };
@@ -192,14 +192,6 @@ impl<A: App> RaftNode<A> {
             Err(error) if error.kind() == ErrorKind::Removed && id == self.shared().writes.own.node => Ok(()),
             removed => removed,
         }
-    }
-
-    /// For `blockraft-raft-blocks`: waits until a majority of the voters has all blocks that were listed before the call.
-    #[doc(hidden)]
-    pub async fn until_blocks_are_replicated(&self) -> Result<(), Error> {
-        let running = self.with_fresh_membership().await?;
-        let voters = running.membership().voters.into_keys().collect();
-        self.until_stopped(running.until_complete(&Holders { voters, ..Holders::default() })).await
     }
 
     /// The members, with all changes that were finished before this call.
@@ -294,7 +286,7 @@ impl<A: App> RaftNode<A> {
         })
     }
 
-    async fn write(&self, (call, Needs { version, addition }): (Call, Needs)) -> Result<Replies<A::Reply>, Error> {
+    async fn write(&self, (call, Needs { version, of_stores }): (Call, Needs)) -> Result<Replies<A::Reply>, Error> {
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
         unless_fenced(ErrorKind::Unavailable)?;
@@ -303,12 +295,14 @@ impl<A: App> RaftNode<A> {
             // Boxed, to keep the future of every other command small.
             Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
         }
-        if let Some(addition) = addition {
+        if of_stores != Requirements::default() {
             let running = match self.if_running() {
                 Some(running) => running,
                 None => Box::pin(self.in_time(shared.running())).await?,
             };
-            running.admit_blocks(addition)?;
+            if running.admit_command(of_stores)? {
+                Box::pin(self.until_stopped(running.until_a_store_is_recognised(deadline))).await?;
+            }
         }
         let replies = shared.writes.write(call, deadline).await.map_err(|error| shared.explain(error))?;
         unless_fenced(ErrorKind::Unknown).map(|()| replies)
@@ -356,23 +350,24 @@ impl<A: App> RaftNode<A> {
 #[derive(Clone, Copy, Default)]
 struct Needs {
     version: u32,
-    addition: Option<BlockAddition>,
+    of_stores: Requirements,
 }
 
 impl Needs {
-    fn and<A: App>(self, command: &A::Command) -> Self {
-        let addition = self.addition.max(A::block_addition(command));
-        Self { version: self.version.max(A::command_version(command)), addition }
+    fn and<A: App>(self, external: Option<&ExternalData<A>>, command: &A::Command) -> Self {
+        let of_stores = external.map_or(self.of_stores, |data| self.of_stores.and(data.requirements(command)));
+        Self { version: self.version.max(A::command_version(command)), of_stores }
     }
 }
 
 /// Encodes commands, and returns what they need. A command that can't be decoded would stop every member.
 fn encode_call<A: App>(
+    external: Option<&ExternalData<A>>,
     first: &A::Command,
     mut later: impl Iterator<Item = A::Command>,
 ) -> Result<(Call, Needs), Error> {
     let append = |mut call: Call, command: &A::Command| {
-        let bytes = if let Some(original) = A::original_command(command) {
+        let bytes = if let Some(original) = external.and_then(|data| data.original(command)) {
             call.originals.push((call.splits.len(), original));
             append_encoded(command, call.bytes)
         } else {
@@ -381,12 +376,14 @@ fn encode_call<A: App>(
         bytes.map(|bytes| Call { bytes, ..call }).map_err(|error| ErrorKind::Invalid.saying(error))
     };
     let mut call = append(Call { bytes: Vec::with_capacity(64), ..Call::default() }, first)?;
-    let mut needs = Needs::default().and::<A>(first);
+    let mut needs = Needs::default().and(external, first);
     while call.size() <= COMMAND_BYTES_MAX {
-        let Some(command) = later.next() else { return Ok((call, needs)) };
+        let Some(command) = later.next() else {
+            return Ok((Call { adds_blocks: needs.of_stores.adds_blocks, ..call }, needs));
+        };
         call.splits.push(call.bytes.len());
         call = append(call, &command)?;
-        needs = needs.and::<A>(&command);
+        needs = needs.and(external, &command);
     }
     Err(ErrorKind::TooLarge.saying(match (call.splits.len(), call.size()) {
         (0, bytes) => format!("the command has {bytes} bytes, and the limit is {COMMAND_BYTES_MAX}: split it"),

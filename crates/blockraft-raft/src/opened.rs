@@ -1,6 +1,7 @@
 //! A member's storage, with the application at its stored state.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use tracing::{info, warn};
 use crate::app::App;
 use crate::applied::Applied;
 use crate::error::{Error, ErrorKind, failed, lost};
+use crate::external::{self, ExternalStore, StoreLimits};
 use crate::machine::load;
 use crate::observer::Observer;
 use crate::schema::Schema;
@@ -45,6 +47,8 @@ pub(crate) struct Opened<A> {
     log: Box<dyn LogStore>,
     imported: Option<backup::Imported>,
     schema: Arc<Schema>,
+    pub(crate) store: Option<Arc<dyn ExternalStore>>,
+    limits: StoreLimits,
     /// A committed configuration; empty without a group.
     pub(crate) membership: Membership,
     /// The member that the stored fence names.
@@ -71,10 +75,21 @@ impl<A: App> Opened<A> {
         new: Identity,
         origin: &Origin,
         schema: Arc<Schema>,
+        limits: StoreLimits,
     ) -> Result<Self, Error> {
-        let (identity, membership) = (Identity::open(files.as_ref(), log.as_ref(), new)?, Membership::default());
-        let mut opened =
-            Self { app, applied: None, log, imported: None, schema, membership, fenced_by: None, identity, files };
+        let mut opened = Self {
+            identity: Identity::open(files.as_ref(), log.as_ref(), new)?,
+            store: external::store_of(&app),
+            app,
+            applied: None,
+            log,
+            imported: None,
+            schema,
+            limits,
+            membership: Membership::default(),
+            fenced_by: None,
+            files,
+        };
         opened.load()?;
         match opened.identity.genesis.clone() {
             Some(genesis) => opened.resume(genesis, origin)?,
@@ -91,6 +106,8 @@ impl<A: App> Opened<A> {
             versions::refuse_downgrade(self.app.app_version(), versions::load(files).unwrap_or(0))?;
             self.schema.check_stored(files)?;
         }
+        self.attach_store()?;
+        let files = self.files.as_ref();
         if has_group && self.has(RESTORING)? {
             let named = files.replace(FROM_BACKUP, &[]).and_then(|()| files.rename(RESTORING, SNAPSHOT));
             named.map_err(self.unwritable())?;
@@ -106,6 +123,17 @@ impl<A: App> Opened<A> {
             reconcile(self.log.as_mut(), GROUP, applied.anchor()).map_err(self.unwritable())?;
         }
         Ok(())
+    }
+
+    /// Does nothing until the storage has a group.
+    fn attach_store(&mut self) -> Result<(), Error> {
+        let (Some(store), Some(genesis)) = (&self.store, &self.identity.genesis) else { return Ok(()) };
+        let attached =
+            external::attach(store.as_ref(), &mut self.app, &self.files, &self.identity, genesis, self.limits);
+        attached.map_err(|error| {
+            let kind = if error.kind() == io::ErrorKind::InvalidInput { ErrorKind::Invalid } else { ErrorKind::Failed };
+            kind.because(format_args!("opening the block store of {}", self.files), &error)
+        })
     }
 
     /// Applies the options to a storage without a group.
@@ -169,11 +197,17 @@ impl<A: App> Opened<A> {
             backup::adopt(imported, &self.files, genesis.clone())?;
         }
         self.schema.record(self.files.as_ref());
-        if self.identity.genesis.is_none() {
+        let is_new = self.identity.genesis.is_none();
+        if is_new {
+            if self.store.is_some() {
+                external::mark_new(self.files.as_ref()).map_err(self.unwritable())?;
+            }
             self.identity.join(genesis.clone(), self.files.as_ref(), self.log.as_mut()).map_err(self.unwritable())?;
         }
         if has_imported_backup {
             self.load()?;
+        } else if is_new {
+            self.attach_store()?;
         }
         let log_state = self.log_state()?;
         // `load` has moved the log up to an installed snapshot, so the log ends with all that a recovery would keep.

@@ -55,6 +55,9 @@ async fn propose_batches<A: App>(
             running.catch_up().await;
             *roles.lock() = present;
         }
+        if let Some(refusal) = running.refusal_of_puts() {
+            writes.refuse_puts(&refusal);
+        }
         let Some(Outgoing { sequence, body, commands, time_needed, settled }) = writes.begin(Instant::now()) else {
             continue;
         };

@@ -14,9 +14,9 @@ use tokio::time::{Instant, timeout};
 
 use crate::app::App;
 use crate::error::Error;
+use crate::external::peers::{Boxed, Group};
 use crate::health::{Contact, PeerHealth, Report};
 use crate::message::{Failure, Message, Status};
-use crate::repair::{Boxed, Group};
 use crate::running::Running;
 
 impl<A: App> Group for Running<A> {
@@ -34,6 +34,10 @@ impl<A: App> Group for Running<A> {
 
     fn others(&self) -> Vec<NodeId> {
         self.membership().members().map(|(id, _)| id).filter(|id| *id != self.driver.node()).collect()
+    }
+
+    fn has_recognised_peer(&self) -> bool {
+        Self::has_recognised_peer(self)
     }
 
     fn caught_up(&self) -> Boxed<'_, ()> {
@@ -137,8 +141,7 @@ impl<A: App> Running<A> {
         loop {
             // Not only to members: a new member may not know the current membership yet.
             let status = Message::Status(self.own_status());
-            let blocks =
-                self.block_report.is_some().then(|| Message::Blocks { status: self.block_status(), answers: None });
+            let blocks = if self.store.is_some() { self.store_messages(None) } else { Vec::new() };
             for peer in self.transport.peers().into_iter().filter_map(|link| link.connected) {
                 blocks.iter().chain([&status]).for_each(|message| message.send(peer.node, self.transport.as_ref()));
             }
@@ -154,6 +157,7 @@ impl<A: App> Running<A> {
         table.contacts =
             membership.members().map(|(id, _)| (id, table.contacts.remove(&id).unwrap_or_default())).collect();
         table.blocks.retain(|id, _| membership.incarnation(*id).is_some());
+        table.store_conditions.retain(|id, _| membership.incarnation(*id).is_some());
         table.block_askers.retain(|id, _| membership.incarnation(*id).is_some());
         table.block_answers.retain(|id, _| membership.incarnation(*id).is_some());
         table.failures.retain(|_, (at, _)| at.elapsed() < FAILURE_AGE_MAX);

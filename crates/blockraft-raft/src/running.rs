@@ -16,12 +16,12 @@ use tokio::time::{sleep, timeout};
 use crate::addresses::cause_in_parentheses;
 use crate::app::App;
 use crate::error::{Error, ErrorKind, failed, unavailable};
+use crate::external::ExternalStore;
 use crate::flusher::Flusher;
 use crate::health::Health;
 use crate::machine::{Machine, MachineHandle};
 use crate::message::Failure;
 use crate::outbox::SparingOutbox;
-use crate::repair::ReportBlocks;
 use crate::state::State;
 use crate::transfer::gate::{Gate, Transfers};
 
@@ -41,7 +41,7 @@ pub(crate) struct Running<A: App> {
     pub(crate) request_timeout: Duration,
     pub(crate) boot: BootNonce,
     /// `None` for an application without a block store.
-    pub(crate) block_report: Option<ReportBlocks>,
+    pub(crate) store: Option<Arc<dyn ExternalStore>>,
     /// Whether the application can restore a snapshot without blocks.
     pub(crate) accepts_lists: bool,
 }

@@ -10,6 +10,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, superseded};
+use crate::external::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::{MemberStatus, Observer};
 use crate::running::Running;
@@ -22,6 +23,7 @@ pub(crate) struct Shared<A: App> {
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) observer: Arc<Observer>,
     pub(crate) schema: Arc<Schema>,
+    pub(crate) external: Option<ExternalData<A>>,
     pub(crate) shutdown: Notify,
     pub(crate) request_timeout: Duration,
 }
@@ -33,7 +35,12 @@ pub(crate) enum Phase<A: App> {
 }
 
 impl<A: App> Shared<A> {
-    pub(crate) fn new(own: Peer, request_timeout: Duration, schema: Arc<Schema>) -> Self {
+    pub(crate) fn new(
+        own: Peer,
+        request_timeout: Duration,
+        schema: Arc<Schema>,
+        external: Option<ExternalData<A>>,
+    ) -> Self {
         let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own, request_timeout)));
         let observer = Arc::default();
         Self {
@@ -42,6 +49,7 @@ impl<A: App> Shared<A> {
             leadership: watch::Sender::default(),
             observer,
             schema,
+            external,
             shutdown: Notify::new(),
             request_timeout,
         }

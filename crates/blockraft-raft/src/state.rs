@@ -4,7 +4,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::{Arc, OnceLock, mpsc};
+use std::sync::{Arc, mpsc};
 
 use blockraft_log::Anchor;
 use parking_lot::{Mutex, RwLock};
@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use crate::app::App;
 use crate::applied::Applied;
+use crate::external::ExternalStore;
 use crate::snapshot::Snapshot;
 
 pub(crate) struct State<A> {
@@ -29,8 +30,7 @@ pub(crate) struct State<A> {
     pub(crate) waits_for_reader: Arc<AtomicBool>,
     /// Set before a shutdown, which waits for no full snapshot and no restore.
     pub(crate) is_stopping: AtomicBool,
-    /// See [`Repairer::with_blocks`](crate::Repairer::with_blocks).
-    pub(crate) read_failure: OnceLock<Arc<OnceLock<String>>>,
+    pub(crate) store: Option<Arc<dyn ExternalStore>>,
 }
 
 pub(crate) struct Replica<A> {
@@ -39,10 +39,17 @@ pub(crate) struct Replica<A> {
 }
 
 impl<A: App> State<A> {
-    pub(crate) fn new(has_apply_thread: bool) -> Self {
-        let (replica, changed, held_up, busy_since, is_stopping, read_failure) = Default::default();
-        let waits_for_reader = Arc::default();
-        Self { replica, has_apply_thread, changed, held_up, busy_since, waits_for_reader, is_stopping, read_failure }
+    pub(crate) fn new(has_apply_thread: bool, store: Option<Arc<dyn ExternalStore>>) -> Self {
+        Self {
+            replica: RwLock::default(),
+            has_apply_thread,
+            changed: Notify::new(),
+            held_up: Mutex::default(),
+            busy_since: Mutex::default(),
+            waits_for_reader: Arc::default(),
+            is_stopping: AtomicBool::new(false),
+            store,
+        }
     }
 
     pub(crate) fn set(&self, replica: Option<Replica<A>>) {
@@ -79,7 +86,7 @@ impl<A: App> State<A> {
     }
 
     fn is_readable(&self) -> bool {
-        self.read_failure.get().is_none_or(|failure| failure.get().is_none())
+        self.store.as_ref().is_none_or(|store| store.is_readable())
     }
 
     /// Makes [`wait_for`](Self::wait_for) look again, although no command has changed the state.

@@ -60,7 +60,7 @@ impl<A: App> RaftNode<A> {
 impl<A: App> Running<A> {
     /// Returns once a committed configuration meets `goal`. This member's configuration must be fresh.
     pub(crate) async fn change_voters(&self, goal: &VoterGoal) -> Result<(), Error> {
-        if self.block_report.is_none() {
+        if self.store.is_none() {
             return self.request_voters(goal).await;
         }
         loop {

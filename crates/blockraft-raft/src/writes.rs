@@ -24,8 +24,8 @@ use crate::admission::backlog::{BacklogReport, Progress};
 use crate::admission::cost::Apply;
 use crate::admission::{Admission, BATCH_BYTES_MAX, Pending, Window};
 use crate::batch::{self, BatchId, Call};
-use crate::block_hooks::OriginalCommand;
 use crate::error::{Error, ErrorKind, removed, unavailable};
+use crate::external::OriginalCommand;
 
 pub(crate) struct Writes<R> {
     pub(crate) own: Peer,
@@ -186,6 +186,19 @@ impl<R> Writes<R> {
         all.newest = sequence;
         all.open.insert(sequence, Open { commands, amount, began: now, _settled: sender });
         Some(outgoing)
+    }
+
+    /// Answers the queued calls that add blocks. A store may have become full while they waited.
+    pub(crate) fn refuse_puts(&self, error: &Error) {
+        let all = &mut *self.commands.lock();
+        all.queue.retain_mut(|command| {
+            if command.call.adds_blocks {
+                all.queued.remove(command);
+                command.answer(Err(error.clone()));
+            }
+            !command.call.adds_blocks
+        });
+        self.room.notify_waiters();
     }
 
     /// Returns the commands of a batch to the queue. No log may ever execute the batch.

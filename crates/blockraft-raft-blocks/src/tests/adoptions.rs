@@ -100,7 +100,7 @@ pub(super) async fn no_member_replays_an_earlier_delete_after_the_adoption_has_r
 #[test]
 fn an_adoption_in_the_batch_of_an_earlier_delete_counts_only_once_it_is_saved() {
     let (blocks, _) = with([1]);
-    let commands = [delete(1), Change::adopt(cid(1))];
+    let commands = [delete(1), Change::adopt(cid(1), None)];
     blocks.0.apply(commands.into_iter()).unwrap();
     assert_eq!(blocks.missing_blocks(), Some(1));
 }

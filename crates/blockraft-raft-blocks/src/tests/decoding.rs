@@ -3,21 +3,23 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{BlockStore, MemoryStore};
-use blockraft_raft::{App, EncodedCommand, Snapshot};
+use blockraft_raft::{EncodedCommand, Snapshot};
 use bytes::Bytes;
 use futures::future::join_all;
 
+use crate::backend::Backend;
 use crate::blocks::Blocks;
 use crate::calls::BlockNode;
 use crate::cid_command::cid_of;
 use crate::command::Command;
+use crate::replica::Replica;
 use crate::tests::cids::{encode, kinds, with};
 use crate::tests::group::Group;
 use crate::tests::state::{block, bytes, hash};
 use crate::tests::store::{Change, Cids, DIGESTS, RAW, REVERSED, Store, cid_with, data, delete, put};
 
-fn decode<A: App>(app: &A, commands: &[Bytes]) -> Option<Vec<A::Command>> {
-    app.decode_commands(&mut commands.iter().map(|bytes| EncodedCommand { bytes: bytes.clone(), original: None }))
+fn decode<B: Backend>(blocks: &Replica<B>, commands: &[Bytes]) -> Option<Vec<B::Command>> {
+    blocks.decode(commands.iter().cloned().map(EncodedCommand::from))
 }
 
 #[tokio::test(start_paused = true)]
@@ -51,7 +53,7 @@ fn only_a_large_block_for_a_durable_store_shares_the_memory_of_its_entry() {
     let is_shared = |blocks: Cids, length: usize| {
         let block = vec![7; length];
         let entry = Bytes::from(encode(Change::put(cid_of(RAW, &block), block).unwrap()));
-        let commands = decode(&blocks, core::slice::from_ref(&entry)).unwrap();
+        let commands = decode(&blocks.0, core::slice::from_ref(&entry)).unwrap();
         entry.as_ptr_range().contains(&commands[0].bytes().unwrap().as_ptr())
     };
     assert!(is_shared(with([]).0, 256 << 10));
@@ -62,15 +64,15 @@ fn only_a_large_block_for_a_durable_store_shares_the_memory_of_its_entry() {
 pub(super) fn commands_that_are_decoded_together_keep_their_order_and_have_no_wrong_block() {
     let puts = kinds().map(|cid| Change::put(cid, data(12)).unwrap());
     let commands = Vec::from_iter([delete(1), put(1), delete(2)].into_iter().chain(puts).map(encode).map(Bytes::from));
-    check(&with([]).0, &commands, encode);
+    check(&with([]).0.0, &commands, encode);
     let encode = |command: Command| bytes(Snapshot::of_items([command])).split_off(4);
     let commands = [Command::Put(block(1)), Command::Delete(hash(1)), Command::Put(block(2))];
     let store: Arc<dyn BlockStore> = Arc::new(MemoryStore::default());
-    check(&Blocks::durable(store), &commands.map(encode).map(Bytes::from), encode);
+    check(&Blocks::durable(store).0, &commands.map(encode).map(Bytes::from), encode);
 }
 
 /// The last command is a put.
-fn check<A: App>(app: &A, commands: &[Bytes], encode: impl Fn(A::Command) -> Vec<u8>) {
+fn check<B: Backend>(app: &Replica<B>, commands: &[Bytes], encode: impl Fn(B::Command) -> Vec<u8>) {
     assert_eq!(Vec::from_iter(decode(app, commands).unwrap().into_iter().map(encode)), commands);
     let (last, earlier) = commands.split_last().unwrap();
     let short = last.slice(..last.len() - 1);

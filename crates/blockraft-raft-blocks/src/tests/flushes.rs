@@ -1,6 +1,6 @@
 //! Nothing relies on a block before the store has flushed it.
 
-use blockraft_raft::{App, BlockSnapshot};
+use blockraft_raft::{App, SnapshotPurpose};
 use blockraft_table::MemoryTable;
 
 use crate::key::Key;
@@ -12,14 +12,15 @@ use crate::tests::store::{Cids, Fate, Store, cid, put};
 /// A member that has received the list of block 1.
 fn with_list() -> (Cids, Store) {
     let (mut blocks, store) = with([]);
-    restore(&mut blocks, &bytes(with([1]).0.block_snapshot(BlockSnapshot::List).unwrap())).unwrap();
+    restore(&mut blocks, &bytes(with([1]).0.0.snapshot_for(SnapshotPurpose::CatchUp).unwrap())).unwrap();
     (blocks, store)
 }
 
 #[test]
 pub(super) fn salvaged_blocks_survive_a_power_cut() {
-    let (mut blocks, store) = with_list();
-    blocks.salvage(&mut [put(1)].into_iter()).unwrap();
+    let (blocks, store) = with_list();
+    blocks.0.salvage(&put(1)).unwrap();
+    blocks.0.finish_salvage().unwrap();
     store.cut_power(|| Fate::Lost);
     store.assert_holds([1]);
 }

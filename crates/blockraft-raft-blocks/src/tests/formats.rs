@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
-use blockraft_raft::{App, BlockSnapshot, Snapshot, SnapshotReader};
+use blockraft_raft::{App, Snapshot, SnapshotPurpose, SnapshotReader};
 use blockraft_table::{KeyRange, MemoryTable, Table};
 
 use crate::blocks::Blocks;
@@ -43,9 +43,9 @@ fn snapshots_by_cid_keep_their_bytes() {
 
 #[test]
 fn adoptions_and_snapshots_without_blocks_keep_their_bytes() {
-    assert_eq!(encode(Change::adopt(cid(7))), [&[65][..], &key(7), &[0]].concat());
+    assert_eq!(encode(Change::adopt(cid(7), None)), [&[65][..], &key(7), &[0]].concat());
     let list = [&[2, 0, 0, 0, 7, 1, 37, 0, 0, 0][..], &key(7)].concat();
-    assert_eq!(bytes(with([7]).0.block_snapshot(BlockSnapshot::List).unwrap()), list);
+    assert_eq!(bytes(with([7]).0.0.snapshot_for(SnapshotPurpose::CatchUp).unwrap()), list);
     let local =
         [&[2, 0, 0, 0, 8, 1, 37, 0, 0, 0][..], &key(7), &[1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 37, 0, 0, 0], &key(7)].concat();
     let lost = [&[2, 0, 0, 0, 3, 1, 37, 0, 0, 0][..], &key(7), &[39, 0, 0, 0, 64], &key(7), &[0]].concat();
@@ -61,7 +61,7 @@ fn adoptions_and_snapshots_without_blocks_keep_their_bytes() {
 fn a_list_on_disk_keeps_its_bytes() {
     let table = MemoryTable::new();
     let mut blocks = Cids::on_disk(Store::default(), table.clone()).unwrap();
-    blocks.apply(Change::adopt(cid(7)));
+    blocks.apply(Change::adopt(cid(7), None));
     let database = blocks.database().unwrap();
     database.request_table().unwrap().store(9, Some(b"r")).unwrap();
     database.commit(b"p").and_then(|()| database.sync()).unwrap();

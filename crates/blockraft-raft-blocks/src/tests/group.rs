@@ -125,7 +125,7 @@ impl Group {
     pub(super) fn app(&mut self, id: u64) -> Cids {
         let Some(table) = self.table(id) else { return Cids::durable(self.store(id)) };
         let blocks = Cids::on_disk(self.store(id), table).unwrap();
-        blocks.0.index.write().layer_rows_max = 16;
+        blocks.0.copies.write().rows_mut().layer_rows_max = 16;
         blocks
     }
 

@@ -23,7 +23,7 @@ fn the_largest_block_fills_a_transfer_of_its_own() {
     let (mut blocks, store) = with([1]);
     let (large, bytes) = zeros(BLOCK_BYTES_MAX);
     store.overwrite(&large, Some(bytes));
-    blocks.apply(Change::adopt(large));
+    blocks.apply(Change::adopt(large, None));
     let respond =
         |cids: [Cid; 2]| blocks.0.respond(&postcard::to_extend(&cids.map(|cid| key(&cid))[..], Vec::new()).unwrap());
     assert_eq!(respond([cid(1), large]), b"\x01\x01\x011"[..]);
@@ -41,10 +41,10 @@ async fn an_oversized_block_is_not_adopted_and_holds_up_no_repair_if_it_is_liste
     group.store(2).assert_holds([0]);
 
     // Release 0.6.0 lists such a block.
-    group[1].append_entries((1..6).map(cid).chain([large]).map(Change::adopt)).await.unwrap();
+    group[1].append_entries((1..6).map(cid).chain([large]).map(|cid| Change::adopt(cid, None))).await.unwrap();
     group.until_missing(2, 1).await;
     group.store(2).assert_holds(0..6);
     assert_eq!(group.get(2, 5).await.unwrap(), Some(data(5)));
     assert!(soon(group[2].get(&large)).await.is_err());
-    assert_eq!(group[2].read(|blocks| blocks.0.index.read().report().health.lost).await.unwrap(), 0);
+    assert_eq!(group[2].read(|blocks| blocks.0.copies.read().report().health.lost).await.unwrap(), 0);
 }

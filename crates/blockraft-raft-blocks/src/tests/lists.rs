@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
-use blockraft_raft::{App, BlockSnapshot, ErrorKind};
+use blockraft_raft::{App, ErrorKind, SnapshotPurpose};
 use blockraft_table::memory::Fault;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, MemoryTable, Table, View, WriteBatch};
@@ -13,7 +13,7 @@ use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::{Rng, SeedableRng};
 
 use crate::blocks::Blocks;
-use crate::flush::backpressure;
+use crate::copies::backpressure;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, pass, soon};
 use crate::tests::state::bytes;
@@ -48,7 +48,7 @@ fn lists_and_snapshots_are_those_of_a_plain_set_whatever_the_layers() {
         let expected = with(plain.iter().copied()).0;
         assert!(blocks.list(None).eq(expected.list(None)) && blocks.count() == plain.len());
         let take = |blocks: &Cids| {
-            if round == 2 { blocks.snapshot() } else { blocks.block_snapshot(BlockSnapshot::List).unwrap() }
+            if round == 2 { blocks.snapshot() } else { blocks.0.snapshot_for(SnapshotPurpose::CatchUp).unwrap() }
         };
         frozen.push((take(&blocks), bytes(take(&expected))));
         for step in 0..1_500 {
@@ -105,7 +105,10 @@ fn a_start_a_put_and_a_sync_touch_the_same_rows_at_any_size() {
             numbers.for_each(|number| assert!(blocks.apply(put(number))));
             let database = blocks.database().unwrap();
             database.commit(b"position").and_then(|()| database.sync()).unwrap();
-            assert_eq!(blocks.0.index.read().rows.recent_rows() + blocks.0.index.read().rows.sealed_layers(), 0);
+            assert_eq!(
+                blocks.0.copies.read().list().rows.recent_rows() + blocks.0.copies.read().list().rows.sealed_layers(),
+                0
+            );
             table.1.swap(0, Ordering::Relaxed)
         };
         run(0..count);
@@ -162,7 +165,7 @@ fn commands_slow_down_but_continue_while_the_table_lags() {
     let table = CountingTable::default();
     let mut blocks = Cids::on_disk(Store::default(), table.clone()).unwrap();
     let replica = Arc::clone(&blocks.0);
-    replica.index.write().queue.has_threads = Some(true);
+    replica.copies.write().set_has_task(true);
     let running_flush = replica.flushing.lock();
     for layer in 0..5 {
         let start = std::time::Instant::now();

@@ -1,6 +1,6 @@
 //! Stores that keep one copy for all CIDs of a block.
 
-use blockraft_raft::{App, BlockSnapshot};
+use blockraft_raft::{App, SnapshotPurpose};
 use blockraft_table::MemoryTable;
 use cid::Cid;
 use futures::executor::block_on;
@@ -63,6 +63,6 @@ fn a_snapshot_holds_the_copy_against_the_delete_of_another_cid() {
 fn a_list_that_changes_the_cid_of_a_block_keeps_its_copy() {
     let ((mut blocks, store), mut source) = (by_multihash([1, 2]), with([]).0);
     source.apply(put_as(version_0(1), 1));
-    restore(&mut blocks, &bytes(source.block_snapshot(BlockSnapshot::List).unwrap())).unwrap();
+    restore(&mut blocks, &bytes(source.0.snapshot_for(SnapshotPurpose::CatchUp).unwrap())).unwrap();
     store.assert_holds([1]);
 }

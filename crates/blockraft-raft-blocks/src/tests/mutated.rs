@@ -84,7 +84,7 @@ fn mutated_repair_requests_get_only_stored_blocks() {
 fn mutated_repair_responses_store_only_intact_blocks() {
     let (replica, keys) = replica([1, 2]);
     check_parser(&[[2, 1, 1, b'1', 1, 1, b'2']], |response| {
-        keys.iter().for_each(|key| replica.index.write().add_missing(key).unwrap());
+        keys.iter().for_each(|key| replica.copies.write().set_missing(key).unwrap());
         let Outcome { covered, stored: repaired, .. } =
             replica.store_response(&keys, &response.to_vec().into()).unwrap();
         assert!(repaired <= covered && covered <= 2 && replica.count() == 2);

@@ -43,7 +43,8 @@ fn a_put_or_a_salvage_replaces_a_copy_that_stays_unreadable() {
     store.make_unreadable(&cid(1));
     store.make_unreadable(&cid(2));
     assert!(!blocks.apply(put(1)));
-    blocks.salvage(&mut [put(2)].into_iter()).unwrap();
+    blocks.0.salvage(&put(2)).unwrap();
+    blocks.0.finish_salvage().unwrap();
     assert!(store.0.lock().unreadable.is_empty());
     store.assert_holds([1, 2]);
 }

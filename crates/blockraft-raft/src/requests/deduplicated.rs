@@ -11,8 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::app::{App, BackgroundSync, Database, RequestTable, incomplete_batch};
-use crate::block_hooks::{BlockAddition, BlockSnapshot};
-use crate::repair::Repairer;
+use crate::external::{ExternalData, Repairer};
 use crate::requests::history::{History, Record};
 use crate::requests::request::{Key, Request, RequestError};
 use crate::schema::notes::note_bytes;
@@ -150,6 +149,11 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         })
     }
 
+    fn external_data(&self) -> Option<ExternalData<Self>> {
+        let data = self.app.external_data()?;
+        Some(data.wrap(Self::inner, |request| core::slice::from_ref(&request.command), Self::with_history))
+    }
+
     fn repairer(&self) -> Option<Repairer> {
         self.app.repairer()
     }
@@ -191,18 +195,6 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
 
     fn stored_reply(&self) -> Option<StoredType> {
         Some(StoredType::of::<A::Reply>())
-    }
-
-    fn block_snapshot(&self, kind: BlockSnapshot) -> Option<Snapshot> {
-        self.app.block_snapshot(kind).map(|inner| self.with_history(inner))
-    }
-
-    fn salvage(&mut self, requests: &mut dyn Iterator<Item = Self::Command>) -> io::Result<()> {
-        self.app.salvage(&mut requests.map(|request| request.command))
-    }
-
-    fn block_addition(request: &Self::Command) -> Option<BlockAddition> {
-        A::block_addition(&request.command)
     }
 }
 

@@ -22,6 +22,8 @@ pub enum Work {
     Export,
     /// Restoring the snapshot of another member.
     Restore,
+    /// A background call of the block store.
+    Store,
 }
 
 /// Returns a future that is awaited before each piece of work.

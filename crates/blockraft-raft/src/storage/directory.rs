@@ -90,7 +90,8 @@ impl Files for Directory {
     }
 }
 
-const OWN_NAMES: [&str; 13] = [
+const OWN_NAMES: [&str; 14] = [
+    "store-record",
     "committed",
     "group-version",
     "identity",

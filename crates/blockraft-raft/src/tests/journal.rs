@@ -7,7 +7,6 @@ use std::sync::Arc;
 use blockraft_driver::RaftConfig;
 use blockraft_transport::Network;
 use blockraft_types::{LogIndex, NodeId};
-use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -15,7 +14,6 @@ use serde::{Deserialize, Serialize};
 use crate::app::App;
 use crate::builder::Builder;
 use crate::node::RaftNode;
-use crate::repair::Repairer;
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::memory::MemoryStorage;
 
@@ -27,7 +25,7 @@ pub(super) struct Journal<C = u8> {
     /// The lengths of the batches since the start.
     pub(super) batches: Vec<usize>,
     pub(super) restored: Arc<Mutex<Vec<Kind>>>,
-    /// Whether it has a local snapshot and a repairer.
+    /// Whether it has a local snapshot.
     pub(super) is_durable: bool,
     pub(super) flaw: Option<Flaw>,
     pub(super) command: PhantomData<C>,
@@ -100,10 +98,6 @@ impl<C: Serialize + DeserializeOwned + Send + Sync + 'static> App for Journal<C>
         (kind, self.indexes) = snapshot.item()?;
         self.restored.lock().push(kind);
         Ok(())
-    }
-
-    fn repairer(&self) -> Option<Repairer> {
-        self.is_durable.then(|| Repairer::new(|_| Bytes::new(), |_| core::future::pending::<io::Error>()))
     }
 }
 

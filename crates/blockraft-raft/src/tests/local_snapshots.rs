@@ -59,11 +59,10 @@ async fn a_backup_holds_a_full_snapshot() {
 }
 
 #[test]
-fn deduplicated_forwards_the_repairer_and_adds_its_ids_to_the_local_snapshot() {
+fn deduplicated_adds_its_ids_to_the_local_snapshot() {
     let volatile = Deduplicated::new(Journal::new());
-    assert!(volatile.local_snapshot().is_none() && volatile.repairer().is_none());
+    assert!(volatile.local_snapshot().is_none());
     let ([mut app, mut restarted], mut bytes) = ([(); 2].map(|()| Deduplicated::new(Journal::durable())), Vec::new());
-    assert!(app.repairer().is_some());
     assert_eq!(app.apply(Request::new("id", 0)), Ok(1));
     app.local_snapshot().unwrap().write_to(&mut bytes).unwrap();
     restarted.restore(SnapshotReader::new(&mut bytes.as_slice())).unwrap();
@@ -80,8 +79,7 @@ fn each_injected_bug_of_local_snapshots_is_caught() {
         ("LocalSnapshotSent", a_peer_gets_a_full_snapshot_and_replaces_it_by_a_local_one),
         ("ReceivedSnapshotKept", a_peer_gets_a_full_snapshot_and_replaces_it_by_a_local_one),
         ("LocalSnapshotBackedUp", a_backup_holds_a_full_snapshot),
-        ("LocalSnapshotWithoutIds", deduplicated_forwards_the_repairer_and_adds_its_ids_to_the_local_snapshot),
-        ("RepairerNotForwarded", deduplicated_forwards_the_repairer_and_adds_its_ids_to_the_local_snapshot),
+        ("LocalSnapshotWithoutIds", deduplicated_adds_its_ids_to_the_local_snapshot),
     ];
     for (bug, test) in bugs {
         crate::planted::choose(Some(bug));

@@ -14,8 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::app::App;
-use crate::block_hooks::BlockSnapshot;
 use crate::cancellable::cancellable;
+use crate::external::{SnapshotPurpose, snapshot_for};
 use crate::message::{Fetch, Message};
 use crate::running::Running;
 use crate::schema::Schema;
@@ -114,7 +114,8 @@ impl<A: App> Export<A> {
         let is_list = self.accepts_list && !self.running.has_earlier_release();
         let schema = Arc::clone(&self.schema);
         let write = move |files: &dyn Files| {
-            let list = state.freeze_with(|app| is_list.then(|| app.block_snapshot(BlockSnapshot::List)).flatten())?;
+            let list =
+                state.freeze_with(|app| is_list.then(|| snapshot_for(app, SnapshotPurpose::CatchUp)).flatten())?;
             let (mut header, snapshot) = list.map_or_else(|| state.freeze(), Ok)?;
             header.is_installed = true;
             let (snapshot, items) = schema.observe(snapshot);

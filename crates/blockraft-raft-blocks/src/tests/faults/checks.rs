@@ -22,7 +22,7 @@ impl Nemesis<'_> {
             for (id, node) in &self.group.nodes {
                 unseen.retain(|(number, cid)| !has(&self.group.stores[id], *number, cid));
                 let without_unstored = |blocks: &Cids| {
-                    unseen.retain(|(_, cid)| !blocks.0.index.read().unstored().contains_key(&key(cid)));
+                    unseen.retain(|(_, cid)| blocks.0.copies.read().held_block(&key(cid)).is_none());
                 };
                 let _unless_starting = node.read_stale(without_unstored).now_or_never();
             }

@@ -14,7 +14,6 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use crate::cid_blocks::CidBackend;
-use crate::index::Install;
 use crate::replica::Replica;
 use crate::tests::faults::checks::has_flushed;
 use crate::tests::faults::clients::Model;
@@ -260,8 +259,7 @@ impl<'a> Nemesis<'a> {
                 let blocks = self.group.app(id);
                 let earlier = self.replicas.insert(id, Arc::clone(&blocks.0));
                 // A list in memory is gone, and with it the deletes of an unfinished install.
-                if self.group.tables.is_none() && earlier.is_some_and(|it| it.index.read().install != Install::Finished)
-                {
+                if self.group.tables.is_none() && earlier.is_some_and(|it| it.copies.read().is_restoring()) {
                     self.untidy.insert(id);
                 }
                 if let Err(error) = self.group.start_app(id, blocks).await {

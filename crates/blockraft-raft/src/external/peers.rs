@@ -8,7 +8,7 @@ use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use blockraft_transport::{Bulk, Transport};
 use blockraft_types::NodeId;
@@ -17,47 +17,14 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 
-use crate::block_hooks::BlockReport;
+use crate::external::ExternalStore;
 use crate::message::Message;
+use crate::storage::delays::Work;
 use crate::storage::files::{Files, with_files};
 
-/// The background task that repairs a member's block store from the other members. See
-/// [`App::repairer`](crate::App::repairer).
-pub struct Repairer {
-    pub(crate) respond: Respond,
-    pub(crate) run: Box<dyn FnOnce(Peers) -> Boxed<'static, io::Error> + Send>,
-    pub(crate) blocks: Option<(ReportBlocks, Arc<OnceLock<String>>)>,
-}
-
-/// With `true`, the store first forgets which blocks it has found lost.
-pub(crate) type ReportBlocks = Arc<dyn Fn(bool) -> BlockReport + Send + Sync>;
-type Respond = Arc<dyn Fn(&[u8]) -> Bytes + Send + Sync>;
 pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-impl Repairer {
-    /// For `blockraft-raft-blocks`. `respond` may block. `run` must not, and stops the member if it returns.
-    #[doc(hidden)]
-    pub fn new<F: Future<Output = io::Error> + Send + 'static>(
-        respond: impl Fn(&[u8]) -> Bytes + Send + Sync + 'static,
-        run: impl FnOnce(Peers) -> F + Send + 'static,
-    ) -> Self {
-        Self { respond: Arc::new(respond), run: Box::new(|peers| Box::pin(run(peers))), blocks: None }
-    }
-
-    /// Adds the store's report, which must not block. Once `read_failure` is set, the results of reads are discarded.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_blocks(
-        self,
-        report: impl Fn(bool) -> BlockReport + Send + Sync + 'static,
-        read_failure: Arc<OnceLock<String>>,
-    ) -> Self {
-        Self { blocks: Some((Arc::new(report), read_failure)), ..self }
-    }
-}
-
-/// The other members, as a [`Repairer`] sees them.
-#[doc(hidden)]
+/// The member and its peers, as the task of an [`ExternalStore`] sees them.
 pub struct Peers {
     group: Arc<dyn Group>,
     files: Arc<dyn Files>,
@@ -107,7 +74,7 @@ impl Peers {
     /// The snapshot or the sync failed.
     pub async fn save_state(&self) -> io::Result<bool> {
         let group = Arc::clone(&self.group);
-        self.blocking(move || group.save_state()).await
+        with_files(&self.files, move |_| group.save_state()).await
     }
 
     /// Tells waiting readers that the store's report has changed, and the peers too if that `is_urgent`.
@@ -128,23 +95,18 @@ impl Peers {
         self.group.caught_up().await;
     }
 
-    /// Whether snapshots are written on other threads than the repairer's, and can therefore wait for it.
+    /// Whether a connected voter has a [recognised](crate::StoreReport::is_recognised) store.
     #[must_use]
-    pub fn has_threads(&self) -> bool {
-        self.files.blocks()
+    pub fn has_recognised_peer(&self) -> bool {
+        self.group.has_recognised_peer()
     }
 
-    /// Runs `work` on a thread that may block, if the member has threads. A shutdown waits for it.
-    ///
-    /// # Errors
-    /// `work` failed or panicked.
-    pub async fn blocking<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> io::Result<T> + Send + 'static,
-    ) -> io::Result<T> {
-        // Without threads, nothing else would interrupt a long series of calls.
-        tokio::task::yield_now().await;
-        with_files(&self.files, |_| work()).await
+    /// For simulations: waits for as long as the store's next piece of work should take.
+    #[doc(hidden)]
+    pub async fn simulated_delay(&self) {
+        if let Some(delays) = self.files.delays() {
+            delays.wait(Work::Store).await;
+        }
     }
 
     /// The response of `peer`; `None` if it disconnects, or is silent for the request timeout.
@@ -182,6 +144,7 @@ pub(crate) trait Group: Send + Sync {
     fn request_timeout(&self) -> Duration;
     fn connected(&self) -> Vec<NodeId>;
     fn others(&self) -> Vec<NodeId>;
+    fn has_recognised_peer(&self) -> bool;
     fn caught_up(&self) -> Boxed<'_, ()>;
     fn announce(&self, is_urgent: bool);
     /// Blocks.
@@ -190,19 +153,16 @@ pub(crate) trait Group: Send + Sync {
 
 /// Serves the requests of the other members, one at a time for each.
 pub(crate) struct Responder {
-    respond: Respond,
+    store: Option<Arc<dyn ExternalStore>>,
     transport: Arc<dyn Transport>,
-    files: Arc<dyn Files>,
     /// Each peer's newest request, with its token.
     wanted: BTreeMap<NodeId, watch::Sender<(u64, Vec<u8>)>>,
 }
 
 impl Responder {
-    /// A member without a repairer sends empty responses.
-    pub(crate) fn new(repairer: Option<&Repairer>, transport: Arc<dyn Transport>, files: Arc<dyn Files>) -> Self {
-        let empty: Respond = Arc::new(|_| Bytes::new());
-        let respond = repairer.map_or(empty, |repairer| Arc::clone(&repairer.respond));
-        Self { respond, transport, files, wanted: BTreeMap::new() }
+    /// A member without a store sends empty responses.
+    pub(crate) fn new(store: Option<Arc<dyn ExternalStore>>, transport: Arc<dyn Transport>) -> Self {
+        Self { store, transport, wanted: BTreeMap::new() }
     }
 
     /// The work for a request, unless a response to `peer` is under way. That work then serves this request too.
@@ -219,12 +179,15 @@ impl Responder {
         }
         let (sender, mut wanted) = watch::channel((token, request));
         self.wanted.insert(peer, sender);
-        let (respond, transport, files) =
-            (Arc::clone(&self.respond), Arc::clone(&self.transport), Arc::clone(&self.files));
+        let store = self.store.clone();
+        let transport = Arc::clone(&self.transport);
         Some(async move {
             loop {
-                let ((token, request), respond) = (wanted.borrow_and_update().clone(), Arc::clone(&respond));
-                let body = with_files(&files, move |_| Ok(respond(&request))).await.unwrap_or_default();
+                let (token, request) = wanted.borrow_and_update().clone();
+                let body = match &store {
+                    Some(store) => store.respond(request).await,
+                    None => Bytes::new(),
+                };
                 let notice = Message::Repairing { token };
                 // The peer waits for as long as it hears of the transfer, however slow the link is.
                 let unwanted = async {
@@ -245,12 +208,6 @@ impl Responder {
                 }
             }
         })
-    }
-}
-
-impl fmt::Debug for Repairer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Repairer").finish_non_exhaustive()
     }
 }
 

@@ -9,11 +9,17 @@ use blockraft_types::{Entry, EntryKind, LogIndex};
 
 use crate::app::App;
 use crate::batch;
+use crate::external::ExternalData;
 use crate::snapshot::decode;
 use crate::storage::identity::GROUP;
 
-/// Passes the commands of the entries from `next` to `last` to [`App::salvage`], as far as the log has them.
-pub(crate) fn salvage<A: App>(app: &mut A, log: &dyn LogReader, mut next: LogIndex, last: LogIndex) -> io::Result<()> {
+/// Passes the commands of the entries from `next` to `last` to the store, as far as the log has them.
+pub(crate) fn salvage<A: App>(
+    data: &ExternalData<A>,
+    log: &dyn LogReader,
+    mut next: LogIndex,
+    last: LogIndex,
+) -> io::Result<()> {
     let mut failure = None;
     let read = || {
         loop {
@@ -37,7 +43,7 @@ pub(crate) fn salvage<A: App>(app: &mut A, log: &dyn LogReader, mut next: LogInd
             }
         }
     };
-    app.salvage(&mut core::iter::from_fn(read).fuse().flatten().flat_map(|entry| commands::<A>(&entry)))?;
+    data.salvage(core::iter::from_fn(read).fuse().flatten().flat_map(|entry| commands::<A>(&entry)))?;
     failure.map_or(Ok(()), Err)
 }
 

@@ -10,20 +10,22 @@ use bytes::Bytes;
 use crate::key::Key;
 use crate::rows::{Rows, Set};
 
-/// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it, or can't
-/// read it back.
+/// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it, can't
+/// read it back, or doesn't answer.
 pub(crate) type Waiter = Box<dyn FnOnce(Bytes) + Send + Sync>;
 
-pub(crate) struct Queue {
-    /// `None` while no repairer runs. Otherwise, whether a snapshot may block its thread until a repair ends.
-    pub(crate) has_threads: Option<bool>,
+pub(super) struct Queue {
     waiters: BTreeMap<Key, Vec<Waiter>>,
+    /// The reads that the store doesn't answer.
+    relays: BTreeMap<Key, Vec<Waiter>>,
     found: BTreeSet<Key>,
     in_flight: BTreeSet<Key>,
+    /// The number of batches that these keys are in.
+    batches: usize,
     pass: Pass,
-    pub(crate) needs_pass: bool,
+    needs_pass: bool,
     /// Whether the store has lost a block that it once had.
-    pub(crate) has_found_damage: bool,
+    pub(super) has_found_damage: bool,
 }
 
 enum Pass {
@@ -32,20 +34,28 @@ enum Pass {
 }
 
 impl Queue {
-    pub(crate) fn new() -> Self {
-        let (waiters, found, in_flight) = Default::default();
+    pub(super) const fn new() -> Self {
         Self {
-            has_threads: None,
-            waiters,
-            found,
-            in_flight,
+            waiters: BTreeMap::new(),
+            relays: BTreeMap::new(),
+            found: BTreeSet::new(),
+            in_flight: BTreeSet::new(),
+            batches: 0,
             pass: Pass::Idle,
             needs_pass: true,
             has_found_damage: false,
         }
     }
 
-    pub(crate) fn add(&mut self, key: &Key) {
+    pub(super) const fn request_pass(&mut self) {
+        self.needs_pass = true;
+    }
+
+    pub(super) const fn batches(&self) -> usize {
+        self.batches
+    }
+
+    pub(super) fn add(&mut self, key: &Key) {
         if self.found.len() < FOUND_MAX {
             self.found.insert(key.clone());
         } else {
@@ -53,24 +63,34 @@ impl Queue {
         }
     }
 
-    pub(crate) fn wait(&mut self, key: &Key, waiter: Waiter) {
-        if self.has_threads.is_some() {
-            self.waiters.entry(key.clone()).or_default().push(waiter);
-        }
+    pub(super) fn wait(&mut self, key: &Key, waiter: Waiter) {
+        self.waiters.entry(key.clone()).or_default().push(waiter);
     }
 
-    pub(crate) fn is_awaited(&self, key: &Key) -> bool {
+    pub(super) fn wait_for_relay(&mut self, key: &Key, waiter: Waiter) {
+        self.relays.entry(key.clone()).or_default().push(waiter);
+    }
+
+    pub(super) fn has_relays(&self) -> bool {
+        !self.relays.is_empty()
+    }
+
+    pub(super) fn take_relays(&mut self) -> Vec<(Key, Vec<Waiter>)> {
+        core::iter::from_fn(|| self.relays.pop_first()).take(REPAIR_KEYS_MAX).collect()
+    }
+
+    pub(super) fn is_awaited(&self, key: &Key) -> bool {
         self.waiters.contains_key(key)
     }
 
     /// Takes keys for which reads wait.
-    pub(crate) fn next_awaited(&mut self) -> Vec<Key> {
+    pub(super) fn next_awaited(&mut self) -> Vec<Key> {
         let keys = self.waiters.keys().filter(|key| !self.in_flight.contains(key)).take(REPAIR_KEYS_MAX);
         self.begin(keys.cloned().collect())
     }
 
     /// Takes other keys.
-    pub(crate) fn next(&mut self, rows: &Rows) -> io::Result<Vec<Key>> {
+    pub(super) fn next(&mut self, rows: &Rows) -> io::Result<Vec<Key>> {
         loop {
             let mut keys = Vec::from_iter(core::iter::from_fn(|| self.found.pop_first()).take(REPAIR_KEYS_MAX));
             if keys.is_empty() {
@@ -99,27 +119,33 @@ impl Queue {
             self.found.remove(key);
             self.in_flight.insert(key.clone());
         }
+        self.batches += usize::from(!keys.is_empty());
         keys
     }
 
-    /// Ends the attempt for a key, and the wait of its reads.
-    pub(crate) fn end(&mut self, key: &Key) {
-        self.in_flight.remove(key);
-        self.waiters.remove(key);
+    /// Ends the attempt for a batch, and the wait of its reads.
+    pub(super) fn end(&mut self, keys: &[Key]) {
+        self.batches = self.batches.saturating_sub(1);
+        for key in keys {
+            self.in_flight.remove(key);
+            self.waiters.remove(key);
+        }
     }
 
     /// Whether no key waits for its turn.
-    pub(crate) fn is_idle(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         self.waiters.is_empty() && self.found.is_empty() && matches!(self.pass, Pass::Idle) && !self.needs_pass
     }
 
-    pub(crate) fn take_waiters(&mut self, key: &Key) -> Vec<Waiter> {
+    pub(super) fn take_waiters(&mut self, key: &Key) -> Vec<Waiter> {
         self.waiters.remove(key).unwrap_or_default()
     }
 
     /// Leaves all but the awaited blocks to the next pass.
-    pub(crate) fn pause(&mut self) {
-        (self.found, self.pass, self.needs_pass) = (BTreeSet::new(), Pass::Idle, false);
+    pub(super) fn pause(&mut self) {
+        self.found.clear();
+        self.pass = Pass::Idle;
+        self.needs_pass = false;
     }
 }
 

@@ -1,0 +1,238 @@
+//! The state machine that decides what happens to a member's copies. The crate documentation has its states and invariants.
+//!
+//! It calls no store, peer or clock, and reads only its own [rows](crate::rows). Commands, and the results of the store's calls,
+//! are its inputs. Its output is the next [`Job`], which [`work`](crate::work) and [`task`](crate::task) carry out.
+//!
+//! | module | decides |
+//! |---|---|
+//! | [`commands`] | what a command or a restored snapshot does to a key |
+//! | [`held`] | which acknowledged blocks the store gets next |
+//! | [`saving`] | what a flush covers, and what a saved state must contain |
+//! | [`removals`] | when a file is deleted |
+//! | [`repairs`], [`queue`] | which blocks are missing or lost, and which are fetched next |
+//! | [`ownership`] | whether the store is the member's own |
+//! | [`jobs`] | when each kind of work is due |
+
+mod commands;
+mod held;
+mod jobs;
+mod ownership;
+mod queue;
+mod removals;
+mod repairs;
+mod saving;
+
+use core::marker::PhantomData;
+use std::io;
+
+use blockraft_raft::StoreReport;
+
+pub(crate) use self::jobs::Job;
+pub(crate) use self::ownership::{Record, group_of};
+pub(crate) use self::queue::{REPAIR_KEYS_MAX, Waiter};
+pub(crate) use self::repairs::Absence;
+#[cfg(test)]
+pub(crate) use self::saving::backpressure;
+
+use self::held::Held;
+use self::jobs::Schedule;
+use self::ownership::Ownership;
+use self::queue::Queue;
+use self::removals::Removals;
+use self::saving::Unflushed;
+use crate::backend::Backend;
+use crate::key::Key;
+use crate::list::List;
+use crate::rows::{Rows, Set};
+
+/// `Block` is a parameter only because `CidBlocks<S>` was released without a bound on `S`.
+pub(crate) struct Copies<B, Block = <B as Backend>::Block> {
+    backend: PhantomData<fn() -> B>,
+    list: List,
+    /// Whether the store outlasts the process.
+    is_durable: bool,
+    /// Whether a member saves states that list blocks without containing them. Otherwise no saved state needs a file.
+    has_saved_lists: bool,
+    stage: Stage,
+    install: Install,
+    ownership: Ownership,
+    held: Held<Block>,
+    unflushed: Unflushed,
+    removals: Removals,
+    queue: Queue,
+    /// `None` while no task runs.
+    schedule: Option<Schedule>,
+    /// The number of the present inquiry into lost blocks.
+    inquiry: u64,
+    /// The number of restores so far.
+    restores: u64,
+    /// Whether the store had no space for the last fetched block.
+    has_refused_fetched: bool,
+    last_error: Option<StoreError>,
+    /// Rises whenever the member gets closer to being complete.
+    progress: u64,
+}
+
+/// How far the member is after its start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Stage {
+    /// It applies the entries that were committed before the start. Only a list that was loaded needs the check.
+    Replaying {
+        needs_check: bool,
+    },
+    /// It looks for each listed block in the store.
+    Checking {
+        after: Option<Key>,
+    },
+    /// It saves which blocks are missing: a power cut may tear a fetched copy, which the next check wouldn't notice.
+    Saving,
+    Ready,
+}
+
+/// How far the restore of a snapshot is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Install {
+    /// The list is partly the old one.
+    Listing,
+    /// The blocks of the snapshot or of the old log are being stored.
+    Storing,
+    Finished,
+}
+
+/// An error of the store that didn't stop the member.
+struct StoreError {
+    key: Key,
+    error: io::Error,
+    /// Whether the store can't read the block although it was fetched and put again.
+    is_unrepairable: bool,
+}
+
+impl<B, Block> Copies<B, Block> {
+    /// For the parts of the saved state that say nothing about copies.
+    pub(crate) const fn rows_mut(&mut self) -> &mut Rows {
+        &mut self.list.rows
+    }
+}
+
+impl<B: Backend> Copies<B> {
+    /// With an empty list in memory.
+    pub(crate) fn new(is_durable: bool) -> Self {
+        Self::with_list(List::new(Rows::default()), is_durable)
+    }
+
+    /// With the list and the held blocks that `rows` have saved.
+    pub(crate) fn load(rows: Rows) -> io::Result<Self> {
+        let mut list = List::new(rows);
+        list.load()?;
+        let mut copies = Self::with_list(list, true);
+        copies.load_held()?;
+        Ok(copies)
+    }
+
+    fn with_list(list: List, is_durable: bool) -> Self {
+        Self {
+            backend: PhantomData,
+            stage: Stage::Replaying { needs_check: 0 < list.count() },
+            list,
+            is_durable,
+            has_saved_lists: false,
+            install: Install::Finished,
+            ownership: Ownership::default(),
+            held: Held::new(),
+            unflushed: Unflushed::default(),
+            removals: Removals::new(),
+            queue: Queue::new(),
+            schedule: None,
+            inquiry: 0,
+            restores: 0,
+            has_refused_fetched: false,
+            last_error: None,
+            progress: 0,
+        }
+    }
+
+    pub(crate) const fn list(&self) -> &List {
+        &self.list
+    }
+
+    /// See [`List::freeze`].
+    pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
+        self.list.freeze(needs_blocks)
+    }
+
+    pub(crate) fn release(&mut self, view: u64) {
+        if self.list.release(view) {
+            self.removals.request_scan();
+        }
+    }
+
+    /// The member is complete if every block that the report counts as missing is lost.
+    pub(crate) fn report(&self) -> StoreReport {
+        let lost = self.list.rows.count(self.lost());
+        let can_be_fetched = lost < self.list.rows.count(Set::Missing);
+        // A held block is a durable copy, but a member that has no space for it shouldn't take on more.
+        let refused = if self.held.is_refused() { self.held.count() } else { 0 };
+        let mut report = StoreReport::default();
+        report.health.missing = self.without_durable_copy().map(|count| count + refused);
+        report.health.lost = lost;
+        report.health.is_full = self.held.is_refused() || self.has_refused_fetched && can_be_fetched;
+        report.progress = self.progress;
+        report.is_recognised = self.ownership.is_recognised();
+        report.unconfirmed_losses = self.list.rows.count(Set::Unconfirmed);
+        report.error = self.store_error().map(|error| error.to_string());
+        report
+    }
+
+    /// The listed blocks that a direct reader of the store may not find; `None` until that is known.
+    pub(crate) fn missing_blocks(&self) -> Option<u64> {
+        self.without_durable_copy().map(|count| count + self.held.count())
+    }
+
+    /// `None` while the store may lack blocks that nobody has looked for.
+    fn without_durable_copy(&self) -> Option<u64> {
+        let is_known = self.is_checked() && self.install != Install::Listing && self.list.rows.check().is_ok();
+        is_known.then_some(self.list.rows.count(Set::Missing) + self.unflushed.repairs)
+    }
+
+    /// Whether every block that the store lacked at the start is among the missing ones, also in the saved state.
+    fn is_checked(&self) -> bool {
+        matches!(self.stage, Stage::Replaying { needs_check: false } | Stage::Ready) && !self.ownership.is_joining()
+    }
+
+    const fn has_caught_up(&self) -> bool {
+        !matches!(self.stage, Stage::Replaying { .. })
+    }
+
+    /// The member has applied all entries that were committed before its start.
+    pub(crate) fn caught_up(&mut self) {
+        self.stage = match self.stage {
+            Stage::Replaying { needs_check: true } => Stage::Checking { after: None },
+            _ if self.ownership.is_joining() => Stage::Saving,
+            _ => Stage::Ready,
+        };
+        self.queue.request_pass();
+    }
+
+    /// The store's last error, unless its block has been stored or deleted since.
+    pub(crate) fn store_error(&self) -> Option<io::Error> {
+        let StoreError { key, error, .. } = self.last_error.as_ref()?;
+        let is_current = self.held.get(key).is_some() || self.is_missing(key).unwrap_or(false);
+        let id = B::parse(key).ok().filter(|_| is_current)?;
+        Some(io::Error::new(error.kind(), format!("block {id}: {error}")))
+    }
+
+    /// Whether no repair can overcome the [`store_error`](Self::store_error).
+    pub(crate) fn is_unrepairable(&self) -> bool {
+        self.last_error.as_ref().is_some_and(|error| error.is_unrepairable)
+    }
+
+    fn record_error(&mut self, key: &Key, error: &io::Error, is_unrepairable: bool) {
+        let earlier = self.last_error.take();
+        let was_unrepairable = earlier.is_some_and(|earlier| earlier.is_unrepairable && earlier.key == *key);
+        self.last_error = Some(StoreError {
+            key: key.clone(),
+            error: io::Error::new(error.kind(), error.to_string()),
+            is_unrepairable: is_unrepairable || was_unrepairable,
+        });
+    }
+}

@@ -1,0 +1,175 @@
+//! When each kind of background work is due. Different jobs run at the same time, but only one of each kind.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use tokio::time::Instant;
+
+use crate::backend::Backend;
+use crate::copies::queue::Queue;
+use crate::copies::{Copies, Install, Stage};
+use crate::rows::Set;
+
+/// Batches of repairs run beside these.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Job {
+    /// Put held blocks into the store.
+    Store,
+    /// Delete files.
+    Remove,
+    /// Flush the store, and then write the sealed rows.
+    Flush,
+    /// Have the member save its state.
+    Save,
+    /// Ask a store without a label whether it has any of the blocks.
+    Identify,
+    /// Wait until the member has applied what was committed before its start.
+    CatchUp,
+    /// Look for a page of blocks in the store.
+    Check,
+    /// Record that the member has joined its group.
+    Join,
+    /// Label the store as the member's own.
+    Claim,
+    /// Get blocks from peers for the reads that the store doesn't answer.
+    Relay,
+    /// Warn of the blocks that no peer has supplied, and ask for them again.
+    Retry,
+}
+
+const JOBS: [Job; 11] = [
+    Job::Store,
+    Job::Remove,
+    Job::Flush,
+    Job::Save,
+    Job::Identify,
+    Job::CatchUp,
+    Job::Check,
+    Job::Join,
+    Job::Claim,
+    Job::Relay,
+    Job::Retry,
+];
+
+#[derive(Default)]
+pub(super) struct Schedule {
+    /// When each running job began.
+    running: BTreeMap<Job, Instant>,
+    /// When each job may run again.
+    pauses: BTreeMap<Job, Instant>,
+    /// How often each job was tried in vain, in a row.
+    failures: BTreeMap<Job, u32>,
+}
+
+impl Schedule {
+    pub(super) fn end_pause(&mut self, job: Job) {
+        self.pauses.remove(&job);
+    }
+
+    fn is_free(&self, job: Job, now: Instant) -> bool {
+        !self.running.contains_key(&job) && self.pauses.get(&job).is_none_or(|end| *end <= now)
+    }
+
+    /// Doubles with each failure.
+    fn backoff(&self, job: Job) -> Duration {
+        let failures = self.failures.get(&job).copied().unwrap_or(0);
+        BACKOFF_MAX.min(BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(failures)))
+    }
+}
+
+impl<B: Backend> Copies<B> {
+    /// A task begins or ends to ask for jobs. Its end also ends the wait of all reads.
+    pub(crate) fn set_has_task(&mut self, has_task: bool) {
+        self.schedule = has_task.then(Schedule::default);
+        if !has_task {
+            self.queue = Queue::new();
+        }
+    }
+
+    pub(crate) const fn has_task(&self) -> bool {
+        self.schedule.is_some()
+    }
+
+    /// Whether the task has anything to start.
+    pub(crate) fn has_waiting_work(&self) -> bool {
+        let Some(schedule) = &self.schedule else { return false };
+        self.has_queued_repairs() || JOBS.iter().any(|job| self.is_due(*job) && !schedule.running.contains_key(job))
+    }
+
+    /// The next job to start. Each must be followed by [`end_job`](Self::end_job).
+    pub(crate) fn begin_job(&mut self, now: Instant) -> Option<Job> {
+        self.plan_retry(now);
+        let schedule = self.schedule.as_ref()?;
+        let job = JOBS.into_iter().find(|job| self.is_due(*job) && schedule.is_free(*job, now))?;
+        self.schedule.as_mut()?.running.insert(job, now);
+        if job == Job::Retry {
+            self.queue.request_pass();
+        }
+        Some(job)
+    }
+
+    /// A job that was `in_vain` is repeated after a pause.
+    pub(crate) fn end_job(&mut self, job: Job, in_vain: bool, now: Instant) {
+        let Some(schedule) = &mut self.schedule else { return };
+        let duration = schedule.running.remove(&job).map_or(Duration::ZERO, |began| now.duration_since(began));
+        let pause = match job {
+            Job::Retry => None,
+            Job::Store if in_vain => Some(BACKOFF_MIN),
+            _ if in_vain => Some(schedule.backoff(job)),
+            // A list in memory is written whole, which must not keep the disk busy.
+            Job::Save => Some(SAVE_PAUSE_MIN.max(4 * duration)),
+            // The check leaves the disk idle half of the time.
+            Job::Check => Some(duration),
+            _ => None,
+        };
+        schedule.pauses.remove(&job);
+        schedule.pauses.extend(pause.map(|pause| (job, now + pause)));
+        let failures = schedule.failures.entry(job).or_default();
+        *failures = if in_vain { failures.saturating_add(1) } else { 0 };
+    }
+
+    /// When a job may become due without any other event.
+    pub(crate) fn next_deadline(&self, now: Instant) -> Option<Instant> {
+        self.schedule.as_ref()?.pauses.values().copied().filter(|end| now < *end).min()
+    }
+
+    fn is_due(&self, job: Job) -> bool {
+        match job {
+            Job::Store => 0 < self.held.count() && self.may_store(),
+            Job::Remove => self.is_removal_due(),
+            Job::Flush => self.is_flush_due() || 0 < self.unflushed.repairs && self.queue.batches() == 0,
+            Job::Save => self.is_save_due(),
+            Job::Identify => self.ownership.is_undecided(),
+            Job::CatchUp => !self.has_caught_up(),
+            Job::Check => matches!(self.stage, Stage::Checking { .. }) && !self.ownership.is_undecided(),
+            Job::Join => self.ownership.is_joining() && self.stage == Stage::Ready,
+            Job::Claim => self.is_claim_due(),
+            Job::Relay => self.queue.has_relays(),
+            Job::Retry => self.has_unsupplied_blocks(),
+        }
+    }
+
+    /// Whether every missing block has had its turn.
+    fn has_unsupplied_blocks(&self) -> bool {
+        let is_idle = self.queue.is_idle() && self.queue.batches() == 0 && self.install == Install::Finished;
+        is_idle && 0 < self.list.rows.count(Set::Missing)
+    }
+
+    /// The pause before a retry begins when the last attempt has ended.
+    fn plan_retry(&mut self, now: Instant) {
+        let is_needed = self.has_unsupplied_blocks();
+        let Some(schedule) = &mut self.schedule else { return };
+        if self.list.rows.count(Set::Missing) == 0 {
+            schedule.pauses.remove(&Job::Retry);
+            schedule.failures.remove(&Job::Retry);
+        } else if is_needed && !schedule.pauses.contains_key(&Job::Retry) {
+            schedule.pauses.insert(Job::Retry, now + schedule.backoff(Job::Retry));
+        }
+    }
+}
+
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+
+/// So many deletes share a save, and each frees its space about this much later.
+const SAVE_PAUSE_MIN: Duration = Duration::from_secs(1);

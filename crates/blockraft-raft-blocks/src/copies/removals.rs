@@ -1,0 +1,217 @@
+//! When a file is deleted.
+//!
+//! A key that leaves the list enters the set [`Set::Deleted`], and stays there until its file is gone. A store may keep one file
+//! for several CIDs, so every condition is about the multihash.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use crate::backend::Backend;
+use crate::copies::{Copies, Install, Job, Stage};
+use crate::key::Key;
+use crate::replica::PAGE_KEYS;
+use crate::rows::Set;
+
+pub(super) struct Removals {
+    /// Deleted since the last save began.
+    unsaved: Multihashes,
+    /// Deleted before the running save began.
+    saving: Multihashes,
+    /// No saved state lists these, and they haven't been looked at since.
+    saved: Multihashes,
+    /// Where the look at all deleted keys continues.
+    scan: Option<Scan>,
+    /// Whether the saved state names files as deleted that are gone. A start would delete them again, even if someone has put
+    /// them back to adopt them.
+    has_stale_rows: bool,
+    /// Rises when a call that deletes files begins, and when it ends.
+    pub(super) events: u64,
+}
+
+struct Scan {
+    after: Option<Key>,
+}
+
+/// A set in limited memory. Once it has overflowed, it contains everything.
+#[derive(Default)]
+struct Multihashes {
+    known: BTreeSet<Key>,
+    has_overflowed: bool,
+}
+
+impl Multihashes {
+    fn is_empty(&self) -> bool {
+        self.known.is_empty() && !self.has_overflowed
+    }
+
+    fn contains(&self, multihash: &Key) -> bool {
+        self.has_overflowed || self.known.contains(multihash)
+    }
+
+    fn insert(&mut self, multihash: Key) {
+        self.has_overflowed |= MULTIHASHES_MAX <= self.known.len();
+        if !self.has_overflowed {
+            self.known.insert(multihash);
+        }
+    }
+
+    fn append(&mut self, other: Self) {
+        self.has_overflowed |= other.has_overflowed;
+        other.known.into_iter().for_each(|multihash| self.insert(multihash));
+    }
+}
+
+impl Removals {
+    pub(super) fn new() -> Self {
+        Self {
+            unsaved: Multihashes::default(),
+            saving: Multihashes::default(),
+            saved: Multihashes::default(),
+            scan: Some(Scan { after: None }),
+            has_stale_rows: false,
+            events: 0,
+        }
+    }
+
+    /// `key` has left the list.
+    pub(super) fn add(&mut self, key: &Key, needs_save: bool) {
+        let set = if needs_save { &mut self.unsaved } else { &mut self.saved };
+        set.insert(multihash_of(key));
+    }
+
+    pub(super) fn request_scan(&mut self) {
+        self.scan = Some(Scan { after: None });
+    }
+}
+
+impl<B: Backend> Copies<B> {
+    /// Whether a saved state may list a block that has been deleted since.
+    pub(crate) fn has_unsaved_deletes(&self) -> bool {
+        !self.removals.unsaved.is_empty() || !self.removals.saving.is_empty()
+    }
+
+    pub(super) fn is_save_due(&self) -> bool {
+        self.stage == Stage::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
+    }
+
+    /// The member is about to save its state. The deletes of a save that didn't end well stay with this one.
+    pub(crate) fn begin_save(&mut self) -> Save {
+        self.removals.saving.append(core::mem::take(&mut self.removals.unsaved));
+        Save { ends_start: self.stage == Stage::Saving, removal_events: self.removals.events }
+    }
+
+    /// The next start begins from a state that is at least as new as that at [`begin_save`](Self::begin_save).
+    pub(crate) fn saved(&mut self, save: &Save) {
+        self.removals.saved.append(core::mem::take(&mut self.removals.saving));
+        self.removals.has_stale_rows &= save.removal_events != self.removals.events;
+        if save.ends_start {
+            self.stage = Stage::Ready;
+        }
+    }
+
+    /// Until the member has caught up, its log may have the adoption of a file that it has just replayed a delete of. A snapshot
+    /// that is being stored is newer than all that the member has applied before.
+    pub(crate) fn is_removal_due(&self) -> bool {
+        let may_remove = match self.install {
+            Install::Listing => false,
+            Install::Storing => true,
+            Install::Finished => self.has_caught_up() || !self.has_saved_lists,
+        };
+        let has_candidates = !self.removals.saved.is_empty() || self.removals.scan.is_some();
+        may_remove && has_candidates && 0 < self.list.rows.count(Set::Deleted)
+    }
+
+    /// Some of the keys whose files are to be deleted now. The caller must write nothing else until it has called
+    /// [`removed`](Self::removed).
+    pub(crate) fn begin_removal(&mut self) -> io::Result<Vec<Key>> {
+        let mut keys = Vec::new();
+        for key in if self.is_removal_due() { self.next_candidates()? } else { Vec::new() } {
+            if self.list.has(&key)? {
+                self.list.rows.set(Set::Deleted, &key, false)?;
+            } else if self.is_unneeded(&key)? {
+                self.held.remove(&key);
+                keys.push(key);
+            }
+        }
+        self.removals.events += 1;
+        Ok(keys)
+    }
+
+    /// As [`begin_removal`](Self::begin_removal), for files that the caller has found in the store.
+    pub(crate) fn begin_removal_of(&mut self, untracked: &[Key]) -> io::Result<Vec<Key>> {
+        if self.ownership.record.is_adopting {
+            return Err(io::Error::other(
+                "an adoption at this member hasn't finished, so untracked blocks may be the only copies: repeat `adopt`, or \
+                 call it without CIDs to give them up",
+            ));
+        }
+        let mut keys = Vec::new();
+        for key in untracked {
+            if self.is_unneeded(key)? {
+                keys.push(key.clone());
+            } else if self.list.first_alias(Set::Listed, key)?.is_none() {
+                self.restore_deleted(key)?;
+            }
+        }
+        self.removals.events += 1;
+        Ok(keys)
+    }
+
+    /// The store has deleted the files of `keys`.
+    pub(crate) fn removed(&mut self, keys: &[Key]) -> io::Result<()> {
+        self.removals.events += 1;
+        // A block that was put again meanwhile is held, and may get a new file.
+        for key in keys.iter().filter(|key| self.held.get(key).is_none()) {
+            let had_row = self.list.rows.set(Set::Deleted, key, false)?;
+            self.removals.has_stale_rows |= had_row && self.has_saved_lists;
+        }
+        if let Some(schedule) = self.schedule.as_mut().filter(|_| !keys.is_empty()) {
+            schedule.end_pause(Job::Store);
+        }
+        Ok(())
+    }
+
+    /// Whether no saved state, no snapshot that is being written, and no listed CID needs the file of `key`.
+    fn is_unneeded(&self, key: &Key) -> io::Result<bool> {
+        let multihash = multihash_of(key);
+        let is_in_saved_state = self.removals.unsaved.contains(&multihash) || self.removals.saving.contains(&multihash);
+        Ok(!is_in_saved_state && !self.list.needs_multihash(key)?)
+    }
+
+    /// Deleted keys that may have become unneeded. Any that hasn't returns after the delete or the view that stands in its way.
+    fn next_candidates(&mut self) -> io::Result<Vec<Key>> {
+        if self.removals.saved.has_overflowed {
+            self.removals.saved = Multihashes::default();
+            self.removals.request_scan();
+        }
+        if let Some(Scan { after }) = self.removals.scan.take() {
+            let page = self.list.rows.page(Set::Deleted, after.as_ref(), PAGE_KEYS)?;
+            self.removals.scan = page.next.map(|next| Scan { after: Some(next) });
+            return Ok(page.keys);
+        }
+        let mut keys = Vec::new();
+        while keys.len() < PAGE_KEYS
+            && let Some(multihash) = self.removals.saved.known.pop_first()
+        {
+            for alias in self.list.aliases(&multihash) {
+                if self.list.rows.contains(Set::Deleted, &alias)? {
+                    keys.push(alias);
+                }
+            }
+        }
+        Ok(keys)
+    }
+}
+
+/// A save that has begun.
+pub(crate) struct Save {
+    ends_start: bool,
+    removal_events: u64,
+}
+
+fn multihash_of(key: &Key) -> Key {
+    Key::new(key.split().1)
+}
+
+/// About 16 MiB for each set.
+const MULTIHASHES_MAX: usize = 1 << 18;

@@ -1,0 +1,79 @@
+//! The application's handle of a replica, which also serves as the member's database if the list is on disk.
+
+use core::sync::atomic::Ordering;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_raft::{BackgroundSync, Database, RequestTable};
+
+use crate::backend::Backend;
+use crate::replica::{Replica, needs_restart};
+
+pub(crate) struct Handle<B, Block = <B as Backend>::Block>(pub(crate) Arc<Replica<B, Block>>);
+
+impl<B: Backend> Handle<B> {
+    pub(crate) fn database(&mut self) -> Option<&mut dyn Database> {
+        self.is_database.store(true, Ordering::Relaxed);
+        let has_table = self.copies.read().list().rows.has_table();
+        if has_table { Some(self) } else { None }
+    }
+}
+
+impl<B: Backend> core::ops::Deref for Handle<B> {
+    type Target = Arc<Replica<B>>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl<B, Block> Drop for Handle<B, Block> {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
+
+impl<B: Backend> Database for Handle<B> {
+    fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let copies = self.copies.read();
+        let position = copies.list().rows.position();
+        if position.is_none() && 0 < copies.list().count() {
+            return Err(io::Error::other("the block list is left from another member: delete it, and keep the store"));
+        }
+        Ok(position.map(<[u8]>::to_vec))
+    }
+
+    fn commit(&mut self, position: &[u8]) -> io::Result<()> {
+        self.copies.read().list().rows.check().map_err(needs_restart)?;
+        self.copies.write().rows_mut().commit(position);
+        self.flush_if_due(false).map_err(needs_restart)
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        self.copies.write().seal()?;
+        self.offload(Replica::flush)
+    }
+
+    fn background_sync(&mut self) -> Option<BackgroundSync> {
+        let sealed = self.copies.write().seal();
+        let replica = Arc::clone(&self.0);
+        Some(Box::new(move || {
+            sealed.and_then(|()| replica.offload(Replica::flush)).map(|()| true).map_err(needs_restart)
+        }))
+    }
+
+    fn request_table(&mut self) -> Option<&mut dyn RequestTable> {
+        Some(self)
+    }
+}
+
+impl<B: Backend> RequestTable for Handle<B> {
+    fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>> {
+        self.copies.read().list().rows.requests()
+    }
+
+    fn store(&mut self, key: u64, record: Option<&[u8]>) -> io::Result<()> {
+        self.copies.write().rows_mut().set_request(key, record);
+        Ok(())
+    }
+}

@@ -1,0 +1,121 @@
+//! A replica, as its member drives it.
+
+use core::sync::atomic::Ordering;
+use std::io;
+use std::sync::{Arc, OnceLock, Weak};
+
+use blockraft_raft::{
+    Attachment, EncodedCommand, ExternalCommands, ExternalStore, OriginalCommand, Peers, Repairer, Requirements,
+    Snapshot, SnapshotPurpose, StoreFuture, StoreReport,
+};
+use bytes::Bytes;
+
+use crate::backend::Backend;
+use crate::replica::{Replica, needs_restart};
+use crate::task::{Task, finish};
+
+pub(crate) struct External<B: Backend> {
+    replica: Weak<Replica<B>>,
+    list_failure: Arc<OnceLock<String>>,
+}
+
+impl<B: Backend> Replica<B> {
+    pub(crate) fn external(self: &Arc<Self>) -> Arc<External<B>> {
+        let list_failure = Arc::clone(&self.copies.read().list().rows.failure);
+        Arc::new(External { replica: Arc::downgrade(self), list_failure })
+    }
+
+    pub(crate) fn repairer(self: &Arc<Self>) -> Repairer {
+        let store: Arc<dyn ExternalStore> = self.external();
+        store.into()
+    }
+}
+
+impl<B: Backend> External<B> {
+    pub(crate) fn replica(&self) -> io::Result<Arc<Replica<B>>> {
+        self.replica.upgrade().ok_or_else(|| io::Error::other("the application has dropped its block store"))
+    }
+}
+
+impl<B: Backend> ExternalStore for External<B> {
+    fn attach(&self, member: Attachment) -> io::Result<()> {
+        self.replica()?.attach(member)
+    }
+
+    fn run(&self, peers: Arc<Peers>) -> StoreFuture<io::Error> {
+        let task = self.replica().and_then(|replica| {
+            if replica.copies.read().list().rows.has_table() && !replica.is_database.load(Ordering::Relaxed) {
+                return Err(io::Error::other("an `App` that wraps a block list on disk must forward `database`"));
+            }
+            Ok(Task::new(replica, peers))
+        });
+        match task {
+            Ok(task) => Box::pin(task.run()),
+            Err(error) => Box::pin(async { error }),
+        }
+    }
+
+    fn respond(&self, request: Vec<u8>) -> StoreFuture<Bytes> {
+        let response = self.replica().map(|replica| replica.spawn(move |replica| Ok(replica.respond(&request))));
+        Box::pin(async { async { response?.await }.await.unwrap_or_default() })
+    }
+
+    fn report(&self) -> StoreReport {
+        self.replica().map(|replica| replica.copies.read().report()).unwrap_or_default()
+    }
+
+    fn recheck_lost(&self) {
+        if let Ok(replica) = self.replica() {
+            replica.copies.write().begin_inquiry();
+            replica.wake.notify_one();
+        }
+    }
+
+    fn is_readable(&self) -> bool {
+        self.list_failure.get().is_none()
+    }
+
+    fn snapshot_for(&self, purpose: SnapshotPurpose) -> Option<Snapshot> {
+        self.replica().ok()?.snapshot_for(purpose)
+    }
+
+    fn accept(&self) -> io::Result<()> {
+        self.replica()?.offload(Replica::claim)
+    }
+
+    fn stop(&self) {
+        if let Ok(replica) = self.replica() {
+            replica.begin_stop();
+        }
+    }
+
+    fn finish(&self, peers: Arc<Peers>) -> StoreFuture<()> {
+        match self.replica() {
+            Ok(replica) => Box::pin(finish(replica, peers)),
+            Err(_) => Box::pin(async {}),
+        }
+    }
+}
+
+impl<B: Backend> ExternalCommands<B::Command> for External<B> {
+    fn requirements(&self, command: &B::Command) -> Requirements {
+        B::requirements(command)
+    }
+
+    fn salvage(&self, command: &B::Command) -> io::Result<()> {
+        self.replica()?.salvage(command).map_err(needs_restart)
+    }
+
+    fn finish_salvage(&self) -> io::Result<()> {
+        self.replica()?.finish_salvage().map_err(needs_restart)
+    }
+
+    fn original(&self, command: &B::Command) -> Option<OriginalCommand> {
+        // Otherwise the trial decoding refuses the command.
+        if B::is_decodable(command) { Some(Box::new(command.clone())) } else { None }
+    }
+
+    fn decode(&self, commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<B::Command>> {
+        self.replica().ok()?.decode(commands)
+    }
+}

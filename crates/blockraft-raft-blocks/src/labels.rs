@@ -1,0 +1,102 @@
+//! Reads and writes the label of a store, and the member's record of it. Everything here blocks.
+
+use std::io;
+
+use blockraft_raft::Attachment;
+use tracing::{info, warn};
+
+use crate::backend::Backend;
+use crate::copies::{Record, group_of};
+use crate::replica::{Replica, parse_all};
+use crate::rows::Set;
+
+impl<B: Backend> Replica<B> {
+    /// A new directory claims any store. Any other one refuses the store of another group.
+    pub(crate) fn attach(&self, member: Attachment) -> io::Result<()> {
+        let saved = Record::decode(member.saved_record.as_deref())?;
+        let label = if self.is_durable { self.wait(self.store.owner())? } else { None };
+        let is_foreign = label.as_deref().and_then(group_of).is_some_and(|group| group != member.group);
+        if is_foreign && saved.as_ref().is_some_and(|record| record.label != label) {
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "the store belongs to another group: check its path and its volume, or delete its label to refill it for \
+                 this group",
+            ));
+        }
+        let is_new = saved.is_none();
+        let is_joining = self.is_durable && !member.saves_blocks && !member.is_founder;
+        let record = saved.unwrap_or_else(|| Record { is_joining, ..Record::default() });
+        self.copies.write().attach(&member, record, label.as_deref());
+        self.member.set(member).map_err(|_| io::Error::other("the block store has a member already"))?;
+        if is_new {
+            return self.claim();
+        }
+        if self.copies.read().is_unrecognised() {
+            warn!("block_store_not_recognised");
+        }
+        Ok(())
+    }
+
+    /// Recognises a store without a label if it has any of the first blocks that it should have.
+    pub(crate) fn identify(&self) -> io::Result<()> {
+        let mut sample = Vec::new();
+        for key in self.keys(Set::Listed, None) {
+            let key = key?;
+            if self.copies.read().expects_file(&key)? {
+                sample.push(key);
+            }
+            if sample.len() == SAMPLE_BLOCKS {
+                break;
+            }
+        }
+        let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
+        if sample.is_empty() || found.is_ok_and(|found| found.contains(&true)) {
+            return self.claim();
+        }
+        self.change_record(|record| record.was_emptied = true)?;
+        self.copies.write().found_emptied();
+        warn!("block_store_not_recognised");
+        Ok(())
+    }
+
+    /// Makes the store the member's own. If it takes no label, it keeps the one that it has, or is recognised by its blocks.
+    pub(crate) fn claim(&self) -> io::Result<()> {
+        let _recording = self.recording.lock();
+        let Some(member) = self.member.get() else { return Ok(()) };
+        let mut record = self.copies.read().record().clone();
+        if self.is_durable {
+            if let Err(error) = self.wait(self.store.set_owner(&record.next_label(member))) {
+                warn!(%error, "block_store_not_labelled");
+            }
+            record.label = self.wait(self.store.owner())?;
+        }
+        record.claims += u64::from(record.label.is_some());
+        record.was_emptied = false;
+        self.save_record(record)?;
+        if self.copies.read().is_unrecognised() {
+            info!("block_store_accepted");
+        }
+        self.copies.write().claimed();
+        self.wake.notify_one();
+        Ok(())
+    }
+
+    pub(crate) fn change_record(&self, change: impl FnOnce(&mut Record)) -> io::Result<()> {
+        let _recording = self.recording.lock();
+        let mut record = self.copies.read().record().clone();
+        change(&mut record);
+        self.save_record(record)
+    }
+
+    fn save_record(&self, record: Record) -> io::Result<()> {
+        let Some(member) = self.member.get() else { return Ok(()) };
+        let is_first = member.saved_record.as_ref().is_some_and(Vec::is_empty);
+        if is_first || *self.copies.read().record() != record {
+            member.record.save(&record.encode()?)?;
+        }
+        self.copies.write().recorded(record);
+        Ok(())
+    }
+}
+
+const SAMPLE_BLOCKS: usize = 64;

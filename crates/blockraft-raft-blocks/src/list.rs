@@ -1,0 +1,171 @@
+//! The replicated state: which blocks are listed, and under which rules. Snapshots read frozen views of it.
+//!
+//! A store has no transactions, so its own listing can't serve as the state.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use crate::key::Key;
+use crate::recent_deletes::RecentDeletes;
+use crate::rows::{BEYOND, Page, Rows, Set};
+
+pub(crate) struct List {
+    /// Also has the sets that describe this member's copies, since they must be saved together with the list.
+    pub(crate) rows: Rows,
+    rules: Rules,
+    has_unsealed_rules: bool,
+    /// What precedes the multihash in the keys that were listed or deleted since the start.
+    prefixes: BTreeSet<Vec<u8>>,
+    /// The frozen views by number, and whether each needs its blocks.
+    views: BTreeMap<u64, bool>,
+    next_view: u64,
+}
+
+/// The state beside the keys. Release 0.6 knows only the default, and no command changes it while that release is a member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rules {
+    /// Whether all keys with the same multihash name one block.
+    pub(crate) ignores_codecs: bool,
+    /// `None` until the first adoption.
+    pub(crate) recent_deletes: Option<RecentDeletes>,
+}
+
+impl List {
+    pub(crate) fn new(rows: Rows) -> Self {
+        Self {
+            rows,
+            rules: Rules::default(),
+            has_unsealed_rules: false,
+            prefixes: BTreeSet::new(),
+            views: BTreeMap::new(),
+            next_view: 0,
+        }
+    }
+
+    /// Reads the rules of a stored list, and finds its prefixes with one lookup for each.
+    pub(crate) fn load(&mut self) -> io::Result<()> {
+        if let Some(bytes) = self.rows.rules()? {
+            self.rules =
+                postcard::from_bytes(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        }
+        for set in [Set::Listed, Set::Deleted] {
+            let mut after = None;
+            while let Some(key) = self.rows.page(set, after.as_ref(), 1)?.keys.first() {
+                self.note_prefix(key);
+                let last_with_prefix = Key::new(&[key.split().0, &BEYOND].concat());
+                after = Some(last_with_prefix.max(key.clone()));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) const fn rules(&self) -> &Rules {
+        &self.rules
+    }
+
+    pub(crate) const fn rules_mut(&mut self) -> &mut Rules {
+        self.has_unsealed_rules = true;
+        &mut self.rules
+    }
+
+    pub(crate) fn count(&self) -> u64 {
+        self.rows.count(Set::Listed)
+    }
+
+    /// Whether this very key is listed.
+    pub(crate) fn has(&self, key: &Key) -> io::Result<bool> {
+        self.rows.contains(Set::Listed, key)
+    }
+
+    /// The listed key of the block that a caller means by `key`.
+    pub(crate) fn find(&self, key: &Key) -> io::Result<Option<Key>> {
+        if self.has(key)? {
+            return Ok(Some(key.clone()));
+        }
+        if self.rules.ignores_codecs { self.first_alias(Set::Listed, key) } else { Ok(None) }
+    }
+
+    /// All keys with the multihash of `key` that may be in a set.
+    pub(crate) fn aliases(&self, key: &Key) -> impl Iterator<Item = Key> {
+        self.prefixes.iter().map(|prefix| Key::new(&[prefix, key.split().1].concat()))
+    }
+
+    /// The first key in `set` that has the multihash of `key`.
+    pub(crate) fn first_alias(&self, set: Set, key: &Key) -> io::Result<Option<Key>> {
+        for alias in self.aliases(key) {
+            if self.rows.contains(set, &alias)? {
+                return Ok(Some(alias));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the list, or a view that needs its blocks, has any key with the multihash of `key`.
+    pub(crate) fn needs_multihash(&self, key: &Key) -> io::Result<bool> {
+        let views = self.views.iter().filter(|(_, needs_blocks)| **needs_blocks).map(|(view, _)| Set::Toggled(*view));
+        for set in [Set::Listed].into_iter().chain(views) {
+            if self.first_alias(set, key)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether a snapshot may still have to read blocks that have left the list.
+    pub(crate) fn has_view_with_blocks(&self) -> bool {
+        self.views.values().any(|needs_blocks| *needs_blocks)
+    }
+
+    /// Adds a key that isn't listed, or removes one that is.
+    pub(crate) fn toggle(&mut self, key: &Key, is_listed: bool) -> io::Result<()> {
+        for view in self.views.keys().copied().map(Set::Toggled) {
+            let was_toggled = self.rows.contains(view, key)?;
+            self.rows.change(view, key.clone(), !was_toggled);
+        }
+        self.rows.change(Set::Listed, key.clone(), is_listed);
+        self.note_prefix(key);
+        Ok(())
+    }
+
+    pub(crate) fn note_prefix(&mut self, key: &Key) {
+        let prefix = key.split().0;
+        if !self.prefixes.contains(prefix) {
+            self.prefixes.insert(prefix.to_vec());
+        }
+    }
+
+    /// Freezes the list at no cost, and returns the number of the view.
+    pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
+        self.next_view += 1;
+        self.views.insert(self.next_view, needs_blocks);
+        self.next_view
+    }
+
+    /// Returns whether the view needed its blocks.
+    pub(crate) fn release(&mut self, view: u64) -> bool {
+        self.rows.drop_set(Set::Toggled(view));
+        self.views.remove(&view) == Some(true)
+    }
+
+    pub(crate) fn frozen_page(&self, view: u64, after: Option<&Key>, limit: usize) -> io::Result<Page> {
+        let listed = self.rows.page(Set::Listed, after, limit)?;
+        let toggled = self.rows.page(Set::Toggled(view), after, limit)?;
+        let next = listed.next.into_iter().chain(toggled.next).min();
+        let keys = &BTreeSet::from_iter(listed.keys) ^ &BTreeSet::from_iter(toggled.keys);
+        Ok(Page {
+            keys: keys.into_iter().take_while(|key| next.as_ref().is_none_or(|next| key <= next)).collect(),
+            next,
+        })
+    }
+
+    /// Ends the recent layer of rows, if there is a table for it.
+    pub(crate) fn seal(&mut self) -> io::Result<()> {
+        if self.rows.has_table() && core::mem::take(&mut self.has_unsealed_rules) {
+            self.rows.set_rules(postcard::to_extend(&self.rules, Vec::new()).map_err(io::Error::other)?);
+        }
+        self.rows.seal(self.rules != Rules::default());
+        Ok(())
+    }
+}

@@ -1,0 +1,63 @@
+//! The last deletes of a group, so that every member can tell whether one has overtaken an adoption.
+//!
+//! The adopting member reads the [mark](RecentDeletes::mark), checks its store, and sends the mark with the adoption. The deletes
+//! are part of the replicated state, since a member may receive a snapshot between the two entries.
+
+use std::collections::VecDeque;
+
+use blockraft_blocks::{HashCode, Multihash};
+use serde::{Deserialize, Serialize};
+
+use crate::key::Key;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RecentDeletes {
+    /// The number of the oldest delete that is remembered.
+    pub(crate) first: u64,
+    /// The [`fingerprint`] of each deleted key, oldest first.
+    pub(crate) fingerprints: VecDeque<u64>,
+}
+
+impl RecentDeletes {
+    /// The mark 0 stands for the time before this record, about which nothing is known.
+    pub(crate) const fn new() -> Self {
+        Self { first: 1, fingerprints: VecDeque::new() }
+    }
+
+    /// The number of the next delete.
+    pub(crate) fn mark(&self) -> u64 {
+        self.first.saturating_add(self.fingerprints.len() as u64)
+    }
+
+    pub(crate) fn push(&mut self, key: &Key) {
+        if DELETES_MAX <= self.fingerprints.len() {
+            self.fingerprints.pop_front();
+            self.first = self.first.saturating_add(1);
+        }
+        self.fingerprints.push_back(fingerprint(key));
+    }
+
+    /// Whether a remembered delete from `mark` on had the multihash of `key`.
+    pub(crate) fn has_since(&self, mark: u64, key: &Key) -> bool {
+        let earlier = usize::try_from(mark.saturating_sub(self.first)).unwrap_or(usize::MAX);
+        if self.fingerprints.len() <= earlier {
+            return false;
+        }
+        let wanted = fingerprint(key);
+        self.fingerprints.range(earlier..).any(|found| *found == wanted)
+    }
+
+    /// Whether it is certain that no delete from `mark` on had the multihash of `key`.
+    pub(crate) fn is_untouched_since(&self, mark: u64, key: &Key) -> bool {
+        self.first <= mark && !self.has_since(mark, key)
+    }
+}
+
+/// The last eight bytes of the SHA2-256 of the key's multihash, as a little-endian number.
+fn fingerprint(key: &Key) -> u64 {
+    let hash = Multihash::of(HashCode::Sha2_256, key.split().1);
+    hash.as_bytes().last_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
+}
+
+/// Part of the format: all members must forget the same deletes. It is twice what one `delete_many` has under way.
+pub(crate) const DELETES_MAX: usize = 1 << 14;

@@ -1,0 +1,64 @@
+//! The optional sections at the start of a snapshot. Each begins with its number and a count, like the list that follows them.
+//!
+//! | number | means | continues with |
+//! |---|---|---|
+//! | 32 | the group ignores codecs | nothing |
+//! | 33 | the recent deletes | the number of the first one, and so many fingerprints |
+//! | 34 | the held blocks, only in a local snapshot | so many puts |
+//!
+//! A section is omitted if it has nothing to say, so that release 0.6 can read the snapshots of a group that it is still part of.
+
+use std::io::{self, Write};
+
+use blockraft_raft::{Snapshot, SnapshotReader};
+
+use crate::backend::Backend;
+use crate::list::Rules;
+use crate::recent_deletes::{DELETES_MAX, RecentDeletes};
+
+pub(crate) struct Sections<B: Backend> {
+    pub(crate) rules: Rules,
+    pub(crate) held: Vec<B::Command>,
+}
+
+impl<B: Backend> Sections<B> {
+    pub(crate) fn write(self, out: &mut dyn Write) -> io::Result<()> {
+        if self.rules.ignores_codecs {
+            write_start(IGNORES_CODECS, 0, out)?;
+        }
+        if let Some(RecentDeletes { first, fingerprints }) = self.rules.recent_deletes {
+            write_start(RECENT_DELETES, fingerprints.len(), out)?;
+            Snapshot::of_items([first].into_iter().chain(fingerprints)).write_to(out)?;
+        }
+        if !self.held.is_empty() {
+            write_start(HELD, self.held.len(), out)?;
+            Snapshot::of_items(self.held).write_to(out)?;
+        }
+        Ok(())
+    }
+
+    /// Also returns the first number and count that belong to no section.
+    pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> io::Result<(Self, (u8, u64))> {
+        let mut sections = Self { rules: Rules::default(), held: Vec::new() };
+        loop {
+            match snapshot.item::<(u8, u64)>()? {
+                (IGNORES_CODECS, 0) => sections.rules.ignores_codecs = true,
+                (RECENT_DELETES, count) if count <= DELETES_MAX as u64 => {
+                    let first = snapshot.item()?;
+                    let fingerprints = (0..count).map(|_| snapshot.item::<u64>()).collect::<io::Result<_>>()?;
+                    sections.rules.recent_deletes = Some(RecentDeletes { first, fingerprints });
+                }
+                (HELD, count) => sections.held = (0..count).map(|_| snapshot.item()).collect::<io::Result<_>>()?,
+                list => return Ok((sections, list)),
+            }
+        }
+    }
+}
+
+fn write_start(number: u8, count: usize, out: &mut dyn Write) -> io::Result<()> {
+    Snapshot::of_items([(number, count as u64)]).write_to(out)
+}
+
+const IGNORES_CODECS: u8 = 32;
+const RECENT_DELETES: u8 = 33;
+const HELD: u8 = 34;

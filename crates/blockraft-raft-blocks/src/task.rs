@@ -1,0 +1,156 @@
+//! The background task of a member. It starts the jobs that [`Copies`](crate::copies::Copies) finds due, and reports their end.
+
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_raft::Peers;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use tokio::time::{Instant, sleep_until};
+use tracing::{error, warn};
+
+use crate::backend::Backend;
+use crate::copies::Job;
+use crate::repair::Repairs;
+use crate::replica::{Replica, needs_restart};
+use crate::rows::Set;
+
+pub(crate) struct Task<B: Backend> {
+    replica: Arc<Replica<B>>,
+    peers: Arc<Peers>,
+    repairs: Repairs<B>,
+}
+
+impl<B: Backend> Task<B> {
+    pub(crate) fn new(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> Self {
+        replica.copies.write().set_has_task(true);
+        Self { repairs: Repairs::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
+    }
+
+    /// Returns only if the store or the list has failed.
+    pub(crate) async fn run(self) -> io::Error {
+        let mut running = FuturesUnordered::new();
+        let mut announced = None;
+        let error = loop {
+            if !self.replica.copies.read().is_recognised() {
+                let has_recognised_peer = self.peers.has_recognised_peer();
+                self.replica.copies.write().set_has_recognised_peer(has_recognised_peer);
+            }
+            let now = Instant::now();
+            running.extend(self.due_jobs(now).into_iter().map(|job| self.run_job(job).left_future()));
+            match self.repairs.due_batches() {
+                Ok(batches) => running.extend(batches.into_iter().map(|keys| self.repairs.run(keys).right_future())),
+                Err(error) => break error,
+            }
+            let report = self.replica.copies.read().report();
+            let news = Some((report.health.is_complete(), report.health.is_full, report.is_recognised));
+            self.peers.announce(core::mem::replace(&mut announced, news) != news);
+            self.repairs.log_end(&report);
+
+            let deadline = self.replica.copies.read().next_deadline(now).unwrap_or(now + TICK).min(now + TICK);
+            let result = tokio::select! {
+                biased;
+                Some(result) = running.next() => result,
+                () = self.replica.wake.notified() => Ok(()),
+                () = sleep_until(deadline) => self.replica.check_failure(),
+            };
+            if let Err(error) = result {
+                break error;
+            }
+        };
+        error!(%error, "block_store_repair_failed");
+        needs_restart(error)
+    }
+
+    fn due_jobs(&self, now: Instant) -> Vec<Job> {
+        let mut copies = self.replica.copies.write();
+        core::iter::from_fn(|| copies.begin_job(now)).collect()
+    }
+
+    async fn run_job(&self, job: Job) -> io::Result<()> {
+        let has_succeeded = self.attempt(job).await?;
+        self.replica.copies.write().end_job(job, !has_succeeded, Instant::now());
+        Ok(())
+    }
+
+    /// Returns false if the job should be repeated after a pause. An error stops the member.
+    async fn attempt(&self, job: Job) -> io::Result<bool> {
+        let replica = &self.replica;
+        if matches!(job, Job::Store | Job::Remove | Job::Flush) {
+            self.peers.simulated_delay().await;
+        }
+        match job {
+            Job::Store => return replica.spawn(|replica| replica.store_held(u64::MAX)).await,
+            Job::Remove => replica.spawn(Replica::remove_some).await?,
+            Job::Flush => replica.spawn(Replica::flush).await?,
+            Job::Save => return Ok(save(replica, &self.peers).await),
+            Job::Identify => return Ok(is_recorded(replica.spawn(Replica::identify).await)),
+            Job::CatchUp => {
+                self.peers.caught_up().await;
+                replica.copies.write().caught_up();
+            }
+            Job::Check => replica.spawn(Replica::check_page).await?,
+            Job::Join => {
+                let joined = replica.spawn(|replica| replica.change_record(|record| record.is_joining = false));
+                return Ok(is_recorded(joined.await));
+            }
+            Job::Claim => return Ok(is_recorded(replica.spawn(Replica::claim).await)),
+            Job::Relay => self.repairs.relay().await?,
+            Job::Retry => {
+                self.warn_of_missing_blocks();
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn warn_of_missing_blocks(&self) {
+        let Some(example) = self.replica.list(Set::Missing, None).next() else { return };
+        let copies = self.replica.copies.read();
+        let blocks = copies.list().rows.count(Set::Missing);
+        let report = copies.report();
+        drop(copies);
+        warn!(blocks, lost = report.health.lost, %example, error = report.error.map(display), "block_store_incomplete");
+        if !report.is_recognised && 0 < report.unconfirmed_losses {
+            warn!(blocks = report.unconfirmed_losses, "block_store_not_recognised");
+        }
+    }
+}
+
+impl<B: Backend> Drop for Task<B> {
+    fn drop(&mut self) {
+        self.replica.copies.write().set_has_task(false);
+    }
+}
+
+/// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the held blocks.
+pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) {
+    if replica.copies.read().has_unsaved_deletes() {
+        save(&replica, &peers).await;
+    }
+    let mut has_removed = false;
+    while replica.copies.read().is_removal_due() && replica.spawn(Replica::remove_some).await.is_ok() {
+        has_removed = true;
+    }
+    if has_removed {
+        save(&replica, &peers).await;
+    }
+}
+
+async fn save<B: Backend>(replica: &Replica<B>, peers: &Peers) -> bool {
+    let save = replica.copies.write().begin_save();
+    let is_saved = peers.save_state().await.inspect_err(|error| warn!(%error, "snapshot_not_written")).unwrap_or(false);
+    if is_saved {
+        replica.copies.write().saved(&save);
+    }
+    is_saved
+}
+
+/// The member's directory may be full for a while.
+fn is_recorded(result: io::Result<()>) -> bool {
+    result.inspect_err(|error| warn!(%error, "block_store_not_labelled")).is_ok()
+}
+
+/// How often the task looks for changes that nothing tells it of, such as a peer's report.
+const TICK: Duration = Duration::from_secs(1);

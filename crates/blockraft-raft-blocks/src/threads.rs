@@ -1,0 +1,179 @@
+//! Waits for a store that may hang.
+//!
+//! A call that blocks its thread can't be cancelled. So a member makes its calls on threads that it can leave behind: once it is
+//! stopping, it waits for them for the request timeout, and then gives the store up. That is as safe as a crash.
+
+use core::pin::pin;
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::task::{Context, Poll, Waker};
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::task::Wake;
+use std::thread;
+
+use futures::FutureExt;
+use futures::executor::block_on;
+use parking_lot::{Condvar, Mutex};
+use tokio::runtime::Handle;
+use tokio::task::{block_in_place, spawn_blocking, unconstrained, yield_now};
+use tracing::warn;
+
+use crate::backend::Backend;
+use crate::replica::Replica;
+
+/// The threads that work on a member's store.
+#[derive(Default)]
+pub(crate) struct Threads {
+    running: Mutex<usize>,
+    ended: Condvar,
+    is_stopping: AtomicBool,
+    is_given_up: AtomicBool,
+}
+
+/// A replica for another thread. The fields are dropped in order, so the store is released before the count falls.
+struct Worker<B: Backend> {
+    replica: Arc<Replica<B>>,
+    _counted: Counted,
+}
+
+struct Counted(Arc<Threads>);
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        *self.0.running.lock() -= 1;
+        self.0.ended.notify_all();
+    }
+}
+
+impl<B: Backend> Worker<B> {
+    fn new(replica: &Arc<Replica<B>>) -> Self {
+        *replica.threads.running.lock() += 1;
+        Self { replica: Arc::clone(replica), _counted: Counted(Arc::clone(&replica.threads)) }
+    }
+
+    fn run<T>(self, work: impl FnOnce(&Replica<B>) -> T) -> T {
+        work(&self.replica)
+    }
+}
+
+impl<B: Backend> Replica<B> {
+    /// Blocks until a call of the store has finished.
+    pub(crate) fn wait<T>(&self, call: impl Future<Output = T>) -> T {
+        let _context = self.runtime.as_ref().map(Handle::enter);
+        // The caller can't yield, so tokio's cooperative budget would never be refilled.
+        let mut call = pin!(unconstrained(call));
+        call.as_mut().now_or_never().unwrap_or_else(|| block_in_place(|| block_on(call)))
+    }
+
+    /// As [`wait`](Self::wait), for a read. `None` if it makes no progress for the request timeout.
+    pub(crate) fn wait_for_read<T>(&self, read: impl Future<Output = T>) -> Option<T> {
+        let Some(timeout) = self.member.get().map(|member| member.request_timeout) else {
+            return Some(self.wait(read));
+        };
+        let _context = self.runtime.as_ref().map(Handle::enter);
+        let mut read = pin!(unconstrained(read));
+        read.as_mut().now_or_never().or_else(|| block_in_place(|| block_on_with_timeout(read, timeout)))
+    }
+
+    /// Runs `work` in the background. A member without threads runs it when the result is awaited.
+    pub(crate) fn spawn<T, F>(self: &Arc<Self>, work: F) -> impl Future<Output = io::Result<T>> + Send + use<B, T, F>
+    where
+        T: Send + 'static,
+        F: FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    {
+        let replica = Arc::downgrade(self);
+        async move {
+            let stopped = || io::Error::other("the member has stopped");
+            if let Some(worker) =
+                replica.upgrade().filter(|it| it.thread_timeout().is_some()).map(|it| Worker::new(&it))
+            {
+                return spawn_blocking(move || worker.run(work)).await.map_err(io::Error::other)?;
+            }
+            // Nothing else would interrupt a long series of calls.
+            yield_now().await;
+            work(&*replica.upgrade().ok_or_else(stopped)?)
+        }
+    }
+
+    /// Runs `work` for a thread that a shutdown waits for, and blocks until it has ended or the store is given up.
+    pub(crate) fn offload<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let Some(timeout) = self.thread_timeout() else { return work(self) };
+        self.check_failure()?;
+        let (sender, result) = mpsc::channel();
+        let worker = Worker::new(self);
+        thread::Builder::new().name("block-store".to_owned()).spawn(move || drop(sender.send(worker.run(work))))?;
+        while !self.threads.is_given_up.load(Ordering::Relaxed) {
+            let is_stopping = self.threads.is_stopping.load(Ordering::Relaxed);
+            match result.recv_timeout(if is_stopping { timeout } else { STOP_CHECK_INTERVAL }) {
+                Ok(result) => return result,
+                Err(RecvTimeoutError::Disconnected) => return Err(io::Error::other("the block store panicked")),
+                Err(RecvTimeoutError::Timeout) if is_stopping => self.give_up(),
+                Err(RecvTimeoutError::Timeout) => {}
+            }
+        }
+        Err(io::Error::new(io::ErrorKind::TimedOut, GIVEN_UP))
+    }
+}
+
+impl<B, Block> Replica<B, Block> {
+    /// The request timeout, if there is a member and it has threads.
+    pub(crate) fn thread_timeout(&self) -> Option<Duration> {
+        self.member.get().filter(|member| member.has_threads).map(|member| member.request_timeout)
+    }
+
+    pub(crate) fn begin_stop(&self) {
+        self.threads.is_stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// Waits for the running threads, so that the store and the table can be opened again.
+    pub(crate) fn close(&self) {
+        let Some(timeout) = self.thread_timeout().filter(|_| !self.threads.is_given_up.load(Ordering::Relaxed)) else {
+            return;
+        };
+        let mut running = self.threads.running.lock();
+        let is_late = self.threads.ended.wait_while_for(&mut running, |running| 0 < *running, timeout).timed_out();
+        drop(running);
+        if is_late {
+            self.give_up();
+        }
+    }
+
+    /// The call that hangs is the last write of this replica, and it keeps only the store open.
+    fn give_up(&self) {
+        if !self.threads.is_given_up.swap(true, Ordering::Relaxed) {
+            warn!("block_store_hangs");
+        }
+        self.failure.get_or_init(|| GIVEN_UP.to_owned());
+        self.copies.write().rows_mut().close();
+    }
+}
+
+/// Needs no runtime, which may be shutting down.
+fn block_on_with_timeout<T>(future: impl Future<Output = T>, timeout: Duration) -> Option<T> {
+    struct Alarm(mpsc::SyncSender<()>);
+
+    impl Wake for Alarm {
+        fn wake(self: Arc<Self>) {
+            let _already_woken = self.0.try_send(());
+        }
+    }
+
+    let (sender, woken) = mpsc::sync_channel(1);
+    let waker = Waker::from(Arc::new(Alarm(sender)));
+    let mut future = pin!(future);
+    loop {
+        if let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            return Some(output);
+        }
+        woken.recv_timeout(timeout).ok()?;
+    }
+}
+
+const GIVEN_UP: &str = "the block store didn't respond while its member was stopping";
+
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,0 +1,163 @@
+//! Applies commands, and makes the writes that [`Copies`](crate::copies::Copies) decides on. Everything here blocks.
+//!
+//! A put is verified before it enters the log, and again on each other member.
+
+use std::io;
+use std::sync::Arc;
+
+use tracing::{info, warn};
+
+use crate::backend::Backend;
+use crate::key::Key;
+use crate::replica::{PAGE_KEYS, Replica, is_refusal, needs_restart, parse_all};
+
+impl<B: Backend> Replica<B> {
+    /// Returns whether each command changed the list.
+    pub(crate) fn apply(self: &Arc<Self>, commands: impl Iterator<Item = B::Command>) -> io::Result<Vec<bool>> {
+        let commands = Vec::from_iter(commands);
+        B::verify_all(&commands)?;
+        let changes = commands.into_iter().map(B::split);
+        let replies =
+            changes.map(|(key, effect)| self.copies.write().apply(&key, effect)).collect::<io::Result<Vec<_>>>()?;
+        self.keep_up(replies.len()).map(|()| replies)
+    }
+
+    /// For [`App::apply`](blockraft_raft::App::apply), which can't return an error.
+    #[expect(clippy::panic, reason = "after an error as a reply, the members would differ")]
+    pub(crate) fn apply_one(self: &Arc<Self>, command: B::Command) -> bool {
+        self.apply([command].into_iter()).unwrap_or_else(|error| panic!("{}", needs_restart(error))) == [true]
+    }
+
+    /// Follows a change by `commands`. It leaves the store to the task, as far as there is one and it doesn't fall behind.
+    pub(crate) fn keep_up(self: &Arc<Self>, commands: usize) -> io::Result<()> {
+        self.check_failure()?;
+        if self.copies.read().writes_at_once() {
+            // Deletes come first, since they may make space.
+            self.remove_all()?;
+            self.store_held(u64::MAX)?;
+        } else if self.copies.read().has_backlog() {
+            self.offload(|replica| {
+                while replica.copies.read().has_backlog() && replica.store_batch(u64::MAX)? == Stored::Batch {}
+                Ok(())
+            })?;
+        }
+        self.copies.read().check_held_limit()?;
+        let pause = self.copies.read().pause_for(commands);
+        if !pause.is_zero() {
+            drop(self.flushing.try_lock_for(pause));
+        }
+        self.flush_if_due(false)
+    }
+
+    /// Has the task do what is due, and flushes here if that can't wait.
+    pub(crate) fn flush_if_due(self: &Arc<Self>, is_restoring: bool) -> io::Result<()> {
+        let mut copies = self.copies.write();
+        copies.limit_rows(is_restoring)?;
+        let must_flush = copies.must_flush();
+        if copies.has_waiting_work() {
+            self.wake.notify_one();
+        }
+        drop(copies);
+        if must_flush { self.offload(Self::flush) } else { Ok(()) }
+    }
+
+    /// Stores the blocks that were held before `mark`. Returns false if the store had no space for them.
+    pub(crate) fn store_held(&self, mark: u64) -> io::Result<bool> {
+        loop {
+            match self.store_batch(mark)? {
+                Stored::Batch => {}
+                Stored::Nothing => return Ok(true),
+                Stored::Refused => return Ok(false),
+            }
+        }
+    }
+
+    fn store_batch(&self, mark: u64) -> io::Result<Stored> {
+        let _writing = self.writes.lock();
+        let Some(batch) = self.copies.read().next_batch(mark) else { return Ok(Stored::Nothing) };
+        match self.write(self.store.put_logged(&batch.blocks), true) {
+            Ok(()) => {
+                let mut copies = self.copies.write();
+                if copies.stored(&batch) {
+                    info!("block_store_has_room");
+                }
+                if copies.is_flush_due() {
+                    self.wake.notify_one();
+                }
+                Ok(Stored::Batch)
+            }
+            Err(error) if is_refusal(&error) => {
+                if self.copies.write().refused(&batch, &error) {
+                    warn!(%error, "block_store_full");
+                    self.wake.notify_one();
+                }
+                Ok(Stored::Refused)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    pub(crate) fn remove_all(&self) -> io::Result<()> {
+        while self.copies.read().is_removal_due() {
+            self.remove_some()?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn remove_some(&self) -> io::Result<()> {
+        let _writing = self.writes.lock();
+        let keys = self.copies.write().begin_removal()?;
+        self.remove(&keys)
+    }
+
+    pub(crate) fn delete_untracked(&self, keys: impl Iterator<Item = Key>) -> io::Result<()> {
+        // The keys may come from a listing that holds a lock of the store.
+        for part in Vec::from_iter(keys).chunks(PAGE_KEYS) {
+            let _writing = self.writes.lock();
+            let keys = self.copies.write().begin_removal_of(part)?;
+            self.remove(&keys)?;
+        }
+        Ok(())
+    }
+
+    fn remove(&self, keys: &[Key]) -> io::Result<()> {
+        let delete = |ids: Vec<B::Id>| self.write(self.store.delete_many(&ids), false);
+        let deleted = if keys.is_empty() { Ok(()) } else { parse_all::<B>(keys).and_then(delete) };
+        self.copies.write().removed(if deleted.is_ok() { keys } else { &[] })?;
+        deleted
+    }
+
+    /// Makes all earlier writes durable, and then the sealed rows. The caller must not hold `writes`.
+    pub(crate) fn flush(&self) -> io::Result<()> {
+        let _one_at_a_time = self.flushing.lock();
+        let mut tried = 0;
+        let flush = loop {
+            let mut copies = self.copies.write();
+            if copies.sealed_mark() <= tried || copies.list().rows.sealed_layers() == 0 {
+                break copies.begin_flush();
+            }
+            tried = copies.sealed_mark();
+            drop(copies);
+            self.store_held(tried)?;
+        };
+        if self.is_durable {
+            self.write(self.store.flush(), false)?;
+        }
+        // A concurrent write may have received the error of the sync.
+        drop(self.writes.lock());
+        self.check_failure()?;
+        if let Some(rows) = &flush.rows {
+            let write = self.copies.read().list().rows.writer();
+            write(rows)?;
+        }
+        self.copies.write().flushed(&flush);
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stored {
+    Batch,
+    Nothing,
+    Refused,
+}

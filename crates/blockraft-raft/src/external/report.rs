@@ -1,0 +1,85 @@
+//! What a store says about itself, to its member and through it to the peers.
+
+use serde::{Deserialize, Serialize};
+
+/// Whether a member's block store has all replicated blocks. See [`PeerHealth::blocks`](crate::PeerHealth::blocks).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BlockHealth {
+    /// The blocks that the member has yet to verify, fetch or flush, or can't store; `None` until it has checked its store after a start.
+    pub missing: Option<u64>,
+    /// Those of the missing blocks that no member has.
+    pub lost: u64,
+    /// Whether the store has refused a block for lack of space.
+    pub is_full: bool,
+}
+
+impl BlockHealth {
+    /// Whether the member has every block that any member has.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.missing == Some(self.lost)
+    }
+}
+
+/// The condition of an [`ExternalStore`](crate::ExternalStore). The default says nothing good about it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoreReport {
+    /// What the store lacks.
+    pub health: BlockHealth,
+    /// Changes whenever the member gets closer to being complete.
+    pub progress: u64,
+    /// Whether the store is known to be the one that the member had before, or has been accepted in its place.
+    pub is_recognised: bool,
+    /// The missing blocks that no member has found, but that aren't lost, because an unrecognised store may hide them.
+    pub unconfirmed_losses: u64,
+    /// The store's last error, while it keeps the member from being complete.
+    pub error: Option<String>,
+}
+
+impl StoreReport {
+    /// A peer without a `condition` runs an earlier release, or its message is under way.
+    pub(crate) fn of_peer(health: BlockHealth, progress: u64, condition: Option<StoreCondition>) -> Self {
+        let usual = StoreCondition { is_recognised: true, unconfirmed_losses: 0, error: None };
+        let StoreCondition { is_recognised, unconfirmed_losses, error } = condition.unwrap_or(usual);
+        Self { health, progress, is_recognised, unconfirmed_losses, error }
+    }
+
+    pub(crate) const fn blocks(&self) -> BlockReport {
+        BlockReport { health: self.health, progress: self.progress }
+    }
+
+    pub(crate) fn condition(&self) -> StoreCondition {
+        StoreCondition {
+            is_recognised: self.is_recognised,
+            unconfirmed_losses: self.unconfirmed_losses,
+            error: self.error.as_ref().map(|error| error.chars().take(ERROR_CHARS_MAX).collect()),
+        }
+    }
+
+    /// The error in parentheses, for the end of a sentence.
+    pub(crate) fn error_suffix(&self) -> String {
+        self.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default()
+    }
+}
+
+/// The part of a [`StoreReport`] that members have sent each other since release 0.6.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct BlockReport {
+    pub(crate) health: BlockHealth,
+    pub(crate) progress: u64,
+}
+
+/// The rest of a [`StoreReport`]. No safety rule depends on its arrival.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StoreCondition {
+    pub(crate) is_recognised: bool,
+    pub(crate) unconfirmed_losses: u64,
+    pub(crate) error: Option<String>,
+}
+
+/// The wire version that introduced [`StoreCondition`].
+pub(crate) const STORE_CONDITION_SINCE: u16 = 5;
+
+const ERROR_CHARS_MAX: usize = 400;
