@@ -60,6 +60,9 @@ pub async fn run(mut factory: impl StoreFactory) -> Result<(), Violation> {
     rules::damage(factory).await.map_err(name("a delete and a put replace damaged bytes"))?;
     concurrency::check(factory).await.map_err(name("reads and flushes may run beside other calls"))?;
     rules::durability(factory).await.map_err(name("flushed puts and deletes survive reopening"))?;
+    rules::labels(factory)
+        .await
+        .map_err(name("a store keeps its last label, also without a flush, or never has one"))?;
     rules::full_error(factory).await.map_err(name("a full store reports `StorageFull` or `QuotaExceeded`"))?;
     rules::full_recovery(factory).await.map_err(name("a full store reads, flushes, deletes, and then accepts puts"))
 }

@@ -1,4 +1,4 @@
-//! A durable `CidStore` in a redb file. Only `flush` syncs, so a crash loses all later writes.
+//! A durable `CidStore` in a redb file. Only `flush` and `set_owner` sync, so a crash loses all later writes.
 
 use std::path::Path;
 
@@ -24,8 +24,8 @@ impl RedbStore {
         Ok(transaction.commit()?)
     }
 
-    fn read<T>(&self, cid: &Cid, take: impl FnOnce(&[u8]) -> T) -> StoreResult<Option<T>> {
-        Ok(self.0.begin_read()?.open_table(BLOCKS)?.get(&*cid.to_bytes())?.map(|block| take(block.value())))
+    fn read<T>(&self, key: &[u8], take: impl FnOnce(&[u8]) -> T) -> StoreResult<Option<T>> {
+        Ok(self.0.begin_read()?.open_table(BLOCKS)?.get(key)?.map(|found| take(found.value())))
     }
 }
 
@@ -37,11 +37,11 @@ impl CidStore for RedbStore {
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
-        self.read(cid, Bytes::copy_from_slice)
+        self.read(&cid.to_bytes(), Bytes::copy_from_slice)
     }
 
     async fn has(&self, cid: &Cid) -> StoreResult<bool> {
-        Ok(self.read(cid, |_| ())?.is_some())
+        Ok(self.read(&cid.to_bytes(), |_| ())?.is_some())
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
@@ -51,6 +51,16 @@ impl CidStore for RedbStore {
     async fn flush(&self) -> StoreResult<()> {
         self.write(Durability::Immediate, |_| Ok(()))
     }
+
+    async fn owner(&self) -> StoreResult<Option<String>> {
+        self.read(OWNER, |label| String::from_utf8_lossy(label).into_owned())
+    }
+
+    async fn set_owner(&self, label: &str) -> StoreResult<()> {
+        self.write(Durability::Immediate, |table| table.insert(OWNER, label.as_bytes()).map(drop))
+    }
 }
 
 const BLOCKS: TableDefinition<&[u8], &[u8]> = TableDefinition::new("blocks");
+/// The key of the label, which no CID has.
+const OWNER: &[u8] = b"owner";

@@ -59,6 +59,14 @@ impl<S: CidStore> Probe<S> {
         Ok(())
     }
 
+    pub(super) async fn expect_label(&self, expected: Option<&str>) -> Checked {
+        let label = called("owner", self.0.owner().await)?;
+        if label.as_deref() != expected {
+            return Err(format!("the label should be {expected:?}, but `owner` returned {label:?}"));
+        }
+        Ok(())
+    }
+
     /// Puts absent blocks, and deletes them again.
     pub(super) async fn cycle(&self, blocks: &[Block]) -> Checked {
         self.expect(Presence::Absent, blocks).await?;

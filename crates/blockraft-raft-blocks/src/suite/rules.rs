@@ -167,6 +167,26 @@ pub(super) async fn durability(factory: &mut impl StoreFactory) -> Checked {
     Ok(())
 }
 
+pub(super) async fn labels(factory: &mut impl StoreFactory) -> Checked {
+    let mut store = Probe::create(factory).await?;
+    let kept = [small(0)];
+    store.expect_label(None).await?;
+    store.put(&kept).await?;
+    store.flush().await?;
+    called("set_owner", store.0.set_owner("a first label").await)?;
+    let keeps_labels = called("owner", store.0.owner().await)?.is_some();
+    for label in ["a longer label replaces the first one", "a short one"] {
+        called("set_owner", store.0.set_owner(label).await)?;
+        store.expect_label(keeps_labels.then_some(label)).await?;
+    }
+    store.expect(Present, &kept).await?;
+    let label = called("owner", store.0.owner().await)?;
+    let Some(reopened) = called("reopen", factory.reopen(store.0).await)? else { return Ok(()) };
+    store = Probe(reopened);
+    store.expect_label(label.as_deref()).await?;
+    store.expect(Present, &kept).await
+}
+
 pub(super) async fn full_error(factory: &mut impl StoreFactory) -> Checked {
     let Some(Full { error, .. }) = fill(factory).await? else { return Ok(()) };
     let mut kinds = chain(&*error).filter_map(|error| error.downcast_ref::<io::Error>()).map(io::Error::kind);

@@ -15,14 +15,14 @@ use crate::suite::{self, StoreFactory};
 
 #[tokio::test]
 async fn correct_stores_of_both_kinds_conform() {
-    for quirk in [Quirk::ByCid, Quirk::ByMultihash, Quirk::WrapsQuotaError, Quirk::VerifiesPuts] {
+    for quirk in [Quirk::ByCid, Quirk::ByMultihash, Quirk::WrapsQuotaError, Quirk::VerifiesPuts, Quirk::HasNoLabels] {
         assert_eq!(suite::run(quirk).await, Ok(()), "{quirk:?}");
     }
 }
 
 #[tokio::test]
 async fn each_broken_store_violates_its_rule() {
-    let rules: [(&str, &[Quirk]); 16] = [
+    let rules: [(&str, &[Quirk]); 17] = [
         ("from its put until its delete", &[Quirk::IgnoresDeletes, Quirk::HasEverything]),
         ("affects all its blocks", &[Quirk::CutsBatches]),
         ("batch may be empty", &[Quirk::RefusesEmptyBatches]),
@@ -47,6 +47,7 @@ async fn each_broken_store_violates_its_rule() {
         ("damaged bytes", &[Quirk::RevivesDeletedBytes]),
         ("beside other calls", &[Quirk::HidesBlocksInWrites, Quirk::RefusesFlushesInWrites, Quirk::NeedsOneThread]),
         ("survive reopening", &[Quirk::IgnoresFlushes, Quirk::FlushesOnlyPuts]),
+        ("its last label", &[Quirk::StartsWithLabel, Quirk::KeepsFirstLabel, Quirk::LosesLabel]),
         ("`StorageFull`", &[Quirk::FullIsText, Quirk::FullIsOtherKind]),
         (
             "then accepts puts",
@@ -61,13 +62,14 @@ async fn each_broken_store_violates_its_rule() {
     }
 }
 
-/// How a store differs from a map keyed by CID. The first four are correct.
+/// How a store differs from a map keyed by CID. The first five are correct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Quirk {
     ByCid,
     ByMultihash,
     WrapsQuotaError,
     VerifiesPuts,
+    HasNoLabels,
     IgnoresDeletes,
     HasEverything,
     CutsBatches,
@@ -93,6 +95,9 @@ enum Quirk {
     NeedsOneThread,
     IgnoresFlushes,
     FlushesOnlyPuts,
+    StartsWithLabel,
+    KeepsFirstLabel,
+    LosesLabel,
     FullIsText,
     FullIsOtherKind,
     FullStopsReads,
@@ -111,7 +116,8 @@ impl StoreFactory for Quirk {
     /// A power cut.
     async fn reopen(&mut self, store: Store) -> StoreResult<Option<Store>> {
         let flushed = store.state.lock().flushed.clone();
-        *store.state.lock() = State { blocks: flushed.clone(), flushed, ..State::default() };
+        let label = store.state.lock().label.take().filter(|_| *self != Self::LosesLabel);
+        *store.state.lock() = State { blocks: flushed.clone(), flushed, label, ..State::default() };
         Ok(Some(store))
     }
 
@@ -132,6 +138,7 @@ struct State {
     blocks: Map,
     flushed: Map,
     deleted: Map,
+    label: Option<String>,
     is_writing: bool,
     was_full: bool,
 }
@@ -243,6 +250,20 @@ impl CidStore for Store {
             Quirk::IgnoresFlushes => {}
             Quirk::FlushesOnlyPuts => state.flushed.extend(blocks),
             _ => state.flushed = blocks,
+        }
+        Ok(())
+    }
+
+    async fn owner(&self) -> StoreResult<Option<String>> {
+        Ok(self.state.lock().label.clone().or_else(|| (self.quirk == Quirk::StartsWithLabel).then(String::new)))
+    }
+
+    async fn set_owner(&self, label: &str) -> StoreResult<()> {
+        let mut state = self.state.lock();
+        match self.quirk {
+            Quirk::HasNoLabels => {}
+            Quirk::KeepsFirstLabel if state.label.is_some() => {}
+            _ => state.label = Some(label.to_owned()),
         }
         Ok(())
     }
