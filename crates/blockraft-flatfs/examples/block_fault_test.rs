@@ -109,6 +109,14 @@ impl CidStore for Store {
     async fn flush(&self) -> StoreResult<()> {
         if self.skips_flush { Ok(()) } else { self.inner.flush().await }
     }
+
+    async fn owner(&self) -> StoreResult<Option<String>> {
+        self.inner.owner().await
+    }
+
+    async fn set_owner(&self, label: &str) -> StoreResult<()> {
+        self.inner.set_owner(label).await
+    }
 }
 
 const USAGE: &str = "expected ID DIRECTORY MEMBERS, and SECRET and TRANSPORT (quic or tcp) in the environment";

@@ -325,6 +325,14 @@ impl CidStore for Computing {
         self.0.flush().await
     }
 
+    async fn owner(&self) -> StoreResult<Option<String>> {
+        self.0.owner().await
+    }
+
+    async fn set_owner(&self, label: &str) -> StoreResult<()> {
+        self.0.set_owner(label).await
+    }
+
     fn digest(code: u64, bytes: &[u8]) -> Option<Vec<u8>> {
         let mixed = u64::from_le_bytes(bytes.try_into().ok()?).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes();
         (code == REVEALING).then(|| [&mixed.repeat(3), bytes].concat())

@@ -123,11 +123,16 @@ impl Directory {
     /// Replaces a block's file atomically.
     pub(crate) fn write(&self, place: &Place, bytes: &[u8], durability: Durability) -> io::Result<()> {
         self.announce_change()?;
+        self.replace(&place.shard, &place.file, bytes, durability)
+    }
+
+    /// Replaces a file atomically, and creates its `parent` if necessary. Both paths are relative to the store.
+    pub(crate) fn replace(&self, parent: &str, path: &str, bytes: &[u8], durability: Durability) -> io::Result<()> {
         let temporary = format!("{TEMPORARY}/{}", self.temporary_files.fetch_add(1, Ordering::Relaxed));
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
         let file = self.within(TEMPORARY, || openat(&self.handle, &temporary, flags, Mode::from_raw_mode(0o666)))?;
         fill(File::from(file), bytes, durability)
-            .and_then(|()| self.within(&place.shard, || renameat(&self.handle, &temporary, &self.handle, &place.file)))
+            .and_then(|()| self.within(parent, || renameat(&self.handle, &temporary, &self.handle, path)))
             // If this fails too, the next open deletes the file.
             .inspect_err(|_| drop(self.unlink(&temporary)))
     }
@@ -247,7 +252,7 @@ fn create(path: &Path, handle: &File) -> io::Result<()> {
 }
 
 /// Only `ENOENT` means that a file is absent.
-fn found<T>(result: Result<T, Errno>) -> io::Result<Option<T>> {
+pub(crate) fn found<T>(result: Result<T, Errno>) -> io::Result<Option<T>> {
     match result {
         Ok(value) => Ok(Some(value)),
         Err(Errno::NOENT) => Ok(None),

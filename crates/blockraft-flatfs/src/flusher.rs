@@ -33,14 +33,23 @@ impl Flusher {
     }
 
     pub(crate) fn flush(&self, directory: &Directory) -> io::Result<()> {
+        self.sync(|| match &self.changes {
+            Some(changes) => changes.sync(directory),
+            None => sync_volume(directory),
+        })
+    }
+
+    /// Syncs only the entries of the store's directory. A failure counts as a failed flush, since it may concern a shard.
+    pub(crate) fn flush_root(&self, directory: &Directory) -> io::Result<()> {
+        self.sync(|| directory.handle.sync_all())
+    }
+
+    fn sync(&self, call: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         let mut has_failed = self.has_failed.lock();
         if *has_failed {
             return Err(io::Error::other("an earlier flush failed: check the disk, and reopen the store"));
         }
-        let result = match &self.changes {
-            Some(changes) => changes.sync(directory),
-            None => sync_volume(directory),
-        };
+        let result = call();
         *has_failed = result.is_err();
         result
     }

@@ -59,7 +59,7 @@ pub(crate) fn shards(root: &Path, sharding: Sharding) -> io::Result<Vec<PathBuf>
 }
 
 pub(crate) fn is_shard(name: &str, sharding: Sharding) -> bool {
-    sharding.may_yield(name) && ![SHARDING, README].contains(&name)
+    sharding.may_yield(name) && ![SHARDING, OWNER, README].contains(&name)
 }
 
 /// Hidden entries hold no blocks: unfinished writes, snapshots of the volume, or the attributes that macOS copies.
@@ -83,4 +83,5 @@ pub(crate) fn at(path: &Path, error: &io::Error) -> io::Error {
 pub(crate) const TEMPORARY: &str = ".temp";
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 pub(crate) const SHARDING: &str = "SHARDING";
+pub(crate) const OWNER: &str = "_OWNER";
 const README: &str = "_README";

@@ -24,6 +24,7 @@
 //!
 //! ```text
 //! SHARDING          the function that maps a key to its shard directory
+//! _OWNER            one line that names the group and the member that use the store
 //! X3/CIQF…X3Y.data  a block; its key is the multihash in upper-case base32 without padding
 //! .temp/            files that are being written; deleted at each open
 //! diskUsage.cache   Kubo's record of the total size; deleted before the first change, so that Kubo computes it again
@@ -31,6 +32,11 @@
 //!
 //! Kubo has used multihashes as keys since version 0.12. CIDs with the same multihash share one file. All shard
 //! directories must be writable, and on the same mount as `SHARDING`. [`Flatfs::open`] checks that.
+//!
+//! A member writes `_OWNER` when it claims the store, and Kubo ignores the file. By this label, the member notices a volume
+//! that isn't mounted, and refuses the store of another group. To reuse a store for another group, stop its member and
+//! delete `_OWNER`. A member with a new Raft directory replaces the label by itself. A read-only store keeps the label that
+//! it has.
 //!
 //! # Durability
 //!
@@ -63,6 +69,7 @@ mod changes;
 mod directory;
 mod file_system;
 mod flusher;
+mod label;
 mod layout;
 mod listing;
 mod page_cache;

@@ -8,10 +8,12 @@ use blockraft_raft_blocks::{CidStore, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 
 use crate::directory::{Access, BLOCK_BYTES_MAX, Directory, Durability};
 use crate::flusher::Flusher;
-use crate::layout::at;
+use crate::label;
+use crate::layout::{OWNER, at};
 use crate::listing::Listing;
 use crate::sharding::{Place, RAW};
 use crate::space::{Space, Volume};
@@ -19,7 +21,8 @@ use crate::truncation::is_truncated;
 
 /// A block store in the layout of Kubo's `blocks` directory. Clones share the directory and its lock.
 ///
-/// `get` reads on tokio's blocking pool if it is called within a runtime. All other calls wait for the disk on the
+/// `get` reads on tokio's blocking pool if it is called within a runtime. At most 128 reads of a store are in that pool,
+/// including cancelled ones, so a hanging disk leaves threads for the Raft log. All other calls wait for the disk on the
 /// calling thread, and need no runtime. Every error is an [`io::Error`]. A block has at most 64 MiB, and a larger file
 /// is an error.
 ///
@@ -36,6 +39,8 @@ pub struct Flatfs {
 struct Shared {
     directory: Directory,
     flusher: Flusher,
+    /// One permit for each read in the blocking pool.
+    reads: Arc<Semaphore>,
 }
 
 impl Flatfs {
@@ -73,12 +78,18 @@ impl Flatfs {
 
     pub(crate) fn new(directory: Directory) -> Self {
         let flusher = Flusher::new(&directory);
-        Self { shared: Arc::new(Shared { directory, flusher }), reserve: None }
+        let reads = Arc::new(Semaphore::new(POOLED_READS_MAX));
+        Self { shared: Arc::new(Shared { directory, flusher, reads }), reserve: None }
     }
 
     #[cfg(test)]
     pub(crate) fn directory(&self) -> &Directory {
         &self.shared.directory
+    }
+
+    #[cfg(test)]
+    pub(crate) fn handles(&self) -> usize {
+        Arc::strong_count(&self.shared)
     }
 
     /// Sets the free space that puts through this handle and its later clones must leave on the volume.
@@ -88,7 +99,7 @@ impl Flatfs {
     /// blocks. Unless `bytes` is 0, puts also leave 1,024 inodes, or a quarter of all if that is less.
     ///
     /// Free space is measured once per batch, so concurrent batches and new shard directories can use a little of the
-    /// reserve. Replacing a damaged file may use it too.
+    /// reserve. Replacing a damaged file and writing the store's label may use it too.
     #[must_use]
     pub const fn with_reserve(mut self, bytes: u64) -> Self {
         self.reserve = Some(bytes);
@@ -171,10 +182,17 @@ impl CidStore for Flatfs {
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
-        if let Ok(runtime) = Handle::try_current() {
+        if let Ok(runtime) = Handle::try_current()
+            && let Ok(permit) = Arc::clone(&self.shared.reads).acquire_owned().await
+        {
             let (store, cid) = (self.clone(), *cid);
+            // The closure holds the permit, because the read continues if this future is dropped.
+            let read = move || {
+                let _permit = permit;
+                store.read(&cid)
+            };
             // A runtime that is shutting down cancels the task, which says nothing about the block.
-            if let Ok(result) = runtime.spawn_blocking(move || store.read(&cid)).await {
+            if let Ok(result) = runtime.spawn_blocking(read).await {
                 return result;
             }
         }
@@ -192,7 +210,24 @@ impl CidStore for Flatfs {
     }
 
     async fn flush(&self) -> StoreResult<()> {
-        let Shared { directory, flusher } = &*self.shared;
+        let Shared { directory, flusher, .. } = &*self.shared;
         flusher.flush(directory).map_err(|error| at(&directory.path, &error).into())
     }
+
+    async fn owner(&self) -> StoreResult<Option<String>> {
+        let directory = &self.shared.directory;
+        label::read(directory).map_err(|error| at(&directory.path.join(OWNER), &error).into())
+    }
+
+    async fn set_owner(&self, label: &str) -> StoreResult<()> {
+        let Shared { directory, flusher, .. } = &*self.shared;
+        if directory.access == Access::ReadOnly {
+            return Ok(());
+        }
+        let written = label::write(directory, label).and_then(|()| flusher.flush_root(directory));
+        written.map_err(|error| at(&directory.path.join(OWNER), &quota_as_full(error)).into())
+    }
 }
+
+/// A quarter of the threads that tokio's blocking pool has by default.
+const POOLED_READS_MAX: usize = 128;

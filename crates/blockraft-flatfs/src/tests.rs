@@ -4,6 +4,8 @@ mod blocks;
 mod conformance;
 mod flushes;
 mod kubo;
+mod labels;
 mod layout;
 mod opening;
+mod reads;
 mod sample;

@@ -1,0 +1,44 @@
+//! The file `_OWNER`, which holds the store's label.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
+
+use rustix::fs::{Mode, OFlags, openat};
+
+use crate::directory::{Directory, Durability, found};
+use crate::layout::OWNER;
+
+/// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
+pub(crate) fn read(directory: &Directory) -> io::Result<Option<String>> {
+    // Without `NONBLOCK`, a named pipe in place of the file would block the call.
+    let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
+    let Some(file) = found(openat(&directory.handle, OWNER, flags, Mode::empty()))?.map(File::from) else {
+        return Ok(None);
+    };
+    let mut bytes = Vec::new();
+    if file.metadata()?.is_file() {
+        // The label, its line break, and one byte to notice that more follows.
+        file.take(LABEL_BYTES_MAX as u64 + 2).read_to_end(&mut bytes)?;
+    }
+    Ok(Some(parse(&bytes).unwrap_or(DAMAGED).to_owned()))
+}
+
+/// Replaces the file atomically. The caller must sync the directory.
+pub(crate) fn write(directory: &Directory, label: &str) -> io::Result<()> {
+    if !is_valid(label) {
+        let text = format!("a label must be one line of at most {LABEL_BYTES_MAX} bytes");
+        return Err(io::Error::new(ErrorKind::InvalidInput, text));
+    }
+    directory.replace(".", OWNER, format!("{label}\n").as_bytes(), Durability::BeforeRename)
+}
+
+pub(crate) fn parse(bytes: &[u8]) -> Option<&str> {
+    str::from_utf8(bytes).ok()?.strip_suffix('\n').filter(|label| is_valid(label))
+}
+
+fn is_valid(label: &str) -> bool {
+    label.len() <= LABEL_BYTES_MAX && !label.contains(['\n', '\0'])
+}
+
+const DAMAGED: &str = "damaged label";
+const LABEL_BYTES_MAX: usize = 1024;
