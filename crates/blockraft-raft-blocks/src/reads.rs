@@ -62,7 +62,8 @@ impl<B: Backend> Replica<B> {
         absent.try_for_each(|(key, _)| copies.not_read(key, None))
     }
 
-    /// Reads a block if it is listed now. If necessary, it waits for a peer's copy, for the request timeout in total.
+    /// Reads a block if it is listed now. If necessary, it waits for a peer's copy. A store that hangs holds it up for
+    /// the request timeout at most.
     pub(crate) fn fetch(self: &Arc<Self>, key: &Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
         let listed = self.copies.read().list().find(key).map(|listed| listed.map(|key| (key, Arc::clone(self))));
         async move {
@@ -72,14 +73,26 @@ impl<B: Backend> Replica<B> {
             if let Some(Ok(block)) = first {
                 return Ok(Some(block));
             }
-            let rest = async {
-                match first {
-                    Some(result) => replica.recover(&key, result).await,
-                    None => replica.recover(&key, replica.race_with_peers(&key, own).await).await,
-                }
-            };
             // Boxed, to keep the future of every other read small.
-            Box::pin(replica.within_quarters(3, rest)).await.unwrap_or_else(|| Err(replica.late(&key)))
+            match first {
+                Some(result) => Box::pin(replica.recover_in_time(&key, result)).await,
+                None => {
+                    let rest = async { replica.recover(&key, replica.race_with_peers(&key, own).await).await };
+                    Box::pin(replica.within_quarters(3, rest)).await.unwrap_or_else(|| Err(replica.late(&key)))
+                }
+            }
+        }
+    }
+
+    /// The timeout doesn't apply while a peer is sending, however slow the link is.
+    async fn recover_in_time(&self, key: &Key, result: io::Result<B::Block>) -> io::Result<Option<B::Block>> {
+        let mut recovery = pin!(self.recover(key, result));
+        loop {
+            match self.within_quarters(3, &mut recovery).await {
+                Some(result) => return result,
+                None if self.requests.lock().is_empty() => return Err(self.late(key)),
+                None => {}
+            }
         }
     }
 

@@ -73,15 +73,13 @@ impl<B: Backend> Replica<B> {
 pub(crate) struct Repairs<B: Backend> {
     replica: Arc<Replica<B>>,
     peers: Arc<Peers>,
-    /// The open requests by peer.
-    requests: Mutex<BTreeMap<NodeId, usize>>,
     /// The blocks fetched since none was missing; `None` while none is.
     fetched: Mutex<Option<usize>>,
 }
 
 impl<B: Backend> Repairs<B> {
     pub(crate) fn new(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> Self {
-        Self { replica, peers, requests: Mutex::default(), fetched: Mutex::default() }
+        Self { replica, peers, fetched: Mutex::default() }
     }
 
     /// Each batch must be passed to [`run`](Self::run).
@@ -170,7 +168,7 @@ impl<B: Backend> Repairs<B> {
     }
 
     fn least_busy(&self, peers: &mut Vec<NodeId>) -> Option<NodeId> {
-        let requests = self.requests.lock();
+        let requests = self.replica.requests.lock();
         let peer = *peers.iter().min_by_key(|peer| requests.get(peer))?;
         peers.retain(|other| *other != peer);
         Some(peer)
@@ -181,9 +179,9 @@ impl<B: Backend> Repairs<B> {
             return Ok(None);
         }
         let request = request(keys)?;
-        *self.requests.lock().entry(peer).or_default() += 1;
+        *self.replica.requests.lock().entry(peer).or_default() += 1;
         let response = self.peers.ask(peer, request).await;
-        self.requests.lock().retain(|other, count| {
+        self.replica.requests.lock().retain(|other, count| {
             *count -= usize::from(*other == peer);
             0 < *count
         });

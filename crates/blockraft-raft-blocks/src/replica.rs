@@ -7,11 +7,12 @@
 //! the other doubles a durable store's disk use.
 
 use core::sync::atomic::{AtomicBool, AtomicUsize};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_raft::Attachment;
+use blockraft_raft::{Attachment, NodeId};
 use blockraft_table::Table;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -46,6 +47,8 @@ pub(crate) struct Replica<B, Block = <B as Backend>::Block> {
     pub(crate) failure: OnceLock<String>,
     /// Whether the member uses the list as its database.
     pub(crate) is_database: AtomicBool,
+    /// The open requests for blocks, by peer.
+    pub(crate) requests: Mutex<BTreeMap<NodeId, usize>>,
     /// The calls of `adopt` that are listing blocks.
     pub(crate) adoptions: AtomicUsize,
 }
@@ -73,6 +76,7 @@ impl<B: Backend> Replica<B> {
             threads: Arc::default(),
             failure: OnceLock::new(),
             is_database: AtomicBool::new(false),
+            requests: Mutex::default(),
             adoptions: AtomicUsize::new(0),
         })
     }

@@ -29,6 +29,9 @@ impl<B: Backend> Replica<B> {
             ));
         }
         let is_own = matches!(format, Format::Local | Format::LocalWithMissing);
+        if !is_own && self.copies.read().is_undecided() {
+            self.offload(Self::identify)?;
+        }
         self.copies.write().begin_restore(sections.rules);
         self.replace_list(read_keys::<B>(&mut snapshot, count), is_own)?;
         if is_own {

@@ -121,6 +121,7 @@ impl<B: Backend> Task<B> {
 impl<B: Backend> Drop for Task<B> {
     fn drop(&mut self) {
         self.replica.copies.write().set_has_task(false);
+        self.replica.requests.lock().clear();
     }
 }
 

@@ -172,21 +172,21 @@ impl<A: App> Running<A> {
                 format!("member {id} {state}{}", report.error_suffix())
             }
         };
-        let mut members = self.membership().members().map(|(id, _)| id).collect::<Vec<_>>().into_iter();
-        let advice = match members.find(|id| condition(*id).is_some_and(|it| !it.is_recognised)) {
-            Some(id) => format!(
-                "the block store of member {id} isn't the one that it had before: is its volume mounted? If that store is \
+        let membership = self.membership();
+        let mut members = membership.members().map(|(id, _)| id);
+        let mount = members.find(|id| condition(*id).is_some_and(|it| !it.is_recognised)).map(|id| {
+            format!(
+                ". The block store of member {id} isn't the one that it had before: is its volume mounted? If that store is \
                  gone for good, call `accept_store` on member {id}"
-            ),
-            None => {
-                "repeat the call once that is fixed; if a member is gone for good, `force_remove_member` gives up the \
-                     blocks that only it has"
-                    .to_owned()
-            }
-        };
+            )
+        });
         let rule = if has_majority { "a new voter" } else { "a majority of the voters" };
         let shortfalls = lacking.iter().map(describe).collect::<Vec<_>>().join(", ");
-        ErrorKind::Unavailable.saying(format_args!("{rule} must have all blocks, but {shortfalls}: {advice}"))
+        ErrorKind::Unavailable.saying(format_args!(
+            "{rule} must have all blocks, but {shortfalls}: repeat the call once that is fixed; if a member is gone for \
+             good, `force_remove_member` gives up the blocks that only it has{}",
+            mount.unwrap_or_default()
+        ))
     }
 }
 

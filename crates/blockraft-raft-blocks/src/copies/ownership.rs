@@ -122,6 +122,10 @@ impl<B: Backend> Copies<B> {
         self.ownership.is_recognised()
     }
 
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.ownership.is_undecided()
+    }
+
     pub(crate) fn is_unrecognised(&self) -> bool {
         self.ownership.is_unrecognised()
     }

@@ -45,7 +45,7 @@ async fn an_import_outlasts_a_lost_quorum_but_not_for_ever() {
     pass(15_000).await;
     group.start(2).await;
     soon(import).await.unwrap().unwrap();
-    group.store(1).assert_holds([1]);
+    group.until_holds(1, [1]).await;
     group.crash(2).await;
     assert!(soon(group[1].put_many([(cid(2), data(2))])).await.is_err());
 }

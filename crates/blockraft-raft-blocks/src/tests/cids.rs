@@ -66,12 +66,13 @@ fn each_version_codec_and_hash_function_names_a_block_of_its_own() {
     restore(&mut blocks, &bytes(source.snapshot())).unwrap();
     let mut left = BTreeMap::from(kinds().map(|cid| (cid, data(12))));
     for cid in kinds() {
-        assert_eq!(store.blocks(), left);
+        assert!(left.keys().all(|cid| store.copy(cid).is_some()));
         assert!(blocks.list(None).map(|cid| cid.to_bytes()).is_sorted() && blocks.list(None).count() == left.len());
         assert_eq!(block_on(blocks.get(&cid)).unwrap(), left.remove(&cid));
         assert!(blocks.apply(decode(&encode(Change::delete(cid))).unwrap()));
         assert_eq!((blocks.has(&cid), block_on(blocks.get(&cid)).unwrap()), (false, None));
     }
+    store.assert_holds([]);
 }
 
 #[test]

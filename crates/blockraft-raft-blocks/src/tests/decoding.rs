@@ -44,6 +44,7 @@ async fn only_a_large_block_reaches_the_store_in_the_buffer_of_its_caller() {
     let (mut group, buffer) = (Group::of(3, 0).await, Bytes::from(vec![7; 1 << 20]));
     for (length, is_shared) in [(256 << 10, true), (100, false)] {
         let cid = group[2].put(buffer.slice(..length)).await.unwrap();
+        group.until_missing(2, 0).await;
         assert_eq!(group.store(2).blocks()[&cid].as_ptr() == buffer.as_ptr(), is_shared);
     }
 }

@@ -7,13 +7,14 @@ use blockraft_raft::ErrorKind;
 use blockraft_table::MemoryTable;
 use bytes::Bytes;
 use cid::Cid;
+use futures::future::join_all;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::calls::BlockNode;
 use crate::cid_blocks::CidBlocks;
 use crate::cid_store::{CidStore, StoreResult};
 use crate::tests::group::{Group, PATIENCE, assert_says, pass, soon, until};
-use crate::tests::store::{Fate, Store, data, delete, put};
+use crate::tests::store::{Fate, Store, cid, data, delete, put};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn full_stores_refuse_puts_and_still_read_and_delete_also_after_a_restart() {
@@ -78,21 +79,46 @@ async fn a_member_serves_the_blocks_that_do_not_fit_into_its_store() {
 }
 
 #[tokio::test(start_paused = true)]
-pub(super) async fn a_full_member_stops_before_it_discards_a_log_with_an_unstored_block() {
+pub(super) async fn a_full_member_keeps_the_block_of_a_log_that_a_list_replaces() {
     for group in Group::of_both_kinds(3) {
         let mut group = group.started(2).await;
         group.store(3).set_capacity(Some(2));
         group.put(1, [2]).await;
-        group.shut_down(3).await;
+        group.crash(3).await;
         until(async || group[1].append_entry(put(3)).await.is_ok()).await;
         group.catch_up().await;
         group.compact().await;
         group.start(3).await;
-        assert_says(&soon(group[3].stopped()).await, "the block store is full");
+        group.catch_up().await;
+        group.crash(3).await;
         group.store(3).set_capacity(None);
         group.traffic.lock().loses_transfers = true;
         group.start(3).await;
-        group.store(3).assert_holds(0..3);
+        group.until_holds(3, 0..3).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn puts_that_wait_for_space_neither_fill_the_log_nor_stop_deletes() {
+    for mut group in Group::of_both_kinds(1) {
+        group.config.max_log_bytes = 4 << 20;
+        let mut group = group.started(10).await;
+        group.store(1).set_capacity(Some(10));
+        let blocks = Vec::from_iter((0..40).map(|byte| Bytes::from(vec![byte; 1 << 20])));
+        let puts = join_all(blocks.iter().map(|bytes| group[1].put(bytes.clone()))).await;
+        let stored = Vec::from_iter(puts.into_iter().zip(&blocks).filter_map(|(cid, bytes)| Some((cid.ok()?, bytes))));
+        assert!((1..12).contains(&stored.len()), "the queued puts are refused, but {} passed", stored.len());
+        group.compact().await;
+        group.cut_power(1, Fate::Lost).await;
+        group.start(1).await;
+        for (cid, bytes) in &stored {
+            assert_eq!(group[1].get(cid).await.unwrap().as_ref(), Some(*bytes));
+        }
+        assert_says(&group[1].put("new").await.unwrap_err(), "no storage space");
+        let deleted = stored.iter().map(|(cid, _)| *cid).chain([cid(0)]);
+        assert_eq!(group[1].delete_many(deleted).await.unwrap(), stored.len() + 1);
+        group.until_holds(1, 1..10).await;
+        until(async || group[1].put("new").await.is_ok()).await;
     }
 }
 

@@ -178,6 +178,14 @@ impl Group {
         soon(self[at].read(|blocks| blocks.get(&cid(number))).await.unwrap()).await
     }
 
+    /// Waits until the member's store has exactly these blocks.
+    pub(super) async fn until_holds(&self, id: u64, numbers: impl IntoIterator<Item = u32> + Clone) {
+        let store = &self.stores[&id];
+        let expected = BTreeSet::from_iter(numbers.clone().into_iter().map(|number| store.key(&cid(number))));
+        let _asserted_below = timeout(STORE_DELAY_MAX, until(async || store.blocks().keys().eq(&expected))).await;
+        store.assert_holds(numbers);
+    }
+
     /// Waits until the member reports so many missing blocks.
     pub(super) async fn until_missing(&self, id: u64, count: usize) {
         until(async || self[id].read(Cids::missing_blocks).await.is_ok_and(|missing| missing == Some(count))).await;
@@ -269,6 +277,9 @@ pub(super) async fn pass(milliseconds: u64) {
 pub(super) fn assert_says(error: &impl Display, words: &str) {
     assert!(error.to_string().contains(words), "{error}");
 }
+
+/// In virtual time. Deletes free their space within seconds.
+const STORE_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// Only turns a hang into a failure. In real time, it is also the request timeout.
 pub(super) const PATIENCE: Duration = Duration::from_secs(100);

@@ -114,6 +114,9 @@ pub(super) async fn the_blocks_of_a_dead_member_are_given_up_only_by_force() {
     until(async || group[2].read(|_| ()).await.is_ok()).await;
     assert_says(&soon(group[2].remove_member(NodeId(1))).await.unwrap_err(), "`force_remove_member`");
     soon(group[2].force_remove_member(NodeId(1))).await.unwrap();
+    for id in [2, 3] {
+        soon(group[id].accept_store()).await.unwrap();
+    }
     until(async || group[2].peers()[0].blocks.is_some_and(|blocks| blocks.is_complete() && blocks.lost == 20)).await;
 }
 

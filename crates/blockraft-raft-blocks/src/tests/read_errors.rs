@@ -91,7 +91,7 @@ fn a_full_store_gives_up_wrong_bytes_to_make_space_for_the_right_ones() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_log_keeps_a_put_whose_unreadable_copy_a_full_store_cannot_replace() {
+async fn the_saved_state_keeps_a_put_whose_unreadable_copy_a_full_store_cannot_replace() {
     for group in Group::of_both_kinds(1) {
         let mut group = group.started(0).await;
         let store = group.store(1);
@@ -99,7 +99,7 @@ async fn the_log_keeps_a_put_whose_unreadable_copy_a_full_store_cannot_replace()
         store.make_unreadable(&cid(0));
         store.set_capacity(Some(0));
         group.put(1, [0]).await;
-        group[1].snapshot().await.unwrap_err();
+        group.compact().await;
         group.crash(1).await;
         group.start(1).await;
         assert_eq!(group.get(1, 0).await.unwrap(), Some(data(0)));

@@ -137,7 +137,7 @@ pub(super) async fn a_repair_does_not_bring_back_a_block_that_was_deleted_meanwh
     });
     assert_eq!((read.unwrap(), start.elapsed().as_secs()), (None, 15));
     assert!(!group[1].read(|blocks| blocks.has(&cid(1))).await.unwrap());
-    group.store(1).assert_holds([0]);
+    group.until_holds(1, [0]).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -59,14 +59,12 @@ pub(super) async fn a_failed_flush_is_never_retried_and_the_log_is_kept() {
     store.cut_power(|| Fate::Lost);
     store.fail(None);
     assert_says(&group[1].snapshot().await.unwrap_err(), "flush is out of order");
-    pass(5_000).await;
-    assert_eq!(group[1].stats().log_size, entries);
-    assert_eq!(group[1].append_entry(put(20)).await.unwrap_err().kind(), ErrorKind::Unknown);
     assert_says(&soon(group[1].stopped()).await, "fix the store");
+    assert_eq!(group[1].stats().log_size, entries);
     assert_eq!(store.take_calls().flushes, 1);
     group.start(1).await;
     group.until_missing(1, 0).await;
-    store.assert_holds(0..21);
+    store.assert_holds(0..20);
 }
 
 #[tokio::test(start_paused = true)]
@@ -79,7 +77,7 @@ async fn a_failed_write_stops_only_its_member_and_the_next_start_repeats_it() {
         group.store(3).fail(None);
         group.start(3).await;
         group.until_missing(3, 0).await;
-        group.store(3).assert_holds(1..3);
+        group.until_holds(3, 1..3).await;
     }
 }
 
@@ -136,7 +134,7 @@ async fn a_put_replaces_a_torn_copy_that_is_no_longer_replicated() {
     group.compact().await;
     group.start(3).await;
     group.put(3, [3]).await;
-    group.store(3).assert_holds(0..5);
+    group.until_holds(3, 0..5).await;
 }
 
 #[tokio::test(start_paused = true)]

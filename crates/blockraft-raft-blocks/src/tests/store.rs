@@ -38,6 +38,8 @@ pub(super) struct Content {
     pub(super) is_by_multihash: bool,
     /// The number of blocks that fit.
     pub(super) capacity: Option<usize>,
+    pub(super) keeps_label: bool,
+    pub(super) owner: Option<String>,
 }
 
 impl Content {
@@ -210,6 +212,14 @@ impl CidStore for Store {
 
     async fn flush(&self) -> StoreResult<()> {
         self.call("flush", |calls| calls.flushes += 1, |content| content.unflushed.clear())
+    }
+
+    async fn owner(&self) -> StoreResult<Option<String>> {
+        self.call("owner", |_| {}, |content| content.owner.clone())
+    }
+
+    async fn set_owner(&self, label: &str) -> StoreResult<()> {
+        self.call("set_owner", |_| {}, |content| content.owner = content.keeps_label.then(|| label.to_owned()))
     }
 
     fn digest(code: u64, bytes: &[u8]) -> Option<Vec<u8>> {
