@@ -4,8 +4,13 @@
 
 mod checks;
 mod clients;
+mod deletions;
 mod nemesis;
+mod operations;
 mod replacements;
+mod volumes;
+
+use core::ops::Range;
 
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use blockraft_testkit::Simulation;
@@ -20,7 +25,17 @@ use crate::tests::store::{Cids, Store, delete, put};
 
 #[test]
 pub(super) fn no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete() {
-    for seed in seeds(0..rounds(8, 50)) {
+    run_all(seeds(0..rounds(8, 50)));
+}
+
+/// For the mutation tests. Panics at the first seed that fails.
+#[cfg(seeded_bugs)]
+pub(super) fn run_200_seeds() {
+    run_all(0..200);
+}
+
+fn run_all(seeds: Range<u64>) {
+    for seed in seeds {
         println!("{}", replay_hint(seed));
         run(seed);
     }
@@ -46,8 +61,11 @@ async fn run(seed: u64) {
     for _ in 0..ROUNDS {
         tokio::join!(join_all(clients.iter_mut().map(|client| client.work(&model))), nemesis.inject());
         nemesis.check_copies().await;
+        nemesis.check_deletions().await;
+        nemesis.sometimes_ignore_codecs().await;
     }
     nemesis.check_stores().await;
+    nemesis.check_deletions().await;
 }
 
 const ROUNDS: u32 = 8;

@@ -26,6 +26,14 @@ pub(super) struct Content {
     blocks: BTreeMap<Cid, Bytes>,
     /// Each block that was written since the last flush, with its flushed bytes.
     unflushed: BTreeMap<Cid, Option<Bytes>>,
+    /// As `unflushed`, for the writes of a failed sync. They stay readable, but no later flush covers them.
+    only_cached: BTreeMap<Cid, Option<Bytes>>,
+    /// Whether the next flush fails, and leaves its writes only in the cache.
+    pub(super) fails_next_sync: bool,
+    /// Whether `get` hangs within [`MAY_HANG`], and times out at once elsewhere.
+    pub(super) has_hanging_reads: bool,
+    /// Sees each copy before it is deleted, and whether it is readable.
+    pub(super) before_delete: Option<DeleteHook>,
     calls: Calls,
     /// The name of the method that fails.
     failing: Option<&'static str>,
@@ -38,11 +46,21 @@ pub(super) struct Content {
     pub(super) is_by_multihash: bool,
     /// The number of blocks that fit.
     pub(super) capacity: Option<usize>,
+    /// Whether `set_owner` has an effect.
     pub(super) keeps_label: bool,
     pub(super) owner: Option<String>,
 }
 
+type DeleteHook = Box<dyn Fn(&Cid, &Bytes, bool) + Send>;
+
 impl Content {
+    /// Records the write of `key`, which had the bytes `earlier`.
+    fn note_write(&mut self, key: Cid, earlier: Option<Bytes>) {
+        let flushed = self.only_cached.remove(&key).unwrap_or(earlier);
+        self.unflushed.entry(key).or_insert(flushed);
+        self.unreadable.remove(&key);
+    }
+
     fn key(&self, cid: &Cid) -> Cid {
         if self.is_by_multihash { Cid::new_v1(RAW, *cid.hash()) } else { *cid }
     }
@@ -77,8 +95,31 @@ impl Store {
     }
 
     pub(super) fn cut_power(&self, mut fate: impl FnMut() -> Fate) {
-        let Content { blocks, unflushed, .. } = &mut *self.0.lock();
-        for (cid, flushed) in core::mem::take(unflushed) {
+        self.evict_cache(&mut fate);
+        let unflushed = core::mem::take(&mut self.0.lock().unflushed);
+        self.undo(unflushed, fate);
+    }
+
+    /// Shows what the disk has of the writes of a failed sync.
+    pub(super) fn evict_cache(&self, fate: impl FnMut() -> Fate) {
+        let only_cached = core::mem::take(&mut self.0.lock().only_cached);
+        self.undo(only_cached, fate);
+    }
+
+    /// Whether a reboot would reveal a failed sync.
+    pub(super) fn hides_failed_sync(&self) -> bool {
+        !self.0.lock().only_cached.is_empty()
+    }
+
+    /// An empty store of the same kind.
+    pub(super) fn blank(&self) -> Self {
+        let Content { replaces_copies, is_by_multihash, keeps_label, .. } = *self.0.lock();
+        Self(Arc::new(Mutex::new(Content { replaces_copies, is_by_multihash, keeps_label, ..Content::default() })))
+    }
+
+    fn undo(&self, writes: BTreeMap<Cid, Option<Bytes>>, mut fate: impl FnMut() -> Fate) {
+        let blocks = &mut self.0.lock().blocks;
+        for (cid, flushed) in writes {
             let written = blocks.remove(&cid);
             let left = match fate() {
                 Fate::Kept => written,
@@ -119,13 +160,15 @@ impl Store {
     /// The present bytes of a block, and whether they are flushed.
     pub(super) fn copy(&self, cid: &Cid) -> Option<(Bytes, bool)> {
         let (key, content) = (self.key(cid), self.0.lock());
-        Some((content.blocks.get(&key)?.clone(), !content.unflushed.contains_key(&key)))
+        let is_flushed = !content.unflushed.contains_key(&key) && !content.only_cached.contains_key(&key);
+        Some((content.blocks.get(&key)?.clone(), is_flushed))
     }
 
     /// Durably writes or deletes a block, without the member's knowledge.
     pub(super) fn overwrite(&self, cid: &Cid, bytes: Option<Bytes>) {
         let (key, mut content) = (self.key(cid), self.0.lock());
         content.unflushed.remove(&key);
+        content.only_cached.remove(&key);
         content.blocks.remove(&key);
         content.blocks.extend(bytes.map(|bytes| (key, bytes)));
     }
@@ -172,8 +215,7 @@ impl CidStore for Store {
                             return Err(io::Error::from(io::ErrorKind::StorageFull).into());
                         }
                         let earlier = content.blocks.insert(key, bytes.clone());
-                        content.unflushed.entry(key).or_insert(earlier);
-                        content.unreadable.remove(&key);
+                        content.note_write(key, earlier);
                     }
                 }
                 Ok(())
@@ -182,6 +224,10 @@ impl CidStore for Store {
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
+        if self.0.lock().has_hanging_reads {
+            MAY_HANG.try_with(|()| ()).map_err(|_| "the read has timed out")?;
+            core::future::pending::<()>().await;
+        }
         let read = |content: &mut Content| {
             let key = content.key(cid);
             if content.unreadable.contains(&key) {
@@ -203,15 +249,26 @@ impl CidStore for Store {
             |content| {
                 for cid in cids {
                     let key = content.key(cid);
-                    content.unflushed.entry(key).or_insert(content.blocks.remove(&key));
-                    content.unreadable.remove(&key);
+                    let earlier = content.blocks.remove(&key);
+                    if let Some((hook, bytes)) = content.before_delete.as_ref().zip(earlier.as_ref()) {
+                        hook(&key, bytes, !content.unreadable.contains(&key) && !content.has_hanging_reads);
+                    }
+                    content.note_write(key, earlier);
                 }
             },
         )
     }
 
     async fn flush(&self) -> StoreResult<()> {
-        self.call("flush", |calls| calls.flushes += 1, |content| content.unflushed.clear())
+        let sync = |content: &mut Content| {
+            let written = core::mem::take(&mut content.unflushed);
+            if core::mem::take(&mut content.fails_next_sync) {
+                content.only_cached.extend(written);
+                return Err(FAILED_SYNC.into());
+            }
+            Ok(())
+        };
+        self.call("flush", |calls| calls.flushes += 1, sync)?
     }
 
     async fn owner(&self) -> StoreResult<Option<String>> {
@@ -226,6 +283,11 @@ impl CidStore for Store {
         DIGESTS.set(DIGESTS.get() + 1);
         (code == REVERSED).then(|| bytes.iter().rev().copied().collect())
     }
+}
+
+tokio::task_local! {
+    /// Marks a caller that awaits the store. A member in memory has no threads, so its own calls must not wait.
+    pub(super) static MAY_HANG: ();
 }
 
 thread_local! {
@@ -252,6 +314,8 @@ pub(super) fn put(number: u32) -> Change {
 pub(super) fn delete(number: u32) -> Change {
     Change::delete(cid(number))
 }
+
+pub(super) const FAILED_SYNC: &str = "the sync has failed";
 
 pub(super) const DAG_CBOR: u64 = 0x71;
 pub(super) const RAW: u64 = 0x55;

@@ -1,16 +1,30 @@
 //! The invariants of a simulation run. They look into the stores, and trust no report of a member.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use cid::Cid;
 use futures::FutureExt;
 use tokio::time::Instant;
 
-use crate::key::Key;
+use crate::cid_blocks::{CidBackend, key};
+use crate::replica::Replica;
 use crate::tests::faults::clients::Known;
-use crate::tests::faults::nemesis::Nemesis;
+use crate::tests::faults::nemesis::{Nemesis, SLOW_WRITE_MAX};
 use crate::tests::group::{pass, until};
-use crate::tests::store::{Cids, Store, cid, data};
+use crate::tests::store::{Cids, RAW, Store, cid, data};
+
+/// The places in which a member's process can have a copy.
+pub(super) struct Process {
+    pub(super) replica: Arc<Replica<CidBackend<Store>>>,
+    pub(super) store: Store,
+}
+
+impl Process {
+    fn has(&self, number: u32, cid: &Cid) -> bool {
+        has(&self.store, number, cid) || self.replica.copies.read().held_block(&key(cid)).is_some()
+    }
+}
 
 impl Nemesis<'_> {
     /// Every acknowledged and undeleted block has an intact copy on a current member.
@@ -19,12 +33,8 @@ impl Nemesis<'_> {
     pub(super) async fn check_copies(&mut self) {
         let mut unseen = self.model.settled(Instant::now() + core::time::Duration::from_nanos(1));
         for _ in 0..300 {
-            for (id, node) in &self.group.nodes {
-                unseen.retain(|(number, cid)| !has(&self.group.stores[id], *number, cid));
-                let without_unstored = |blocks: &Cids| {
-                    unseen.retain(|(_, cid)| blocks.0.copies.read().held_block(&key(cid)).is_none());
-                };
-                let _unless_starting = node.read_stale(without_unstored).now_or_never();
+            for id in self.group.nodes.keys() {
+                unseen.retain(|(number, cid)| !self.processes.borrow()[id].has(*number, cid));
             }
             if unseen.is_empty() {
                 return;
@@ -35,35 +45,61 @@ impl Nemesis<'_> {
         panic!("no member has a copy of {unseen:?}");
     }
 
-    /// Once the faults have ended, all members list the same blocks, and their stores hold exactly those.
+    /// Once the faults have ended, all members list the same blocks, and their stores hold exactly those within seconds.
     pub(super) async fn check_stores(&mut self) {
         self.heal();
+        for id in self.group.listed.clone() {
+            if self.group.store(id).hides_failed_sync() {
+                self.cut_power(id).await;
+            }
+        }
         self.start_stopped().await;
         self.reveal_damage().await;
+        for id in self.group.listed.clone() {
+            self.group.until_missing(id, 0).await;
+        }
         let mut lists = BTreeSet::new();
         for id in self.group.listed.clone() {
             self.group.until_missing(id, 0).await;
+            if self.untidy.contains(&id) {
+                self.delete_untracked(id).await.unwrap();
+            }
+            let list = self.group[id].read(|blocks| self.checked_list(id, blocks)).await.unwrap();
             let store = self.group.store(id);
-            let compare = |blocks: &Cids| {
-                for (number, Known { cids, is_present, .. }) in self.model.known.borrow().iter() {
-                    assert_eq!(cids.map(|cid| blocks.has(&cid)), *is_present, "block {number} on member {id}");
-                }
-                if self.untidy.contains(&id) {
-                    blocks.delete_untracked(store.blocks().into_keys()).unwrap();
-                }
-                let (list, mut left) = (Vec::from_iter(blocks.list(None)), store.blocks());
-                for (key, listed) in BTreeMap::from_iter(list.iter().map(|cid| (store.key(cid), cid))) {
-                    let bytes = left.remove(&key);
-                    let number = bytes.as_ref().and_then(|bytes| str::from_utf8(bytes).ok()?.parse().ok());
-                    let is_intact = number.is_some_and(|number| cid(number).hash() == key.hash());
-                    assert!(is_intact, "member {id} has {bytes:?} for {listed}");
-                }
-                assert!(left.is_empty(), "member {id} keeps the deleted blocks {left:?}");
-                list
-            };
-            lists.insert(self.group[id].read(compare).await.unwrap());
+            let files = store.blocks();
+            for listed in &list {
+                let bytes = files.get(&store.key(listed));
+                let is_intact = bytes.is_some_and(|bytes| number_in(listed, bytes).is_some());
+                assert!(is_intact, "member {id} has {bytes:?} for {listed}");
+            }
+            let needed = BTreeSet::from_iter(list.iter().map(Cid::hash));
+            self.await_free_space(id, |file| !needed.contains(file.hash())).await;
+            lists.insert(list);
         }
         assert_eq!(lists.len(), 1, "the members' lists differ");
+    }
+
+    fn checked_list(&self, id: u64, blocks: &Cids) -> Vec<Cid> {
+        let list = Vec::from_iter(blocks.list(None));
+        let listed = BTreeSet::from_iter(&list);
+        for (number, Known { cids, is_present, .. }) in self.model.known.borrow().iter() {
+            assert_eq!(cids.map(|cid| listed.contains(&cid)), *is_present, "block {number} on member {id}");
+            assert!(!listed.contains(&Cid::new_v1(RAW, *cids[0].hash())), "the file of block {number} was adopted");
+        }
+        list
+    }
+
+    /// A member that has applied a delete removes its file within seconds.
+    pub(super) async fn await_free_space(&self, id: u64, is_deleted: impl Fn(&Cid) -> bool) {
+        let left = || Vec::from_iter(self.group.stores[&id].blocks().into_iter().filter(|(file, _)| is_deleted(file)));
+        // A slow write may still be under way.
+        for _ in 0..(SLOW_WRITE_MAX + 3_000) / 250 {
+            if left().is_empty() {
+                return;
+            }
+            pass(250).await;
+        }
+        panic!("member {id} keeps the deleted blocks {:?}", left());
     }
 
     /// Reads the copies that have rotted, without waiting for their repair. No rule can know of them before that.
@@ -74,7 +110,7 @@ impl Nemesis<'_> {
             let Some(node) = self.group.nodes.get(id) else { continue };
             let read = |blocks: &Cids| {
                 for cid in Known::new(*number).cids {
-                    blocks.0.wait(blocks.0.lookup(&key(&cid))).unwrap();
+                    let _an_error_reveals_it_too = blocks.0.wait(blocks.0.lookup(&key(&cid)));
                 }
             };
             until(async || node.stopped().now_or_never().is_some() || node.read_stale(read).await.is_ok()).await;
@@ -83,21 +119,23 @@ impl Nemesis<'_> {
 }
 
 #[track_caller]
-pub(super) fn assert_majority_has(stores: &[Store], blocks: &[(u32, Cid)]) {
+pub(super) fn assert_majority_has(processes: &BTreeMap<u64, Process>, members: &[u64], blocks: &[(u32, Cid)]) {
     for (number, cid) in blocks {
-        let copies = stores.iter().filter(|store| has(store, *number, cid)).count();
-        assert!(stores.len() / 2 < copies, "{copies} of {} stores have block {number}", stores.len());
+        let copies = members.iter().filter(|id| processes[id].has(*number, cid)).count();
+        assert!(members.len() / 2 < copies, "{copies} of the members {members:?} have block {number}");
     }
 }
 
-fn has(store: &Store, number: u32, cid: &Cid) -> bool {
+/// The number of the block, if `bytes` are an intact copy for `key`.
+pub(super) fn number_in(key: &Cid, bytes: &[u8]) -> Option<u32> {
+    let number = str::from_utf8(bytes).ok()?.parse().ok()?;
+    (cid(number).hash() == key.hash()).then_some(number)
+}
+
+pub(super) fn has(store: &Store, number: u32, cid: &Cid) -> bool {
     store.copy(cid).is_some_and(|(bytes, _)| bytes == data(number))
 }
 
 pub(super) fn has_flushed(store: &Store, number: u32, cid: &Cid) -> bool {
     store.copy(cid) == Some((data(number), true))
-}
-
-fn key(cid: &Cid) -> Key {
-    Key::new(&cid.to_bytes())
 }

@@ -1,7 +1,8 @@
 //! The clients of a simulation run, and what the responses have told them.
 
-use core::cell::RefCell;
+use core::cell::{Cell, RefCell};
 use core::ops::Range;
+use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_raft::{ErrorKind, RaftNode};
@@ -9,10 +10,11 @@ use blockraft_testkit::rand::Rng;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::seq::{IndexedRandom, IteratorRandom};
 use cid::Cid;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
+use crate::tests::faults::nemesis::REQUEST_TIMEOUT;
 use crate::tests::group::{pass, soon};
-use crate::tests::store::{Change, Cids, cid, data};
+use crate::tests::store::{Change, Cids, MAY_HANG, cid, data};
 
 #[derive(Default)]
 pub(super) struct Model {
@@ -20,11 +22,13 @@ pub(super) struct Model {
     pub(super) nodes: RefCell<Vec<RaftNode<Cids>>>,
     /// By number. A block isn't here during a write, and never again after an unknown outcome.
     pub(super) known: RefCell<BTreeMap<u32, Known>>,
+    pub(super) ignores_codecs: Cell<bool>,
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct Known {
     pub(super) cids: [Cid; 2],
+    /// Whether that very CID is listed.
     pub(super) is_present: [bool; 2],
     /// When the last write ended.
     pub(super) since: Instant,
@@ -43,6 +47,16 @@ impl Known {
 }
 
 impl Model {
+    /// Whether the group has `block` for a caller that uses its CID number `name`.
+    pub(super) fn finds(&self, block: &Known, name: usize) -> bool {
+        block.is_present[name] || self.ignores_codecs.get() && block.is_present.contains(&true)
+    }
+
+    /// Records the outcome for a block that has only its first CID.
+    pub(super) fn record(&self, number: u32, is_present: bool) {
+        self.known.borrow_mut().insert(number, Known { is_present: [is_present, false], ..Known::new(number) });
+    }
+
     /// The acknowledged and undeleted blocks whose last write ended before `time`.
     pub(super) fn settled(&self, time: Instant) -> Vec<(u32, Cid)> {
         let known = self.known.borrow();
@@ -71,10 +85,10 @@ impl Client {
             let number = old.unwrap_or(self.used.end);
             self.used.end += 1;
             let mut block = model.known.borrow().get(&number).copied().unwrap_or_else(|| Known::new(number));
-            let (cid, was_present) = (block.cids[name], block.is_present[name]);
+            let (cid, was_present) = (block.cids[name], model.finds(&block, name));
             if old.is_some() && self.chance.random_bool(0.3) {
                 if let Ok(read) = node.read(|blocks| blocks.get(&cid)).await
-                    && let Ok(bytes) = soon(read).await
+                    && let Ok(bytes) = timeout(READ_TIME_MAX, MAY_HANG.scope((), read)).await.expect("a read hangs")
                 {
                     assert_eq!(bytes, was_present.then(|| data(number)), "block {number}");
                 }
@@ -86,7 +100,13 @@ impl Client {
             match soon(node.append_entry(command)).await {
                 Ok(has_changed) => {
                     assert_eq!(has_changed, is_put != was_present, "block {number}");
-                    (block.is_present[name], block.since) = (is_put, Instant::now());
+                    if has_changed {
+                        block.is_present[name] = is_put;
+                    }
+                    if !is_put && model.ignores_codecs.get() {
+                        block.is_present = [false; 2];
+                    }
+                    block.since = Instant::now();
                 }
                 Err(error) if error.kind() == ErrorKind::Unknown => continue,
                 Err(_without_effect) => {}
@@ -95,5 +115,8 @@ impl Client {
         }
     }
 }
+
+/// Timers round up to the next millisecond.
+const READ_TIME_MAX: Duration = REQUEST_TIMEOUT.saturating_add(Duration::from_millis(5));
 
 const DAG_PB: u64 = 0x70;

@@ -1,24 +1,27 @@
 //! The faults of a simulation run. Full stores, slow transfers and unfinished refills outlast the fault that caused them.
 
+use core::cell::RefCell;
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 
-use blockraft_raft::{Error, ErrorKind, NodeId};
+use blockraft_raft::{Error, ErrorKind, NodeId, Work};
 use blockraft_table::memory;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::seq::IndexedRandom;
 use blockraft_testkit::rand::{Rng, SeedableRng};
 use futures::FutureExt;
+use futures::future::OptionFuture;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::cid_blocks::CidBackend;
-use crate::replica::Replica;
-use crate::tests::faults::checks::has_flushed;
+use crate::tests::faults::checks::{Process, has_flushed};
 use crate::tests::faults::clients::Model;
+use crate::tests::faults::deletions::Deletions;
 use crate::tests::group::{Group, assert_says, pass};
-use crate::tests::store::{Fate, Store, data};
+use crate::tests::store::{FAILED_SYNC, Fate, Store, data};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
@@ -29,16 +32,31 @@ pub(super) enum Fault {
     /// Within a flush: before that of the store, or before the write or the flush of the table.
     PowerCutInFlush,
     PowerCutOfAll,
+    /// The member restarts without a reboot.
+    FailedSync,
     Partition,
     /// A member falls behind the others' logs, and is interrupted while it catches up.
     CatchUp,
     EmptiedStore,
     RolledBackStore,
+    /// Some copies get wrong bytes, or are truncated.
     DamagedStore,
+    ReadErrors,
+    /// Reads never end, and background writes take seconds.
+    HangingStore,
     FullStore,
     AllStoresFull,
+    DeletesOnFullStores,
+    Unmounted,
+    AllUnmounted,
+    SwappedVolumes,
+    ForeignVolume,
+    /// All copies of one block are destroyed.
+    LostBlock,
     Replacements,
     Adoption,
+    DeleteUntracked,
+    Backup,
 }
 
 pub(super) struct Nemesis<'a> {
@@ -47,6 +65,8 @@ pub(super) struct Nemesis<'a> {
     pub(super) model: &'a Model,
     /// The share of the stores that are keyed by multihash.
     by_multihash: f64,
+    /// The share of the stores that keep a label.
+    with_label: f64,
     has_slow_work: bool,
     /// The member whose removal has begun, and whether it is to stay down.
     pub(super) leaving: Option<(u64, bool)>,
@@ -54,19 +74,34 @@ pub(super) struct Nemesis<'a> {
     pub(super) rotten: BTreeSet<(u64, u32)>,
     /// The members whose stores may have untracked blocks, for a reason that `delete_untracked` documents.
     pub(super) untidy: BTreeSet<u64>,
-    pub(super) next_adopted: u32,
+    /// The next block number that no client uses.
+    pub(super) next_number: u32,
     /// The state of each member's latest process.
-    replicas: BTreeMap<u64, Arc<Replica<CidBackend<Store>>>>,
+    pub(super) processes: Rc<RefCell<BTreeMap<u64, Process>>>,
+    /// Whether each member's background writes are slow.
+    slow_writes: BTreeMap<u64, Arc<AtomicBool>>,
+    pub(super) deletions: Arc<Mutex<Deletions>>,
 }
 
 impl<'a> Nemesis<'a> {
     pub(super) async fn start(seed: u64, mut chance: StdRng, model: &'a Model) -> Self {
         let mut group = Group { tables: (seed % 2 == 1).then(BTreeMap::new), seed: seed << 32, ..Group::planned(3) };
-        group.config = group.config.with_max_log_entries(16).with_request_timeout(Duration::from_secs(3));
-        let (by_multihash, has_slow_work) = (*[0.0, 0.5, 1.0].choose(&mut chance).unwrap(), chance.random());
-        let (leaving, rotten, untidy, next_adopted, replicas) = Default::default();
-        let mut this =
-            Self { group, chance, model, by_multihash, has_slow_work, leaving, rotten, untidy, next_adopted, replicas };
+        group.config = group.config.with_max_log_entries(16).with_request_timeout(REQUEST_TIMEOUT);
+        let mut this = Self {
+            group,
+            model,
+            by_multihash: *SHARES.choose(&mut chance).unwrap(),
+            with_label: *SHARES.choose(&mut chance).unwrap(),
+            has_slow_work: chance.random(),
+            chance,
+            leaving: None,
+            rotten: BTreeSet::new(),
+            untidy: BTreeSet::new(),
+            next_number: 0,
+            processes: Rc::default(),
+            slow_writes: BTreeMap::new(),
+            deletions: Arc::default(),
+        };
         (1..=3).for_each(|id| this.equip(id));
         this.start_stopped().await;
         this.group.catch_up().await;
@@ -75,11 +110,20 @@ impl<'a> Nemesis<'a> {
 
     /// Chooses the store and the speed of a new member.
     pub(super) fn equip(&mut self, id: u64) {
-        self.group.store(id).0.lock().is_by_multihash = self.chance.random_bool(self.by_multihash);
-        if self.has_slow_work {
-            let chance = Mutex::new(StdRng::from_rng(&mut self.chance));
-            self.group.storages.entry(id).or_default().delay_work(move |_| pass(chance.lock().random_range(0..20)));
-        }
+        let store = self.group.store(id);
+        let mut content = store.0.lock();
+        content.is_by_multihash = self.chance.random_bool(self.by_multihash);
+        content.keeps_label = self.chance.random_bool(self.with_label);
+        content.replaces_copies = self.chance.random_bool(0.3);
+        let chance = Mutex::new(StdRng::from_rng(&mut self.chance));
+        let has_slow_writes = Arc::clone(self.slow_writes.entry(id).or_default());
+        let has_slow_work = self.has_slow_work;
+        self.group.storages.entry(id).or_default().delay_work(move |work| {
+            let is_slow_write = matches!(work, Work::Store) && has_slow_writes.load(Ordering::Relaxed);
+            let limit = if is_slow_write { Some(SLOW_WRITE_MAX) } else { has_slow_work.then_some(20) };
+            let delay = limit.map(|limit| pass(chance.lock().random_range(0..limit)));
+            OptionFuture::from(delay).map(drop)
+        });
     }
 
     /// Afterwards three connected members run again.
@@ -95,7 +139,12 @@ impl<'a> Nemesis<'a> {
 
     async fn cause(&mut self, fault: Fault, id: u64) {
         match fault {
-            Fault::Crash | Fault::PowerCut | Fault::LaterPowerCut | Fault::PowerCutInFlush | Fault::Partition => {
+            Fault::Crash
+            | Fault::PowerCut
+            | Fault::LaterPowerCut
+            | Fault::PowerCutInFlush
+            | Fault::FailedSync
+            | Fault::Partition => {
                 self.interrupt(fault, id).await;
             }
             Fault::PowerCutOfAll => {
@@ -107,7 +156,7 @@ impl<'a> Nemesis<'a> {
                 self.cut_power(id).await;
                 self.pause().await;
                 for node in self.group.nodes.values() {
-                    let _fails_if_full = node.snapshot().await;
+                    node.snapshot().await.unwrap();
                 }
                 self.pause().await;
                 for _ in 0..self.chance.random_range(1..4) {
@@ -121,6 +170,31 @@ impl<'a> Nemesis<'a> {
                     self.cut_short(id).await;
                 }
             }
+            Fault::ReadErrors => {
+                for id in self.one_or_all(id) {
+                    let store = self.group.store(id);
+                    let share = *[0.1, 0.5, 1.0].choose(&mut self.chance).unwrap();
+                    let keys = store.blocks().into_keys().filter(|_| self.chance.random_bool(share));
+                    keys.for_each(|key| store.make_unreadable(&key));
+                }
+                if self.chance.random() {
+                    self.cut_short(id).await;
+                }
+            }
+            Fault::HangingStore => {
+                for id in self.one_or_all(id) {
+                    self.group.store(id).0.lock().has_hanging_reads = self.chance.random_bool(0.7);
+                    self.slow_writes[&id].store(self.chance.random_bool(0.7), Ordering::Relaxed);
+                }
+            }
+            Fault::DeletesOnFullStores => self.delete_on_full_stores().await,
+            Fault::Unmounted => self.unmount(id).await,
+            Fault::AllUnmounted => self.unmount_all().await,
+            Fault::SwappedVolumes => self.swap_volumes(id).await,
+            Fault::ForeignVolume => self.mount_foreign_volume(id).await,
+            Fault::LostBlock => self.lose_block(id).await,
+            Fault::DeleteUntracked => drop(self.delete_untracked(id).await),
+            Fault::Backup => self.back_up_until_success().await,
             Fault::FullStore => self.fill(id),
             Fault::AllStoresFull => self.group.listed.clone().into_iter().for_each(|id| self.fill(id)),
             Fault::Replacements => {
@@ -142,9 +216,19 @@ impl<'a> Nemesis<'a> {
         traffic.transfer_time = *[0, 30, 300, 1_500].choose(&mut self.chance).unwrap();
     }
 
-    /// Gives all stores space, and lets transfers arrive.
+    fn one_or_all(&mut self, id: u64) -> Vec<u64> {
+        if self.chance.random_bool(0.3) { self.group.listed.clone() } else { vec![id] }
+    }
+
+    /// Gives all stores space, ends their read errors and hangs, and lets transfers arrive.
     pub(super) fn heal(&self) {
-        self.group.stores.values().for_each(|store| store.set_capacity(None));
+        for store in self.group.stores.values() {
+            let mut content = store.0.lock();
+            content.capacity = None;
+            content.unreadable.clear();
+            content.has_hanging_reads = false;
+        }
+        self.slow_writes.values().for_each(|is_slow| is_slow.store(false, Ordering::Relaxed));
         self.group.traffic.lock().loses_transfers = false;
     }
 
@@ -194,6 +278,22 @@ impl<'a> Nemesis<'a> {
                 self.cut_power(id).await;
                 self.group.store(id).fail(None);
             }
+            Fault::FailedSync => {
+                let store = self.group.store(id);
+                store.0.lock().fails_next_sync = true;
+                pass(self.chance.random_range(0..300)).await;
+                let _fails = self.group[id].snapshot().await;
+                let has_failed = !core::mem::take(&mut store.0.lock().fails_next_sync);
+                if has_failed {
+                    let stopped = timeout(REQUEST_TIMEOUT, self.group[id].stopped()).await;
+                    assert_says(&stopped.expect("a member outlives a failed sync"), FAILED_SYNC);
+                }
+                self.group.crash(id).await;
+                // `CidStore::flush` demands this of a store that is opened.
+                if !store.0.lock().replaces_copies {
+                    store.evict_cache(|| *FATES.choose(&mut self.chance).unwrap());
+                }
+            }
             _ => self.cut_power(id).await,
         }
     }
@@ -205,16 +305,8 @@ impl<'a> Nemesis<'a> {
         if fault == Fault::RolledBackStore {
             self.pause().await;
         }
-        // A member that lags may have a copy from before a delete, which it is about to apply.
-        let (start, mut witnesses) = (Instant::now(), Vec::new());
-        for (other, node) in self.group.nodes.iter().filter(|(other, _)| **other != id) {
-            if let Ok(Ok(())) = timeout(Duration::from_millis(300), node.read(|_| ())).await {
-                if self.chance.random() {
-                    let _fails_if_full = node.snapshot().await;
-                }
-                witnesses.push(self.group.stores[other].clone());
-            }
-        }
+        let start = Instant::now();
+        let witnesses = self.witnesses(id).await;
         if fault != Fault::DamagedStore {
             self.group.crash(id).await;
         }
@@ -226,7 +318,9 @@ impl<'a> Nemesis<'a> {
                 if fault != Fault::DamagedStore {
                     store.overwrite(&cid, None);
                 } else if store.copy(&cid).is_some() && self.chance.random() {
-                    store.overwrite(&cid, Some("damaged".into()));
+                    let bytes = data(*number);
+                    let truncated = bytes.slice(..self.chance.random_range(0..bytes.len()));
+                    store.overwrite(&cid, Some(if self.chance.random() { truncated } else { "damaged".into() }));
                     self.rotten.insert((id, *number));
                 }
             }
@@ -238,9 +332,23 @@ impl<'a> Nemesis<'a> {
         self.start_stopped().await;
     }
 
-    async fn cut_power(&mut self, id: u64) {
+    /// The stores of the members other than `id` that are up to date. One that lags may be about to delete its copy.
+    pub(super) async fn witnesses(&mut self, id: u64) -> Vec<Store> {
+        let mut witnesses = Vec::new();
+        for (other, node) in self.group.nodes.iter().filter(|(other, _)| **other != id) {
+            if let Ok(Ok(())) = timeout(Duration::from_millis(300), node.read(|_| ())).await {
+                if self.chance.random() {
+                    node.snapshot().await.unwrap();
+                }
+                witnesses.push(self.group.stores[other].clone());
+            }
+        }
+        witnesses
+    }
+
+    pub(super) async fn cut_power(&mut self, id: u64) {
         self.group.crash(id).await;
-        self.group.store(id).cut_power(|| *[Fate::Kept, Fate::Lost, Fate::Torn].choose(&mut self.chance).unwrap());
+        self.group.store(id).cut_power(|| *FATES.choose(&mut self.chance).unwrap());
         if let Some(table) = self.group.tables.as_mut().and_then(|tables| tables.get_mut(&id)) {
             table.cut_power(self.chance.random_range(0..=table.unflushed()));
             // The copy has no injected fault.
@@ -257,9 +365,11 @@ impl<'a> Nemesis<'a> {
             }
             while !self.group.nodes.contains_key(&id) && self.leaving != Some((id, true)) {
                 let blocks = self.group.app(id);
-                let earlier = self.replicas.insert(id, Arc::clone(&blocks.0));
+                let process = Process { replica: Arc::clone(&blocks.0), store: self.group.store(id) };
+                self.watch_deletions(id, &process);
+                let earlier = self.processes.borrow_mut().insert(id, process);
                 // A list in memory is gone, and with it the deletes of an unfinished install.
-                if self.group.tables.is_none() && earlier.is_some_and(|it| it.copies.read().is_restoring()) {
+                if self.group.tables.is_none() && earlier.is_some_and(|it| it.replica.copies.read().is_restoring()) {
                     self.untidy.insert(id);
                 }
                 if let Err(error) = self.group.start_app(id, blocks).await {
@@ -270,30 +380,35 @@ impl<'a> Nemesis<'a> {
         self.model.nodes.replace(self.group.nodes.values().cloned().collect());
     }
 
-    /// A member may stop only if it is removed, or if its store has no space for the puts of a log that it must discard.
+    /// A member may stop only if it is removed.
     fn handle_stop(&mut self, id: u64, error: &Error) {
-        println!("  member {id} stopped: {error}");
-        if error.kind() == ErrorKind::Removed && self.leaving.is_some_and(|(leaving, _)| leaving == id) {
-            self.leaving = Some((id, true));
-        } else {
-            assert_says(error, "the block store is full");
-            self.group.store(id).set_capacity(None);
-        }
+        let is_leaving = self.leaving.is_some_and(|(leaving, _)| leaving == id);
+        assert!(is_leaving && error.kind() == ErrorKind::Removed, "member {id} has stopped: {error}");
+        self.leaving = Some((id, true));
     }
 
     pub(super) fn any_member(&mut self) -> u64 {
         *self.group.listed.choose(&mut self.chance).unwrap()
     }
 
-    async fn pause(&mut self) {
+    pub(super) async fn pause(&mut self) {
         pass(self.chance.random_range(0..600)).await;
     }
 }
 
-const INTERRUPTIONS: [Fault; 5] =
-    [Fault::Crash, Fault::PowerCut, Fault::LaterPowerCut, Fault::PowerCutInFlush, Fault::Partition];
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
-const FAULTS: [Fault; 17] = [
+/// In milliseconds.
+pub(super) const SLOW_WRITE_MAX: u64 = 2_000;
+
+const SHARES: [f64; 3] = [0.0, 0.5, 1.0];
+
+const FATES: [Fate; 3] = [Fate::Kept, Fate::Lost, Fate::Torn];
+
+const INTERRUPTIONS: &[Fault] =
+    &[Fault::Crash, Fault::PowerCut, Fault::LaterPowerCut, Fault::PowerCutInFlush, Fault::FailedSync, Fault::Partition];
+
+const FAULTS: &[Fault] = &[
     Fault::Crash,
     Fault::PowerCut,
     Fault::LaterPowerCut,
@@ -311,4 +426,16 @@ const FAULTS: [Fault; 17] = [
     Fault::Replacements,
     Fault::Replacements,
     Fault::Adoption,
+    Fault::Adoption,
+    Fault::FailedSync,
+    Fault::ReadErrors,
+    Fault::HangingStore,
+    Fault::DeletesOnFullStores,
+    Fault::Unmounted,
+    Fault::AllUnmounted,
+    Fault::SwappedVolumes,
+    Fault::ForeignVolume,
+    Fault::LostBlock,
+    Fault::DeleteUntracked,
+    Fault::Backup,
 ];

@@ -1,16 +1,15 @@
-//! The calls of an operator: membership changes and adoptions. Each is repeated until it succeeds, and checked at that moment.
+//! Membership changes. Each is repeated until it succeeds, and checked at that moment.
 
 use core::time::Duration;
+use std::rc::Rc;
 
 use blockraft_raft::{NodeId, RaftNode};
 use blockraft_testkit::rand::Rng;
 use blockraft_testkit::rand::seq::{IndexedRandom, IteratorRandom};
-use cid::Cid;
 use tokio::time::{Instant, timeout};
 
-use crate::calls::{BlockError, BlockNode};
-use crate::tests::faults::checks::{assert_majority_has, has_flushed};
-use crate::tests::faults::clients::Known;
+use crate::calls::BlockError;
+use crate::tests::faults::checks::{assert_majority_has, has};
 use crate::tests::faults::nemesis::{Fault, Nemesis};
 use crate::tests::group::pass;
 use crate::tests::store::{Cids, cid, data};
@@ -49,9 +48,7 @@ impl Nemesis<'_> {
                 self.destroy(fault, id).await;
             }
             println!("  {step:?}, to replace {old} by {new}");
-            if matches!(step, Add | AddLearner) {
-                self.prepare(new);
-            }
+            let brought = if matches!(step, Add | AddLearner) { self.prepare(new).await } else { Vec::new() };
             if *step == Remove {
                 self.leaving = Some((old, self.chance.random()));
                 if self.leaving == Some((old, true)) {
@@ -61,6 +58,12 @@ impl Nemesis<'_> {
             change.voters.retain(|id| *id != old || matches!(step, Add | AddLearner));
             change.voters.extend(matches!(step, Add | Swap).then_some(new));
             self.take(*step, &change).await;
+            if !brought.is_empty() {
+                pass(2_500).await;
+            }
+            for number in brought {
+                assert!(has(&self.group.store(new), number, &cid(number)), "the join has erased block {number}");
+            }
             if *step == Remove {
                 if self.group.nodes.contains_key(&old) {
                     self.group.crash(old).await;
@@ -72,9 +75,17 @@ impl Nemesis<'_> {
     }
 
     /// The new store is empty, or seeded with a partly damaged copy. It may be too small.
-    fn prepare(&mut self, id: u64) {
+    ///
+    /// Returns the files that it brings along for an adoption. The group's past has a put and a delete of each.
+    async fn prepare(&mut self, id: u64) -> Vec<u32> {
         self.equip(id);
+        let mut brought = Vec::new();
         if self.chance.random() {
+            if self.chance.random() {
+                brought = self.put_own(2).await;
+                self.delete_own(&brought).await;
+            }
+            brought.iter().for_each(|number| self.group.store(id).overwrite(&cid(*number), Some(data(*number))));
             for (number, cid) in self.model.settled(Instant::now()) {
                 let bytes = [None, Some("torn".into()), Some(data(number)), Some(data(number))];
                 self.group.store(id).overwrite(&cid, bytes.choose(&mut self.chance).unwrap().clone());
@@ -85,6 +96,7 @@ impl Nemesis<'_> {
             self.fill(id);
         }
         self.group.listed.push(id);
+        brought
     }
 
     async fn take(&mut self, step: Step, change: &Replacement) {
@@ -93,17 +105,16 @@ impl Nemesis<'_> {
             self.prepare_attempt(attempt).await;
             let callers = self.group.nodes.iter().filter(|(id, _)| ![change.old, change.new].contains(id));
             let node = callers.choose(&mut self.chance).unwrap().1.clone();
-            let stores = Vec::from_iter(change.voters.iter().map(|id| self.group.store(*id)));
-            let new_store = self.group.store(change.new);
+            let processes = Rc::clone(&self.processes);
             let is_interrupted = attempt == 0 && self.chance.random();
             let checked_call = async {
                 let has_succeeded = succeeds(call(&node, step, change)).await;
                 if has_succeeded && matches!(step, Step::Swap | Step::Demote | Step::Remove) {
-                    assert_majority_has(&stores, &model.settled(start));
+                    assert_majority_has(&processes.borrow(), &change.voters, &model.settled(start));
                 }
                 // After a power cut, some blocks are only in the log.
                 if has_succeeded && (step == Step::Swap || step == Step::Add && !is_interrupted) {
-                    assert_majority_has(&[new_store], &model.settled(start));
+                    assert_majority_has(&processes.borrow(), &[change.new], &model.settled(start));
                 }
                 has_succeeded
             };
@@ -124,34 +135,8 @@ impl Nemesis<'_> {
         panic!("{step:?} never succeeds");
     }
 
-    /// Adopts blocks that only the store of member `id` has.
-    pub(super) async fn adopt(&mut self, id: u64) {
-        let first = self.next_adopted;
-        self.next_adopted += self.chance.random_range(1..30);
-        let blocks: Vec<(u32, Cid)> = (first..self.next_adopted).map(|number| (number, cid(number))).collect();
-        blocks.iter().for_each(|(number, cid)| self.group.store(id).overwrite(cid, Some(data(*number))));
-        for attempt in 0..ATTEMPTS_MAX {
-            self.prepare_attempt(attempt).await;
-            let adopt = async {
-                assert_eq!(self.group[id].adopt(blocks.iter().map(|(_, cid)| Ok(*cid))).await?.lost, 0);
-                Ok(())
-            };
-            if succeeds(adopt).await {
-                for (number, cid) in &blocks {
-                    let holders =
-                        self.group.listed.iter().filter(|id| has_flushed(&self.group.stores[id], *number, cid));
-                    assert!(2 <= holders.count(), "no majority has the adopted block {number}");
-                    let block = Known { is_present: [true, false], ..Known::new(*number) };
-                    self.model.known.borrow_mut().insert(*number, block);
-                }
-                return;
-            }
-        }
-        panic!("the adoption never succeeds");
-    }
-
     /// The first attempt meets the faults as they are. After a refusal, the operator fixes its possible causes.
-    async fn prepare_attempt(&mut self, attempt: u32) {
+    pub(super) async fn prepare_attempt(&mut self, attempt: u32) {
         if 0 < attempt {
             self.heal();
             pass(500).await;
@@ -180,7 +165,7 @@ async fn call(node: &RaftNode<Cids>, step: Step, change: &Replacement) -> Result
 }
 
 /// The operator cancels a call that waits for long, such as for a snapshot that never arrives.
-async fn succeeds(call: impl Future<Output = Result<(), BlockError>>) -> bool {
+pub(super) async fn succeeds(call: impl Future<Output = Result<(), BlockError>>) -> bool {
     match timeout(Duration::from_secs(6), call).await {
         Ok(result) => result.inspect_err(|error| println!("    {error}")).is_ok(),
         Err(_cancelled) => false,
@@ -188,4 +173,4 @@ async fn succeeds(call: impl Future<Output = Result<(), BlockError>>) -> bool {
 }
 
 /// Together they outlast the longest pause between two attempts at a transfer.
-const ATTEMPTS_MAX: u32 = 40;
+pub(super) const ATTEMPTS_MAX: u32 = 40;

@@ -1,0 +1,89 @@
+//! Checks each deletion of an intact file against the member's list, and a sample of them against its saved state.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_raft::MemoryStorage;
+use blockraft_table::MemoryTable;
+use blockraft_testkit::rand::seq::IteratorRandom;
+use cid::Cid;
+use tokio::time::Instant;
+
+use crate::cid_blocks::key;
+use crate::rows::Set;
+use crate::tests::faults::checks::{Process, number_in};
+use crate::tests::faults::nemesis::Nemesis;
+use crate::tests::group::Group;
+use crate::tests::store::Cids;
+
+/// The deletions since the last check.
+#[derive(Default)]
+pub(super) struct Deletions {
+    /// The members and numbers of the blocks that were listed at that moment.
+    of_listed_blocks: Vec<(u64, u32)>,
+    /// By member and time.
+    moments: BTreeMap<(u64, Instant), Moment>,
+}
+
+/// What a power cut would have left of a member when it began to delete `files`.
+struct Moment {
+    storage: MemoryStorage,
+    table: Option<MemoryTable>,
+    files: Vec<(u32, Cid)>,
+}
+
+impl Nemesis<'_> {
+    pub(super) fn watch_deletions(&mut self, id: u64, process: &Process) {
+        let replica = Arc::downgrade(&process.replica);
+        let deletions = Arc::clone(&self.deletions);
+        let storage = self.group.storages[&id].clone();
+        let table = self.group.table(id);
+        process.store.0.lock().before_delete = Some(Box::new(move |file, bytes, is_readable| {
+            let Some(number) = number_in(file, bytes) else { return };
+            let replica = replica.upgrade().unwrap();
+            let copies = replica.copies.read();
+            let is_held = copies.list().aliases(&key(file)).any(|alias| copies.held_block(&alias).is_some());
+            if is_held && !is_readable {
+                return;
+            }
+            let mut deletions = deletions.lock();
+            if copies.list().first_alias(Set::Listed, &key(file)).unwrap().is_some() {
+                deletions.of_listed_blocks.push((id, number));
+            }
+            let capture =
+                || Moment { storage: storage.copy(), table: table.as_ref().map(MemoryTable::copy), files: Vec::new() };
+            deletions.moments.entry((id, Instant::now())).or_insert_with(capture).files.push((number, *file));
+        }));
+    }
+
+    /// No file is deleted while the list has its multihash, or while a restart would rely on it.
+    pub(super) async fn check_deletions(&mut self) {
+        let Deletions { of_listed_blocks, moments } = core::mem::take(&mut *self.deletions.lock());
+        assert_eq!(of_listed_blocks, [], "members have deleted the files of listed blocks");
+        let Some(((id, _), moment)) = moments.into_iter().choose(&mut self.chance) else { return };
+        let mut alone: Group = Group {
+            config: self.group.config,
+            listed: (1..=id.max(3)).collect(),
+            storages: BTreeMap::from([(id, moment.storage)]),
+            tables: moment.table.map(|table| BTreeMap::from([(id, table)])),
+            ..Group::planned(0)
+        };
+        let blocks = alone.app(id);
+        // A member that has saved its own removal needs no file.
+        if let Err(error) = alone.start_app(id, blocks).await {
+            assert_eq!(error.kind(), blockraft_raft::ErrorKind::Removed, "{error}");
+            return;
+        }
+        let check = |blocks: &Cids| {
+            let copies = blocks.0.copies.read();
+            for (number, file) in &moment.files {
+                for alias in copies.list().aliases(&key(file)) {
+                    let is_needed = copies.list().has(&alias).unwrap() && copies.expects_file(&alias).unwrap();
+                    assert!(!is_needed, "member {id} has deleted block {number}, which its saved state lists");
+                }
+            }
+        };
+        alone[id].read_stale(check).await.unwrap();
+        alone.crash(id).await;
+    }
+}
