@@ -33,6 +33,7 @@ impl<B: Backend> Replica<B> {
         }
         if self.copies.read().is_unrecognised() {
             warn!("block_store_not_recognised");
+            self.change_record(|record| record.was_emptied = true)?;
         }
         Ok(())
     }

@@ -55,7 +55,8 @@
 //! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of its
 //! blocks. Otherwise its volume may not be mounted. All listed blocks are then missing, and the member denies none, so none is lost.
 //! It keeps its held blocks out of the store, unless a peer's store is recognised. It recognises the store again once no block is
-//! missing, or when the operator [accepts](blockraft_raft::RaftNode::accept_store) it.
+//! missing, or when the operator [accepts](blockraft_raft::RaftNode::accept_store) it. If the labelled volume returns instead, the
+//! member verifies its copies, and deletes the files that it has missed the deletes of.
 //!
 //! **A joining member** applies the group's past to its list alone, until it has caught up and saved that state. Puts become
 //! missing blocks, and their deletes remove no file, so the files that the member has brought along stay.

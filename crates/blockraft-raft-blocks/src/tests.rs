@@ -28,6 +28,7 @@ mod read_errors;
 mod removals;
 mod repairs;
 mod restarts;
+mod returning_volumes;
 mod state;
 mod store;
 mod wrappers;

@@ -20,7 +20,8 @@ pub(crate) struct Record {
     /// The label that the store had after the last claim.
     pub(crate) label: Option<String>,
     pub(crate) claims: u64,
-    /// Whether a store without a label has had none of the blocks. A partial refill would hide that from the next start.
+    /// Whether the member has run on an unrecognised store since the last claim. A partial refill or a returning volume would
+    /// hide that from the next start.
     pub(crate) was_emptied: bool,
     /// Whether the member has yet to catch up with the group that it was added to, and to save that state.
     pub(crate) is_joining: bool,
@@ -88,6 +89,11 @@ impl Ownership {
         self.verdict == Verdict::Unrecognised
     }
 
+    /// A volume that returns has missed the puts with which the log would have replaced them.
+    pub(super) fn may_have_torn_copies(&self) -> bool {
+        self.is_unrecognised() || self.record.was_emptied
+    }
+
     pub(super) const fn is_joining(&self) -> bool {
         self.record.is_joining
     }
@@ -145,11 +151,14 @@ impl<B: Backend> Copies<B> {
             self.begin_inquiry();
         }
         self.ownership.verdict = Verdict::Recognised;
+        self.removals.request_scan();
     }
 
-    /// An unrecognised store becomes the member's own once it has every block.
+    /// An unrecognised store becomes the member's own once it has every block. A volume that has returned is claimed once its
+    /// copies are saved as missing.
     pub(super) fn is_claim_due(&self) -> bool {
-        self.ownership.is_unrecognised() && self.stage == Stage::Ready && self.without_durable_copy() == Some(0)
+        let may_claim = self.ownership.is_recognised() || self.without_durable_copy() == Some(0);
+        self.ownership.may_have_torn_copies() && self.stage == Stage::Ready && may_claim
     }
 
     /// Whether the store should have the listed block `key`.

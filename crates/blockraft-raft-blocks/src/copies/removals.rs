@@ -160,8 +160,8 @@ impl<B: Backend> Copies<B> {
     /// The store has deleted the files of `keys`.
     pub(crate) fn removed(&mut self, keys: &[Key]) -> io::Result<()> {
         self.removals.events += 1;
-        // A block that was put again meanwhile is held, and may get a new file.
-        for key in keys.iter().filter(|key| self.held.get(key).is_none()) {
+        // A block that was put again meanwhile is held, and may get a new file. A volume that isn't mounted still has its file.
+        for key in keys.iter().filter(|key| self.held.get(key).is_none() && self.ownership.is_recognised()) {
             let had_row = self.list.rows.set(Set::Deleted, key, false)?;
             self.removals.has_stale_rows |= had_row && self.has_saved_lists;
         }

@@ -78,11 +78,11 @@ impl<B: Backend> Copies<B> {
         Ok(())
     }
 
-    /// The next keys for the check after a start. An unrecognised store may have torn copies, so all of them are missing.
+    /// The next keys for the check after a start. If the store may have torn copies, all of them are missing.
     pub(crate) fn begin_check(&mut self) -> io::Result<Page> {
         let Stage::Checking { after } = &self.stage else { return Ok(Page::default()) };
         let mut page = self.list.rows.page(Set::Listed, after.as_ref(), PAGE_KEYS)?;
-        if self.ownership.is_unrecognised() {
+        if self.ownership.may_have_torn_copies() {
             page.keys.drain(..).try_for_each(|key| self.add_missing(&key))?;
         }
         Ok(page)
