@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cid::Cid;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::cid_blocks::CidBlocks;
 use crate::cid_command::{CidCommand, verify};
@@ -225,7 +226,7 @@ impl CidStore for Store {
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
         if self.0.lock().has_hanging_reads {
-            MAY_HANG.try_with(|()| ()).map_err(|_| "the read has timed out")?;
+            MAY_HANG.try_with(|since| since.set(Some(Instant::now()))).map_err(|_| "the read has timed out")?;
             core::future::pending::<()>().await;
         }
         let read = |content: &mut Content| {
@@ -286,8 +287,9 @@ impl CidStore for Store {
 }
 
 tokio::task_local! {
-    /// Marks a caller that awaits the store. A member in memory has no threads, so its own calls must not wait.
-    pub(super) static MAY_HANG: ();
+    /// Marks a caller that awaits the store. A member in memory has no threads, so its own calls must not wait. The value
+    /// tells since when the caller's read hangs.
+    pub(super) static MAY_HANG: Cell<Option<Instant>>;
 }
 
 thread_local! {

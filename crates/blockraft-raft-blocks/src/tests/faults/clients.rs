@@ -10,7 +10,7 @@ use blockraft_testkit::rand::Rng;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::seq::{IndexedRandom, IteratorRandom};
 use cid::Cid;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use crate::tests::faults::nemesis::REQUEST_TIMEOUT;
 use crate::tests::group::{pass, soon};
@@ -88,7 +88,7 @@ impl Client {
             let (cid, was_present) = (block.cids[name], model.finds(&block, name));
             if old.is_some() && self.chance.random_bool(0.3) {
                 if let Ok(read) = node.read(|blocks| blocks.get(&cid)).await
-                    && let Ok(bytes) = timeout(READ_TIME_MAX, MAY_HANG.scope((), read)).await.expect("a read hangs")
+                    && let Ok(bytes) = in_time(read).await
                 {
                     assert_eq!(bytes, was_present.then(|| data(number)), "block {number}");
                 }
@@ -114,6 +114,18 @@ impl Client {
             model.known.borrow_mut().insert(number, block);
         }
     }
+}
+
+/// A store that hangs holds a read up for the request timeout at most. A slow peer may take longer.
+async fn in_time<T>(read: impl Future<Output = T>) -> T {
+    let start = Instant::now();
+    let checked = async {
+        let result = soon(read).await;
+        let has_hung = MAY_HANG.with(Cell::get) == Some(start);
+        assert!(!has_hung || start.elapsed() <= READ_TIME_MAX, "a read took {:?}", start.elapsed());
+        result
+    };
+    MAY_HANG.scope(Cell::new(None), checked).await
 }
 
 /// Timers round up to the next millisecond.
