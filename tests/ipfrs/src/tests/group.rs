@@ -101,6 +101,17 @@ impl Group {
         true
     }
 
+    /// A member deletes a block from its store only after it has saved its state.
+    pub(super) async fn wait_until_deleted(&self, cid: &Cid) {
+        let start = Instant::now();
+        for (id, Member { node, store }) in &self.members {
+            while store.upgrade().unwrap().has(cid).await.unwrap() {
+                assert!(!node.read(|state| state.has(cid)).await.unwrap());
+                assert!(start.elapsed() < TIMEOUT, "member {id} still stores {cid}");
+            }
+        }
+    }
+
     pub(super) fn sled_directory(&self, id: u64) -> PathBuf {
         self.directory.path().join(format!("sled-{id}"))
     }

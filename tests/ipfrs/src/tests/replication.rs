@@ -28,6 +28,7 @@ async fn puts_and_deletes_reach_every_store_across_a_failover() {
     assert!(group.all_hold_exactly(&blocks).await);
 
     assert!(group.node().append_entry(CidCommand::delete(*blocks[0].cid())).await.unwrap());
+    group.wait_until_deleted(blocks[0].cid()).await;
     assert!(group.all_hold_exactly(&blocks[1..]).await);
     group.stop_all().await;
 }

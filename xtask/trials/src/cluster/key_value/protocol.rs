@@ -91,6 +91,8 @@ impl Protocol {
         ["true", "false"].into_iter().try_for_each(|reply| leader.check(&self.insert(SHARED), reply))?;
         for member in all {
             member.check(&self.get(SHARED), &self.value(SHARED))?;
+            // A put reaches the store in the background.
+            ensure!(wait_for_repair(member, PATIENCE)?, "`missing` doesn't return to 0 after a put");
             member.check(&stored(SHARED), &self.value(SHARED))?;
         }
         ["true", "false"].into_iter().try_for_each(|reply| leader.check(&delete(SHARED), reply))?;
