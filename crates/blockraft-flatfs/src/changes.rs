@@ -1,18 +1,20 @@
 //! Flushes with one `fsync` per file, where `syncfs` can't be relied on.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::panic::resume_unwind;
 use std::path::Path;
 use std::thread;
 
+use blockraft_flatfs_layout::entries::Entries;
+use blockraft_flatfs_layout::names::SHARDING;
+use blockraft_flatfs_layout::sharding::Place;
 use parking_lot::Mutex;
 use rustix::fs::{Mode, OFlags};
 
 use crate::directory::{Access, Directory};
-use crate::layout::{SHARDING, at, is_ignored, shards};
-use crate::sharding::{EXTENSION, Place};
+use crate::layout::{at, shards};
 
 /// The files and shard directories that changed since the last flush. `None` stands for all.
 #[derive(Debug, Default)]
@@ -49,11 +51,8 @@ fn sync_everything(directory: &Directory) -> io::Result<()> {
 }
 
 fn sync_shard(shard: &Path, access: Access) -> io::Result<()> {
-    for entry in fs::read_dir(shard).map_err(|error| at(shard, &error))? {
-        let entry = entry?;
-        if entry.file_name().to_str().is_some_and(|name| name.ends_with(EXTENSION) && !is_ignored(name)) {
-            unless_unreadable(sync_one(&entry.path(), access))?;
-        }
+    for entry in Entries::of_shard(shard).map_err(|error| at(shard, &error))? {
+        unless_unreadable(sync_one(entry?.path(), access))?;
     }
     sync_one(shard, access)
 }

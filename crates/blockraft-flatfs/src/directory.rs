@@ -5,14 +5,15 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::{self, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use blockraft_flatfs_layout::names::{LOST_AND_FOUND, SHARDING};
+use blockraft_flatfs_layout::sharding::{self, DEFAULT_SHARDING, Place, Sharding};
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, Stat, mkdirat, openat, renameat, statat, unlinkat};
 use rustix::io::Errno;
 
 use crate::file_system::FileSystem;
-use crate::layout::{LOST_AND_FOUND, SHARDING, TEMPORARY, check_writable, spans_volumes};
+use crate::layout::{TEMPORARY, check_writable, spans_volumes};
 use crate::page_cache::PageCache;
 use crate::repo_lock::{IfAbsent, RepoLock};
-use crate::sharding::{DEFAULT_SHARDING, Place, Sharding};
 
 #[derive(Debug)]
 pub(crate) struct Directory {
@@ -204,8 +205,7 @@ fn prepare(path: &Path, handle: &File, access: Access) -> io::Result<Sharding> {
         }
         create(path, handle)?;
     }
-    let mut text = Vec::new();
-    File::open(path.join(SHARDING))?.take(SHARDING_BYTES_MAX).read_to_end(&mut text)?;
+    let text = sharding::read(path)?;
     let text = String::from_utf8_lossy(&text);
     let sharding = Sharding::parse(&text).ok_or_else(|| {
         let text = format!("SHARDING contains {:?}, which is not prefix/N, suffix/N or next-to-last/N", text.trim());
@@ -275,7 +275,6 @@ pub(crate) fn not_a_file() -> io::Error {
 pub(crate) const BLOCK_BYTES_MAX: u64 = 64 << 20;
 const UNFINISHED: &str = "SHARDING.new";
 const DISK_USAGE: &str = "diskUsage.cache";
-const SHARDING_BYTES_MAX: u64 = 256;
 #[cfg(target_os = "linux")]
 const NO_ACCESS_TIME: OFlags = OFlags::NOATIME;
 #[cfg(not(target_os = "linux"))]

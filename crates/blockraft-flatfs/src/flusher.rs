@@ -2,12 +2,12 @@
 
 use std::io;
 
+use blockraft_flatfs_layout::sharding::Place;
 use parking_lot::Mutex;
 
 use crate::changes::Changes;
 use crate::directory::{Access, Directory};
 use crate::file_system::FileSystem;
-use crate::sharding::Place;
 
 #[derive(Debug)]
 pub(crate) struct Flusher {

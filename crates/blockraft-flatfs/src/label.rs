@@ -3,10 +3,10 @@
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 
+use blockraft_flatfs_layout::names::OWNER;
 use rustix::fs::{Mode, OFlags, openat};
 
 use crate::directory::{Directory, Durability, found};
-use crate::layout::OWNER;
 
 /// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
 pub(crate) fn read(directory: &Directory) -> io::Result<Option<String>> {

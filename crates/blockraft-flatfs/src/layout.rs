@@ -1,14 +1,14 @@
-//! The entries of a store's directory, and the checks that they can be written.
+//! Checks that a store's shard directories can be written.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use blockraft_flatfs_layout::entries::Entries;
+use blockraft_flatfs_layout::sharding::Sharding;
 use rustix::fs::{Access, AtFlags, CWD, accessat};
 use rustix::io::Errno;
-
-use crate::sharding::Sharding;
 
 /// Fails if a put or a delete would, because that stops a member. `TEMPORARY` must not exist.
 pub(crate) fn check_writable(root: &Path, handle: &File, sharding: Sharding) -> io::Result<()> {
@@ -49,22 +49,13 @@ pub(crate) fn spans_volumes(root: &Path, handle: &File, sharding: Sharding) -> i
 /// The entries that have the name of a shard directory.
 pub(crate) fn shards(root: &Path, sharding: Sharding) -> io::Result<Vec<PathBuf>> {
     let mut shards = Vec::new();
-    for entry in fs::read_dir(root)? {
+    for entry in Entries::of_root(root)? {
         let entry = entry?;
-        if entry.file_name().to_str().is_some_and(|name| is_shard(name, sharding)) {
-            shards.push(entry.path());
+        if entry.is_shard(sharding) {
+            shards.push(entry.path().to_owned());
         }
     }
     Ok(shards)
-}
-
-pub(crate) fn is_shard(name: &str, sharding: Sharding) -> bool {
-    sharding.may_yield(name) && ![SHARDING, OWNER, README].contains(&name)
-}
-
-/// Hidden entries hold no blocks: unfinished writes, snapshots of the volume, or the attributes that macOS copies.
-pub(crate) fn is_ignored(name: &str) -> bool {
-    name.starts_with('.') || name == LOST_AND_FOUND
 }
 
 /// Fails only on a definite refusal, since some sandboxes forbid the call itself.
@@ -81,7 +72,3 @@ pub(crate) fn at(path: &Path, error: &io::Error) -> io::Error {
 }
 
 pub(crate) const TEMPORARY: &str = ".temp";
-pub(crate) const LOST_AND_FOUND: &str = "lost+found";
-pub(crate) const SHARDING: &str = "SHARDING";
-pub(crate) const OWNER: &str = "_OWNER";
-const README: &str = "_README";

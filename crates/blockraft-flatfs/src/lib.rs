@@ -74,7 +74,6 @@ mod layout;
 mod listing;
 mod page_cache;
 mod repo_lock;
-mod sharding;
 mod space;
 mod store;
 mod truncation;

@@ -1,15 +1,18 @@
 //! Lists the blocks, with one shard directory open at a time.
 
-use std::fs::{self, ReadDir};
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use blockraft_flatfs_layout::entries::{Entries, Entry};
+use blockraft_flatfs_layout::names::{decode_key, encode_key};
+use blockraft_flatfs_layout::sharding::Sharding;
 use cid::Cid;
+use cid::multihash::Multihash;
 use rustix::fs::Access;
 
 use crate::directory::not_a_file;
-use crate::layout::{at, check_access, is_ignored, is_shard};
-use crate::sharding::{EXTENSION, Sharding, decode};
+use crate::layout::{at, check_access};
 
 #[derive(Debug)]
 pub(crate) struct Listing {
@@ -17,7 +20,7 @@ pub(crate) struct Listing {
     sharding: Sharding,
     has_started: bool,
     /// The root, and then at most one shard directory.
-    open: Vec<(PathBuf, ReadDir)>,
+    open: Vec<(PathBuf, Entries)>,
 }
 
 impl Listing {
@@ -28,7 +31,7 @@ impl Listing {
     fn advance(&mut self) -> io::Result<Option<Cid>> {
         if !self.has_started {
             self.has_started = true;
-            self.enter(self.root.clone())?;
+            self.enter(self.root.clone(), Entries::of_root)?;
         }
         loop {
             let Some((directory, entries)) = self.open.last_mut() else { return Ok(None) };
@@ -40,36 +43,32 @@ impl Listing {
                     continue;
                 }
             };
-            let name = entry.file_name();
-            let name = name.to_string_lossy();
-            if is_ignored(&name) {
-                continue;
-            }
             let path = entry.path();
-            if let Some(key) = name.strip_suffix(EXTENSION) {
-                let cid = self.check(key, &path)?;
-                if is_present(&path).map_err(|error| at(&path, &error))? {
+            if entry.has_block_extension() {
+                let cid = self.check(&entry)?;
+                if is_present(path).map_err(|error| at(path, &error))? {
                     return Ok(Some(cid));
                 }
-            } else if self.open.len() == 1 {
+            } else {
                 // Other entries are only searched for misplaced blocks, so they needn't be readable directories.
-                let entered = self.enter(path);
-                if is_shard(&name, self.sharding) {
+                let entered = self.enter(path.to_owned(), Entries::of_shard);
+                if entry.is_shard(self.sharding) {
                     entered?;
                 }
             }
         }
     }
 
-    fn enter(&mut self, path: PathBuf) -> io::Result<()> {
-        let entries = fs::read_dir(&path).map_err(|error| at(&path, &error))?;
+    fn enter(&mut self, path: PathBuf, list: fn(&Path) -> io::Result<Entries>) -> io::Result<()> {
+        let entries = list(&path).map_err(|error| at(&path, &error))?;
         self.open.push((path, entries));
         Ok(())
     }
 
-    fn check(&self, key: &str, path: &Path) -> io::Result<Cid> {
+    fn check(&self, entry: &Entry) -> io::Result<Cid> {
+        let path = entry.path();
         let invalid = |text: &str| at(path, &io::Error::new(ErrorKind::InvalidData, text));
-        let cid = decode(key).ok_or_else(|| {
+        let cid = entry.key().and_then(decode).ok_or_else(|| {
             invalid(
                 "the name is not a multihash: if the repository is from before Kubo 0.12, migrate it with `ipfs daemon \
                  --migrate`; otherwise move the file out of the store",
@@ -81,6 +80,12 @@ impl Listing {
         }
         Ok(cid)
     }
+}
+
+/// The raw CID of a key, if the key is exactly what [`Sharding::place`] would use for it.
+pub(crate) fn decode(key: &str) -> Option<Cid> {
+    let cid = Cid::new_v1(RAW, Multihash::from_bytes(&decode_key(key)?).ok()?);
+    (encode_key(&cid) == key).then_some(cid)
 }
 
 /// Fails if `get` would be refused. A truncated file is listed, so that its loss is noticed.
@@ -100,3 +105,6 @@ impl Iterator for Listing {
         self.advance().transpose()
     }
 }
+
+/// The multicodec number of raw bytes.
+pub(crate) const RAW: u64 = 0x55;

@@ -9,9 +9,8 @@ use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::time::SystemTime;
 
+use blockraft_flatfs_layout::sharding::Place;
 use parking_lot::Mutex;
-
-use crate::sharding::Place;
 
 #[derive(Debug)]
 pub(crate) struct PageCache {

@@ -4,6 +4,8 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 
+use blockraft_flatfs_layout::names::OWNER;
+use blockraft_flatfs_layout::sharding::Place;
 use blockraft_raft_blocks::{CidStore, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
@@ -13,9 +15,8 @@ use tokio::sync::Semaphore;
 use crate::directory::{Access, BLOCK_BYTES_MAX, Directory, Durability};
 use crate::flusher::Flusher;
 use crate::label;
-use crate::layout::{OWNER, at};
-use crate::listing::Listing;
-use crate::sharding::{Place, RAW};
+use crate::layout::at;
+use crate::listing::{Listing, RAW};
 use crate::space::{Space, Volume};
 use crate::truncation::is_truncated;
 

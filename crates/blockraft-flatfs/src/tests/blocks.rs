@@ -4,13 +4,14 @@ use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::os::unix::fs::{MetadataExt, symlink};
 
+use blockraft_flatfs_layout::sharding::DEFAULT_SHARDING;
 use blockraft_raft_blocks::CidStore;
 use cid::Cid;
 use cid::multihash::Multihash;
 use futures::executor::block_on;
 
 use crate::file_system::FileSystem;
-use crate::sharding::{DEFAULT_SHARDING, RAW};
+use crate::listing::RAW;
 use crate::space::{Space, Volume};
 use crate::store::Flatfs;
 use crate::tests::sample::{FILE, kind, new_store, place, put, raw, sample, write};

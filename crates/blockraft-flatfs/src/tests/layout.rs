@@ -8,7 +8,7 @@ use std::path::Path;
 use blockraft_test_inputs::check_parser;
 use cid::Cid;
 
-use crate::sharding::{DEFAULT_SHARDING, Sharding, decode};
+use crate::listing::decode;
 use crate::store::Flatfs;
 use crate::tests::sample::{FILE, KEY, new_store, put, raw, sample, write};
 
@@ -99,9 +99,6 @@ fn the_listing_reports_a_block_exactly_if_it_cannot_be_read() {
 }
 
 #[test]
-fn mutated_shard_functions_and_keys_cause_no_panic() {
-    check_parser(&[DEFAULT_SHARDING], |bytes| {
-        Sharding::parse(&String::from_utf8_lossy(bytes)).map(|sharding| sharding.place(&Cid::default())).is_some()
-    });
+fn mutated_keys_cause_no_panic() {
     check_parser(&[KEY], |bytes| decode(&String::from_utf8_lossy(bytes)).is_some());
 }

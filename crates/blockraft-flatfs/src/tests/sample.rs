@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::{fmt, fs};
 
+use blockraft_flatfs_layout::sharding::{DEFAULT_SHARDING, Place, Sharding};
 use blockraft_raft_blocks::{CidStore, HashCode, Multihash, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
@@ -12,7 +13,6 @@ use tempfile::TempDir;
 
 use crate::directory::{Access, Directory};
 use crate::file_system::FileSystem;
-use crate::sharding::{DEFAULT_SHARDING, Place, Sharding};
 use crate::store::Flatfs;
 
 pub(super) fn new_store() -> (TempDir, Flatfs) {

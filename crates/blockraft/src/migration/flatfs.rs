@@ -2,14 +2,15 @@
 //!
 //! The pins of the repository are in a database that only Kubo reads.
 
-use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Block, Cid, Multihash};
+use blockraft_flatfs_layout::entries::{Entries, Entry};
+use blockraft_flatfs_layout::names::{SHARDING, decode_key};
+use blockraft_flatfs_layout::sharding;
 use blockraft_input::shown::escaped;
-use multibase::Base;
 use serde_json::json;
 
 use crate::exit::{Exit, Failure, causes};
@@ -31,24 +32,21 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output:
     let source = escaped(folder.display()).to_string();
     let (mut present, mut skipped) = (0_u64, 0_u64);
     let failed = |error: io::Error| Failure::failed(format_args!("reading {source}"), &error);
-    for shard in entries(folder).map_err(failed)? {
-        let listed = files_of(&shard).unwrap_or_else(|error| {
+    for shard in Entries::of_root(folder).and_then(sorted).map_err(failed)? {
+        let listed = files_of(shard.path()).unwrap_or_else(|error| {
             skipped += 1;
-            let shard = escaped(shard.display());
+            let shard = escaped(shard.path().display());
             carrier.progress.suspend(|| output.complain(format_args!("{shard} was left out: {error}")));
             Vec::new()
         });
         let mut files = Vec::new();
         for file in listed {
-            // Others are unfinished writes.
-            if file.extension().is_some_and(|extension| extension == "data") {
-                match name_of(&file) {
-                    Some(name) => files.push((name, file)),
-                    None => {
-                        skipped += 1;
-                        let file = escaped(file.display());
-                        carrier.progress.suspend(|| output.complain(format_args!("{file} isn't named like a block")));
-                    }
+            match file.key().and_then(name_of) {
+                Some(name) => files.push((name, file.path().to_owned())),
+                None => {
+                    skipped += 1;
+                    let file = escaped(file.path().display());
+                    carrier.progress.suspend(|| output.complain(format_args!("{file} isn't named like a block")));
                 }
             }
         }
@@ -81,7 +79,7 @@ fn find(path: &Path) -> Result<PathBuf, Failure> {
     let told = escaped(path.display()).to_string();
     let folders = [path.to_owned(), path.join("blocks")];
     // A file that can't be examined counts, so that reading it reports the cause.
-    let has_sharding = |folder: &PathBuf| match fs::metadata(folder.join("SHARDING")) {
+    let has_sharding = |folder: &PathBuf| match fs::metadata(folder.join(SHARDING)) {
         Ok(found) => found.is_file(),
         Err(error) => !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),
     };
@@ -91,33 +89,31 @@ fn find(path: &Path) -> Result<PathBuf, Failure> {
             "name Kubo's repository, such as ~/.ipfs, or the address of a running Kubo, such as http://127.0.0.1:5001; repositories in another format than flatfs need a running Kubo",
         ));
     };
-    let sharding = fs::read_to_string(folder.join("SHARDING"))
+    let text = sharding::read(&folder)
+        .and_then(|bytes| io::read_to_string(bytes.as_slice()))
         .map_err(|error| Failure::failed(format_args!("reading {told}/SHARDING"), &error))?;
-    if !sharding.trim().starts_with("/repo/flatfs/shard/v1/") {
-        let message = format!("{told} has blocks in an unknown format: {}", escaped(sharding.trim()));
+    if !sharding::is_version_1(&text) {
+        let message = format!("{told} has blocks in an unknown format: {}", escaped(text.trim()));
         return Err(Failure::new(Exit::Failed, message)
             .hint("start Kubo with `ipfs daemon`, and import from its address: --from http://127.0.0.1:5001"));
     }
     Ok(folder)
 }
 
-/// The entries of a shard; none for a file beside the shards. Links are followed, as by Kubo: every block is verified.
-fn files_of(shard: &Path) -> io::Result<Vec<PathBuf>> {
-    if fs::metadata(shard)?.is_dir() { entries(shard) } else { Ok(Vec::new()) }
+/// The block files of a shard; none for a file beside the shards. Links are followed, as by Kubo: every block is verified.
+fn files_of(shard: &Path) -> io::Result<Vec<Entry>> {
+    if fs::metadata(shard)?.is_dir() { sorted(Entries::of_shard(shard)?) } else { Ok(Vec::new()) }
 }
 
-/// Leaves out what holds no blocks, as `blockraft-flatfs` does: hidden entries, and the `lost+found` of a volume.
-fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut entries = fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-    let is_ignored = |name: &OsStr| name.as_encoded_bytes().starts_with(b".") || name == "lost+found";
-    entries.retain(|entry| !entry.file_name().is_some_and(is_ignored));
+fn sorted(entries: Entries) -> io::Result<Vec<Entry>> {
+    let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
     entries.sort_unstable();
     Ok(entries)
 }
 
-/// The block of a file. Repositories of old releases name some blocks by CID, and others by multihash.
-fn name_of(file: &Path) -> Option<Multihash> {
-    let bytes = Base::Base32Upper.decode(file.file_stem()?.to_str()?).ok()?;
+/// The block of a key. Repositories of old releases name some blocks by CID, and others by multihash.
+fn name_of(key: &str) -> Option<Multihash> {
+    let bytes = decode_key(key)?;
     Multihash::from_bytes(&bytes).ok().or_else(|| Cid::from_bytes(&bytes).ok()?.multihash().copied())
 }
 
@@ -153,31 +149,19 @@ async fn read(name: Multihash, file: &Path, block_max: usize) -> Result<Block, S
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-    use std::path::Path;
-
     use blockraft_blocks::{Block, Codec, HashCode};
     use blockraft_test_inputs::check_parser;
     use multibase::Base;
 
-    use super::{entries, name_of};
-
-    #[test]
-    fn hidden_entries_and_lost_and_found_are_not_read() {
-        let directory = tempfile::tempdir().unwrap();
-        for name in ["lost+found", ".temp", "._CIQA.data", "X3"] {
-            fs::create_dir(directory.path().join(name)).unwrap();
-        }
-        assert_eq!(entries(directory.path()).unwrap(), [directory.path().join("X3")]);
-    }
+    use super::name_of;
 
     #[test]
     fn mutated_block_file_names_end_with_their_multihash() {
         let block = Block::hash(HashCode::Sha2_256, "a");
         let names = [block.multihash().as_bytes().to_vec(), block.cid(Codec::RAW).to_bytes()];
         check_parser(&names.map(|name| Base::Base32Upper.encode(name)), |bytes| {
-            let stem = String::from_utf8_lossy(bytes).replace('/', "");
-            let Some(name) = name_of(Path::new(&format!("{stem}.data"))) else { return false };
+            let stem = String::from_utf8_lossy(bytes);
+            let Some(name) = name_of(&stem) else { return false };
             assert!(Base::Base32Upper.decode(stem).unwrap().ends_with(name.as_bytes()));
             true
         });

@@ -1,0 +1,23 @@
+//! Reads the layout of Kubo's `blocks` directory (flatfs), for `blockraft-flatfs` and for `blockraft import --from`.
+//!
+//! This crate is internal to blockraft. It finds the files of blocks and decodes their names. It locks and changes nothing,
+//! and its callers decide what to do about a misnamed or misplaced file.
+//!
+//! # Dependencies
+//!
+//! Layer 2. It needs no other crate of blockraft.
+//!
+//! # Example
+//!
+//! ```
+//! use blockraft_flatfs_layout::sharding::{DEFAULT_SHARDING, Sharding};
+//!
+//! let sharding = Sharding::parse(DEFAULT_SHARDING).ok_or("unknown shard function")?;
+//! let empty_directory = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn".parse()?;
+//! assert_eq!(sharding.place(&empty_directory).shard, "X3");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+pub mod entries;
+pub mod names;
+pub mod sharding;

@@ -1,0 +1,27 @@
+//! The names of files, and the keys that they encode.
+
+use cid::Cid;
+use multibase::Base;
+
+/// The key of a block: its multihash in upper-case base32 without padding.
+#[must_use]
+pub fn encode_key(cid: &Cid) -> String {
+    Base::Base32Upper.encode(cid.hash().to_bytes())
+}
+
+/// The bytes of a key. They are a multihash, or possibly a CID in a repository from before Kubo 0.12.
+#[must_use]
+pub fn decode_key(key: &str) -> Option<Vec<u8>> {
+    Base::Base32Upper.decode(key).ok()
+}
+
+/// Follows the key in the name of a block's file. Other files in a shard directory are unfinished writes.
+pub const EXTENSION: &str = ".data";
+/// The file with the shard function.
+pub const SHARDING: &str = "SHARDING";
+/// Kubo's description of the layout.
+pub const README: &str = "_README";
+/// The file with the label of a member.
+pub const OWNER: &str = "_OWNER";
+/// The directory that a file system may keep at the top of a volume.
+pub const LOST_AND_FOUND: &str = "lost+found";
