@@ -32,6 +32,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         "--example=check_bucket",
         "--example=fault_test",
         "--example=key_value",
+        "--example=kubo_dags",
         "--example=own_transport",
         "--example=replicate",
     ];

@@ -1,4 +1,6 @@
-//! The example `replicate` adopts the `blocks` directory of a stopped Kubo, and Kubo then checks the copies.
+//! The examples of `blockraft-flatfs` adopt the `blocks` directory of a stopped Kubo, and Kubo then checks the copies.
+
+mod dags;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -20,7 +22,7 @@ use crate::clients::sample::ADD;
 
 #[derive(Debug, Args)]
 pub(crate) struct Adoption {
-    /// Only replicate the `blocks` directory of a stopped Kubo with the example `replicate`, and let Kubo verify the copies
+    /// Only adopt the `blocks` directory of a stopped Kubo, walk and delete DAGs in it, and let Kubo verify all copies
     #[arg(long, conflicts_with_all = ["kubo", "compare", "swarm", "alone", "is_chosen", "control"])]
     pub(crate) adopt: bool,
 
@@ -35,8 +37,14 @@ pub(crate) struct Adoption {
 
 impl Adoption {
     pub(crate) fn check(&self, workspace: &Workspace, choice: &Choice, directory: &Path) -> Result<()> {
-        let build = || programs::build_as_tests(workspace, &["--example=replicate"]);
-        let program = choice.programs.clone().map_or_else(build, Ok)?.join("examples/replicate");
+        let build = || programs::build_as_tests(workspace, &["--example=kubo_dags", "--example=replicate"]);
+        let examples = choice.programs.clone().map_or_else(build, Ok)?.join("examples");
+        self.check_copies(&examples.join("replicate"), directory)?;
+        dags::check(&examples.join("kubo_dags"), &directory.join("dags"))
+    }
+
+    /// Runs the example `replicate`, which only reads Kubo's directory.
+    fn check_copies(&self, program: &Path, directory: &Path) -> Result<()> {
         let [tree, blocks, out] = ["tree", "kubo/blocks", "out"].map(|name| directory.join(name));
         fs::create_dir(directory)?;
         let kubo = Kubo::prepare(&directory.join("kubo"))?.context(LACKING)?;
