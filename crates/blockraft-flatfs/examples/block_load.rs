@@ -212,6 +212,8 @@ async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<(
             ["complete"] => node.wait_for(|blocks| (blocks.missing_blocks()? == 0).then(String::new)).await?,
             ["verify", blocks] => {
                 ensure!(count == blocks.parse::<u64>()?, "{count} of {blocks} blocks are replicated");
+                // The latest puts reach the store in the background.
+                node.wait_for(|blocks| (blocks.missing_blocks()? == 0).then_some(())).await?;
                 // A read through the node would repair a missing block.
                 for (cid, bytes) in (0..count).map(|number| block(number, bytes)) {
                     let stored = store.get(&cid).await.map_err(|error| anyhow!(error))?;

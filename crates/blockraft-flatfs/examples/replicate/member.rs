@@ -99,7 +99,7 @@ async fn find_leader(node: &Node) -> Result<NodeId> {
     }
 }
 
-/// Waits until this member has flushed every replicated block to its store, and returns their number.
+/// Waits until this member has every replicated block in its store, and returns their number.
 async fn catch_up(node: &Node) -> Result<usize> {
     let mut last_progress = None;
     loop {
