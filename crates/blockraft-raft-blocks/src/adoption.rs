@@ -17,6 +17,7 @@ use tokio::task::yield_now;
 
 use self::outcome::Skipped;
 pub use self::outcome::{Adopted, PartialAdoption};
+use crate::block_app::BlockApp;
 use crate::calls::{BlockError, RAW, append, in_entries};
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::{CidCommand, check_hash_function};
@@ -26,24 +27,24 @@ use crate::recent_deletes::RecentDeletes;
 use crate::replica::{Replica, is_refusal};
 use crate::rows::Set;
 
-pub(crate) async fn adopt<S: CidStore>(
-    node: &RaftNode<CidBlocks<S>>,
+pub(crate) async fn adopt<A: BlockApp>(
+    node: &RaftNode<A>,
     listing: impl Iterator<Item = io::Result<Cid>> + Send,
 ) -> Result<Adopted, BlockError> {
     let skipped = Skipped::default();
     let added = Adoption::begin(node, &skipped).await?.list_all(listing).await?;
     if let Err(error) = node.until_blocks_are_replicated().await {
-        let cause = node.read_stale(read_error).await.ok().flatten();
+        let cause = node.read_stale(|app| read_error(app.cid_blocks())).await.ok().flatten();
         return Err(cause.map_or(BlockError::Raft(error), BlockError::Store));
     }
-    let lost = node.wait_for(completion).await??;
+    let lost = node.wait_for(|app| completion(app.cid_blocks())).await??;
     Ok(skipped.into_result(Adopted { added, lost })?)
 }
 
 /// A call of `adopt`, until it has listed its blocks.
-struct Adoption<'a, S: CidStore> {
-    node: &'a RaftNode<CidBlocks<S>>,
-    replica: Arc<Replica<CidBackend<S>>>,
+struct Adoption<'a, A: BlockApp> {
+    node: &'a RaftNode<A>,
+    replica: Arc<Replica<CidBackend<A::Store>>>,
     skipped: &'a Skipped,
 }
 
@@ -57,9 +58,10 @@ enum Standing {
     Aliased,
 }
 
-impl<'a, S: CidStore> Adoption<'a, S> {
-    async fn begin(node: &'a RaftNode<CidBlocks<S>>, skipped: &'a Skipped) -> Result<Self, BlockError> {
-        let replica = node.read(|blocks| check_durable(blocks).map(|()| Arc::clone(&blocks.0))).await??;
+impl<'a, A: BlockApp> Adoption<'a, A> {
+    async fn begin(node: &'a RaftNode<A>, skipped: &'a Skipped) -> Result<Self, BlockError> {
+        let replica =
+            node.read(|app| check_durable(app.cid_blocks()).map(|()| Arc::clone(&app.cid_blocks().0))).await??;
         replica.adoptions.fetch_add(1, Ordering::Relaxed);
         Ok(Self { node, replica, skipped })
     }
@@ -72,11 +74,11 @@ impl<'a, S: CidStore> Adoption<'a, S> {
             self.replica.spawn(|replica| replica.change_record(|record| record.is_adopting = true)).await?;
             let start = self.start_mark().await?;
             let commands = self.skipped.without_errors(listing).map(|cid| Ok(CidCommand::adopt(cid, None)));
-            let cids_of = |entry: Vec<CidCommand<S>>| Vec::from_iter(entry.iter().map(|command| command.cid));
+            let cids_of = |entry: Vec<CidCommand<A::Store>>| Vec::from_iter(entry.iter().map(|command| command.cid));
             added = in_entries(commands, |entry| self.list(cids_of(entry), start)).await?;
         }
         if self.skipped.is_empty() {
-            let finish = |replica: &Replica<CidBackend<S>>| {
+            let finish = |replica: &Replica<CidBackend<A::Store>>| {
                 replica.change_record(|record| record.is_adopting &= 1 < replica.adoptions.load(Ordering::Relaxed))
             };
             self.replica.spawn(finish).await?;
@@ -86,7 +88,7 @@ impl<'a, S: CidStore> Adoption<'a, S> {
 
     /// Has the group record its deletes, and returns the mark of the next one; `None` while a member runs release 0.6.
     async fn start_mark(&self) -> Result<Option<u64>, Error> {
-        let earlier = self.node.read(mark).await?;
+        let earlier = self.node.read(|app| mark(app.cid_blocks())).await?;
         // No adoption with the mark 0 takes effect.
         match append(self.node, vec![CidCommand::adopt(Cid::default(), Some(0))]).await {
             Ok(_) => Ok(Some(earlier.unwrap_or(0))),
@@ -123,7 +125,8 @@ impl<'a, S: CidStore> Adoption<'a, S> {
         cids: Vec<Cid>,
         start: Option<u64>,
     ) -> Result<(Option<u64>, Vec<(Cid, Standing)>), BlockError> {
-        let select = move |blocks: &CidBlocks<S>| {
+        let select = move |app: &A| {
+            let blocks = app.cid_blocks();
             let standings = cids.into_iter().map(|cid| Ok((cid, standing(blocks, &cid, start)?)));
             let mut standings = standings.collect::<io::Result<Vec<_>>>()?;
             standings.retain(|(_, standing)| *standing != Standing::Settled);
@@ -134,7 +137,7 @@ impl<'a, S: CidStore> Adoption<'a, S> {
 
     /// Fails if the members couldn't verify or fetch the block.
     async fn check_block(&self, cid: Cid) -> io::Result<Cid> {
-        check_hash_function::<S>(&cid).map_err(|error| invalid(format!("block {cid}: {error}")))?;
+        check_hash_function::<A::Store>(&cid).map_err(|error| invalid(format!("block {cid}: {error}")))?;
         // A store may block instead of yielding.
         yield_now().await;
         let bytes = self.replica.store.read(&cid).await.map_err(|error| about(&cid, &error))?;
@@ -149,7 +152,7 @@ impl<'a, S: CidStore> Adoption<'a, S> {
 
     /// Keeps the blocks that have a file of their own in the store, and reports those that have none.
     async fn present(&self, blocks: Vec<(Cid, Standing)>) -> io::Result<Vec<Cid>> {
-        let check = move |replica: &Replica<CidBackend<S>>| {
+        let check = move |replica: &Replica<CidBackend<A::Store>>| {
             let found: Vec<_> = replica.wait(replica.store.has_each(blocks.iter().map(|(cid, _)| *cid)).collect());
             let each = blocks.into_iter().zip(found);
             Ok(Vec::from_iter(each.map(|((cid, standing), found)| check_present(replica, cid, standing, found))))
@@ -159,7 +162,7 @@ impl<'a, S: CidStore> Adoption<'a, S> {
     }
 }
 
-impl<S: CidStore> Drop for Adoption<'_, S> {
+impl<A: BlockApp> Drop for Adoption<'_, A> {
     fn drop(&mut self) {
         self.replica.adoptions.fetch_sub(1, Ordering::Relaxed);
     }

@@ -9,7 +9,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use tokio::time::{Duration, Instant, sleep};
 
 use crate::adoption::{Adopted, PartialAdoption, adopt};
-use crate::cid_blocks::CidBlocks;
+use crate::block_app::BlockApp;
 use crate::cid_command::{CidCommand, InvalidBlock, cid_of};
 use crate::cid_store::CidStore;
 
@@ -42,6 +42,9 @@ impl BlockError {
 
 /// Puts, reads and deletes blocks at any member of a group. All reads are linearizable.
 ///
+/// The members of [`CidBlocks`](crate::CidBlocks) and of [`BlocksWithState`](crate::BlocksWithState) have these calls, also within
+/// [`Deduplicated`](blockraft_raft::Deduplicated).
+///
 /// The calls for many blocks take any number of them, in several log entries, so a failed call may have done a part. They repeat
 /// an entry whose outcome is unknown, which can undo another caller's concurrent change of the same block. For all-or-nothing
 /// changes, pass [`CidCommand`]s to [`RaftNode::append_entries`].
@@ -73,7 +76,7 @@ pub trait BlockNode: sealed::Sealed {
     /// returns once a majority of the voters has them all; until then, this member may have the only copy. If it is
     /// interrupted, repeat it. All members must be up, with blockraft 0.6 or later.
     ///
-    /// A block that is deleted before or during the call stays deleted, although the listing may still have its file. While a
+    /// A block that this member deletes before or during the call stays deleted, although the listing may still have its file. While a
     /// member runs blockraft 0.6, that holds only for deletes before the call.
     ///
     /// # Errors
@@ -98,32 +101,30 @@ mod sealed {
     pub trait Sealed {}
 }
 
-impl<S: CidStore> sealed::Sealed for RaftNode<CidBlocks<S>> {}
+impl<A: BlockApp> sealed::Sealed for RaftNode<A> {}
 
-impl<S: CidStore> BlockNode for RaftNode<CidBlocks<S>> {
+impl<A: BlockApp> BlockNode for RaftNode<A> {
     fn put(&self, bytes: impl Into<Bytes>) -> impl Future<Output = Result<Cid, BlockError>> + Send {
         let bytes = bytes.into();
         let cid = cid_of(RAW, &bytes);
-        async move { Ok(self.append_entry(CidCommand::verified_put(cid, bytes)).await.map(|_is_new| cid)?) }
+        async move { Ok(self.append_entry(A::command(CidCommand::verified_put(cid, bytes))).await.map(|_is_new| cid)?) }
     }
 
     async fn put_many<B: Into<Bytes>>(
         &self,
         blocks: impl IntoIterator<Item = (Cid, B), IntoIter: Send> + Send,
     ) -> Result<usize, BlockError> {
-        let put =
-            |(cid, bytes): (Cid, B)| CidCommand::put(cid, bytes).map_err(|why| BlockError::Invalid(cid.into(), why));
-        in_entries(blocks.into_iter().map(put), |entry| count_changes(self, entry)).await
+        in_entries(blocks.into_iter().map(verified_put), |entry| count_changes(self, entry)).await
     }
 
     async fn get(&self, cid: &Cid) -> Result<Option<Bytes>, BlockError> {
-        Ok(self.read(|blocks| blocks.get(cid)).await?.await?)
+        Ok(self.read(|app| app.cid_blocks().get(cid)).await?.await?)
     }
 
     async fn get_many(&self, cids: &[Cid]) -> Result<Vec<Option<Bytes>>, BlockError> {
         let mut found = Vec::with_capacity(cids.len());
         for part in cids.chunks(ENTRY_COMMANDS_MAX) {
-            let reads = self.read(|blocks| Vec::from_iter(part.iter().map(|cid| blocks.get(cid)))).await?;
+            let reads = self.read(|app| Vec::from_iter(part.iter().map(|cid| app.cid_blocks().get(cid)))).await?;
             found.extend(stream::iter(reads).buffered(READS_MAX).try_collect::<Vec<_>>().await?);
         }
         Ok(found)
@@ -144,11 +145,15 @@ impl<S: CidStore> BlockNode for RaftNode<CidBlocks<S>> {
     }
 
     async fn ignore_codecs(&self) -> Result<(), BlockError> {
-        if !self.read(CidBlocks::ignores_codecs).await? {
+        if !self.read(|app| app.cid_blocks().ignores_codecs()).await? {
             append(self, vec![CidCommand::ignore_codecs()]).await?;
         }
         Ok(())
     }
+}
+
+pub(crate) fn verified_put<S: CidStore>((cid, bytes): (Cid, impl Into<Bytes>)) -> Result<CidCommand<S>, BlockError> {
+    CidCommand::put(cid, bytes).map_err(|why| BlockError::Invalid(cid.into(), why))
 }
 
 /// Passes the commands to `submit` in entries of a moderate size, several at a time. Returns the sum of its results.
@@ -168,10 +173,7 @@ pub(crate) async fn in_entries<S: CidStore, F: Future<Output = Result<usize, Blo
     }
 }
 
-async fn count_changes<S: CidStore>(
-    node: &RaftNode<CidBlocks<S>>,
-    entry: Vec<CidCommand<S>>,
-) -> Result<usize, BlockError> {
+async fn count_changes<A: BlockApp>(node: &RaftNode<A>, entry: Vec<CidCommand<A::Store>>) -> Result<usize, BlockError> {
     Ok(append(node, entry).await?.into_iter().filter(|has_changed| *has_changed).count())
 }
 
@@ -192,15 +194,15 @@ fn next_entry<S: CidStore>(
 }
 
 /// Repeats the entry through elections and overload.
-pub(crate) async fn append<S: CidStore>(
-    node: &RaftNode<CidBlocks<S>>,
-    entry: Vec<CidCommand<S>>,
+pub(crate) async fn append<A: BlockApp>(
+    node: &RaftNode<A>,
+    entry: Vec<CidCommand<A::Store>>,
 ) -> Result<Vec<bool>, Error> {
     let start = Instant::now();
     let mut unknown = None;
     loop {
-        let error = match node.append_entries(entry.iter().cloned()).await {
-            Ok(replies) => return Ok(replies),
+        let error = match node.append_entries(entry.iter().cloned().map(A::command)).await {
+            Ok(replies) => return Ok(replies.iter().map(A::has_changed).collect()),
             Err(error) => error,
         };
         if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) || RETRY_TIME <= start.elapsed() {

@@ -84,6 +84,21 @@ impl<S: CidStore> CidCommand<S> {
         Self::new(Cid::default(), Action::IgnoreCodecs)
     }
 
+    /// The command with this encoding. A put is still to be verified.
+    pub(crate) fn of_fields(format: u8, cid: &[u8], bytes: Option<&[u8]>) -> Option<Self> {
+        let action = match (format, bytes) {
+            (FORMAT, Some(bytes)) => Some(Action::Put(Bytes::copy_from_slice(bytes))),
+            (FORMAT, None) => Some(Action::Delete),
+            (ADOPTION_FORMAT, None) => Some(Action::Adopt { mark: None }),
+            (MARKED_ADOPTION_FORMAT, Some(mark)) => {
+                mark.try_into().ok().map(|mark| Action::Adopt { mark: Some(u64::from_le_bytes(mark)) })
+            }
+            (IGNORE_CODECS_FORMAT, None) => Some(Action::IgnoreCodecs),
+            _ => None,
+        };
+        Some(Self { cid: parse_cid(cid)?, action: action?, is_verified: false, store: PhantomData })
+    }
+
     const fn new(cid: Cid, action: Action) -> Self {
         Self { cid, action, is_verified: true, store: PhantomData }
     }
@@ -180,18 +195,7 @@ impl<S: CidStore> Serialize for CidCommand<S> {
 impl<'de, S: CidStore> Deserialize<'de> for CidCommand<S> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (format, cid, bytes) = <(u8, &[u8], Option<&[u8]>)>::deserialize(deserializer)?;
-        let action = match (format, bytes) {
-            (FORMAT, Some(bytes)) => Some(Action::Put(Bytes::copy_from_slice(bytes))),
-            (FORMAT, None) => Some(Action::Delete),
-            (ADOPTION_FORMAT, None) => Some(Action::Adopt { mark: None }),
-            (MARKED_ADOPTION_FORMAT, Some(mark)) => {
-                mark.try_into().ok().map(|mark| Action::Adopt { mark: Some(u64::from_le_bytes(mark)) })
-            }
-            (IGNORE_CODECS_FORMAT, None) => Some(Action::IgnoreCodecs),
-            _ => None,
-        };
-        let (cid, action) = parse_cid(cid).zip(action).ok_or_else(|| D::Error::custom("not a CID command"))?;
-        Ok(Self { cid, action, is_verified: false, store: PhantomData })
+        Self::of_fields(format, cid, bytes).ok_or_else(|| D::Error::custom("not a CID command"))
     }
 }
 

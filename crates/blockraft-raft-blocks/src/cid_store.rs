@@ -27,6 +27,8 @@ pub trait CidStore: Send + Sync + 'static {
     /// A repair deletes a copy only after reading wrong bytes or `None`, and the member is incomplete until a read succeeds. So if
     /// your store verifies blocks itself and skips the put of a present one, return `None` for a damaged copy. Never return `None`
     /// for a failed read.
+    ///
+    /// This runs in the task of the reader. A read that hangs goes to another member only if it doesn't block that thread.
     fn get(&self, cid: &Cid) -> impl Future<Output = StoreResult<Option<Bytes>>> + Send;
 
     /// Whether a block is present. Asked before each put, and in the background for all blocks after a durable start.

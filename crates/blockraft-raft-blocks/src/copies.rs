@@ -155,6 +155,11 @@ impl<B: Backend> Copies<B> {
         &self.list
     }
 
+    /// See [`List::set_entry`].
+    pub(crate) fn set_entry(&mut self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
+        self.list.set_entry(key, value)
+    }
+
     /// See [`List::freeze`].
     pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
         self.list.freeze(needs_blocks)

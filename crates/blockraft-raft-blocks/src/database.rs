@@ -8,6 +8,7 @@ use blockraft_raft::{BackgroundSync, Database, RequestTable};
 
 use crate::backend::Backend;
 use crate::replica::{Replica, needs_restart};
+use crate::rows::records::Map;
 
 pub(crate) struct Handle<B, Block = <B as Backend>::Block>(pub(crate) Arc<Replica<B, Block>>);
 
@@ -37,7 +38,8 @@ impl<B: Backend> Database for Handle<B> {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
         let copies = self.copies.read();
         let position = copies.list().rows.position();
-        if position.is_none() && 0 < copies.list().count() {
+        let has_entries = !copies.list().rows.pairs(Map::Entries, &[], 1)?.pairs.is_empty();
+        if position.is_none() && (0 < copies.list().count() || has_entries) {
             return Err(io::Error::other("the block list is left from another member: delete it, and keep the store"));
         }
         Ok(position.map(<[u8]>::to_vec))
@@ -62,6 +64,10 @@ impl<B: Backend> Database for Handle<B> {
         }))
     }
 
+    fn is_block_list(&mut self) -> bool {
+        true
+    }
+
     fn request_table(&mut self) -> Option<&mut dyn RequestTable> {
         Some(self)
     }
@@ -69,11 +75,17 @@ impl<B: Backend> Database for Handle<B> {
 
 impl<B: Backend> RequestTable for Handle<B> {
     fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        self.copies.read().list().rows.requests()
+        let records = self.copies.read().list().rows.all_pairs(Map::Requests)?;
+        let numbered = |(number, record): (Vec<u8>, _)| Some((u64::from_be_bytes(number.try_into().ok()?), record));
+        Ok(records.into_iter().filter_map(numbered).collect())
     }
 
     fn store(&mut self, key: u64, record: Option<&[u8]>) -> io::Result<()> {
-        self.copies.write().rows_mut().set_request(key, record);
+        let mut copies = self.copies.write();
+        let rows = copies.rows_mut();
+        rows.begin_change();
+        let Some(record) = record else { return rows.remove(Map::Requests, &key.to_be_bytes()) };
+        rows.insert(Map::Requests, &key.to_be_bytes(), record.to_vec());
         Ok(())
     }
 }

@@ -45,7 +45,10 @@ impl<B: Backend> ExternalStore for External<B> {
     fn run(&self, peers: Arc<Peers>) -> StoreFuture<io::Error> {
         let task = self.replica().and_then(|replica| {
             if replica.copies.read().list().rows.has_table() && !replica.is_database.load(Ordering::Relaxed) {
-                return Err(io::Error::other("an `App` that wraps a block list on disk must forward `database`"));
+                return Err(io::Error::other(
+                    "an `App` can't keep state of its own beside `CidBlocks::on_disk`: use `CidBlocks::with_state`, or \
+                     forward `database` if the wrapper has no state",
+                ));
             }
             Ok(Task::new(replica, peers))
         });

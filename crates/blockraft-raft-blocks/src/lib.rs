@@ -4,10 +4,11 @@
 //! |---|---|---|
 //! | [`CidStore`], five calls by CID | [`CidBlocks`] | [`CidCommand`] |
 //! | the `blockstore` crate's trait | [`CidBlocks`] with [`BlockstoreAdapter`] | [`CidCommand`] |
-//! | [`BlockStore`], by multihash | [`Blocks`] | [`Command`] |
+//! | [`BlockStore`], by multihash | [`CidBlocks`] with [`ByMultihash`], or [`Blocks`] | [`CidCommand`], or [`Command`] |
 //!
 //! Every block is verified before it is stored and after it is read. A damaged or missing block is repaired from another
-//! member. [`BlockNode`] puts, reads, deletes and adopts blocks in one call each.
+//! member. [`BlockNode`] puts, reads, deletes and adopts blocks in one call each. To keep names, reference counts or any other state
+//! that changes together with the blocks, implement [`StateLogic`].
 //!
 //! # Guides
 //!
@@ -52,9 +53,10 @@
 //! **A member is complete** when it has checked its store since the start, no block is repaired, every missing block is lost, and
 //! no held block waits for space.
 //!
-//! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of its
-//! blocks. Otherwise its volume may not be mounted. All listed blocks are then missing, and the member denies none, so none is lost.
-//! It keeps its held blocks out of the store, unless a peer's store is recognised. It recognises the store again once no block is
+//! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of
+//! the first 64 blocks that it should have. Otherwise its volume may not be mounted. All listed blocks are then missing, and the member denies none, so none is lost.
+//! It keeps its held blocks out of the store, unless a peer's store is recognised or they
+//! reach half of their [limit](#limits). It recognises the store again once no block is
 //! missing, or when the operator [accepts](blockraft_raft::RaftNode::accept_store) it. If the labelled volume returns instead, the
 //! member verifies its copies, and deletes the files that it has missed the deletes of.
 //!
@@ -75,7 +77,7 @@
 //!    [`force_remove_member`](blockraft_raft::RaftNode::force_remove_member) and a forced recovery skip this rule.
 //! 5. **A block is lost only if every member lists it and has no copy.** A member that is down, still replays its log, gets a read
 //!    error or has an unrecognised store denies nothing. Each check of rule 3 or 4 makes the members ask for lost blocks again.
-//! 6. **An adoption undoes no delete.** It skips deleted blocks, and is void for a block that was deleted after it had looked.
+//! 6. **An adoption undoes no delete.** It skips blocks in the state *deleted*, and is void for a block that was deleted after it had looked.
 //!
 //! Rules 3 and 4 use fresh reports from members that have applied all entries committed before the call. Later puts reach a
 //! majority of the old voters by rule 1. A new voter that misses them and needs another snapshot has fewer copies until it has
@@ -87,9 +89,9 @@
 //!
 //! Blocks pass through the log, so a block and its CID must fit into [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX).
 //!
-//! Commands wait while more than 16 MiB of held blocks wait for a slow store. They don't wait for a full one, so that deletes
-//! get through. A member stops if it holds more than 1 GiB, or four times `max_log_bytes` if that is more. Only a learner with a
-//! full store gets there, since the full store of a voter stops puts.
+//! Commands wait while more than 16 MiB or 8,192 held blocks wait for a slow store. They don't wait for a full one, so that deletes
+//! get through. A member stops if it holds more than 1 GiB, or four times `max_log_bytes` if that is more. The full store of a voter
+//! stops puts before that, unless a wrapper doesn't forward `external_data`.
 //!
 //! A snapshot has all blocks if its sender or receiver is volatile, if a connected member runs blockraft 0.5 or earlier, or if a
 //! wrapper doesn't forward [`external_data`](blockraft_raft::App::external_data). Both ends then need disk space for a copy, and a
@@ -101,8 +103,10 @@ extern crate self as blockraft_raft_blocks;
 
 mod adoption;
 mod backend;
+mod block_app;
 mod blocks;
 mod blockstore_adapter;
+mod by_multihash;
 mod calls;
 mod cid_blocks;
 mod cid_command;
@@ -126,6 +130,7 @@ mod replica;
 mod restore;
 mod rows;
 mod snapshot;
+mod state;
 pub mod suite;
 mod task;
 #[cfg(test)]
@@ -140,8 +145,10 @@ pub use cid::Cid;
 pub use adoption::{Adopted, PartialAdoption};
 pub use blocks::Blocks;
 pub use blockstore_adapter::BlockstoreAdapter;
+pub use by_multihash::ByMultihash;
 pub use calls::{BlockError, BlockNode};
 pub use cid_blocks::CidBlocks;
 pub use cid_command::{CidCommand, InvalidBlock, cid_of};
 pub use cid_store::{CidStore, StoreResult};
 pub use command::Command;
+pub use state::{AttachedBlock, BlocksWithState, State, StateCommand, StateLogic, StateNode, StateReply, Transaction};

@@ -1,6 +1,8 @@
-//! The replicated state: which blocks are listed, and under which rules. Snapshots read frozen views of it.
+//! The replicated state: which blocks are listed, under which rules, and the application's [`entries`]. Snapshots read frozen views of it.
 //!
 //! A store has no transactions, so its own listing can't serve as the state.
+
+mod entries;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::key::Key;
 use crate::recent_deletes::RecentDeletes;
+use crate::rows::records::Map;
 use crate::rows::{BEYOND, Page, Rows, Set};
 
 pub(crate) struct List {
@@ -18,9 +21,15 @@ pub(crate) struct List {
     has_unsealed_rules: bool,
     /// What precedes the multihash in the keys that were listed or deleted since the start.
     prefixes: BTreeSet<Vec<u8>>,
-    /// The frozen views by number, and whether each needs its blocks.
-    views: BTreeMap<u64, bool>,
+    has_had_entries: bool,
+    /// The frozen views by number.
+    views: BTreeMap<u64, View>,
     next_view: u64,
+}
+
+struct View {
+    needs_blocks: bool,
+    has_replaced_entries: bool,
 }
 
 /// The state beside the keys. Release 0.6 knows only the default, and no command changes it while that release is a member.
@@ -39,6 +48,7 @@ impl List {
             rules: Rules::default(),
             has_unsealed_rules: false,
             prefixes: BTreeSet::new(),
+            has_had_entries: false,
             views: BTreeMap::new(),
             next_view: 0,
         }
@@ -46,10 +56,11 @@ impl List {
 
     /// Reads the rules of a stored list, and finds its prefixes with one lookup for each.
     pub(crate) fn load(&mut self) -> io::Result<()> {
-        if let Some(bytes) = self.rows.rules()? {
+        if let Some(bytes) = self.rows.get(Map::Rules, &[])? {
             self.rules =
                 postcard::from_bytes(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
         }
+        self.has_had_entries = !self.rows.pairs(Map::Entries, &[], 1)?.pairs.is_empty();
         for set in [Set::Listed, Set::Deleted] {
             let mut after = None;
             while let Some(key) = self.rows.page(set, after.as_ref(), 1)?.keys.first() {
@@ -104,18 +115,13 @@ impl List {
 
     /// Whether the list, or a view that needs its blocks, has any key with the multihash of `key`.
     pub(crate) fn needs_multihash(&self, key: &Key) -> io::Result<bool> {
-        let views = self.views.iter().filter(|(_, needs_blocks)| **needs_blocks).map(|(view, _)| Set::Toggled(*view));
+        let views = self.views.iter().filter(|(_, view)| view.needs_blocks).map(|(view, _)| Set::Toggled(*view));
         for set in [Set::Listed].into_iter().chain(views) {
             if self.first_alias(set, key)?.is_some() {
                 return Ok(true);
             }
         }
         Ok(false)
-    }
-
-    /// Whether a snapshot may still have to read blocks that have left the list.
-    pub(crate) fn has_view_with_blocks(&self) -> bool {
-        self.views.values().any(|needs_blocks| *needs_blocks)
     }
 
     /// Adds a key that isn't listed, or removes one that is.
@@ -139,14 +145,18 @@ impl List {
     /// Freezes the list at no cost, and returns the number of the view.
     pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
         self.next_view += 1;
-        self.views.insert(self.next_view, needs_blocks);
+        self.views.insert(self.next_view, View { needs_blocks, has_replaced_entries: false });
         self.next_view
     }
 
     /// Returns whether the view needed its blocks.
     pub(crate) fn release(&mut self, view: u64) -> bool {
         self.rows.drop_set(Set::Toggled(view));
-        self.views.remove(&view) == Some(true)
+        let Some(released) = self.views.remove(&view) else { return false };
+        if released.has_replaced_entries {
+            self.rows.drop_map(Map::Replaced(view));
+        }
+        released.needs_blocks
     }
 
     pub(crate) fn frozen_page(&self, view: u64, after: Option<&Key>, limit: usize) -> io::Result<Page> {
@@ -163,9 +173,10 @@ impl List {
     /// Ends the recent layer of rows, if there is a table for it.
     pub(crate) fn seal(&mut self) -> io::Result<()> {
         if self.rows.has_table() && core::mem::take(&mut self.has_unsealed_rules) {
-            self.rows.set_rules(postcard::to_extend(&self.rules, Vec::new()).map_err(io::Error::other)?);
+            let rules = postcard::to_extend(&self.rules, Vec::new()).map_err(io::Error::other)?;
+            self.rows.insert(Map::Rules, &[], rules);
         }
-        self.rows.seal(self.rules != Rules::default());
+        self.rows.seal(self.has_had_entries || self.rules != Rules::default());
         Ok(())
     }
 }

@@ -62,8 +62,8 @@ impl<B: Backend> Replica<B> {
         absent.try_for_each(|(key, _)| copies.not_read(key, None))
     }
 
-    /// Reads a block if it is listed now. If necessary, it waits for a peer's copy. A store that hangs holds it up for
-    /// the request timeout at most.
+    /// Reads a block if it is listed now. If necessary, it waits for a peer's copy. A read of the store that hangs holds it up
+    /// for the request timeout at most.
     pub(crate) fn fetch(self: &Arc<Self>, key: &Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
         let listed = self.copies.read().list().find(key).map(|listed| listed.map(|key| (key, Arc::clone(self))));
         async move {

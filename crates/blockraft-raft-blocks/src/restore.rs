@@ -11,12 +11,20 @@ use crate::backend::{Backend, Effect};
 use crate::key::Key;
 use crate::replica::{PAGE_KEYS, Replica};
 use crate::rows::Set;
-use crate::snapshot::Format;
+use crate::rows::records::{Map, Pair, scan};
 use crate::snapshot::sections::Sections;
+use crate::snapshot::{Format, entries};
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn restore(self: &Arc<Self>, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
-        let (sections, (format, count)) = Sections::<B>::read(&mut snapshot)?;
+        let (sections, mut start) = Sections::<B>::read(&mut snapshot)?;
+        if start == entries::START {
+            self.replace_entries(entries::read(&mut snapshot))?;
+            start = snapshot.item()?;
+        } else {
+            self.replace_entries(core::iter::empty())?;
+        }
+        let (format, count) = start;
         let Some(format) = Format::of::<B>(format) else {
             return Err(io::Error::other(
                 "the snapshot has an unknown format: run a later version of the program, and don't switch between \
@@ -48,6 +56,28 @@ impl<B: Backend> Replica<B> {
             self.copies.write().finish_restore();
         }
         self.keep_up(0)
+    }
+
+    /// Changes only the entries that differ.
+    fn replace_entries(self: &Arc<Self>, new: impl Iterator<Item = io::Result<Pair>>) -> io::Result<()> {
+        let set = |key: &[u8], value| {
+            self.copies.write().set_entry(key, value)?;
+            self.limit_rows()
+        };
+        let page = |first: &[u8], limit| self.copies.read().list().rows.pairs(Map::Entries, first, limit);
+        // This reads ahead of the changes, so it never meets a new key.
+        let mut old = scan(Vec::new(), page).fuse().peekable();
+        for entry in new {
+            let (key, value) = entry?;
+            while let Some(removed) = old.next_if(|old| old.as_ref().map_or(true, |(old, _)| *old < key)) {
+                set(&removed?.0, None)?;
+            }
+            let earlier = old.next_if(|old| old.as_ref().is_ok_and(|(old, _)| *old == key)).transpose()?;
+            if earlier.is_none_or(|(_, earlier)| earlier != value) {
+                set(&key, Some(value))?;
+            }
+        }
+        old.try_for_each(|removed| set(&removed?.0, None))
     }
 
     /// Changes only the keys that differ.

@@ -12,9 +12,12 @@
 //! | 4 | a number | a request record of `Deduplicated` |
 //! | 5 | a block's key | the bytes of a held block |
 //! | 6 | nothing | the [`Rules`](crate::list::Rules) |
-//! | from `0xf0` on | | sets that belong to one process, and are deleted at the next start |
+//! | 7 | the application's key | its value |
+//! | from `0xf0` on | | rows that belong to one process, and are deleted at the next start |
 //!
-//! The header has version 2 while the table has held blocks or rules, which release 0.6 would ignore. Otherwise it has version 1.
+//! The header has version 2 while the table has held blocks, rules or entries, which release 0.6 would ignore. Otherwise it has version 1.
+
+pub(crate) mod records;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -27,6 +30,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backend::with_causes;
 use crate::key::Key;
+use crate::rows::records::Map;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Set {
@@ -69,7 +73,9 @@ struct Layer {
     /// `false` hides a key of an older layer.
     sets: BTreeMap<Set, BTreeMap<Key, bool>>,
     records: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
-    dropped: Vec<Set>,
+    record_bytes: usize,
+    /// Ranges of rows, each with its first row and its end.
+    dropped: Vec<(Vec<u8>, Vec<u8>)>,
     /// Of the state at which the layer was sealed.
     header: Header,
 }
@@ -145,7 +151,7 @@ impl SealedRows {
             changes.extend(layer.records.iter().map(|(row, record)| change(row.clone(), record.clone())));
         }
         for (key, block) in &self.held {
-            changes.push(change([&[HELD], key.as_bytes()].concat(), block.as_deref().map(<[u8]>::to_vec)));
+            changes.push(change(Map::Held.row(key.as_bytes()), block.as_deref().map(<[u8]>::to_vec)));
         }
         if let Some(layer) = self.layers.last() {
             let version = if self.is_extended { EXTENDED_VERSION } else { VERSION };
@@ -155,7 +161,7 @@ impl SealedRows {
         // The sort is stable, so the newest change of a row comes last.
         changes.sort_by(|one, other| row_of(one).cmp(row_of(other)));
         let dropped = self.layers.iter().flat_map(|layer| &layer.dropped);
-        changes.extend(dropped.map(|set| Change::RemoveRange { first: set.row(&[]), end: set.row(&BEYOND) }));
+        changes.extend(dropped.cloned().map(|(first, end)| Change::RemoveRange { first, end }));
         Ok(WriteBatch { changes })
     }
 }
@@ -227,7 +233,7 @@ impl Rows {
     pub(crate) fn drop_set(&mut self, set: Set) {
         self.recent.sets.remove(&set);
         if self.counts.remove(&set).is_some() && self.has_table() {
-            self.recent.dropped.push(set);
+            self.recent.dropped.push((set.row(&[]), set.row(&BEYOND)));
         }
     }
 
@@ -256,37 +262,6 @@ impl Rows {
         Ok(pairs.iter().filter_map(|(row, _)| Some((Key::new(row.get(tag.len()..)?), true))).collect())
     }
 
-    /// All rows with `tag`, without that tag.
-    fn records(&self, tag: u8) -> io::Result<impl Iterator<Item = (Vec<u8>, Vec<u8>)>> {
-        let range = KeyRange { first: &[tag], end: &[tag + 1] };
-        let stored = self.table.as_ref().map(|table| self.checked(table.view().scan(range, usize::MAX))).transpose()?;
-        let mut all = BTreeMap::from_iter(stored.into_iter().flatten().map(|(row, record)| (row, Some(record))));
-        all.extend(self.layers().flat_map(|layer| layer.records.clone()));
-        Ok(all.into_iter().filter_map(move |(row, record)| Some((row.strip_prefix(&[tag])?.to_vec(), record?))))
-    }
-
-    pub(crate) fn held(&self) -> io::Result<Vec<(Key, Vec<u8>)>> {
-        Ok(self.records(HELD)?.map(|(key, bytes)| (Key::new(&key), bytes)).collect())
-    }
-
-    pub(crate) fn rules(&self) -> io::Result<Option<Vec<u8>>> {
-        Ok(self.records(RULES)?.next().map(|(_, rules)| rules))
-    }
-
-    pub(crate) fn set_rules(&mut self, rules: Vec<u8>) {
-        self.recent.records.insert(vec![RULES], Some(rules));
-    }
-
-    pub(crate) fn requests(&self) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        let numbered = |(number, record): (Vec<u8>, _)| Some((u64::from_be_bytes(number.try_into().ok()?), record));
-        Ok(self.records(REQUESTS)?.filter_map(numbered).collect())
-    }
-
-    pub(crate) fn set_request(&mut self, number: u64, record: Option<&[u8]>) {
-        self.begin_change();
-        self.recent.records.insert([&[REQUESTS][..], &number.to_be_bytes()].concat(), record.map(<[u8]>::to_vec));
-    }
-
     /// Begins a transaction, unless one is open.
     pub(crate) const fn begin_change(&mut self) {
         self.has_uncommitted = true;
@@ -310,14 +285,14 @@ impl Rows {
     }
 
     pub(crate) fn is_layer_full(&self) -> bool {
-        self.has_table() && self.layer_rows_max <= self.recent_rows()
+        self.has_table() && self.layer_rows_max <= self.recent_rows() + self.recent.record_bytes / ROW_BYTES
     }
 
     /// Ends the recent layer, if there is a table for it.
-    pub(crate) fn seal(&mut self, has_rules: bool) {
+    pub(crate) fn seal(&mut self, is_extended: bool) {
         if self.has_table() {
             self.recent.header = Header {
-                version: if has_rules { EXTENDED_VERSION } else { VERSION },
+                version: if is_extended { EXTENDED_VERSION } else { VERSION },
                 kind: self.kind,
                 counts: STORED_SETS.map(|set| self.count(set)),
                 position: self.position.clone(),
@@ -386,14 +361,13 @@ impl Layer {
 
 /// About 9 MiB. In a larger layer, more rows share the write of a table's page.
 const LAYER_ROWS_MAX: usize = 1 << 17;
+/// So many bytes of a record count as a further row.
+const ROW_BYTES: usize = 64;
 
 const VERSION: u8 = 1;
 const EXTENDED_VERSION: u8 = 2;
 const STORED_SETS: [Set; 3] = [Set::Listed, Set::Missing, Set::Deleted];
 const HEADER: [u8; 1] = [0];
-const REQUESTS: u8 = 4;
-const HELD: u8 = 5;
-const RULES: u8 = 6;
 const TEMPORARY: u8 = 0xf0;
 
 /// Sorts behind every key and every multihash, since no varint has so many bytes.

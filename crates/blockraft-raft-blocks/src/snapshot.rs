@@ -13,6 +13,7 @@
 //! log therefore repeats every write that the store may have lost. A full snapshot reads one block at a time while commands
 //! continue, and blocks that are deleted meanwhile stay in the store until it ends.
 
+pub(crate) mod entries;
 pub(crate) mod sections;
 
 use core::sync::atomic::{AtomicU64, Ordering};
@@ -26,6 +27,7 @@ use crate::key::Key;
 use crate::list::Rules;
 use crate::replica::{PAGE_KEYS, Replica, paged};
 use crate::rows::Set;
+use crate::rows::records::scan;
 use crate::snapshot::sections::Sections;
 
 /// The distance from [`Backend::SNAPSHOT_FORMAT`].
@@ -58,6 +60,7 @@ impl<B: Backend> Replica<B> {
             let has_task = replica.copies.read().has_task();
             written.and(if has_task { Ok(()) } else { replica.remove_all() })
         })
+        .of_block_list()
     }
 
     pub(crate) fn snapshot_for(self: &Arc<Self>, purpose: SnapshotPurpose) -> Option<Snapshot> {
@@ -122,6 +125,8 @@ impl<B: Backend> Frozen<B> {
 
     fn write_keys(&self, format: Format, held: Vec<B::Block>, out: &mut dyn Write) -> io::Result<()> {
         Sections::<B> { rules: self.rules.clone(), held: held.into_iter().map(B::put_command).collect() }.write(out)?;
+        let page = |first: &[u8], limit| self.replica.copies.read().list().frozen_entries(self.view, first, limit);
+        entries::write(scan(Vec::new(), page), out)?;
         Snapshot::of_items([(format.number::<B>(), self.count)]).write_to(out)?;
         let mut written = 0;
         for keys in self.pages() {

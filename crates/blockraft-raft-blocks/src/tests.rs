@@ -23,6 +23,7 @@ mod lists;
 mod members;
 mod multihashes;
 mod mutated;
+mod own_state;
 mod ownership;
 mod read_errors;
 mod removals;

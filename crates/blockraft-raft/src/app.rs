@@ -244,6 +244,12 @@ pub trait Database {
         None
     }
 
+    /// Whether this is a block list on disk, which keeps no state of an application that wraps it.
+    #[doc(hidden)]
+    fn is_block_list(&mut self) -> bool {
+        false
+    }
+
     /// The table in which [`Deduplicated`](crate::Deduplicated) stores request ids. Nothing else needs it.
     fn request_table(&mut self) -> Option<&mut dyn RequestTable> {
         None

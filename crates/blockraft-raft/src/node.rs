@@ -265,6 +265,7 @@ impl<A: App> RaftNode<A> {
     /// Stops the member, and waits until its directory and its address are free. A leader hands over first.
     ///
     /// Commands that were sent already have four election timeouts to get their replies. All others fail without effect.
+    /// A durable block store that hangs is given up after one or two request timeouts, and stays open until its call returns.
     pub async fn shutdown(&self) {
         self.0.shared.shutdown.notify_one();
         self.stopped().await;

@@ -14,7 +14,7 @@ use blockraft_peers::witness_file::marks_of;
 use blockraft_types::{Membership, NodeId, Position};
 use tracing::{info, warn};
 
-use crate::app::App;
+use crate::app::{App, Database};
 use crate::applied::Applied;
 use crate::error::{Error, ErrorKind, failed, lost};
 use crate::external::{self, ExternalStore, StoreLimits};
@@ -69,7 +69,7 @@ pub(crate) struct Joined<A> {
 impl<A: App> Opened<A> {
     /// An empty storage gets the identity `new`.
     pub(crate) fn new(
-        app: A,
+        mut app: A,
         files: Arc<dyn Files>,
         log: Box<dyn LogStore>,
         new: Identity,
@@ -77,6 +77,12 @@ impl<A: App> Opened<A> {
         schema: Arc<Schema>,
         limits: StoreLimits,
     ) -> Result<Self, Error> {
+        if app.database().is_some_and(Database::is_block_list) && !app.snapshot().is_of_block_list {
+            return Err(ErrorKind::Invalid.saying(
+                "this `App` forwards `database` to a block list, but its snapshots have more, which a restart would lose: keep \
+                 that state with `CidBlocks::with_state`, or wrap `CidBlocks::durable`",
+            ));
+        }
         let mut opened = Self {
             identity: Identity::open(files.as_ref(), log.as_ref(), new)?,
             store: external::store_of(&app),

@@ -10,7 +10,11 @@ use crate::schema::notes::{note, note_bytes};
 use crate::schema::variants::have_same_variants;
 
 /// A frozen state, which is written while later commands are applied.
-pub struct Snapshot(Box<Writing>);
+pub struct Snapshot {
+    write: Box<Writing>,
+    /// Whether a block list on disk keeps all of this state.
+    pub(crate) is_of_block_list: bool,
+}
 
 type Writing = dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send;
 
@@ -27,7 +31,14 @@ impl Snapshot {
     /// A snapshot in the application's own format. The stream is buffered.
     #[must_use]
     pub fn of_bytes(write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static) -> Self {
-        Self(Box::new(write))
+        Self { write: Box::new(write), is_of_block_list: false }
+    }
+
+    /// For `blockraft-raft-blocks`. A wrapper that adds anything to this snapshot makes a new one, without the mark.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_block_list(self) -> Self {
+        Self { is_of_block_list: true, ..self }
     }
 
     /// Writes the snapshot, for example as a backup or as a part of a larger snapshot.
@@ -35,7 +46,7 @@ impl Snapshot {
     /// # Errors
     /// Those of `out` and of the encoding.
     pub fn write_to(self, out: &mut dyn Write) -> io::Result<()> {
-        (self.0)(out)
+        (self.write)(out)
     }
 }
 

@@ -74,7 +74,8 @@ impl<B: Backend> Copies<B> {
     fn unlist(&mut self, key: &Key) -> io::Result<bool> {
         self.list.toggle(key, false)?;
         let was_missing = self.clear_missing(key)?;
-        if !self.list.has_view_with_blocks() {
+        // A held block may be about to replace a file that other CIDs share.
+        if self.held.get(key).is_some() && !self.list.needs_multihash(key)? {
             self.held.remove(key);
         }
         // A joining member may have brought such a file along, to adopt it.

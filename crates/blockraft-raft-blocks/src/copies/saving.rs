@@ -13,6 +13,7 @@ use crate::copies::Copies;
 use crate::key::Key;
 use crate::replica::block_of;
 use crate::rows::SealedRows;
+use crate::rows::records::Map;
 
 /// The writes since the last flush began, and what the table knows about held blocks.
 #[derive(Default)]
@@ -36,7 +37,8 @@ pub(crate) struct Flush {
 
 impl<B: Backend> Copies<B> {
     pub(super) fn load_held(&mut self) -> io::Result<()> {
-        for (key, bytes) in self.list.rows.held()? {
+        for (key, bytes) in self.list.rows.all_pairs(Map::Held)? {
+            let key = Key::new(&key);
             // After damage, the block is one that the store lacks, which the check after the start finds.
             if let Ok(block) = block_of::<B>(&key, bytes.into()) {
                 self.hold(&key, block)?;

@@ -5,6 +5,7 @@
 //! | 32 | the group ignores codecs | nothing |
 //! | 33 | the recent deletes | the number of the first one, and so many fingerprints |
 //! | 34 | the held blocks, only in a local snapshot | so many puts |
+//! | 35 | the application's [entries](super::entries), after all other sections | its pairs |
 //!
 //! A section is omitted if it has nothing to say, so that release 0.6 can read the snapshots of a group that it is still part of.
 

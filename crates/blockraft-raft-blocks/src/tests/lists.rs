@@ -114,7 +114,7 @@ fn a_start_a_put_and_a_sync_touch_the_same_rows_at_any_size() {
         run(0..count);
         run(count..count + 10)
     };
-    assert_eq!([rows(20), rows(2_000)], [24; 2]);
+    assert_eq!([rows(20), rows(2_000)], [25; 2]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -66,3 +66,15 @@ fn a_list_that_changes_the_cid_of_a_block_keeps_its_copy() {
     restore(&mut blocks, &bytes(source.0.snapshot_for(SnapshotPurpose::CatchUp).unwrap())).unwrap();
     store.assert_holds([1]);
 }
+
+#[test]
+pub(super) fn a_held_block_that_has_displaced_a_shared_copy_outlasts_the_delete_of_its_cid() {
+    let (mut blocks, store) = by_multihash([1]);
+    store.make_unreadable(&cid(1));
+    store.set_capacity(Some(0));
+    assert!(blocks.apply(put_as(version_0(1), 1)));
+    assert!(blocks.apply(Change::delete(version_0(1))));
+    store.set_capacity(None);
+    blocks.apply(delete(2));
+    store.assert_holds([1]);
+}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
-use blockraft_raft::{App, ErrorKind};
+use blockraft_raft::App;
 
 use crate::blocks::Blocks;
 use crate::command::Command::Put;

@@ -3,10 +3,14 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use blockraft_raft::{App, Deduplicated, Error, ErrorKind, ExternalData, Repairer, Request, Snapshot, SnapshotReader};
+use blockraft_raft::{
+    App, Database, Deduplicated, Error, ErrorKind, ExternalData, Repairer, Request, Snapshot, SnapshotReader,
+};
 
-use crate::tests::group::{Group, soon, until};
-use crate::tests::store::{Change, Cids, cid, data, put};
+use blockraft_table::MemoryTable;
+
+use crate::tests::group::{Group, assert_says, soon, until};
+use crate::tests::store::{Change, Cids, Store, cid, data, put};
 
 /// Gives each put a name.
 struct Named {
@@ -51,6 +55,38 @@ impl App for Named {
 
     fn repairer(&self) -> Option<Repairer> {
         self.blocks.repairer()
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        self.blocks.database()
+    }
+}
+
+/// Has no state of its own.
+struct Transparent(Cids);
+
+impl App for Transparent {
+    type Command = Change;
+    type Reply = bool;
+
+    fn apply(&mut self, change: Change) -> bool {
+        self.0.apply(change)
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        self.0.snapshot()
+    }
+
+    fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        self.0.restore(snapshot)
+    }
+
+    fn repairer(&self) -> Option<Repairer> {
+        self.0.repairer()
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        self.0.database()
     }
 }
 
@@ -100,4 +136,16 @@ pub(super) async fn a_wrapper_that_forwards_only_the_repairer_is_repaired() {
     group[1].snapshot().await.unwrap();
     group.store(1).damage(&cid(0));
     assert_eq!(soon(group[1].read(|app| app.blocks.get(&cid(0))).await.unwrap()).await.unwrap(), Some(data(0)));
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn only_a_wrapper_without_state_may_forward_the_database() {
+    let on_disk = || Cids::on_disk(Store::default(), MemoryTable::new()).unwrap();
+    let named = || Named { names: BTreeMap::new(), blocks: on_disk(), forwards_all: false };
+    assert_says(&Group::planned(1).start_app(1, named()).await.unwrap_err(), "`CidBlocks::with_state`");
+    let refusal = Group::planned(1).start_app(1, Deduplicated::new(named())).await.unwrap_err();
+    assert_eq!(refusal.kind(), ErrorKind::Invalid);
+    let mut group = Group::planned(1);
+    group.start_app(1, Deduplicated::new(Transparent(on_disk()))).await.unwrap();
+    assert_eq!(group[1].append_entry(put(0).into()).await.unwrap(), Ok(true));
 }

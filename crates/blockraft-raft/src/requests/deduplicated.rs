@@ -91,13 +91,17 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
 
     fn with_history(&self, inner: Snapshot) -> Snapshot {
         let (first, records) = (self.history.first, self.history.records.clone());
-        Snapshot::of_bytes(move |out| {
+        let is_of_block_list = inner.is_of_block_list;
+        let mut snapshot = Snapshot::of_bytes(move |out| {
             out.write_all(MAGIC)?;
             note_bytes(MAGIC.len());
             write_item(out, &(VERSION, first, records.len()))?;
             records.into_iter().try_for_each(|record| write_item(out, record.as_ref()))?;
             inner.write_to(out)
-        })
+        });
+        // That list has a request table.
+        snapshot.is_of_block_list = is_of_block_list;
+        snapshot
     }
 }
 
@@ -228,6 +232,10 @@ impl<A: App> Database for Deduplicated<A> {
 
     fn sync(&mut self) -> io::Result<()> {
         database(&mut self.app)?.sync()
+    }
+
+    fn is_block_list(&mut self) -> bool {
+        self.app.database().is_some_and(Database::is_block_list)
     }
 
     fn background_sync(&mut self) -> Option<BackgroundSync> {

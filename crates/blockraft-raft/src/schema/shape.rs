@@ -61,10 +61,17 @@ impl Shape {
                 refuse_moves("field", &old.positions(), &self.positions(), path)?;
                 self.succeed_parts(old, path)
             }
+            (Kind::Fields, Kind::Fields) if self.extends(old) || old.extends(self) => self.succeed_parts(old, path),
             (Kind::Fields, _) | (_, Kind::Fields) => self.succeed_regrouped(old, path),
             (before, now) if before == now => self.succeed_parts(old, path),
             (before, now) => Err(format!("{} has become {}{}", before.phrase(), now.phrase(), at(path))),
         }
+    }
+
+    /// Whether this has one more field than `other`, and declares by its name that only new values have it.
+    fn extends(&self, other: &Self) -> bool {
+        let is_extension = |field: &Self| field.names.iter().any(|name| name == EXTENSION_FIELD);
+        self.parts.len() == other.parts.len() + 1 && self.parts.last().is_some_and(is_extension)
     }
 
     fn succeed_parts(&mut self, old: &Self, path: &str) -> Result<(), String> {
@@ -254,6 +261,9 @@ impl TryFrom<Vec<Node>> for Shape {
         take(&mut nodes.into_iter(), 128).ok_or("the description of a type is incomplete or too deep")
     }
 }
+
+/// The commands of `blockraft-raft-blocks` use it, so that a group can add a state to its blocks.
+const EXTENSION_FIELD: &str = "$extension";
 
 /// Further recursions aren't expanded.
 const UNFOLDED_PARTS_MAX: usize = 1 << 18;

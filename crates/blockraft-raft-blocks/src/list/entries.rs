@@ -1,0 +1,46 @@
+//! The application's own keys and values, which are saved and frozen together with the list.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use crate::list::List;
+use crate::rows::records::{Map, Pairs};
+
+impl List {
+    /// Inserts or replaces an entry, or removes it for `None`.
+    pub(crate) fn set_entry(&mut self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
+        self.rows.begin_change();
+        for (number, view) in &mut self.views {
+            if self.rows.get(Map::Replaced(*number), key)?.is_none() {
+                let earlier = self.rows.get(Map::Entries, key)?;
+                let marked = earlier.map_or_else(|| vec![ABSENT], |value| [&[PRESENT], value.as_slice()].concat());
+                self.rows.insert(Map::Replaced(*number), key, marked);
+                view.has_replaced_entries = true;
+            }
+        }
+        let Some(value) = value else { return self.rows.remove(Map::Entries, key) };
+        self.has_had_entries = true;
+        self.rows.insert(Map::Entries, key, value);
+        Ok(())
+    }
+
+    /// A page of the entries as they were when `view` was frozen.
+    pub(crate) fn frozen_entries(&self, view: u64, first: &[u8], limit: usize) -> io::Result<Pairs> {
+        let present = self.rows.pairs(Map::Entries, first, limit)?;
+        let replaced = self.rows.pairs(Map::Replaced(view), first, limit)?;
+        let last = present.last.into_iter().chain(replaced.last).min();
+        let mut entries = BTreeMap::from_iter(present.pairs);
+        for (key, marked) in replaced.pairs {
+            match marked.strip_prefix(&[PRESENT]) {
+                Some(value) => entries.insert(key, value.to_vec()),
+                None => entries.remove(&key),
+            };
+        }
+        let pairs = entries.into_iter().take_while(|(key, _)| last.as_ref().is_none_or(|last| key <= last)).collect();
+        Ok(Pairs { pairs, last })
+    }
+}
+
+/// The first byte of a replaced entry's record.
+const ABSENT: u8 = 0;
+const PRESENT: u8 = 1;

@@ -1,0 +1,156 @@
+//! Rows with values. They pass through the same layers as the sets.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use blockraft_table::KeyRange;
+
+use crate::rows::{Layer, Rows};
+
+/// A key and its value.
+pub(crate) type Pair = (Vec<u8>, Vec<u8>);
+
+/// A range of rows.
+#[derive(Clone, Copy)]
+pub(crate) enum Map {
+    /// The request records of `Deduplicated`, by number.
+    Requests,
+    /// The bytes of held blocks. Only a flush writes them.
+    Held,
+    /// One row without a key.
+    Rules,
+    /// The application's own state.
+    Entries,
+    /// The entries that have changed since a snapshot was taken, as they were.
+    Replaced(u64),
+}
+
+impl Map {
+    pub(super) fn row(self, key: &[u8]) -> Vec<u8> {
+        match self {
+            Self::Requests => [&[4], key].concat(),
+            Self::Held => [&[5], key].concat(),
+            Self::Rules => [&[6], key].concat(),
+            Self::Entries => [&[7], key].concat(),
+            Self::Replaced(view) => [&[super::TEMPORARY, 3][..], &view.to_be_bytes(), &[0], key].concat(),
+        }
+    }
+
+    /// The first row behind the map. No prefix ends with `0xff`.
+    fn end(self) -> Vec<u8> {
+        let mut end = self.row(&[]);
+        end.last_mut().into_iter().for_each(|last| *last += 1);
+        end
+    }
+}
+
+/// Sorted pairs. They are all that a map has from the requested key up to `last`, or up to its end.
+pub(crate) struct Pairs {
+    pub(crate) pairs: Vec<Pair>,
+    pub(crate) last: Option<Vec<u8>>,
+}
+
+impl Rows {
+    pub(crate) fn get(&self, map: Map, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        let row = map.row(key);
+        self.recent.records.get(&row).map_or_else(|| self.get_older(&row), |value| Ok(value.clone()))
+    }
+
+    /// The row without the changes of the recent layer.
+    fn get_older(&self, row: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        match (self.sealed.iter().rev().find_map(|layer| layer.records.get(row)), &self.table) {
+            (Some(value), _) => Ok(value.clone()),
+            (None, Some(table)) => self.checked(table.get(row)),
+            (None, None) => Ok(None),
+        }
+    }
+
+    pub(crate) fn insert(&mut self, map: Map, key: &[u8], value: Vec<u8>) {
+        self.recent.replace_record(map.row(key), Some(Some(value)));
+    }
+
+    /// Leaves nothing for scans to skip, unless an older layer has the row.
+    pub(crate) fn remove(&mut self, map: Map, key: &[u8]) -> io::Result<()> {
+        let row = map.row(key);
+        let hides_older =
+            !self.recent.records.contains_key(&row) && self.has_table() || self.get_older(&row)?.is_some();
+        self.recent.replace_record(row, hides_older.then_some(None));
+        Ok(())
+    }
+
+    /// Forgets a map that is never used again.
+    pub(crate) fn drop_map(&mut self, map: Map) {
+        let rows = Vec::from_iter(self.recent.records.range(map.row(&[])..map.end()).map(|(row, _)| row.clone()));
+        for row in rows {
+            self.recent.replace_record(row, None);
+        }
+        if self.has_table() {
+            self.recent.dropped.push((map.row(&[]), map.end()));
+        }
+    }
+
+    /// About `limit` pairs from the key `first` on. Even an empty page may have a next one.
+    pub(crate) fn pairs(&self, map: Map, first: &[u8], limit: usize) -> io::Result<Pairs> {
+        let start = map.row(first);
+        let end = map.end();
+        let range = KeyRange { first: &start, end: &end };
+        let stored = self.table.as_ref().map(|table| self.checked(table.view().scan(range, limit))).transpose()?;
+        let mut sources = vec![Vec::from_iter(stored.into_iter().flatten().map(|(row, value)| (row, Some(value))))];
+        for layer in self.layers() {
+            let records = layer.records.range(start.clone()..end.clone()).take(limit);
+            sources.push(records.map(|(row, value)| (row.clone(), value.clone())).collect());
+        }
+        let ends = sources.iter().filter(|rows| rows.len() == limit).filter_map(|rows| Some(&rows.last()?.0));
+        let last = ends.min().cloned();
+        let mut merged = BTreeMap::new();
+        merged.extend(sources.into_iter().flatten().filter(|(row, _)| last.as_ref().is_none_or(|last| row <= last)));
+        let prefix = map.row(&[]);
+        let key_of = |row: &[u8]| row.strip_prefix(prefix.as_slice()).map(<[u8]>::to_vec);
+        Ok(Pairs {
+            pairs: merged.into_iter().filter_map(|(row, value)| key_of(&row).zip(value)).collect(),
+            last: last.as_deref().and_then(key_of),
+        })
+    }
+
+    /// For a map that fits into memory.
+    pub(crate) fn all_pairs(&self, map: Map) -> io::Result<Vec<Pair>> {
+        Ok(self.pairs(map, &[], usize::MAX)?.pairs)
+    }
+}
+
+impl Layer {
+    /// `None` leaves the row as the older layers have it, and `Some(None)` hides it.
+    #[expect(clippy::option_option, reason = "a layer has a row or not, and that row has a value or not")]
+    fn replace_record(&mut self, row: Vec<u8>, record: Option<Option<Vec<u8>>>) {
+        let key_bytes = row.len();
+        let bytes = |value: &Option<Vec<u8>>| key_bytes + value.as_ref().map_or(0, Vec::len);
+        self.record_bytes += record.as_ref().map_or(0, bytes);
+        let earlier = match record {
+            Some(value) => self.records.insert(row, value),
+            None => self.records.remove(&row),
+        };
+        self.record_bytes -= earlier.as_ref().map_or(0, bytes);
+    }
+}
+
+/// The pairs from the key `first` on, which `read` supplies in pages of a given size. It ends at the first error.
+pub(crate) fn scan(
+    first: Vec<u8>,
+    read: impl Fn(&[u8], usize) -> io::Result<Pairs>,
+) -> impl Iterator<Item = io::Result<Pair>> {
+    let mut cursor = Some(first);
+    // Most scans end after a few pairs, and values may be large.
+    let mut limit = FIRST_PAGE_PAIRS;
+    let pages = core::iter::from_fn(move || {
+        let page = read(&cursor.take()?, limit);
+        limit = PAGE_PAIRS_MAX.min(2 * limit);
+        Some(page.map(|Pairs { pairs, last }| {
+            cursor = last.map(|last| [last.as_slice(), &[0]].concat());
+            pairs
+        }))
+    });
+    pages.flat_map(|page| page.map_or_else(|error| vec![Err(error)], |pairs| pairs.into_iter().map(Ok).collect()))
+}
+
+const FIRST_PAGE_PAIRS: usize = 4;
+const PAGE_PAIRS_MAX: usize = 256;

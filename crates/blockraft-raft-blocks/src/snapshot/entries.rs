@@ -1,0 +1,52 @@
+//! The section of a snapshot with the application's entries: an optional pair for each, in ascending order, and then `None`.
+
+use std::io::{self, Write};
+
+use blockraft_raft::{Snapshot, SnapshotReader};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::rows::records::Pair;
+
+/// Writes nothing without entries.
+pub(crate) fn write(entries: impl Iterator<Item = io::Result<Pair>>, out: &mut dyn Write) -> io::Result<()> {
+    let mut entries = entries.peekable();
+    if entries.peek().is_none() {
+        return Ok(());
+    }
+    Snapshot::of_items([START]).write_to(out)?;
+    for entry in entries {
+        let (key, value) = entry?;
+        Snapshot::of_items([Some((Buffer(key), Buffer(value)))]).write_to(out)?;
+    }
+    Snapshot::of_items([None::<(Buffer, Buffer)>]).write_to(out)
+}
+
+/// Reads what follows [`START`]. The caller must stop at the first error.
+pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io::Result<Pair>> {
+    let mut last: Option<Vec<u8>> = None;
+    let items = core::iter::from_fn(|| snapshot.item::<Option<(Buffer, Buffer)>>().transpose());
+    items.map(move |item| {
+        let (Buffer(key), Buffer(value)) = item?;
+        let is_ascending = last.replace(key.clone()).is_none_or(|last| last < key);
+        let unsorted = || io::Error::new(io::ErrorKind::InvalidData, "the snapshot's entries aren't sorted");
+        is_ascending.then_some((key, value)).ok_or_else(unsorted)
+    })
+}
+
+/// Bytes that are serialised as a whole.
+struct Buffer(Vec<u8>);
+
+impl Serialize for Buffer {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(&self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for Buffer {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        <&[u8]>::deserialize(deserializer).map(|bytes| Self(bytes.to_vec()))
+    }
+}
+
+/// The number of the section, and no count.
+pub(crate) const START: (u8, u64) = (35, 0);

@@ -1,0 +1,171 @@
+//! An application's own state beside its blocks.
+
+mod calls;
+mod command;
+mod transaction;
+
+use core::fmt;
+use core::marker::PhantomData;
+use std::io;
+
+use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+pub use self::calls::StateNode;
+use self::command::Content;
+pub use self::command::{StateCommand, StateReply};
+pub use self::transaction::{AttachedBlock, State, Transaction};
+use crate::backend::Backend;
+use crate::cid_blocks::{CidBackend, CidBlocks};
+use crate::cid_command::verify_all;
+use crate::cid_store::CidStore;
+use crate::replica::needs_restart;
+
+/// Your commands, and what they do to an ordered key-value state and to the blocks.
+///
+/// The library stores that state, and takes care of snapshots, restarts and repairs. [`CidBlocks::with_state`] makes an
+/// application of it, and [`StateNode`] has the calls. The guide [Keep your own state beside the blocks](crate::manual::block_state)
+/// builds a program.
+pub trait StateLogic: 'static {
+    /// A change of the state. Its type may evolve like that of an [`App::Command`].
+    ///
+    /// Don't put the bytes of blocks into it: attach them with [`execute_with`](StateNode::execute_with).
+    type Command: Serialize + DeserializeOwned + Send + 'static;
+
+    /// The result of a command.
+    type Reply: Send + 'static;
+
+    /// As [`App::app_version`]. It is at least 1, since 0 is the version of a member that runs plain [`CidBlocks`].
+    const VERSION: u32 = 1;
+
+    /// Applies a committed command in one atomic step. `blocks` are the ones that its caller has attached, in their order. Those
+    /// that aren't passed to [`Transaction::put_block`] are dropped.
+    ///
+    /// The changes and the reply must follow from the transaction and the command alone: no clock, no randomness, no order of a
+    /// hash map. There is no rollback, so check first, and refuse a wrong command with a reply. A panic would stop every member.
+    fn apply(transaction: &mut Transaction<'_>, command: Self::Command, blocks: Vec<AttachedBlock>) -> Self::Reply;
+
+    /// As [`App::command_version`]: the [`VERSION`](Self::VERSION) that introduced `command`.
+    fn command_version(_command: &Self::Command) -> u32 {
+        1
+    }
+}
+
+/// The [`App`] that replicates a [`CidStore`] together with the state of a [`StateLogic`]. See [`CidBlocks::with_state`].
+pub struct BlocksWithState<L, S> {
+    blocks: CidBlocks<S>,
+    logic: PhantomData<fn() -> L>,
+}
+
+impl<S: CidStore> CidBlocks<S> {
+    /// Adds the state and the commands of `L`. That state is kept wherever the list of blocks is, so with
+    /// [`on_disk`](Self::on_disk) it may have any size.
+    ///
+    /// An existing group can switch to it one member at a time. Its new commands are refused until all members have.
+    #[must_use]
+    pub const fn with_state<L: StateLogic>(self) -> BlocksWithState<L, S> {
+        BlocksWithState { blocks: self, logic: PhantomData }
+    }
+}
+
+impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
+    /// The keys and values.
+    #[must_use]
+    pub fn state(&self) -> State<'_> {
+        State::new(&self.blocks)
+    }
+
+    /// The blocks.
+    #[must_use]
+    pub const fn blocks(&self) -> &CidBlocks<S> {
+        &self.blocks
+    }
+
+    fn execute(&self, index: LogIndex, command: StateCommand<L::Command, S>) -> io::Result<StateReply<L::Reply>> {
+        match command.0 {
+            Content::Block(command) => {
+                let (key, effect) = CidBackend::split(command);
+                self.blocks.0.copies.write().apply(&key, effect).map(StateReply::of_block_call)
+            }
+            Content::Own(own) => {
+                let blocks = own.blocks.iter().filter_map(AttachedBlock::of).collect();
+                let mut transaction = Transaction::new(&self.blocks, index);
+                let reply = L::apply(&mut transaction, own.command, blocks);
+                transaction.finish().map(|()| StateReply::of_command(reply))
+            }
+        }
+    }
+}
+
+impl<L: StateLogic, S: CidStore> App for BlocksWithState<L, S> {
+    type Command = StateCommand<L::Command, S>;
+    type Reply = StateReply<L::Reply>;
+
+    /// Members call only [`apply_batch`](App::apply_batch). This passes the index 0, and panics if the store or the table fails.
+    #[expect(clippy::panic, reason = "after an error as a reply, the members would differ")]
+    fn apply(&mut self, command: Self::Command) -> Self::Reply {
+        match self.apply_batch(&mut [(LogIndex(0), command)].into_iter()).map(|mut replies| replies.pop()) {
+            Ok(Some(reply)) => reply,
+            Ok(None) => panic!("a command has no reply"),
+            Err(error) => panic!("{error}"),
+        }
+    }
+
+    fn apply_batch(
+        &mut self,
+        commands: &mut dyn Iterator<Item = (LogIndex, Self::Command)>,
+    ) -> io::Result<Vec<Self::Reply>> {
+        let commands = Vec::from_iter(commands);
+        verify_all(&Vec::from_iter(commands.iter().flat_map(|(_, command)| command.block_commands()).cloned()))?;
+        let replies = commands.into_iter().map(|(index, command)| self.execute(index, command));
+        let replies = replies.collect::<io::Result<Vec<_>>>().map_err(needs_restart)?;
+        self.blocks.0.keep_up(replies.len()).map_err(needs_restart)?;
+        Ok(replies)
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        self.blocks.snapshot()
+    }
+
+    fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        self.blocks.restore(snapshot)
+    }
+
+    fn local_snapshot(&self) -> Option<Snapshot> {
+        self.blocks.local_snapshot()
+    }
+
+    fn fingerprint(&self) -> Snapshot {
+        self.blocks.fingerprint()
+    }
+
+    fn external_data(&self) -> Option<ExternalData<Self>> {
+        Some(self.blocks.external_data()?.wrap(Self::blocks, StateCommand::block_commands, |_, snapshot| snapshot))
+    }
+
+    fn repairer(&self) -> Option<Repairer> {
+        self.blocks.repairer()
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database> {
+        self.blocks.database()
+    }
+
+    fn app_version(&self) -> u32 {
+        L::VERSION.max(1)
+    }
+
+    fn command_version(command: &Self::Command) -> u32 {
+        match &command.0 {
+            Content::Block(_) => 0,
+            Content::Own(own) => L::command_version(&own.command).max(1),
+        }
+    }
+}
+
+impl<L, S: CidStore> fmt::Debug for BlocksWithState<L, S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("BlocksWithState").field("blocks", &self.blocks).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,50 @@
+//! The calls of a member that has a state beside its blocks.
+
+use std::io;
+
+use blockraft_raft::RaftNode;
+use bytes::Bytes;
+use cid::Cid;
+
+use crate::calls::{BlockError, BlockNode};
+use crate::cid_store::CidStore;
+use crate::state::{BlocksWithState, StateCommand, StateLogic};
+
+/// Executes the commands of a [`StateLogic`] at any member of a group.
+///
+/// Read with `node.read(|app| app.state().get(key))`. The calls of [`BlockNode`] work too, but bypass your logic: it doesn't
+/// see their puts, and can't stop their deletes.
+pub trait StateNode<L: StateLogic>: BlockNode {
+    /// Replicates `command`, and returns its reply. It takes effect at most once.
+    ///
+    /// # Errors
+    /// As `RaftNode::append_entry`.
+    fn execute(&self, command: L::Command) -> impl Future<Output = Result<L::Reply, BlockError>> + Send {
+        self.execute_with(command, core::iter::empty::<(Cid, Bytes)>())
+    }
+
+    /// As [`execute`](Self::execute), with blocks that the command may put. Together they must fit into
+    /// [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX).
+    ///
+    /// # Errors
+    /// Also if a block doesn't match its CID. While a store is full, only commands without blocks are accepted.
+    fn execute_with<B: Into<Bytes>>(
+        &self,
+        command: L::Command,
+        blocks: impl IntoIterator<Item = (Cid, B)>,
+    ) -> impl Future<Output = Result<L::Reply, BlockError>> + Send;
+}
+
+impl<L: StateLogic, S: CidStore> StateNode<L> for RaftNode<BlocksWithState<L, S>> {
+    fn execute_with<B: Into<Bytes>>(
+        &self,
+        command: L::Command,
+        blocks: impl IntoIterator<Item = (Cid, B)>,
+    ) -> impl Future<Output = Result<L::Reply, BlockError>> + Send {
+        let command = StateCommand::with_blocks(command, blocks);
+        async {
+            let reply = self.append_entry(command?).await?.into_reply();
+            Ok(reply.ok_or_else(|| io::Error::other("the command has got the reply of a block call"))?)
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! What an application sees of its state and its blocks.
+//!
+//! A failed read of the table looks like an absent key. The member then stops, and discards whatever was computed from it.
+
+use core::fmt;
+use core::ops::Deref;
+use std::io;
+
+use blockraft_raft::LogIndex;
+use bytes::Bytes;
+use cid::Cid;
+
+use crate::backend::Effect;
+use crate::cid_blocks::{CidBlocks, key};
+use crate::cid_command::CidCommand;
+use crate::cid_store::CidStore;
+use crate::rows::records::{Map, Pairs, scan};
+
+/// The keys and values of a [`StateLogic`](crate::StateLogic), ordered by the bytes of the keys.
+///
+/// With a list on disk, a read may wait for that disk. Make long scans in `RaftNode::read_blocking`.
+#[derive(Clone, Copy)]
+pub struct State<'a>(&'a dyn Access);
+
+impl<'a> State<'a> {
+    pub(super) fn new<S: CidStore>(blocks: &'a CidBlocks<S>) -> Self {
+        Self(blocks)
+    }
+
+    /// The value of a key.
+    #[must_use]
+    pub fn get(&self, key: impl AsRef<[u8]>) -> Option<Vec<u8>> {
+        self.0.entry(key.as_ref()).ok()?
+    }
+
+    /// The keys that begin with `prefix`, with their values, in ascending order. It reads only about as many as you take.
+    pub fn scan(&self, prefix: impl AsRef<[u8]>) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
+        let prefix = prefix.as_ref().to_vec();
+        self.scan_from(prefix.clone()).take_while(move |(key, _)| key.starts_with(&prefix))
+    }
+
+    /// As [`scan`](Self::scan), for all keys from `first` on.
+    pub fn scan_from(&self, first: impl AsRef<[u8]>) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
+        scan(first.as_ref().to_vec(), |first, limit| self.0.entries(first, limit)).map_while(Result::ok)
+    }
+
+    /// Whether a block is replicated. That is the same on all members, whether or not their stores have it yet.
+    #[must_use]
+    pub fn has_block(&self, cid: &Cid) -> bool {
+        self.0.has_block(cid)
+    }
+}
+
+/// The changes of one command. They take effect together, and its own reads see them at once. Those reads are the methods of
+/// [`State`].
+pub struct Transaction<'a> {
+    state: State<'a>,
+    index: LogIndex,
+    failure: Option<io::Error>,
+}
+
+impl<'a> Transaction<'a> {
+    pub(super) fn new<S: CidStore>(blocks: &'a CidBlocks<S>, index: LogIndex) -> Self {
+        Self { state: State::new(blocks), index, failure: None }
+    }
+
+    /// The index of the command's log entry. It never falls, but commands that were sent together share one.
+    #[must_use]
+    pub const fn index(&self) -> LogIndex {
+        self.index
+    }
+
+    /// Sets the value of a key. Members that catch up receive all values, so keep large ones in blocks.
+    pub fn insert(&mut self, key: impl AsRef<[u8]>, value: impl Into<Vec<u8>>) {
+        self.record(self.state.0.set_entry(key.as_ref(), Some(value.into())));
+    }
+
+    /// Removes a key, if it is present.
+    pub fn remove(&mut self, key: impl AsRef<[u8]>) {
+        self.record(self.state.0.set_entry(key.as_ref(), None));
+    }
+
+    /// Stores a block on every member. Returns whether it is new.
+    pub fn put_block(&mut self, AttachedBlock { cid, bytes }: AttachedBlock) -> bool {
+        self.record(self.state.0.change_block(&cid, Effect::Put((cid, bytes))))
+    }
+
+    /// Deletes a block on every member. Returns whether it was replicated.
+    pub fn delete_block(&mut self, cid: &Cid) -> bool {
+        self.record(self.state.0.change_block(cid, Effect::Delete))
+    }
+
+    fn record<T: Default>(&mut self, result: io::Result<T>) -> T {
+        result.map_err(|error| self.failure.get_or_insert(error)).unwrap_or_default()
+    }
+
+    pub(super) fn finish(self) -> io::Result<()> {
+        self.failure.map_or(Ok(()), Err)
+    }
+}
+
+impl<'a> Deref for Transaction<'a> {
+    type Target = State<'a>;
+
+    fn deref(&self) -> &State<'a> {
+        &self.state
+    }
+}
+
+/// A verified block that came with a command.
+///
+/// Only such a block can be put: a member must be able to find its bytes in the log without applying the command.
+pub struct AttachedBlock {
+    cid: Cid,
+    bytes: Bytes,
+}
+
+impl AttachedBlock {
+    pub(super) fn of<S: CidStore>(put: &CidCommand<S>) -> Option<Self> {
+        Some(Self { cid: put.cid, bytes: put.bytes()?.clone() })
+    }
+
+    /// The block's CID.
+    #[must_use]
+    pub const fn cid(&self) -> &Cid {
+        &self.cid
+    }
+
+    /// The block's bytes.
+    #[must_use]
+    pub const fn bytes(&self) -> &Bytes {
+        &self.bytes
+    }
+}
+
+/// The blocks of an application without the type of its store.
+trait Access: Sync {
+    fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>>;
+    fn entries(&self, first: &[u8], limit: usize) -> io::Result<Pairs>;
+    fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()>;
+    fn has_block(&self, cid: &Cid) -> bool;
+    fn change_block(&self, cid: &Cid, effect: Effect<(Cid, Bytes)>) -> io::Result<bool>;
+}
+
+impl<S: CidStore> Access for CidBlocks<S> {
+    fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        self.0.copies.read().list().rows.get(Map::Entries, key)
+    }
+
+    fn entries(&self, first: &[u8], limit: usize) -> io::Result<Pairs> {
+        self.0.copies.read().list().rows.pairs(Map::Entries, first, limit)
+    }
+
+    fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
+        self.0.copies.write().set_entry(key, value)
+    }
+
+    fn has_block(&self, cid: &Cid) -> bool {
+        self.has(cid)
+    }
+
+    fn change_block(&self, cid: &Cid, effect: Effect<(Cid, Bytes)>) -> io::Result<bool> {
+        self.0.copies.write().apply(&key(cid), effect)
+    }
+}
+
+impl fmt::Debug for State<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("State").finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Transaction<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Transaction").field("index", &self.index).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for AttachedBlock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "AttachedBlock({}, {} bytes)", self.cid, self.bytes.len())
+    }
+}
