@@ -50,6 +50,10 @@ impl<B: Backend> Replica<B> {
                 break;
             }
         }
+        // The member may have fetched all of its blocks since it saved them as missing.
+        if sample.is_empty() && !self.copies.read().record().is_joining {
+            sample = self.keys(Set::Missing, None).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
+        }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
         if sample.is_empty() || found.is_ok_and(|found| found.contains(&true)) {
             return self.claim();

@@ -28,6 +28,23 @@ async fn a_returning_volume_is_verified_since_it_has_missed_the_replay_of_the_lo
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_mount_point_is_not_recognised_although_the_saved_state_has_all_blocks_as_missing() {
+    for group in Group::of_both_kinds(3) {
+        let mut group = group.started(4).await;
+        group.compact().await;
+        group.start_new(4).await;
+        group.add(1, 4).await.unwrap();
+        group.crash(4).await;
+        let mount_point = group.store(4).blank();
+        group.stores.insert(4, mount_point);
+        group.traffic.lock().loses_transfers = true;
+        group.start(4).await;
+        pass(2_000).await;
+        assert!(group[4].read(|blocks| blocks.0.copies.read().is_unrecognised()).await.unwrap());
+    }
+}
+
 async fn with_labels(mut group: Group) -> Group {
     (1..=3).for_each(|id| group.store(id).0.lock().keeps_label = true);
     let group = group.started(4).await;
