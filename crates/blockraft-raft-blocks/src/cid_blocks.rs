@@ -122,8 +122,8 @@ impl<S: CidStore> CidBlocks<S> {
     /// Deletes blocks from this member's store, and skips those that are replicated. Call it in
     /// `RaftNode::read_blocking` with the store's own listing, to reclaim the space of deletes that the store missed.
     ///
-    /// A store misses deletes if it is rolled back, or if its list is in memory and its member crashes while it installs a
-    /// snapshot. Blocks that were in the store before the first start are untracked too, so adopt those that you need first.
+    /// A store misses deletes if it is rolled back. Blocks
+    /// that were in the store before the first start are untracked too, so adopt those that you need first.
     ///
     /// ```rust
     /// # use blockraft_raft::RaftNode;

@@ -92,7 +92,11 @@ impl<B: Backend> Replica<B> {
         let mark = self.copies.read().read_mark();
         match self.wait_for_read(self.lookup(key)) {
             Some(Ok(Some(block))) => Found::Block(block),
-            Some(Ok(None)) => Found::Nothing(self.copies.read().absence(key, mark)),
+            Some(Ok(None)) => {
+                let absence = self.copies.read().absence(key, mark);
+                let is_doubtful = absence == Absence::Confirmed && !self.still_has_label();
+                Found::Nothing(if is_doubtful { Absence::Unknown } else { absence })
+            }
             Some(Err(_)) => Found::Nothing(Absence::Unknown),
             None => {
                 self.note_hanging_read(key);

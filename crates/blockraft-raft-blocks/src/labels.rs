@@ -7,7 +7,8 @@ use tracing::{info, warn};
 
 use crate::backend::Backend;
 use crate::copies::{Record, group_of};
-use crate::replica::{Replica, parse_all};
+use crate::key::Key;
+use crate::replica::{Replica, is_refusal, parse_all};
 use crate::rows::Set;
 
 impl<B: Backend> Replica<B> {
@@ -38,19 +39,12 @@ impl<B: Backend> Replica<B> {
         Ok(())
     }
 
-    /// Recognises a store without a label if it has any of the first blocks that it should have.
+    /// Recognises a store without a label if it has any of the first blocks that it should have. If it should have none, the
+    /// missing blocks count instead: they may have been fetched or adopted since the state was saved.
     pub(crate) fn identify(&self) -> io::Result<()> {
-        let mut sample = Vec::new();
-        for key in self.keys(Set::Listed, None) {
-            let key = key?;
-            if self.copies.read().expects_file(&key)? {
-                sample.push(key);
-            }
-            if sample.len() == SAMPLE_BLOCKS {
-                break;
-            }
-        }
-        // The member may have fetched all of its blocks since it saved them as missing.
+        let is_expected = |key: &Key| self.copies.read().expects_file(key).unwrap_or(true);
+        let expected = self.keys(Set::Listed, None).filter(|key| key.as_ref().map_or(true, is_expected));
+        let mut sample = expected.take(SAMPLE_BLOCKS).collect::<io::Result<Vec<Key>>>()?;
         if sample.is_empty() && !self.copies.read().record().is_joining {
             sample = self.keys(Set::Missing, None).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
         }
@@ -58,20 +52,42 @@ impl<B: Backend> Replica<B> {
         if sample.is_empty() || found.is_ok_and(|found| found.contains(&true)) {
             return self.claim();
         }
-        self.change_record(|record| record.was_emptied = true)?;
-        self.copies.write().found_emptied();
+        self.disown()
+    }
+
+    /// Whether a recognised store still has its label. A volume can also vanish while its member runs.
+    pub(crate) fn still_has_label(&self) -> bool {
+        // A claim is under way otherwise.
+        let Some(recording) = self.recording.try_read() else { return false };
+        let Some(expected) = self.copies.read().expected_label() else { return true };
+        let Some(Ok(label)) = self.wait_for_read(self.store.owner()) else { return false };
+        drop(recording);
+        if label == Some(expected) {
+            return true;
+        }
+        self.disown().unwrap_or_else(|error| warn!(%error, "block_store_not_labelled"));
+        false
+    }
+
+    fn disown(&self) -> io::Result<()> {
         warn!("block_store_not_recognised");
+        self.change_record(|record| record.was_emptied = true)?;
+        self.copies.write().found_replaced();
+        self.wake.notify_one();
         Ok(())
     }
 
     /// Makes the store the member's own. If it takes no label, it keeps the one that it has, or is recognised by its blocks.
     pub(crate) fn claim(&self) -> io::Result<()> {
-        let _recording = self.recording.lock();
+        let _writing = self.writes.lock();
+        let _recording = self.recording.write();
         let Some(member) = self.member.get() else { return Ok(()) };
         let mut record = self.copies.read().record().clone();
         if self.is_durable {
-            if let Err(error) = self.wait(self.store.set_owner(&record.next_label(member))) {
-                warn!(%error, "block_store_not_labelled");
+            // Like any write, it may receive the error of a failed sync.
+            match self.write(self.store.set_owner(&record.next_label(member)), true) {
+                Err(error) if is_refusal(&error) => warn!(%error, "block_store_not_labelled"),
+                labelled => labelled?,
             }
             record.label = self.wait(self.store.owner())?;
         }
@@ -87,7 +103,7 @@ impl<B: Backend> Replica<B> {
     }
 
     pub(crate) fn change_record(&self, change: impl FnOnce(&mut Record)) -> io::Result<()> {
-        let _recording = self.recording.lock();
+        let _recording = self.recording.write();
         let mut record = self.copies.read().record().clone();
         change(&mut record);
         self.save_record(record)

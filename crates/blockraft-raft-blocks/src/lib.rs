@@ -46,15 +46,16 @@
 //! - Its block is deleted, or passed to `delete_untracked`, and no CID with its multihash is in the list, in the saved state, or in
 //!   a snapshot that is being written. After a start, a deleted block also waits until the member has caught up. A member saves
 //!   its state about once a second while deletes wait for that. A saved state that contains the bytes needs no file, so a volatile
-//!   store deletes at once.
+//!   store deletes at once. If a save fails for lack of space, its deletes don't wait for the next one.
 //! - It was read, and its bytes are wrong. A verified copy replaces it.
 //! - It can't be read, and a held block replaces it. That block stays durable until the new copy is flushed.
 //!
-//! **A member is complete** when it has checked its store since the start, no block is repaired, every missing block is lost, and
+//! **A member is complete** when it has joined, has checked its store since the start, no block is repaired, every missing block is lost, and
 //! no held block waits for space.
 //!
 //! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of
-//! the first 64 blocks that it should have. Otherwise its volume may not be mounted. All listed blocks are then missing, and the member denies none, so none is lost.
+//! the first 64 blocks that it should have. The member checks that at its start, and reads the label
+//! again before it denies a block. Otherwise its volume may not be mounted. All listed blocks are then missing, and the member denies none, so none is lost.
 //! It keeps its held blocks out of the store, unless a peer's store is recognised or they
 //! reach half of their [limit](#limits). It recognises the store again once no block is
 //! missing, or when the operator [accepts](blockraft_raft::RaftNode::accept_store) it. If the labelled volume returns instead, the

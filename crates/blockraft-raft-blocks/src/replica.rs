@@ -37,8 +37,8 @@ pub(crate) struct Replica<B, Block = <B as Backend>::Block> {
     pub(crate) writes: Mutex<()>,
     /// Locked before `writes`.
     pub(crate) flushing: Mutex<()>,
-    /// Locked before `copies`, while the member's record of its store is changed.
-    pub(crate) recording: Mutex<()>,
+    /// Locked after `writes` and before `copies`, while the store's label or the member's record of it is changed.
+    pub(crate) recording: RwLock<()>,
     /// `None` if the state machine is called directly, or through a wrapper that forwards neither hook.
     pub(crate) member: OnceLock<Attachment>,
     pub(crate) runtime: Option<Handle>,
@@ -70,7 +70,7 @@ impl<B: Backend> Replica<B> {
             wake: Notify::new(),
             writes: Mutex::new(()),
             flushing: Mutex::new(()),
-            recording: Mutex::new(()),
+            recording: RwLock::new(()),
             member: OnceLock::new(),
             runtime: Handle::try_current().ok(),
             threads: Arc::default(),

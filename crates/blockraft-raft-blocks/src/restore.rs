@@ -37,7 +37,7 @@ impl<B: Backend> Replica<B> {
             ));
         }
         let is_own = matches!(format, Format::Local | Format::LocalWithMissing);
-        if !is_own && self.copies.read().is_undecided() {
+        if format == Format::Full && self.copies.read().is_undecided() {
             self.offload(Self::identify)?;
         }
         self.copies.write().begin_restore(sections.rules);

@@ -13,7 +13,7 @@ use tracing::{error, warn};
 use crate::backend::Backend;
 use crate::copies::Job;
 use crate::repair::Repairs;
-use crate::replica::{Replica, needs_restart};
+use crate::replica::{Replica, is_refusal, needs_restart};
 use crate::rows::Set;
 
 pub(crate) struct Task<B: Backend> {
@@ -141,11 +141,20 @@ pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peer
 
 async fn save<B: Backend>(replica: &Replica<B>, peers: &Peers) -> bool {
     let save = replica.copies.write().begin_save();
-    let is_saved = peers.save_state().await.inspect_err(|error| warn!(%error, "snapshot_not_written")).unwrap_or(false);
-    if is_saved {
-        replica.copies.write().saved(&save);
+    match peers.save_state().await {
+        Ok(true) => {
+            replica.copies.write().saved(&save);
+            return true;
+        }
+        Ok(false) => {}
+        Err(error) => {
+            warn!(%error, "snapshot_not_written");
+            if is_refusal(&error) {
+                replica.copies.write().save_refused();
+            }
+        }
     }
-    is_saved
+    false
 }
 
 /// The member's directory may be full for a while.

@@ -17,7 +17,8 @@ use futures::FutureExt;
 use futures::executor::block_on;
 use parking_lot::{Condvar, Mutex};
 use tokio::runtime::Handle;
-use tokio::task::{block_in_place, spawn_blocking, unconstrained, yield_now};
+use tokio::sync::oneshot;
+use tokio::task::{block_in_place, unconstrained, yield_now};
 use tracing::warn;
 
 use crate::backend::Backend;
@@ -26,10 +27,50 @@ use crate::replica::Replica;
 /// The threads that work on a member's store.
 #[derive(Default)]
 pub(crate) struct Threads {
+    idle: Mutex<Vec<mpsc::Sender<Order>>>,
     running: Mutex<usize>,
     ended: Condvar,
     is_stopping: AtomicBool,
     is_given_up: AtomicBool,
+}
+
+/// Work for a thread, with the sender that reaches it again. An idle thread ends when its sender is dropped.
+struct Order {
+    work: Box<dyn FnOnce() + Send>,
+    sender: mpsc::Sender<Self>,
+}
+
+impl Threads {
+    /// Runs `work` in the caller's runtime context. Tokio's blocking pool won't do, since a runtime waits for it when it ends.
+    fn run(self: &Arc<Self>, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+        let runtime = Handle::try_current().ok();
+        let work = Box::new(move || {
+            let _context = runtime.as_ref().map(Handle::enter);
+            work();
+        });
+        let idle = self.idle.lock().pop();
+        let sender = idle.map_or_else(|| self.start_thread(), Ok)?;
+        sender
+            .clone()
+            .send(Order { work, sender })
+            .map_err(|_| io::Error::other("a thread of the block store has ended"))
+    }
+
+    fn start_thread(self: &Arc<Self>) -> io::Result<mpsc::Sender<Order>> {
+        let (sender, orders) = mpsc::channel();
+        let threads = Arc::downgrade(self);
+        let serve = move || {
+            for Order { work, sender } in orders {
+                work();
+                let Some(threads) = threads.upgrade() else { return };
+                let mut idle = threads.idle.lock();
+                if idle.len() < IDLE_THREADS_MAX {
+                    idle.push(sender);
+                }
+            }
+        };
+        thread::Builder::new().name("block-store".to_owned()).spawn(serve).map(|_| sender)
+    }
 }
 
 /// A replica for another thread. The fields are dropped in order, so the store is released before the count falls.
@@ -89,7 +130,9 @@ impl<B: Backend> Replica<B> {
             if let Some(worker) =
                 replica.upgrade().filter(|it| it.thread_timeout().is_some()).map(|it| Worker::new(&it))
             {
-                return spawn_blocking(move || worker.run(work)).await.map_err(io::Error::other)?;
+                let (sender, result) = oneshot::channel();
+                Arc::clone(&worker.replica.threads).run(move || drop(sender.send(worker.run(work))))?;
+                return result.await.map_err(|_| io::Error::other(PANICKED))?;
             }
             // Nothing else would interrupt a long series of calls.
             yield_now().await;
@@ -106,12 +149,12 @@ impl<B: Backend> Replica<B> {
         self.check_failure()?;
         let (sender, result) = mpsc::channel();
         let worker = Worker::new(self);
-        thread::Builder::new().name("block-store".to_owned()).spawn(move || drop(sender.send(worker.run(work))))?;
+        self.threads.run(move || drop(sender.send(worker.run(work))))?;
         while !self.threads.is_given_up.load(Ordering::Relaxed) {
             let is_stopping = self.threads.is_stopping.load(Ordering::Relaxed);
             match result.recv_timeout(if is_stopping { timeout } else { STOP_CHECK_INTERVAL }) {
                 Ok(result) => return result,
-                Err(RecvTimeoutError::Disconnected) => return Err(io::Error::other("the block store panicked")),
+                Err(RecvTimeoutError::Disconnected) => return Err(io::Error::other(PANICKED)),
                 Err(RecvTimeoutError::Timeout) if is_stopping => self.give_up(),
                 Err(RecvTimeoutError::Timeout) => {}
             }
@@ -174,6 +217,9 @@ fn block_on_with_timeout<T>(future: impl Future<Output = T>, timeout: Duration) 
     }
 }
 
+const PANICKED: &str = "the block store panicked";
 const GIVEN_UP: &str = "the block store didn't respond while its member was stopping";
 
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+const IDLE_THREADS_MAX: usize = 8;

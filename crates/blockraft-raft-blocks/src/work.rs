@@ -33,8 +33,7 @@ impl<B: Backend> Replica<B> {
         self.check_failure()?;
         if self.copies.read().writes_at_once() {
             // Deletes come first, since they may make space.
-            self.remove_all()?;
-            self.store_held(u64::MAX)?;
+            self.offload(|replica| replica.remove_all().and_then(|()| replica.store_held(u64::MAX)))?;
         } else if self.copies.read().has_backlog() {
             self.offload(|replica| {
                 while replica.copies.read().has_backlog() && replica.store_batch(u64::MAX)? == Stored::Batch {}

@@ -26,7 +26,7 @@ use crate::schema::Schema;
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::Replica;
 use crate::storage::checked_file;
-use crate::storage::files::{Files, RECEIVED, SNAPSHOT, if_found};
+use crate::storage::files::{Files, RECEIVED, REPLACED, SNAPSHOT, if_found};
 use crate::writes::Writes;
 
 pub(crate) struct Machine<A: App> {
@@ -52,6 +52,13 @@ pub(crate) fn load<A: App>(
     schema: &Schema,
     log: &dyn LogReader,
 ) -> io::Result<Option<Applied>> {
+    if if_found(checked_file::verify(files, REPLACED))?.is_some() {
+        if if_found(files.length(SNAPSHOT))?.is_none() {
+            files.rename(REPLACED, SNAPSHOT)?;
+        } else {
+            app.restore(SnapshotReader::new(&mut checked_file::open::<Applied>(files, REPLACED)?.1))?;
+        }
+    }
     if if_found(checked_file::verify(files, SNAPSHOT))?.is_some() {
         return restore(app, files, schema, (log, LogIndex::ZERO), || true).map(Some);
     }
@@ -80,6 +87,7 @@ fn restore<A: App>(
     if let Some(database) = app.database() {
         database.commit(&applied.to_record()?)?;
         database.sync()?;
+        files.remove(REPLACED)?;
         files.remove(SNAPSHOT)?;
         return Ok(applied);
     }
@@ -90,6 +98,9 @@ fn restore<A: App>(
         // The file may be a full snapshot, which only takes more space.
         Some(Err(error)) => warn!(storage = %files, %error, "snapshot_not_written"),
         Some(Ok(_)) | None => {}
+    }
+    if if_found(files.length(REPLACED))?.is_some() {
+        files.remove(REPLACED)?;
     }
     Ok(applied)
 }
@@ -174,6 +185,9 @@ impl<A: App> Machine<A> {
         let Flusher { state, files, .. } = self.flusher.as_ref();
         state.change(|Replica { app, applied }| {
             self.schema.record_received(files.as_ref())?;
+            if self.external.is_some() && app.local_snapshot().is_some() {
+                if_found(files.rename(SNAPSHOT, REPLACED))?;
+            }
             files.rename(RECEIVED, SNAPSHOT)?;
             let log = (self.log.as_ref(), applied.position.index);
             *applied = restore(app, files.as_ref(), &self.schema, log, || !state.is_stopping())?;

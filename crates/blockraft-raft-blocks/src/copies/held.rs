@@ -85,7 +85,7 @@ pub(crate) struct Batch<Block> {
 impl<B: Backend> Copies<B> {
     /// Takes a verified block under its listed key.
     pub(crate) fn hold(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
-        let bytes = B::bytes(&block).len();
+        let bytes = B::bytes(&block).len() + ENTRY_BYTES;
         self.held.insert(key, B::with_key(block, key)?, bytes);
         self.clear_missing(key).map(drop)
     }
@@ -104,9 +104,9 @@ impl<B: Backend> Copies<B> {
         self.held.before(mark).map(|(_, block)| block.clone()).collect()
     }
 
-    /// Whether the caller of `apply` must store and delete, since no task will.
-    pub(crate) const fn writes_at_once(&self) -> bool {
-        !self.has_saved_lists || self.schedule.is_none()
+    /// Whether the caller of `apply` has to store or delete anything. It does if no task will, or if the store is volatile.
+    pub(crate) fn writes_at_once(&self) -> bool {
+        (!self.has_saved_lists || self.schedule.is_none()) && (0 < self.held.count() || self.is_removal_due())
     }
 
     /// Whether commands must wait for the store. They don't if it refuses blocks, since they may be the deletes that make space.
@@ -126,10 +126,9 @@ impl<B: Backend> Copies<B> {
     }
 
     /// A volume may yet be mounted over an unrecognised store. Unless a peer stores the blocks too, that would hide them.
-    pub(super) const fn may_store(&self) -> bool {
-        self.ownership.is_recognised()
-            || self.ownership.has_recognised_peer
-            || self.held.bytes_max / 2 < self.held.bytes
+    pub(super) fn may_store(&self) -> bool {
+        let is_also_elsewhere = self.ownership.is_unrecognised() && self.ownership.has_recognised_peer;
+        self.ownership.is_recognised() || is_also_elsewhere || self.held.bytes_max / 2 < self.held.bytes
     }
 
     /// The oldest blocks from before `mark`, for the store.
@@ -169,6 +168,9 @@ impl<B: Backend> Copies<B> {
 
 /// The least limit for the held blocks. It must exceed what the log can have before the members hear of a full store.
 pub(super) const HELD_BYTES_MAX: usize = 1 << 30;
+
+/// About what a held block takes beside its bytes.
+const ENTRY_BYTES: usize = 400;
 
 const BACKLOG_BYTES_MAX: usize = 16 << 20;
 const BACKLOG_BLOCKS_MAX: usize = 8_192;

@@ -139,7 +139,7 @@ impl<B: Backend> Copies<B> {
             Job::Remove => self.is_removal_due(),
             Job::Flush => self.is_flush_due() || 0 < self.unflushed.repairs && self.queue.batches() == 0,
             Job::Save => self.is_save_due(),
-            Job::Identify => self.ownership.is_undecided(),
+            Job::Identify => self.is_identification_due(),
             Job::CatchUp => !self.has_caught_up(),
             Job::Check => matches!(self.stage, Stage::Checking { .. }) && !self.ownership.is_undecided(),
             Job::Join => self.ownership.is_joining() && self.stage == Stage::Ready,

@@ -140,9 +140,23 @@ impl<B: Backend> Copies<B> {
         self.ownership.has_recognised_peer = has_one;
     }
 
-    /// The store has none of the blocks that it should have.
-    pub(crate) const fn found_emptied(&mut self) {
+    /// The label of a recognised store, if it has one and the saved states rely on that store.
+    pub(crate) fn expected_label(&self) -> Option<String> {
+        self.ownership.record.label.clone().filter(|_| self.has_saved_lists && self.ownership.is_recognised())
+    }
+
+    /// A store that should have no block says something only once the member knows all blocks that it lists.
+    pub(super) fn is_identification_due(&self) -> bool {
+        let without_file = self.list.rows.count(Set::Missing) + self.held.count();
+        self.ownership.is_undecided() && (self.has_caught_up() || without_file < self.list.count())
+    }
+
+    /// The store has lost its label, or has none of the blocks that it should have.
+    pub(crate) fn found_replaced(&mut self) {
         self.ownership.verdict = Verdict::Unrecognised;
+        self.stage =
+            if self.has_caught_up() { Stage::Checking { after: None } } else { Stage::Replaying { needs_check: true } };
+        self.begin_inquiry();
     }
 
     /// The store and the record have the same label now.

@@ -104,9 +104,15 @@ impl<B: Backend> Copies<B> {
     pub(crate) fn saved(&mut self, save: &Save) {
         self.removals.saved.append(core::mem::take(&mut self.removals.saving));
         self.removals.has_stale_rows &= save.removal_events != self.removals.events;
-        if save.ends_start {
+        if save.ends_start && self.stage == Stage::Saving {
             self.stage = Stage::Ready;
         }
+    }
+
+    /// The save has failed for lack of space. The files are deleted all the same, since that may be the only way to make space,
+    /// and the log has their deletes.
+    pub(crate) fn save_refused(&mut self) {
+        self.removals.saved.append(core::mem::take(&mut self.removals.saving));
     }
 
     /// Until the member has caught up, its log may have the adoption of a file that it has just replayed a delete of. A snapshot

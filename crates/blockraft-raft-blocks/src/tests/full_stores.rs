@@ -122,6 +122,30 @@ pub(super) async fn puts_that_wait_for_space_neither_fill_the_log_nor_stop_delet
     }
 }
 
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_power_cut_during_an_install_spares_the_blocks_that_only_the_old_snapshot_has() {
+    for changes in 0..24 {
+        let mut group = Group::of(3, 0).await;
+        group.store(3).set_capacity(Some(0));
+        group.put(1, [0]).await;
+        group.compact().await;
+        group.crash(3).await;
+        until(async || group[1].append_entry(put(1)).await.is_ok()).await;
+        group.catch_up().await;
+        group.compact().await;
+        group.start(3).await;
+        group.storages[&3].cut_power_after(Some(changes));
+        pass(3_000).await;
+        group.crash(3).await;
+        group.storages[&3].cut_power_after(None);
+        group.crash(1).await;
+        group.crash(2).await;
+        group.start(3).await;
+        let read = group[3].read_stale(|blocks| blocks.get(&cid(0))).await.unwrap();
+        assert_eq!(read.await.unwrap(), Some(data(0)), "after {changes} changes");
+    }
+}
+
 /// Its flushes wait for a permit.
 #[derive(Clone)]
 struct SlowStore(Store, Arc<(AtomicBool, Notify, Semaphore)>);

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::calls::BlockNode;
 use crate::cid_blocks::CidBlocks;
+use crate::cid_command::CidCommand;
 use crate::cid_store::{CidStore, StoreResult};
 use crate::tests::group::{Group, assert_says, soon};
 use crate::tests::store::{Store, cid, data};
@@ -88,6 +89,7 @@ async fn a_write_that_blocks_its_thread_stops_no_put_read_or_shutdown() {
     let directory = tempfile::tempdir().unwrap();
     let list = directory.path().join("blocks.redb");
     let blocks = || CidBlocks::on_disk(Arc::clone(&store), RedbTable::open(&list).unwrap()).unwrap();
+    let put = |number| CidCommand::put(cid(number), data(number)).unwrap();
     let mut group = Group::planned(2);
     group.directory = Some(directory);
     group.start_app(1, blocks()).await.unwrap();
@@ -102,13 +104,23 @@ async fn a_write_that_blocks_its_thread_stops_no_put_read_or_shutdown() {
         soon(group[1].wait_for(|blocks| Some(blocks.get(&cid(1))))).await.unwrap().await.unwrap(),
         Some(data(1))
     );
-    group.shut_down(1).await;
+    // The member keeps applying commands while it stops.
+    let second = group[2].clone();
+    let writes = async {
+        loop {
+            let _fails_without_a_quorum = second.append_entries([CidCommand::delete(cid(2)), put(2)]).await;
+        }
+    };
+    tokio::select! {
+        () = group.shut_down(1) => {}
+        () = writes => {}
+    }
     let reopened = blocks();
 
     drop(hang);
     group.start_app(1, reopened).await.unwrap();
     soon(group[1].wait_for(|blocks| blocks.missing_blocks().filter(|missing| *missing == 0))).await.unwrap();
-    store.store.assert_holds(0..2);
+    assert!([0, 1].iter().all(|number| store.store.copy(&cid(*number)).is_some()));
     group.shut_down(1).await;
     group.shut_down(2).await;
 }

@@ -3,6 +3,7 @@
 use blockraft_raft::{ErrorKind, NodeId};
 
 use crate::calls::BlockNode;
+use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, soon, until};
 use crate::tests::store::{Store, cid, data, put};
 
@@ -130,4 +131,26 @@ pub(super) async fn a_new_directory_claims_any_store_and_a_later_start_refuses_t
     first.start(1).await;
     first.put(1, [3]).await;
     first.until_holds(1, 0..4).await;
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn an_empty_mount_point_is_noticed_although_the_saved_state_expects_no_file() {
+    for mut group in Group::of_both_kinds(1) {
+        group.store(1).replace(with(0..20).1.blocks());
+        let mut group = group.started(0).await;
+        soon(group[1].adopt((0..20).map(cid).map(Ok))).await.unwrap();
+        swap(&mut group, 1, store(false)).await;
+        group.start_new(2).await;
+        assert_says(&group.add(1, 2).await.unwrap_err(), "is its volume mounted?");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_volume_that_vanishes_under_a_running_member_loses_no_block() {
+    for (mut group, _) in groups(1).await.into_iter().filter(|(_, keeps_label)| *keeps_label) {
+        group.store(1).replace([].into());
+        group.store(1).0.lock().owner = None;
+        group.start_new(2).await;
+        assert_says(&group.add(1, 2).await.unwrap_err(), "is its volume mounted?");
+    }
 }

@@ -90,7 +90,8 @@ impl Files for Directory {
     }
 }
 
-const OWN_NAMES: [&str; 14] = [
+const OWN_NAMES: [&str; 15] = [
+    "snapshot-replaced",
     "store-record",
     "committed",
     "group-version",

@@ -85,6 +85,10 @@ pub(crate) const TEMPORARY: &str = ".raft-tmp";
 /// The newest snapshot. With a database, the file exists only during an installation.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
+/// The local snapshot of a block store, until the one that replaces it is installed. It may contain blocks that the store hasn't
+/// taken, so a start restores it first.
+pub(crate) const REPLACED: &str = "snapshot-replaced";
+
 /// A backup or a snapshot of another member, before its installation.
 pub(crate) const RECEIVED: &str = "received.raft-tmp";
 
