@@ -56,6 +56,11 @@ async fn run(seed: u64) {
     let (mut chance, model) = (StdRng::seed_from_u64(seed), Model::default());
     let mut clients = [1, 2, 3].map(|id| Client::new(id, StdRng::from_rng(&mut chance)));
     let mut nemesis = Nemesis::start(seed, chance, &model).await;
+    // Only a member that joins before the first compaction replays the group's past.
+    if nemesis.chance.random_bool(0.3) {
+        nemesis.replace().await;
+        nemesis.start_stopped().await;
+    }
     join_all(clients.iter_mut().map(|client| client.work(&model))).await;
     assert!(!model.settled(tokio::time::Instant::now()).is_empty());
     for _ in 0..ROUNDS {

@@ -20,6 +20,7 @@ use tokio::time::{Instant, timeout};
 use crate::tests::faults::checks::{Process, has_flushed};
 use crate::tests::faults::clients::Model;
 use crate::tests::faults::deletions::Deletions;
+use crate::tests::faults::operations::happens;
 use crate::tests::group::{Group, assert_says, pass};
 use crate::tests::store::{FAILED_SYNC, Fate, Store, data};
 
@@ -34,6 +35,7 @@ pub(super) enum Fault {
     PowerCutOfAll,
     /// The member restarts without a reboot.
     FailedSync,
+    FailedSyncInRefill,
     Partition,
     /// A member falls behind the others' logs, and is interrupted while it catches up.
     CatchUp,
@@ -146,6 +148,13 @@ impl<'a> Nemesis<'a> {
             | Fault::FailedSync
             | Fault::Partition => {
                 self.interrupt(fault, id).await;
+            }
+            Fault::FailedSyncInRefill => {
+                self.destroy(Fault::EmptiedStore, id).await;
+                // The refill begins after the save that ends the check.
+                let replica = Arc::clone(&self.processes.borrow()[&id].replica);
+                happens(async || replica.missing_blocks().is_some()).await;
+                self.interrupt(Fault::FailedSync, id).await;
             }
             Fault::PowerCutOfAll => {
                 for id in self.group.listed.clone() {
@@ -289,8 +298,9 @@ impl<'a> Nemesis<'a> {
                     assert_says(&stopped.expect("a member outlives a failed sync"), FAILED_SYNC);
                 }
                 self.group.crash(id).await;
-                // `CidStore::flush` demands this of a store that is opened.
-                if !store.0.lock().replaces_copies {
+                // `CidStore::flush` demands this of a store that is opened. Logged puts would also survive without it.
+                let had_repairs = self.processes.borrow()[&id].replica.copies.read().report().health.missing != Some(0);
+                if had_repairs || !store.0.lock().replaces_copies {
                     store.evict_cache(|| *FATES.choose(&mut self.chance).unwrap());
                 }
             }
@@ -428,6 +438,7 @@ const FAULTS: &[Fault] = &[
     Fault::Adoption,
     Fault::Adoption,
     Fault::FailedSync,
+    Fault::FailedSyncInRefill,
     Fault::ReadErrors,
     Fault::HangingStore,
     Fault::DeletesOnFullStores,

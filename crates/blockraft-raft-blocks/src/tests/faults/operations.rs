@@ -193,8 +193,8 @@ impl Nemesis<'_> {
 }
 
 /// Whether the condition holds within a few round trips.
-async fn happens(holds: impl AsyncFn() -> bool) -> bool {
-    for _ in 0..100 {
+pub(super) async fn happens(holds: impl AsyncFn() -> bool) -> bool {
+    for _ in 0..200 {
         if holds().await {
             return true;
         }

@@ -80,12 +80,13 @@ impl Nemesis<'_> {
     async fn prepare(&mut self, id: u64) -> Vec<u32> {
         self.equip(id);
         let mut brought = Vec::new();
-        if self.chance.random() {
-            if self.chance.random() {
-                brought = self.put_own(2).await;
-                self.delete_own(&brought).await;
-            }
+        if self.model.known.borrow().is_empty() || self.chance.random_bool(0.2) {
+            brought = self.put_own(2).await;
+            self.delete_own(&brought).await;
             brought.iter().for_each(|number| self.group.store(id).overwrite(&cid(*number), Some(data(*number))));
+            self.untidy.insert(id);
+        }
+        if self.chance.random() {
             for (number, cid) in self.model.settled(Instant::now()) {
                 let bytes = [None, Some("torn".into()), Some(data(number)), Some(data(number))];
                 self.group.store(id).overwrite(&cid, bytes.choose(&mut self.chance).unwrap().clone());

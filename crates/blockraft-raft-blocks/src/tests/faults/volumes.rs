@@ -32,9 +32,16 @@ impl Nemesis<'_> {
             let removal = async { Ok(node.remove_member(NodeId(id)).await?) };
             assert!(!succeeds(removal).await, "member {id} was removed while no volume was mounted");
         }
+        let returns_alone = self.chance.random_bool(0.3);
+        let later = volumes.split_off(if returns_alone { 1 } else { volumes.len() });
         for (id, volume) in volumes {
             self.group.crash(id).await;
             self.group.stores.insert(id, volume);
+        }
+        for (id, volume) in later {
+            self.start_stopped().await;
+            self.pause().await;
+            self.remount(id, volume).await;
         }
     }
 
