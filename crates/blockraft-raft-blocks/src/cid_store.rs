@@ -43,8 +43,8 @@ pub trait CidStore: Send + Sync + 'static {
     /// durable store is flushed before the log is compacted, and in the background after every 8 MiB or 8,192 blocks.
     ///
     /// An error stops the member, and its restart puts the unflushed blocks again. Linux may still serve them from its cache
-    /// although the disk lacks them. A store that skips the put of a present block must therefore evict its files from the
-    /// page cache when it is opened.
+    /// although the disk lacks them. A store must therefore evict its files from the page cache when it is opened, even if
+    /// its puts replace present blocks: a block that was fetched from a peer isn't put again if it reads back.
     fn flush(&self) -> impl Future<Output = StoreResult<()>> + Send;
 
     /// The label of the last [`set_owner`](Self::set_owner); `None` if the store has none.
