@@ -109,7 +109,7 @@ impl<B: Backend> Copies<B> {
         self.ownership.verdict = match record.label.as_deref() {
             _ if !self.has_saved_lists => Verdict::Recognised,
             Some(expected) if label == Some(expected) => Verdict::Recognised,
-            None if !record.was_emptied => Verdict::Undecided,
+            None if label.is_none() && !record.was_emptied => Verdict::Undecided,
             _ => Verdict::Unrecognised,
         };
         self.ownership.record = record;

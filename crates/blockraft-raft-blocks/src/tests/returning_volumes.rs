@@ -1,7 +1,7 @@
 //! A volume that returns after its member has run on the empty mount point.
 
 use crate::tests::group::{Group, pass};
-use crate::tests::store::{Fate, Store, delete};
+use crate::tests::store::{Fate, Store, cid, delete};
 
 #[tokio::test(start_paused = true)]
 async fn a_returning_volume_gets_the_deletes_that_it_has_missed() {
@@ -43,6 +43,22 @@ async fn a_mount_point_is_not_recognised_although_the_saved_state_has_all_blocks
         pass(2_000).await;
         assert!(group[4].read(|blocks| blocks.0.copies.read().is_unrecognised()).await.unwrap());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_without_a_label_verifies_a_volume_that_has_one() {
+    let mut group = Group::planned(3);
+    let volume = group.store(2);
+    volume.0.lock().keeps_label = true;
+    let mut group = group.started(4).await;
+    group.compact().await;
+    group.crash(2).await;
+    group.crash(3).await;
+    volume.damage(&cid(0));
+    group.stores.insert(3, volume.clone());
+    group.start(3).await;
+    group.until_missing(3, 0).await;
+    volume.assert_holds(0..4);
 }
 
 async fn with_labels(mut group: Group) -> Group {
