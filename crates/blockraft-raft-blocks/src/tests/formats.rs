@@ -8,6 +8,8 @@ use blockraft_table::{KeyRange, MemoryTable, Table};
 
 use crate::blocks::Blocks;
 use crate::command::Command::{Delete, Put};
+use crate::copies::Record;
+use crate::state::StateCommand;
 use crate::tests::cids::{encode, with};
 use crate::tests::group::{Group, assert_says};
 use crate::tests::state::{block, bytes, hash, restore};
@@ -68,6 +70,70 @@ fn a_list_on_disk_keeps_its_bytes() {
     let row = |tag: u8| ([&[tag], &key(7)[1..]].concat(), Vec::new());
     let (header, request) = ((vec![0], vec![1, 3, 1, 1, 0, 1, 1, b'p']), (vec![4, 0, 0, 0, 0, 0, 0, 0, 9], vec![b'r']));
     assert_eq!(table.view().scan(KeyRange { first: &[], end: &[255] }, 9).unwrap(), [header, row(1), row(2), request]);
+}
+
+/// Has all rules, an entry, and the block 7, which the store had no space for.
+fn extended(blocks: &mut Cids, store: &Store) {
+    store.set_capacity(Some(0));
+    for command in [Change::ignore_codecs(), Change::adopt(cid(8), Some(0)), delete(8), put(7)] {
+        blocks.apply(command);
+    }
+    blocks.0.copies.write().set_entry(b"k", Some(b"v".to_vec())).unwrap();
+}
+
+/// The fingerprint of the block 8, as a varint.
+const FINGERPRINT: [u8; 9] = [167, 202, 189, 128, 238, 230, 255, 247, 22];
+
+#[test]
+fn rules_entries_and_held_blocks_keep_their_bytes_in_a_snapshot() {
+    assert_eq!(
+        encode(Change::adopt(cid(7), Some(258))),
+        [&[66][..], &key(7), &[1, 8, 2, 1, 0, 0, 0, 0, 0, 0]].concat()
+    );
+    assert_eq!(encode(Change::ignore_codecs()), [67, 4, 1, 0, 0, 0, 0]);
+    let item = |parts: &[&[u8]]| [&(parts.concat().len() as u32).to_le_bytes()[..], &parts.concat()].concat();
+    let golden = [
+        item(&[&[32, 0]]),
+        [item(&[&[33, 1]]), item(&[&[1]]), item(&[&FINGERPRINT])].concat(),
+        [item(&[&[34, 1]]), item(&[&[64], &key(7), &[1, 1, b'7']])].concat(),
+        [item(&[&[35, 0]]), item(&[&[1, 1, b'k', 1, b'v']]), item(&[&[0]])].concat(),
+        [item(&[&[4, 1]]), item(&[&key(7)]), item(&[&[0]])].concat(),
+    ]
+    .concat();
+    let (mut blocks, store) = with([]);
+    extended(&mut blocks, &store);
+    assert_eq!(bytes(blocks.local_snapshot().unwrap()), golden);
+    let mut restored = Cids::durable(store);
+    restore(&mut restored, &golden).unwrap();
+    assert_eq!(bytes(restored.local_snapshot().unwrap()), golden);
+}
+
+#[test]
+fn rules_entries_and_held_blocks_keep_their_bytes_on_disk() {
+    let table = MemoryTable::new();
+    let store = Store::default();
+    let mut blocks = Cids::on_disk(store.clone(), table.clone()).unwrap();
+    extended(&mut blocks, &store);
+    let database = blocks.database().unwrap();
+    database.commit(b"p").and_then(|()| database.sync()).unwrap();
+    let rows = [
+        (vec![0], vec![2, 3, 1, 0, 0, 1, 1, b'p']),
+        ([&[1], &key(7)[1..]].concat(), Vec::new()),
+        ([&[5], &key(7)[1..]].concat(), vec![b'7']),
+        (vec![6], [&[1, 1, 1, 1][..], &FINGERPRINT].concat()),
+        (vec![7, b'k'], vec![b'v']),
+    ];
+    assert_eq!(table.view().scan(KeyRange { first: &[], end: &[255] }, 9).unwrap(), rows);
+}
+
+#[test]
+fn a_command_with_state_and_the_record_of_a_store_keep_their_bytes() {
+    let command = StateCommand::<u8, Store>::with_blocks(9, [(cid(7), "7")]).unwrap();
+    let golden = [&[68, 0, 0, 9, 1, 64][..], &key(7), &[1, 1, b'7']].concat();
+    assert_eq!(bytes(Snapshot::of_items([command])).split_off(4), golden);
+    let record = Record { label: Some("l".into()), claims: 3, is_joining: true, ..Record::default() };
+    assert_eq!(record.encode().unwrap(), [1, 1, 1, b'l', 3, 0, 1, 0]);
+    assert_eq!(Record::decode(Some(&[1, 1, 1, b'l', 3, 0, 1, 0, 99])).unwrap(), Some(record));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::key::Key;
 use crate::replica::Replica;
 use crate::tests::cids::{decode, encode, kinds, with};
 use crate::tests::state::{block, bytes, hash, restore};
-use crate::tests::store::{Change, data, delete};
+use crate::tests::store::{Change, cid, data, delete};
 
 #[test]
 fn mutated_commands_put_only_intact_blocks() {
@@ -52,7 +52,9 @@ fn mutated_cid_commands_put_only_intact_blocks() {
 fn mutated_snapshots_restore_only_valid_cids_and_intact_blocks() {
     let mut source = with([1, 2, 3]).0;
     let _holds_the_deleted_block = source.snapshot();
+    source.apply(Change::adopt(cid(3), Some(0)));
     source.apply(delete(3));
+    source.0.copies.write().set_entry(b"key", Some(b"value".to_vec())).unwrap();
     check_parser(&[source.snapshot(), source.local_snapshot().unwrap()].map(bytes), |bytes| {
         let (mut blocks, store) = with([]);
         let is_restored = restore(&mut blocks, bytes).is_ok();

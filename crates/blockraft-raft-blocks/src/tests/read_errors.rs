@@ -58,6 +58,7 @@ pub(super) async fn a_copy_that_stays_unreadable_is_not_counted_as_repaired() {
     pass(100).await;
     assert_eq!(group.traffic.lock().transfers.len(), 1, "a second peer's copy wouldn't help");
     assert_says(&soon(group[2].remove_member(NodeId(1))).await.unwrap_err(), "member 2 lacks 1 blocks");
+    assert_says(&soon(group[3].remove_member(NodeId(1))).await.unwrap_err(), "the block store failed: bad sector");
 
     // The operator removes the file.
     store.overwrite(&cid(1), None);

@@ -150,7 +150,7 @@ async fn a_log_that_is_missing_or_has_lost_its_end_is_refused() {
 fn a_read_that_nobody_polls_does_not_stop_the_apply_thread() {
     let (done, ended) = mpsc::channel();
     std::thread::spawn(move || {
-        let state = State::new(true);
+        let state = State::new(true, None);
         state.set(Some(Replica { app: List::default(), applied: Applied::new(Membership::default()) }));
         let mut read = pin!(state.read(|_| ()));
         let mut is_ready = || read.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();

@@ -14,6 +14,7 @@ use crate::applied::Applied;
 use crate::batch::{self, BatchId};
 use crate::digest::{Digest, Progress};
 use crate::error::ErrorKind;
+use crate::external::StoreCondition;
 use crate::machine::load;
 use crate::message::{Answer, Failure, Fetch, Message, Status};
 use crate::node::RaftNode;
@@ -92,6 +93,11 @@ fn all_formats_have_their_golden_bytes() {
         ("types-file", files.read(TYPES).unwrap().into()),
         ("snapshot-types-file", files.read(SNAPSHOT_TYPES).unwrap().into()),
         ("backlog", Message::Backlog(BacklogReport { applied: index, delay: cost.fixed * 999, cost }).encode()),
+        (
+            "store",
+            Message::Store(StoreCondition { is_recognised: true, unconfirmed_losses: 5, error: Some("e".into()) })
+                .encode(),
+        ),
         ("types", Message::Types(schema.types()).encode()),
         ("snapshot-types", Message::SnapshotTypes(described).encode()),
     ] {

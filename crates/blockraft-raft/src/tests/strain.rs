@@ -34,7 +34,7 @@ impl Hangs {
             Work::Apply(_) => (id, 0),
             Work::Flush => (id, 1),
             Work::Export => (id, 2),
-            Work::Restore => (id, 3),
+            Work::Restore | Work::Store => (id, 3),
         }
     }
 }
