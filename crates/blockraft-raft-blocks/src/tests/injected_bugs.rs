@@ -5,8 +5,8 @@ use std::panic::catch_unwind;
 
 use crate::planted;
 use crate::tests::{
-    adoptions, catch_ups, cids, costs, decoding, faults, flushes, full_stores, holders, lists, multihashes,
-    read_errors, repairs, restarts,
+    adoptions, catch_ups, cids, costs, decoding, faults, flushes, full_stores, hanging_stores, holders, lists,
+    multihashes, own_state, ownership, read_errors, removals, repairs, restarts, returning_volumes, wrappers,
 };
 
 #[test]
@@ -40,7 +40,6 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("VoterChangeNotTiedToCheck", holders::concurrent_removals_leave_a_copy),
         ("LogNotSalvaged", catch_ups::a_member_keeps_the_blocks_of_the_log_that_a_list_replaces),
         ("SalvageUnflushed", flushes::salvaged_blocks_survive_a_power_cut),
-        ("SalvageLeavesPutUnstored", full_stores::a_full_member_stops_before_it_discards_a_log_with_an_unstored_block),
         ("SalvageLeavesDeletedBlocks", catch_ups::a_member_keeps_the_blocks_of_the_log_that_a_list_replaces),
         ("ReceivedListTrusted", catch_ups::a_seeded_member_verifies_its_copy_and_fetches_the_rest),
         ("OwnCopyUnverified", catch_ups::a_seeded_member_verifies_its_copy_and_fetches_the_rest),
@@ -49,11 +48,6 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("FetchedBlockCountedUnflushed", flushes::a_fetched_block_is_missing_until_it_is_flushed),
         ("TableWrittenWithoutStoreFlush", lists::the_table_is_never_ahead_of_the_store),
         ("TableWrittenBeforeStoreFlush", flushes::the_table_is_not_written_if_the_flush_of_the_store_fails),
-        (
-            "SnapshotDropsUnstoredPut",
-            full_stores::full_stores_refuse_puts_and_still_read_and_delete_also_after_a_restart,
-        ),
-        ("TableDropsUnstoredPut", full_stores::full_stores_refuse_puts_and_still_read_and_delete_also_after_a_restart),
         ("FullStoreAdmitsPuts", full_stores::one_full_voter_stops_puts_at_all_members_until_it_has_space_or_is_down),
         ("ReadErrorDeniesBlock", holders::a_read_error_does_not_make_a_block_lost),
         ("ReadErrorDeletesCopy", read_errors::a_repair_deletes_no_copy_that_it_cannot_read),
@@ -61,8 +55,6 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("LostWithoutAllDenials", holders::the_blocks_of_a_dead_member_are_given_up_only_by_force),
         ("SharedCopyDeleted", multihashes::the_copy_stays_until_its_last_cid_is_deleted_also_after_a_restart),
         ("AdoptionReturnsEarly", adoptions::an_adoption_returns_once_a_majority_has_the_blocks),
-        ("AdoptionWithoutSnapshot", adoptions::a_restart_does_not_repeat_an_earlier_delete_of_an_adopted_block),
-        ("UnsavedAdoptionCounted", adoptions::no_member_replays_an_earlier_delete_after_the_adoption_has_returned),
         (
             "LostBlockNeverRechecked",
             holders::a_block_that_was_lost_is_fetched_before_the_member_that_found_it_is_removed,
@@ -71,6 +63,50 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("DecodedPutUnverified", decoding::commands_that_are_decoded_together_keep_their_order_and_have_no_wrong_block),
         ("FailedListReadServed", lists::a_failed_read_of_the_list_stops_the_member_instead_of_hiding_a_block),
         ("IncompleteBackupReplacesFile", catch_ups::a_lost_block_is_listed_and_stops_no_catch_up_comparison_or_backup),
+        ("RepairerNotForwarded", wrappers::a_wrapper_that_forwards_only_the_repairer_is_repaired),
+        ("FileDeletedBeforeSave", removals::a_file_stays_until_no_saved_state_lists_it),
+        ("FileDeletedBeforeCatchUp", adoptions::a_restart_does_not_repeat_an_earlier_delete_of_an_adopted_block),
+        ("HeldAliasDropped", multihashes::a_held_block_that_has_displaced_a_shared_copy_outlasts_the_delete_of_its_cid),
+        ("HeldBlocksNotInSnapshot", full_stores::puts_that_wait_for_space_neither_fill_the_log_nor_stop_deletes),
+        ("HeldBlocksNotInTable", full_stores::puts_that_wait_for_space_neither_fill_the_log_nor_stop_deletes),
+        (
+            "OldSnapshotDroppedAtInstall",
+            full_stores::a_power_cut_during_an_install_spares_the_blocks_that_only_the_old_snapshot_has,
+        ),
+        ("QueuedPutsNotRefused", full_stores::puts_that_wait_for_space_neither_fill_the_log_nor_stop_deletes),
+        ("StoreWithoutItsLabelRecognised", ownership::a_put_that_only_the_log_has_is_not_hidden_in_a_mount_point),
+        (
+            "StoreWithoutItsBlocksRecognised",
+            ownership::an_empty_mount_point_is_noticed_although_the_saved_state_expects_no_file,
+        ),
+        (
+            "UnrecognisedStoreDeniesBlocks",
+            ownership::an_empty_mount_point_stops_puts_backups_and_membership_changes_until_the_volume_is_back,
+        ),
+        ("UnrecognisedStoreTakesHeldBlocks", ownership::a_put_that_only_the_log_has_is_not_hidden_in_a_mount_point),
+        ("UnrecognisedCopiesUnverified", ownership::the_copies_in_the_store_of_another_member_are_verified),
+        ("ReturningVolumeMissesDeletes", returning_volumes::a_returning_volume_gets_the_deletes_that_it_has_missed),
+        (
+            "ForeignLabelAccepted",
+            ownership::a_new_directory_claims_any_store_and_a_later_start_refuses_that_of_another_group,
+        ),
+        ("LabelNotReadBeforeDenial", ownership::a_volume_that_vanishes_under_a_running_member_loses_no_block),
+        (
+            "PutsAdmittedWithoutVolume",
+            ownership::an_empty_mount_point_stops_puts_backups_and_membership_changes_until_the_volume_is_back,
+        ),
+        ("JoinErasesBroughtFiles", removals::a_join_erases_no_block_that_the_member_has_brought),
+        ("AdoptionIgnoresDeletedFiles", removals::an_adoption_skips_the_files_of_deleted_blocks_and_of_other_cids),
+        ("AdoptionIgnoresMark", removals::a_delete_since_its_mark_makes_an_adoption_void_also_behind_a_snapshot),
+        ("UntrackedDeletedDuringAdoption", removals::untracked_blocks_stay_until_an_interrupted_adoption_is_finished),
+        (
+            "HangingReadWithoutDeadline",
+            hanging_stores::a_read_that_the_store_does_not_answer_goes_to_a_peer_or_fails_in_time,
+        ),
+        ("FrozenViewSeesLaterEntries", own_state::the_entries_behave_like_a_sorted_map),
+        ("RestoreKeepsOldEntries", own_state::the_entries_behave_like_a_sorted_map),
+        ("AttachedBlocksOverlooked", own_state::request_ids_backups_and_full_stores_work_with_a_state),
+        ("StatefulWrapperForwardsDatabase", wrappers::only_a_wrapper_without_state_may_forward_the_database),
     ];
     // The tests of `blockraft-raft` cover its other mutations.
     let own = cases.iter().map(|(bug, _)| bug).filter(|bug| !blockraft_raft::planted::ALL.contains(bug));

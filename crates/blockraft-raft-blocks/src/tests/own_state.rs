@@ -210,7 +210,7 @@ pub(super) async fn an_edit_of_the_command_type_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn request_ids_backups_and_full_stores_work_with_a_state() {
+pub(super) async fn request_ids_backups_and_full_stores_work_with_a_state() {
     let mut group = Group { tables: Some(BTreeMap::new()), ..Group::planned(1) };
     let app = Deduplicated::new(blocks(&mut group, 1).with_state::<Names>());
     group.start_app(1, app).await.unwrap();

@@ -4,7 +4,7 @@ use crate::tests::group::{Group, pass};
 use crate::tests::store::{Fate, Store, cid, delete};
 
 #[tokio::test(start_paused = true)]
-async fn a_returning_volume_gets_the_deletes_that_it_has_missed() {
+pub(super) async fn a_returning_volume_gets_the_deletes_that_it_has_missed() {
     for group in Group::of_both_kinds(3) {
         let mut group = with_labels(group).await;
         group.crash(3).await;
