@@ -5,7 +5,7 @@
 
 use core::fmt;
 use core::pin::pin;
-use core::sync::atomic::{AtomicU64, Ordering};
+use core::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use core::task::{Context, Waker};
 use core::time::Duration;
 use std::sync::Arc;
@@ -57,6 +57,8 @@ pub(crate) struct Shared<SM: StateMachine, G: AppendGate> {
     asker_state_since: u16,
     counter: AtomicU64,
     answer_time: AnswerTime,
+    /// The requests for a read index that have timed out since the last response.
+    timeouts: AtomicU32,
 }
 
 impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
@@ -88,6 +90,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             asker_state_since,
             counter: AtomicU64::new(1),
             answer_time: AnswerTime::default(),
+            timeouts: AtomicU32::new(0),
         };
         Self { shared: Arc::new(shared) }
     }
@@ -199,12 +202,14 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             (_, Some(leader)) if leader != shared.own.node => leader,
             _ => return Err(ReadIndexFailure::NoLeader),
         };
-        let time = self.read_index_time_max();
+        let time = self.read_index_time_max().max(self.unmeasured_timeout());
         let answered = tokio::select! {
             biased;
             answered = self.response_within(leader, time, self.ask_for_read_index(leader)) => answered,
             () = self.superseded(term) => return Err(ReadIndexFailure::NotConfirmed),
         };
+        let timeouts = if answered.is_some() { 0 } else { shared.timeouts.load(Ordering::Relaxed).saturating_add(1) };
+        shared.timeouts.store(timeouts, Ordering::Relaxed);
         match answered {
             Some(Some(ReadIndexResult::Index { position })) => Ok(position.index),
             Some(Some(ReadIndexResult::NotLeader { .. }) | None) => Err(ReadIndexFailure::NoLeader),
@@ -217,6 +222,18 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// How long a leader may take to answer with a read index. It asks the others first, which may be further away.
     fn read_index_time_max(&self) -> Duration {
         READ_INDEX_TIMEOUT + 4 * self.longest_round_trip()
+    }
+
+    /// How long to wait for the leader if the transport measures no round trip; otherwise zero.
+    ///
+    /// It follows the leader's response times, and doubles with each timeout, since a late response isn't measured.
+    fn unmeasured_timeout(&self) -> Duration {
+        let shared = &self.shared;
+        if !self.longest_round_trip().is_zero() {
+            return Duration::ZERO;
+        }
+        let factor = 2_u32.saturating_pow(shared.timeouts.load(Ordering::Relaxed));
+        shared.answer_time.patience().max(READ_INDEX_TIMEOUT.saturating_mul(factor)).min(shared.request_timeout)
     }
 
     /// A timeout for work that takes `base` between nearby members, and needs up to `round_trips` between them.
@@ -257,7 +274,8 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         if !self.send(leader, &NodeMessage::ChangeMembers(question)) {
             return None;
         }
-        self.response_within(leader, CHANGE_TIMEOUT + 2 * self.round_trip(leader), place.answer()).await.flatten()
+        let time = (CHANGE_TIMEOUT + 2 * self.round_trip(leader)).max(self.unmeasured_timeout());
+        self.response_within(leader, time, place.answer()).await.flatten()
     }
 
     /// The answer of `leader`, whether or not it leads; `None` if the node can't be asked.

@@ -99,7 +99,9 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             let mut confirmed = requests.response_within(from, READ_INDEX_TIMEOUT, &mut confirmation).await;
             if confirmed.is_none() {
                 // The quorum may be far away, and the read may have to wait for an earlier round of heartbeats.
-                confirmed = timeout(3 * requests.longest_round_trip(), confirmation).await.ok();
+                let round_trip = requests.longest_round_trip();
+                let time = if round_trip.is_zero() { requests.shared.request_timeout } else { 3 * round_trip };
+                confirmed = timeout(time, confirmation).await.ok();
             }
             let result = match confirmed.filter(|_| !requests.removal_fence().is_up()) {
                 Some(Ok(index)) => {

@@ -28,6 +28,8 @@ pub(super) struct Traffic {
     /// The next message that fits is lost.
     pub(super) loses: Option<fn(&NodeMessage) -> bool>,
     pub(super) doubles_requests: bool,
+    /// Added to the time of each frame. The transport reports no round trip.
+    pub(super) delay: Duration,
     /// The bytes of all frames on the control lane.
     pub(super) bytes: usize,
     /// All messages that fit are lost.
@@ -82,7 +84,7 @@ impl Hooks for Link {
             _ => 1,
         };
         for _ in 0..copies {
-            let _runtime_has_ended = self.under_way.send((Instant::now() + LATENCY, to, frame.clone()));
+            let _runtime_has_ended = self.under_way.send((Instant::now() + LATENCY + traffic.delay, to, frame.clone()));
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use crate::tests::group::{Group, pass, until};
+use crate::tests::group::{Group, pass, soon, until};
 use crate::tests::list::Command;
 
 #[tokio::test(start_paused = true)]
@@ -87,6 +87,31 @@ async fn a_leader_that_fails_during_a_large_append_is_replaced_at_once() {
 async fn large_commands_pass_a_queue_that_holds_few_frames() {
     let group = start(LARGE.mbit, Release::CountingFrames).await;
     assert_eq!(Load { rounds: 2, ..LARGE }.run(&group, group.roles()[1]).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn distant_members_serve_requests_over_a_transport_that_reports_no_round_trip() {
+    for milliseconds in [200, 300, 400, 700] {
+        let delay = Duration::from_millis(milliseconds);
+        let mut group = Group::planned(5);
+        group.traffic.lock().delay = delay;
+        group.config = group
+            .config
+            .with_request_timeout(30 * delay)
+            .with_heartbeat_interval(delay)
+            .with_election_timeout_min(6 * delay)
+            .with_election_timeout_max(12 * delay);
+        for id in 1..=5 {
+            group.start(id).await.unwrap();
+        }
+        for node in group.nodes.values() {
+            soon(node.wait_for(|_| Some(()))).await.unwrap();
+        }
+        let follower = *group.nodes.iter().find(|(_, node)| !node.is_leader()).unwrap().0;
+        group.write(follower, 1).await;
+        group.add(follower, 6).await;
+        group.check().await;
+    }
 }
 
 /// Also the negative control of the other tests.
