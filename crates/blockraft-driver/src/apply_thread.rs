@@ -57,7 +57,7 @@ impl ApplyQueue {
 
     /// Awaits `ready` before each job, and ends with the state machine.
     pub(crate) async fn run<R: Future>(self: Arc<Self>, mut ready: impl FnMut(ApplyJob<'_>) -> R) {
-        while self.applier.lock().is_some() {
+        while self.applier.lock().as_deref().map(|applier| join_front(applier, &mut self.jobs.lock())).is_some() {
             let Some(ready) = self.jobs.lock().front().map(|job| ready(job.kind())) else {
                 self.changed.notified().await;
                 continue;
@@ -90,6 +90,9 @@ pub(crate) trait Apply: Send {
     fn carry_out(&mut self, job: Job) -> ControlFlow<()>;
 
     fn is_quick(&self, job: &Job) -> bool;
+
+    /// See [`StateMachine::ranges_to_join`].
+    fn ranges_to_join(&self, waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize;
 }
 
 /// Where the apply thread leaves the state machine between its jobs.
@@ -136,6 +139,11 @@ impl Job {
             Self::Install(_) => ApplyJob::Install,
             Self::Flush | Self::End(_) => ApplyJob::Flush,
         }
+    }
+
+    /// The entries to apply, if they are in memory.
+    fn entries(&self) -> Option<&[Entry]> {
+        if let Self::Apply(range) = self { range.entries.as_deref() } else { None }
     }
 }
 
@@ -250,7 +258,37 @@ fn next_jobs(waiting: &Receiver<Job>) -> Option<Vec<Job>> {
 
 /// Returns whether the state machine goes on.
 fn carry_out_all(applier: &mut dyn Apply, jobs: Vec<Job>) -> bool {
-    jobs.into_iter().try_for_each(|job| applier.carry_out(job)).is_continue()
+    let mut jobs = VecDeque::from(jobs);
+    loop {
+        join_front(applier, &mut jobs);
+        let Some(job) = jobs.pop_front() else { return true };
+        if applier.carry_out(job).is_break() {
+            return false;
+        }
+    }
+}
+
+/// Turns the ranges at the front of `jobs` into one, as far as the state machine wants that.
+fn join_front(applier: &dyn Apply, jobs: &mut VecDeque<Job>) {
+    if jobs.len() < 2 {
+        return;
+    }
+    let mut bytes = 0;
+    let mut offered = 0;
+    let fits = |entries: &&[Entry]| {
+        bytes += entries.iter().map(|entry| entry.body.len() as u64).sum::<u64>();
+        bytes <= READ_BYTES
+    };
+    let wanted =
+        applier.ranges_to_join(&mut jobs.iter().map_while(Job::entries).take_while(fits).inspect(|_| offered += 1));
+    for _ in 1..wanted.min(offered) {
+        if let Some(Job::Apply(ApplyRange { last, entries: Some(next), .. })) = jobs.remove(1)
+            && let Some(Job::Apply(front)) = jobs.front_mut()
+        {
+            front.last = last;
+            front.entries.get_or_insert_default().extend(next);
+        }
+    }
 }
 
 struct Applier<SM: StateMachine, E: Send + 'static> {
@@ -395,6 +433,10 @@ impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
         self.flushing.as_ref().is_none_or(JoinHandle::is_finished)
             && matches!(job, Job::Apply(ApplyRange { entries: Some(entries), .. }) if self.machine.is_quick(entries))
     }
+
+    fn ranges_to_join(&self, waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize {
+        self.machine.ranges_to_join(waiting)
+    }
 }
 
 impl<SM: StateMachine, E: Send + 'static> Drop for Applier<SM, E> {
@@ -423,7 +465,11 @@ const READ_BYTES: u64 = 4 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::{Apply, ApplyRange, ApplyThread, Arc, ControlFlow, Idle, Job, Mutex, Position, mpsc};
+    use blockraft_types::LogIndex;
+
+    use super::{
+        Apply, ApplyRange, ApplyThread, Arc, ControlFlow, Entry, Idle, Job, Mutex, Position, VecDeque, join_front, mpsc,
+    };
 
     struct Unreached;
 
@@ -434,6 +480,25 @@ mod tests {
 
         fn is_quick(&self, job: &Job) -> bool {
             matches!(job, Job::Apply(_))
+        }
+
+        fn ranges_to_join(&self, waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize {
+            waiting.count() + 1
+        }
+    }
+
+    #[test]
+    fn only_adjacent_ranges_in_memory_are_joined() {
+        let range = |index, entries| {
+            let index = LogIndex(index);
+            Job::Apply(ApplyRange { first: index, last: Position { index, ..Position::ZERO }, entries })
+        };
+        let held = |index| range(index, Some(Vec::new()));
+        for barrier in [Job::Flush, range(4, None)] {
+            let mut jobs = VecDeque::from([held(1), held(2), held(3), barrier, held(5)]);
+            join_front(&Unreached, &mut jobs);
+            assert_eq!(jobs.len(), 3);
+            assert!(matches!(&jobs[0], Job::Apply(range) if (range.first.0, range.last.index.0) == (1, 3)));
         }
     }
 

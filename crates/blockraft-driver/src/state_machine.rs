@@ -66,6 +66,14 @@ pub trait StateMachine: Send + 'static {
         false
     }
 
+    /// How many of the `waiting` ranges of committed entries the next [`apply`](Self::apply) takes. By default one.
+    ///
+    /// A state machine that has fallen behind then pays the fixed cost of an `apply` once for several commits.
+    #[doc(hidden)]
+    fn ranges_to_join(&self, _waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize {
+        1
+    }
+
     /// Replaces the state by the gate's snapshot at `anchor`, which lies complete beside the present state.
     ///
     /// The new state must be durable on return, since the log is reset to `anchor` then. A crash on the way must leave

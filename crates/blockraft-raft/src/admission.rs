@@ -32,6 +32,12 @@ pub(crate) struct Admission {
     began: Option<Instant>,
     /// Set from the start of a long batch until the next sample or answer.
     is_staggering: bool,
+    /// The start of the last batch that had no other batch of this member ahead of it.
+    began_alone: Option<Instant>,
+    /// How long such a batch took to reach the state machine.
+    travel: Duration,
+    /// The time of the last apply, which is the rest of that batch's latency.
+    last_apply: Duration,
 }
 
 /// This member's part of the group's window.
@@ -46,6 +52,8 @@ pub(crate) struct Window {
     /// A batch may always have so many calls.
     calls_min: usize,
     is_closed: bool,
+    /// Whether other members have sent most of the recent commands.
+    has_others: bool,
     per_command: Duration,
 }
 
@@ -72,6 +80,9 @@ impl Admission {
             answered: None,
             began: None,
             is_staggering: false,
+            began_alone: None,
+            travel: Duration::ZERO,
+            last_apply: Duration::ZERO,
         }
     }
 
@@ -79,25 +90,31 @@ impl Admission {
         let used = pending.sent + self.ahead_commands;
         let queued = pending.queued;
         let is_behind = self.request_timeout.mul_f64(OWN_BACKLOG_MAX) < self.backlog.own_work();
-        // Commands that nobody has measured lately may cost much more than the earlier ones.
-        let tried = FIRST_COMMANDS_MAX.max((GROWTH_MAX * self.meter.recent_commands(now)) as usize);
+        let tried = self.tried(now);
         let Some(own_cost) = self.meter.cost() else {
             let (commands, per_command) = (BATCHES * tried, Duration::ZERO);
             let is_closed = is_behind || BATCHES <= pending.batches;
-            return Window { commands, used, queued, batch: tried, calls_min: 1, is_closed, per_command };
+            return Window {
+                commands,
+                used,
+                queued,
+                batch: tried,
+                calls_min: 1,
+                is_closed,
+                has_others: true,
+                per_command,
+            };
         };
         let Cost { fixed, per_command } = own_cost.max(self.backlog.majority_cost());
         let equal_share = 1.0 / self.backlog.members() as f64;
         let share = self.meter.own_share(equal_share, per_command, now);
         let time = self.request_timeout.mul_f64(WINDOW * (EQUAL_PART * equal_share + (1.0 - EQUAL_PART) * share));
-        // A second batch keeps the group busy while the first travels. If other members' batches do that, it isn't
-        // worth a fixed cost of more than an eighth of its time.
-        let batches = if share < 0.5 && time / 16 < fixed { 1 } else { BATCHES };
+        // A second batch keeps the group busy while the first travels. It isn't worth a fixed cost of more than an eighth
+        // of its time if other members' batches do that, or if the trip is shorter than that cost.
+        let has_others = share < 0.5;
+        let batches = if (has_others || self.travel < fixed) && time / 16 < fixed { 1 } else { BATCHES };
         let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
         let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;
-        // A majority that is behind pays the fixed cost for each batch, however quickly this member has applied it.
-        let unapplied = pending.batches + self.ahead.len();
-        let is_fragmented = batches < unapplied && time.mul_f64(FIXED_PART_MAX) < fixed * unapplied as u32;
         let has_place = pending.batches < batches || 1 < batches && self.has_further_place(pending, now);
         Window {
             commands,
@@ -106,9 +123,22 @@ impl Admission {
             batch: commands.div_ceil(batches).min(tried),
             // Only batches of different sizes reveal a fixed cost.
             calls_min: if self.meter.knows_fixed_cost() { 1 } else { 2 },
-            is_closed: is_behind || self.is_staggering || is_fragmented || !has_place,
+            is_closed: is_behind || self.is_staggering || !has_place,
+            has_others,
             per_command,
         }
+    }
+
+    /// The most commands in a batch. Commands that nobody has measured lately may cost much more than the earlier ones.
+    fn tried(&self, now: Instant) -> usize {
+        FIRST_COMMANDS_MAX.max((GROWTH_MAX * self.meter.recent_commands(now)) as usize)
+    }
+
+    /// Waiting commits are applied together, up to so many commands, to share the fixed cost. They take no longer than
+    /// the batch of a single writer, so that replies, reads and a shutdown wait no longer either.
+    pub(crate) fn joined_commands_max(&self, now: Instant) -> usize {
+        let time = self.request_timeout.mul_f64(WINDOW / BATCHES as f64);
+        self.meter.cost().map_or(0, |cost| (time.div_duration_f64(cost.per_command) as usize).min(self.tried(now)))
     }
 
     /// If batches take long, as at a distant member, more of them start at even intervals. Commands would otherwise wait
@@ -130,7 +160,8 @@ impl Admission {
     /// The time that a command must have left to be sent in the next batch. A fresh command always has it.
     pub(crate) fn time_needed(&self, window: &Window, now: Instant) -> Duration {
         // Other members' batches make the latency vary from round to round. More than double is taken for a pause.
-        let latency = self.latencies.into_iter().max().unwrap_or_default().min(2 * self.latency(now));
+        let longest = self.latencies.into_iter().max().unwrap_or_default().min(2 * self.latency(now));
+        let latency = if window.has_others { longest } else { self.latency(now) };
         let commands = window.used.max(window.commands.min(window.used + window.queued.min(window.batch)));
         let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
         let needed = latency.mul_f64(LATENCY_MARGIN).max(work.min(self.request_timeout).mul_f64(WORK_MARGIN));
@@ -160,6 +191,9 @@ impl Admission {
     /// group idle for a round trip. So the next one waits a moment, if that is little compared to the work of this one.
     pub(crate) fn began(&mut self, window: &Window, commands: usize, now: Instant) {
         self.began = Some(now);
+        if window.used == 0 {
+            self.began_alone = Some(now);
+        }
         let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
         self.is_staggering = 2 * sample_interval(self.request_timeout) <= work;
     }
@@ -167,6 +201,7 @@ impl Admission {
     /// Records a call of this member's state machine.
     pub(crate) fn applied(&mut self, apply: Apply, now: Instant) {
         self.meter.record(apply, now);
+        self.last_apply = apply.time;
         if apply.own_commands == 0 || self.backlog.majority_applied().is_none_or(|applied| apply.last <= applied) {
             return;
         }
@@ -183,6 +218,9 @@ impl Admission {
         }
         self.latencies.rotate_right(1);
         self.latencies[0] = now.saturating_duration_since(began);
+        if self.began_alone.take_if(|alone| *alone == began).is_some() {
+            self.travel = self.latencies[0].saturating_sub(self.last_apply);
+        }
         self.answered = Some(now);
         self.is_staggering = false;
     }
@@ -214,8 +252,8 @@ impl Window {
     /// Whether a batch may begin with a call of `commands`. A call that exceeds the window is sent alone.
     pub(crate) fn admits(&self, commands: usize) -> bool {
         // Waiting for space keeps batches from splitting into ever smaller ones. The other batch may have exceeded its
-        // size by most of a call, and noise in the cost by an eighth.
-        let slack = self.batch / 8 + commands.saturating_sub(1);
+        // size by most of a call, and noise in the cost by an eighth. An odd window needs a slack of at least one.
+        let slack = self.batch.div_ceil(8) + commands.saturating_sub(1);
         let wanted = commands.max(self.queued.min(self.batch.saturating_sub(slack)));
         !self.is_closed && (self.used == 0 || self.used + wanted <= self.commands)
     }
@@ -260,10 +298,6 @@ const OWN_BACKLOG_MAX: f64 = WINDOW.midpoint(NEEDED_MAX);
 
 /// A batch may always take this multiple of the fixed cost, which smaller batches would only repeat.
 const FIXED_COSTS_MIN: f64 = 1.5;
-
-/// The fixed costs of small batches may fill this part of a window. A majority that keeps up never reaches it, since its
-/// reports are at most two intervals old, which is an eighth of the window.
-const FIXED_PART_MAX: f64 = 0.25;
 
 /// The size of a batch while nothing is known about the cost of commands.
 const FIRST_COMMANDS_MAX: usize = 32;

@@ -226,6 +226,17 @@ impl<A: App> StateMachine for Machine<A> {
         Ok(vec![(); entries.len()])
     }
 
+    fn ranges_to_join(&self, waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize {
+        let commands_in = |entry: &Entry| batch::decode(&entry.body).map_or(0, |(_, commands)| commands.count());
+        let limit = self.writes.joined_commands_max();
+        let mut commands = 0;
+        let fits = |entries: &&[Entry]| {
+            commands += entries.iter().map(commands_in).sum::<usize>();
+            commands <= limit
+        };
+        waiting.take_while(fits).count()
+    }
+
     fn install(&mut self, anchor: Anchor) -> Result<(), InstallError> {
         let installed = self.flusher.replace(|| self.install_received());
         installed.map_err(|error| InstallError { index: anchor.position.index, source: error.into() })

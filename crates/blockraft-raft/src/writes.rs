@@ -270,6 +270,11 @@ impl<R> Writes<R> {
         self.commands.lock().admission.applied(apply, now);
     }
 
+    /// See [`Admission::joined_commands_max`].
+    pub(crate) fn joined_commands_max(&self) -> usize {
+        self.commands.lock().admission.joined_commands_max(Instant::now())
+    }
+
     /// See [`Admission::sample`].
     pub(crate) fn sample(&self, progress: Progress<'_>) -> Option<BacklogReport> {
         let report = self.commands.lock().admission.sample(progress, Instant::now());

@@ -26,29 +26,54 @@ pub(crate) fn batches_grow_whatever_the_fixed_cost_of_an_apply() {
 
 #[test]
 pub(crate) fn only_a_majority_that_keeps_reporting_holds_the_window() {
-    let (mut admission, now) = with_stuck_majority(Duration::ZERO);
+    let (mut admission, now) = with_stuck_majority();
     admission.applied(apply(1_000, 1), now);
     assert!(!admission.window(IDLE, now).admits(1));
     assert_eq!(admission.backlog(), TIMEOUT);
     let later = now + TIMEOUT / 4;
-    admission.take_report(NodeId(2), stuck(Duration::ZERO), later);
+    admission.take_report(NodeId(2), stuck(), later);
     assert!(admission.window(IDLE, later).admits(1));
     assert_eq!(admission.backlog(), Duration::ZERO);
 }
 
 #[test]
-pub(crate) fn small_batches_wait_for_a_majority_with_a_high_fixed_cost() {
-    for (fixed, is_admitted) in [(Duration::ZERO, true), (TIMEOUT / 20, false)] {
-        let (mut admission, now) = with_stuck_majority(fixed);
-        (1..=5).for_each(|index| admission.applied(apply(1, index), now));
-        assert_eq!(admission.window(IDLE, now).admits(1), is_admitted, "{fixed:?}");
+fn a_small_window_of_any_size_has_space_for_two_batches() {
+    for milliseconds in 30..100 {
+        let now = Instant::now();
+        let mut admission = Admission::new(TIMEOUT);
+        admission.applied(Apply { time: Duration::from_millis(10 * milliseconds), ..apply(10, 1) }, now);
+        let sent = admission.window(IDLE, now).batch;
+        let window = admission.window(Pending { batches: 1, sent, bytes: 0, queued: 100 }, now);
+        assert!(window.admits(1), "{window:?}");
     }
+}
+
+#[test]
+pub(crate) fn joined_commits_take_a_quarter_of_the_timeout() {
+    let now = Instant::now();
+    let mut admission = Admission::new(TIMEOUT);
+    assert_eq!(admission.joined_commands_max(now), 0);
+    admission.applied(apply(900, 1), now);
+    assert_eq!(admission.joined_commands_max(now), 250);
+}
+
+#[test]
+pub(crate) fn one_slow_batch_of_a_single_writer_refuses_nothing() {
+    let mut now = Instant::now();
+    let mut admission = Admission::new(TIMEOUT);
+    admission.applied(apply(900, 1), now);
+    for milliseconds in [200, 200, 400] {
+        let began = now;
+        now += Duration::from_millis(milliseconds);
+        admission.answered(began, now);
+    }
+    assert!(admission.time_needed(&admission.window(IDLE, now), now) < Duration::from_millis(400));
 }
 
 #[test]
 pub(crate) fn a_slower_member_stops_sending_at_a_younger_backlog() {
     for (slowness, is_admitted) in [(1, true), (3, false)] {
-        let (mut admission, now) = with_stuck_majority(Duration::ZERO);
+        let (mut admission, now) = with_stuck_majority();
         admission.applied(Apply { time: COMMAND * slowness, own_commands: 0, ..apply(1, 1) }, now);
         for at in [now, now + TIMEOUT / 4] {
             admission.sample(Progress { committed: LogIndex(9), applied: LogIndex(1), membership: &trio() }, at);
@@ -60,7 +85,7 @@ pub(crate) fn a_slower_member_stops_sending_at_a_younger_backlog() {
 #[test]
 pub(crate) fn the_windows_of_all_members_add_up_to_half_the_timeout() {
     let window = |own_commands| {
-        let (mut admission, now) = with_stuck_majority(Duration::ZERO);
+        let (mut admission, now) = with_stuck_majority();
         admission.applied(Apply { own_commands, ..apply(900, 1) }, now);
         admission.window(IDLE, now).commands
     };
@@ -73,7 +98,7 @@ pub(crate) fn the_windows_of_all_members_add_up_to_half_the_timeout() {
 #[test]
 pub(crate) fn a_long_batch_delays_the_next_until_a_sample() {
     for (commands, is_admitted) in [(10, true), (100, false)] {
-        let (mut admission, now) = with_stuck_majority(Duration::ZERO);
+        let (mut admission, now) = with_stuck_majority();
         admission.applied(apply(900, 0), now);
         admission.began(&admission.window(IDLE, now), commands, now);
         assert_eq!(admission.window(IDLE, now).admits(1), is_admitted, "{commands}");
@@ -83,10 +108,10 @@ pub(crate) fn a_long_batch_delays_the_next_until_a_sample() {
 }
 
 /// Member 1 of three, whose peers report that they have applied nothing.
-fn with_stuck_majority(fixed: Duration) -> (Admission, Instant) {
+fn with_stuck_majority() -> (Admission, Instant) {
     let (mut admission, now) = (Admission::new(TIMEOUT), Instant::now());
     admission.sample(Progress { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
-    (2..=3).for_each(|id| admission.take_report(NodeId(id), stuck(fixed), now));
+    (2..=3).for_each(|id| admission.take_report(NodeId(id), stuck(), now));
     (admission, now)
 }
 
@@ -97,8 +122,12 @@ fn trio() -> Membership {
     }
 }
 
-const fn stuck(fixed: Duration) -> BacklogReport {
-    BacklogReport { applied: LogIndex::ZERO, delay: TIMEOUT, cost: Cost { fixed, per_command: COMMAND } }
+const fn stuck() -> BacklogReport {
+    BacklogReport {
+        applied: LogIndex::ZERO,
+        delay: TIMEOUT,
+        cost: Cost { fixed: Duration::ZERO, per_command: COMMAND },
+    }
 }
 
 fn apply(commands: usize, index: u64) -> Apply {

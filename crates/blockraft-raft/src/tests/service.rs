@@ -17,19 +17,22 @@ use crate::tests::service::workload::{Load, Member, Workload};
 
 #[test]
 fn generated_workloads_get_their_service() {
-    let (mut failed, mut exemptions) = (Vec::new(), BTreeMap::<_, u32>::new());
+    let mut failed = Vec::new();
+    let mut exemptions = BTreeMap::<_, u32>::new();
+    let mut needed = BTreeMap::<_, u32>::new();
     for seed in seeds(0..rounds(8, 200)) {
         let mut chance = StdRng::seed_from_u64(seed);
         let workload = Workload::draw(&mut chance);
         println!("{}\n{workload:.4?}", replay_hint(seed));
         let verdict = check(&workload, &run(&workload, &mut chance));
         verdict.exemptions.iter().for_each(|exemption| *exemptions.entry(*exemption).or_default() += 1);
+        verdict.needed.iter().for_each(|exemption| *needed.entry(*exemption).or_default() += 1);
         if !verdict.violations.is_empty() {
             println!("violated: {:?}", verdict.violations);
             failed.push(seed);
         }
     }
-    println!("exemptions: {exemptions:?}");
+    println!("exemptions: {exemptions:?}, of which needed: {needed:?}");
     assert!(failed.is_empty(), "these seeds failed: {failed:?}");
 }
 
@@ -47,6 +50,21 @@ pub(super) fn a_slow_member_refuses_the_calls_that_it_would_answer_too_late() {
 pub(super) fn a_distant_writer_can_use_the_whole_capacity() {
     let mut workload = plain(&[(0.004, 0.0), (0.004, 0.0), (0.004, 0.0), (0.004, 0.0), (0.004, 1.0)]);
     workload.members.iter_mut().for_each(|member| member.delay = 0.05);
+    assert_served(&workload);
+}
+
+#[test]
+pub(super) fn a_slower_member_shares_its_fixed_cost_among_commits() {
+    let mut workload = plain(&[(0.002, 0.8), (0.002, 0.0), (0.0024, 0.2)]);
+    workload.members[2].fixed = 0.03;
+    let record = run(&workload, &mut StdRng::seed_from_u64(0));
+    assert_eq!(record.periods[0].calls.iter().filter(|call| call.result.is_err()).count(), 0);
+}
+
+#[test]
+pub(super) fn a_nearby_writer_pays_a_high_fixed_cost_once_per_window() {
+    let mut workload = plain(&[(0.005, 1.0)]);
+    workload.members[0].fixed = 0.11;
     assert_served(&workload);
 }
 

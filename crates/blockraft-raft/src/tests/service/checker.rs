@@ -14,6 +14,8 @@ use crate::tests::service::workload::{Load, Member, TASK_PERIOD, TIMER_STEP, Wor
 pub(super) struct Verdict {
     pub(super) violations: Vec<(Violation, String)>,
     pub(super) exemptions: Vec<Exemption>,
+    /// The exemptions without which the run would have failed.
+    pub(super) needed: Vec<Exemption>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,22 +28,25 @@ pub(super) enum Violation {
     LongOutage,
 }
 
-/// The kinds of workload that can't meet a row. Only the parameters decide, never the outcome.
+/// The kinds of workload that are exempt from a part of a row. Only the parameters decide, never the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Exemption {
-    /// A burst, a leader's task and a call of each writer together take more than three quarters of the timeout. A
-    /// call may then be too late without any overload, so the first row doesn't apply.
+    /// A burst, a leader's task and a call of each writer together take longer than the timeout. If they coincide, a
+    /// call is too late under any rule, so calls may fail at half load. The leader must still stay.
     LongWait,
-    /// A member outside the fastest quorum can't apply half the capacity, with the fixed cost for each call, or
-    /// is still catching up after the overload. Replies are computed locally,
-    /// so its own calls may fail, and if it leads, it may hand over.
+    /// A member outside the fastest quorum can't apply half the capacity in time, or is still catching up after the
+    /// overload. Replies are computed locally, so only a rule that slowed down the quorum could save that member's
+    /// calls. They may fail, and if it leads, it may hand over. The estimate leaves a tenth of the member's time and a
+    /// quarter of the timeout as margins. The calls at all other members must succeed.
     SlowMember,
-    /// One call of each writer and a leader's task take more than half the timeout. Calls aren't split, each writer
-    /// may always have one under way, and a task gives no warning,
-    /// so the second row doesn't apply.
+    /// One call of each writer and a leader's task take more than half the timeout, so the second row's throughput and
+    /// unknown outcomes aren't checked. Nor is starvation, if they take more than the whole timeout.
+    ///
+    /// This is a limit of our rule, in which each writer may always have one call under way. A rule that made the
+    /// writers take turns could serve some of these workloads.
     LongRound,
-    /// The fastest quorum is offered less than its capacity, and the other members fall behind. Only the load at that
-    /// quorum must complete.
+    /// The fastest quorum is offered less than its capacity. The other members fall behind at that rate and can't
+    /// compute their replies under any rule, so only 0.8 of the load at that quorum must complete.
     LoadAtSlowMembers,
     /// A group of one or two has no majority without its leader, so the third row doesn't apply.
     NoMajorityLeft,
@@ -70,12 +75,10 @@ impl Verdict {
             let burst = workload.burst_period.unwrap_or(0.0) * offered * per_command;
             burst + workload.leader_task + workload.round() * per_command / workload.pacemaker().per_command
         };
-        if 0.75 * workload.timeout < wait_at(&workload.pacemaker()) {
-            return self.exemptions.push(Exemption::LongWait);
-        }
         let keeps_up = |place: usize| {
             let member = &workload.members[place];
-            let busy = offered * (member.per_command + (member.fixed + TIMER_STEP) / workload.mean_call_size());
+            let applies = (offered / workload.mean_call_size()).min(JOINED_APPLIES / workload.timeout);
+            let busy = offered * member.per_command + applies * (member.fixed + TIMER_STEP);
             let blocked = workload.leader_task / (TASK_PERIOD * workload.timeout);
             let overload = if workload.loads[0] == Load::Double { SETTLING_TIMEOUTS + MEASURED_TIMEOUTS } else { 0.0 };
             let backlog = overload * (member.per_command / workload.pacemaker().per_command - 1.0);
@@ -86,21 +89,35 @@ impl Verdict {
             let is_spare = place == period.leader && 0.0 < blocked && workload.members.len().div_ceil(2) < as_fast;
             workload.is_in_fastest_quorum(member) && !is_spare || has_time
         };
-        if !(0..workload.members.len()).all(keeps_up) {
-            self.exemptions.push(Exemption::SlowMember);
-        }
-        let failed = period.calls.iter().filter(|call| call.result.is_err() && keeps_up(call.member));
-        let failed = Vec::from_iter(failed);
-        let text = format!("{} of {}, first {:?}", failed.len(), period.calls.len(), failed.first());
-        self.require(failed.is_empty(), Violation::FailedCall, text);
         let may_hand_over = !keeps_up(period.leader);
         self.require(period.elections == 0 || may_hand_over, Violation::Election, period.elections.to_string());
+        let mut failed = Vec::from_iter(period.calls.iter().filter(|call| call.result.is_err()));
+        if !(0..workload.members.len()).all(keeps_up) {
+            let is_needed = failed.iter().any(|call| !keeps_up(call.member)) || may_hand_over && 0 < period.elections;
+            self.exempt(Exemption::SlowMember, is_needed);
+            failed.retain(|call| keeps_up(call.member));
+        }
+        if workload.timeout < wait_at(&workload.pacemaker()) {
+            return self.exempt(Exemption::LongWait, !failed.is_empty());
+        }
+        let text = format!("{} of {}, first {:?}", failed.len(), period.calls.len(), failed.first());
+        self.require(failed.is_empty(), Violation::FailedCall, text);
     }
 
     fn check_overload(&mut self, workload: &Workload, period: &Period) {
-        if workload.timeout / 2.0 < workload.round() + workload.leader_task {
-            return self.exemptions.push(Exemption::LongRound);
+        let before = self.violations.len();
+        self.check_overload_row(workload, period);
+        let round = workload.round() + workload.leader_task;
+        if workload.timeout / 2.0 < round {
+            let is_excused = |(violation, _): &mut (Violation, String)| {
+                *violation != Violation::Starvation || workload.timeout < round
+            };
+            let excused = self.violations.extract_if(before.., is_excused).count();
+            self.exempt(Exemption::LongRound, 0 < excused);
         }
+    }
+
+    fn check_overload_row(&mut self, workload: &Workload, period: &Period) {
         let capacity = workload.capacity() * period.seconds;
         let mut at_quorum = 0.0;
         for (place, _) in workload.members.iter().enumerate().filter(|(_, at)| workload.is_in_fastest_quorum(at)) {
@@ -112,10 +129,10 @@ impl Verdict {
             self.require(fair / 4.0 <= completed, Violation::Starvation, text);
             at_quorum += offered;
         }
-        if at_quorum < capacity {
-            self.exemptions.push(Exemption::LoadAtSlowMembers);
-        }
         let completed: usize = period.calls.iter().filter(|call| call.result.is_ok()).map(|call| call.commands).sum();
+        if at_quorum < capacity {
+            self.exempt(Exemption::LoadAtSlowMembers, (completed as f64) < 0.8 * capacity);
+        }
         let possible = capacity.min(at_quorum);
         let text = format!("{completed} of {possible:.0} commands");
         self.require(0.8 * possible <= completed as f64, Violation::LowThroughput, text);
@@ -124,9 +141,18 @@ impl Verdict {
         self.require(100 * unknown.len() < period.calls.len(), Violation::UnknownOutcomes, text);
     }
 
+    fn exempt(&mut self, exemption: Exemption, is_needed: bool) {
+        self.exemptions.push(exemption);
+        self.needed.extend(is_needed.then_some(exemption));
+    }
+
     fn require(&mut self, holds: bool, violation: Violation, details: String) {
         if !holds {
             self.violations.push((violation, details));
         }
     }
 }
+
+/// The applies in a timeout at a member that is behind. It joins commits for up to a quarter of the timeout, and such an
+/// apply is at least half full on average.
+const JOINED_APPLIES: f64 = 8.0;
