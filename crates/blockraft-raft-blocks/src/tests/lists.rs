@@ -68,7 +68,14 @@ fn lists_and_snapshots_are_those_of_a_plain_set_whatever_the_layers() {
 
 /// Counts the rows that are read and written.
 #[derive(Clone, Debug, Default)]
-struct CountingTable(MemoryTable, Arc<AtomicUsize>);
+pub(super) struct CountingTable(MemoryTable, Arc<AtomicUsize>);
+
+impl CountingTable {
+    /// The rows since the last call.
+    pub(super) fn take_count(&self) -> usize {
+        self.1.swap(0, Ordering::Relaxed)
+    }
+}
 
 impl Table for CountingTable {
     fn view(&self) -> Box<dyn View + '_> {
@@ -109,7 +116,7 @@ fn a_start_a_put_and_a_sync_touch_the_same_rows_at_any_size() {
                 blocks.0.copies.read().list().rows.recent_rows() + blocks.0.copies.read().list().rows.sealed_layers(),
                 0
             );
-            table.1.swap(0, Ordering::Relaxed)
+            table.take_count()
         };
         run(0..count);
         run(count..count + 10)

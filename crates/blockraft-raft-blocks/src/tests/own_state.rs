@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::tests::cids::encode;
 use crate::tests::group::{Group, assert_says, soon, until};
+use crate::tests::lists::CountingTable;
 use crate::tests::state::{bytes, restore};
 use crate::tests::store::{Cids, Fate, RAW, Store, cid, cid_with, data, put};
 use crate::{
@@ -297,6 +298,32 @@ pub(super) fn the_entries_behave_like_a_sorted_map() {
             assert!(app.state().scan(&key).eq(from.filter(|(found, _)| found.starts_with(&key))), "seed {seed}");
         }
     }
+}
+
+#[test]
+fn a_command_and_its_save_touch_the_same_rows_with_any_number_of_keys() {
+    let set = |number: u32| StateCommand::new(Command::Set(format!("key {number:04}").into(), Some(vec![1])));
+    let rows = |keys: u32| {
+        let table = CountingTable::default();
+        let mut app: Named = Cids::on_disk(Store::default(), table.clone()).unwrap().with_state();
+        let mut run = |commands: Vec<StateCommand<Command, Store>>| {
+            commands.into_iter().for_each(|command| assert!(app.apply(command).into_reply().is_some()));
+            let database = app.database().unwrap();
+            database.commit(b"position").and_then(|()| database.sync()).unwrap();
+            table.take_count()
+        };
+        run((0..keys).map(set).collect());
+        let commands = [set(7), set(keys), link(0), StateCommand::new(Command::Unlink("0".into()))];
+        let counts = commands.map(|command| run(vec![command]));
+        assert_eq!(app.state().scan("key").take(3).count(), 3);
+        let short_scan = table.take_count();
+        assert_eq!(app.state().scan("key").count(), keys as usize + 1);
+        assert!((keys as usize) < table.take_count(), "the table counts the rows of the state");
+        (counts, short_scan)
+    };
+    let (counts, short_scan) = rows(20);
+    assert!(counts.iter().chain([&short_scan]).all(|count| (3..20).contains(count)), "{counts:?}, {short_scan}");
+    assert_eq!(rows(2_000), (counts, short_scan));
 }
 
 #[test]
