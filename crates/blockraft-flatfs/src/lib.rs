@@ -82,6 +82,7 @@ pub use store::Flatfs;
 
 #[cfg(doctest)]
 #[doc = include_str!("../../blockraft-raft-blocks/guides/block-store.md")]
+#[doc = include_str!("../../blockraft-raft-blocks/guides/block-state.md")]
 #[doc = include_str!("../../blockraft-raft-blocks/guides/block-groups.md")]
 mod guides {}
 #[cfg(test)]

@@ -13,6 +13,7 @@
 //! # Guides
 //!
 //! [Replicate your own block store](manual::block_store) builds a durable member.
+//! [Keep your own state beside the blocks](manual::block_state) adds names to it.
 //! [Operate a replicated block store](manual::block_groups) covers existing data, membership changes and failures.
 //!
 //! # Dependencies
@@ -54,8 +55,9 @@
 //! no held block waits for space.
 //!
 //! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of
-//! the first 64 blocks that it should have. The member checks that at its start, and reads the label
-//! again before it denies a block. Otherwise its volume may not be mounted. All listed blocks are then missing, and the member denies none, so none is lost.
+//! the first 64 blocks that it should have. The member checks that at its start, and reads the label again before it denies a
+//! block. An unrecognised store may be a volume that isn't mounted. All listed blocks are then missing, and the member denies none,
+//! so none is lost.
 //! It keeps its held blocks out of the store, unless a peer's store is recognised or they
 //! reach half of their [limit](#limits). It recognises the store again once no block is
 //! missing, or when the operator [accepts](blockraft_raft::RaftNode::accept_store) it. If the labelled volume returns instead, the

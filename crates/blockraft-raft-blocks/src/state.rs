@@ -27,6 +27,44 @@ use crate::replica::needs_restart;
 /// The library stores that state, and takes care of snapshots, restarts and repairs. [`CidBlocks::with_state`] makes an
 /// application of it, and [`StateNode`] has the calls. The guide [Keep your own state beside the blocks](crate::manual::block_state)
 /// builds a program.
+///
+/// # Example
+///
+/// This logic keeps only the latest block, and the simulation of `blockraft-testkit` tests it:
+///
+/// ```
+/// use std::sync::Arc;
+///
+/// use blockraft_raft_blocks::{AttachedBlock, ByMultihash, Cid, CidBlocks, MemoryStore, cid_of};
+/// use blockraft_raft_blocks::{StateCommand, StateLogic, Transaction};
+/// use blockraft_testkit::{Simulation, rand::Rng};
+///
+/// struct Latest;
+///
+/// impl StateLogic for Latest {
+///     type Command = ();
+///     type Reply = ();
+///
+///     fn apply(transaction: &mut Transaction<'_>, (): (), mut blocks: Vec<AttachedBlock>) {
+///         let Some(block) = blocks.pop() else { return };
+///         if let Some(old) = transaction.get("latest").and_then(|cid| Cid::try_from(cid).ok()) {
+///             transaction.delete_block(&old);
+///         }
+///         transaction.insert("latest", block.cid().to_bytes());
+///         transaction.put_block(block);
+///     }
+/// }
+///
+/// let simulation = Simulation::with_fingerprint(
+///     || CidBlocks::volatile(ByMultihash::new(Arc::new(MemoryStore::new()))).with_state::<Latest>(),
+///     |rng| {
+///         let bytes = vec![rng.random_range(0..4_u8)];
+///         StateCommand::with_blocks((), [(cid_of(0x55, &bytes), bytes)]).unwrap()
+///     },
+///     |app| (Vec::from_iter(app.state().scan("")), Vec::from_iter(app.blocks().list(None))),
+/// );
+/// assert!(simulation.seeds(0..1).check().unwrap().acknowledged_commands > 0);
+/// ```
 pub trait StateLogic: 'static {
     /// A change of the state. Its type may evolve like that of an [`App::Command`].
     ///
