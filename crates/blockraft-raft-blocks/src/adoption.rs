@@ -4,7 +4,7 @@
 //! each new block is read before it is listed. A file whose block was deleted is left alone, and a delete that comes between
 //! that check and the log entry makes the adoption [void](crate::recent_deletes).
 
-mod outcome;
+pub(crate) mod outcome;
 
 use core::sync::atomic::Ordering;
 use std::io;
@@ -15,16 +15,17 @@ use cid::Cid;
 use futures::stream::{self, StreamExt};
 use tokio::task::yield_now;
 
-use self::outcome::Skipped;
-pub use self::outcome::{Adopted, PartialAdoption};
+use crate::adoption::outcome::{Adopted, Skipped};
+use crate::backend::is_refusal;
 use crate::block_app::BlockApp;
-use crate::calls::{BlockError, RAW, append, in_entries};
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
-use crate::cid_command::{CidCommand, check_hash_function};
+use crate::cid_command::{CidCommand, RAW, check_hash_function};
 use crate::cid_store::CidStore;
+use crate::error::BlockError;
 use crate::exchange::BLOCK_BYTES_MAX;
+use crate::log_entries::{append, in_entries};
 use crate::recent_deletes::RecentDeletes;
-use crate::replica::{Replica, is_refusal};
+use crate::replica::Replica;
 use crate::rows::Set;
 
 pub(crate) async fn adopt<A: BlockApp>(

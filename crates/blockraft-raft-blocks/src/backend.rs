@@ -5,7 +5,7 @@ use core::fmt::Display;
 use std::collections::BTreeMap;
 use std::io;
 
-use blockraft_blocks::store::WriteError;
+use blockraft_blocks::store::{LIST_LIMIT_MAX, WriteError};
 use blockraft_raft::Requirements;
 use bytes::Bytes;
 use serde::Serialize;
@@ -94,3 +94,25 @@ pub(crate) fn with_causes(what: &str, error: &dyn Error) -> String {
     let causes = core::iter::successors(error.source(), |cause| (*cause).source());
     causes.fold(format!("{what}: {error}"), |all, cause| format!("{all}: {cause}"))
 }
+
+/// Whether the store had no space.
+pub(crate) fn is_refusal(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::StorageFull
+}
+
+pub(crate) fn damaged<B: Backend>(key: &Key) -> io::Error {
+    let advice = "start any member that is down; only if no member has it, put it again or delete it";
+    let text = B::parse(key).map(|id| format!("block {id} is damaged or missing here: {advice}"));
+    text.map_or_else(|error| error, |text| io::Error::new(io::ErrorKind::InvalidData, text))
+}
+
+pub(crate) fn block_of<B: Backend>(key: &Key, bytes: Bytes) -> io::Result<B::Block> {
+    B::verify(B::parse(key)?, bytes).ok_or_else(|| damaged::<B>(key))
+}
+
+pub(crate) fn parse_all<B: Backend>(keys: &[Key]) -> io::Result<Vec<B::Id>> {
+    keys.iter().map(B::parse).collect()
+}
+
+/// The keys that are read from the list, or passed to the store, at once.
+pub(crate) const PAGE_KEYS: usize = LIST_LIMIT_MAX;

@@ -157,7 +157,7 @@ impl App for Blocks {
         self.0.snapshot(Some(Arc::default()))
     }
 
-    fn external_data(&self) -> Option<ExternalData<Self>> {
+    fn external_data(&self) -> Option<ExternalData<Self, Self::Command>> {
         Some(ExternalData::new(self.0.external()))
     }
 

@@ -2,43 +2,17 @@
 
 use std::io;
 
-use blockraft_raft::{COMMAND_BYTES_MAX, Error, ErrorKind, RaftNode};
+use blockraft_raft::RaftNode;
 use bytes::Bytes;
 use cid::Cid;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use tokio::time::{Duration, Instant, sleep};
 
-use crate::adoption::{Adopted, PartialAdoption, adopt};
+use crate::adoption::adopt;
+use crate::adoption::outcome::Adopted;
 use crate::block_app::BlockApp;
-use crate::cid_command::{CidCommand, InvalidBlock, cid_of};
-use crate::cid_store::CidStore;
-
-/// Why a call of [`BlockNode`] failed.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum BlockError {
-    /// The request failed. [`Error::kind`] says whether it may have taken effect.
-    #[error(transparent)]
-    Raft(#[from] Error),
-    /// A block can't be verified against its CID.
-    #[error("block {0}: {1}")]
-    Invalid(Box<Cid>, InvalidBlock),
-    /// No intact copy of a block could be read, the store or its listing failed, or an adoption
-    /// [skipped some blocks](Self::partial_adoption).
-    #[error(transparent)]
-    Store(#[from] io::Error),
-}
-
-impl BlockError {
-    /// The details, if [`BlockNode::adopt`] has finished for all blocks but some that it can't adopt.
-    #[must_use]
-    pub fn partial_adoption(&self) -> Option<&PartialAdoption> {
-        match self {
-            Self::Store(error) => error.get_ref()?.downcast_ref(),
-            Self::Raft(_) | Self::Invalid(..) => None,
-        }
-    }
-}
+use crate::cid_command::{CidCommand, RAW, cid_of};
+use crate::error::{BlockError, verified_put};
+use crate::log_entries::{ENTRY_COMMANDS_MAX, append, count_changes, in_entries};
 
 /// Puts, reads and deletes blocks at any member of a group. All reads are linearizable.
 ///
@@ -152,76 +126,4 @@ impl<A: BlockApp> BlockNode for RaftNode<A> {
     }
 }
 
-pub(crate) fn verified_put<S: CidStore>((cid, bytes): (Cid, impl Into<Bytes>)) -> Result<CidCommand<S>, BlockError> {
-    CidCommand::put(cid, bytes).map_err(|why| BlockError::Invalid(cid.into(), why))
-}
-
-/// Passes the commands to `submit` in entries of a moderate size, several at a time. Returns the sum of its results.
-pub(crate) async fn in_entries<S: CidStore, F: Future<Output = Result<usize, BlockError>> + Send>(
-    commands: impl Iterator<Item = Result<CidCommand<S>, BlockError>> + Send,
-    submit: impl Fn(Vec<CidCommand<S>>) -> F + Send,
-) -> Result<usize, BlockError> {
-    let mut commands = commands.fuse().peekable();
-    let mut under_way = stream::FuturesUnordered::new();
-    let mut changed = 0;
-    loop {
-        while under_way.len() < ENTRIES_MAX && commands.peek().is_some() {
-            under_way.push(submit(next_entry(&mut commands)?));
-        }
-        let Some(count) = under_way.next().await else { return Ok(changed) };
-        changed += count?;
-    }
-}
-
-async fn count_changes<A: BlockApp>(node: &RaftNode<A>, entry: Vec<CidCommand<A::Store>>) -> Result<usize, BlockError> {
-    Ok(append(node, entry).await?.into_iter().filter(|has_changed| *has_changed).count())
-}
-
-fn next_entry<S: CidStore>(
-    commands: &mut core::iter::Peekable<impl Iterator<Item = Result<CidCommand<S>, BlockError>>>,
-) -> Result<Vec<CidCommand<S>>, BlockError> {
-    let size = |command: &CidCommand<S>| COMMAND_OVERHEAD_BYTES + command.bytes().map_or(0, Bytes::len);
-    let (mut entry, mut bytes) = (Vec::new(), 0);
-    while entry.len() < ENTRY_COMMANDS_MAX
-        && let Some(command) =
-            commands.next_if(|next| bytes == 0 || next.as_ref().map_or(0, size) + bytes <= ENTRY_BYTES)
-    {
-        let command = command?;
-        bytes += size(&command);
-        entry.push(command);
-    }
-    Ok(entry)
-}
-
-/// Repeats the entry through elections and overload.
-pub(crate) async fn append<A: BlockApp>(
-    node: &RaftNode<A>,
-    entry: Vec<CidCommand<A::Store>>,
-) -> Result<Vec<bool>, Error> {
-    let start = Instant::now();
-    let mut unknown = None;
-    loop {
-        let error = match node.append_entries(entry.iter().cloned().map(A::command)).await {
-            Ok(replies) => return Ok(replies.iter().map(A::has_changed).collect()),
-            Err(error) => error,
-        };
-        if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) || RETRY_TIME <= start.elapsed() {
-            return Err(unknown.unwrap_or(error));
-        }
-        unknown = unknown.or_else(|| Some(error).filter(|error| error.kind() == ErrorKind::Unknown));
-        sleep(RETRY_PAUSE).await;
-    }
-}
-
-pub(crate) const RAW: u64 = 0x55;
-
-/// A larger block gets an entry of its own.
-const ENTRY_BYTES: usize = COMMAND_BYTES_MAX / 4;
-const ENTRY_COMMANDS_MAX: usize = 1_000;
-/// More than the longest CID with its lengths.
-const COMMAND_OVERHEAD_BYTES: usize = 100;
-const ENTRIES_MAX: usize = 8;
 const READS_MAX: usize = 64;
-
-const RETRY_TIME: Duration = Duration::from_secs(30);
-const RETRY_PAUSE: Duration = Duration::from_millis(100);

@@ -168,7 +168,7 @@ impl<S: CidStore> App for CidBlocks<S> {
         self.0.snapshot(Some(Arc::default()))
     }
 
-    fn external_data(&self) -> Option<ExternalData<Self>> {
+    fn external_data(&self) -> Option<ExternalData<Self, Self::Command>> {
         Some(ExternalData::new(self.0.external()))
     }
 

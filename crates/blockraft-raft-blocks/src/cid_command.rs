@@ -223,3 +223,4 @@ const MARKED_ADOPTION_FORMAT: u8 = 66;
 const IGNORE_CODECS_FORMAT: u8 = 67;
 
 pub(crate) const IDENTITY: u64 = 0;
+pub(crate) const RAW: u64 = 0x55;

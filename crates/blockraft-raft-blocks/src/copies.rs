@@ -5,6 +5,7 @@
 //!
 //! | module | decides |
 //! |---|---|
+//! | [`state`] | nothing: it has the data |
 //! | [`commands`] | what a command or a restored snapshot does to a key |
 //! | [`held`] | which acknowledged blocks the store gets next |
 //! | [`saving`] | what a flush covers, and what a saved state must contain |
@@ -21,91 +22,30 @@ mod queue;
 mod removals;
 mod repairs;
 mod saving;
+mod state;
 
 use core::marker::PhantomData;
 use std::io;
 
 use blockraft_raft::StoreReport;
 
-pub(crate) use self::jobs::Job;
-pub(crate) use self::ownership::{Record, group_of};
 pub(crate) use self::queue::{REPAIR_KEYS_MAX, Waiter};
 pub(crate) use self::repairs::Absence;
 #[cfg(test)]
 pub(crate) use self::saving::backpressure;
+pub(crate) use self::state::Copies;
+pub(crate) use self::state::ownership::{Record, group_of};
+pub(crate) use self::state::schedule::Job;
 
-use self::held::Held;
-use self::jobs::Schedule;
-use self::ownership::Ownership;
 use self::queue::Queue;
-use self::removals::Removals;
-use self::saving::Unflushed;
+use self::state::held::Held;
+use self::state::ownership::Ownership;
+use self::state::removals::Removals;
+use self::state::{Install, Stage, StoreError, Unflushed};
 use crate::backend::Backend;
 use crate::key::Key;
 use crate::list::List;
 use crate::rows::{Rows, Set};
-
-/// `Block` is a parameter only because `CidBlocks<S>` was released without a bound on `S`.
-pub(crate) struct Copies<B, Block = <B as Backend>::Block> {
-    backend: PhantomData<fn() -> B>,
-    list: List,
-    /// Whether the store outlasts the process.
-    is_durable: bool,
-    /// Whether a member saves states that list blocks without containing them. Otherwise no saved state needs a file.
-    has_saved_lists: bool,
-    stage: Stage,
-    install: Install,
-    ownership: Ownership,
-    held: Held<Block>,
-    unflushed: Unflushed,
-    removals: Removals,
-    queue: Queue,
-    /// `None` while no task runs.
-    schedule: Option<Schedule>,
-    /// The number of the present inquiry into lost blocks.
-    inquiry: u64,
-    /// The number of restores so far.
-    restores: u64,
-    /// Whether the store had no space for the last fetched block.
-    has_refused_fetched: bool,
-    last_error: Option<StoreError>,
-    /// Rises whenever the member gets closer to being complete.
-    progress: u64,
-}
-
-/// How far the member is after its start.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Stage {
-    /// It applies the entries that were committed before the start. Only a list that was loaded needs the check.
-    Replaying {
-        needs_check: bool,
-    },
-    /// It looks for each listed block in the store.
-    Checking {
-        after: Option<Key>,
-    },
-    /// It saves which blocks are missing: a power cut may tear a fetched copy, which the next check wouldn't notice.
-    Saving,
-    Ready,
-}
-
-/// How far the restore of a snapshot is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Install {
-    /// The list is partly the old one.
-    Listing,
-    /// The blocks of the snapshot or of the old log are being stored.
-    Storing,
-    Finished,
-}
-
-/// An error of the store that didn't stop the member.
-struct StoreError {
-    key: Key,
-    error: io::Error,
-    /// Whether the store can't read the block although it was fetched and put again.
-    is_unrepairable: bool,
-}
 
 impl<B, Block> Copies<B, Block> {
     /// For the parts of the saved state that say nothing about copies.

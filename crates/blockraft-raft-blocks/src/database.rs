@@ -8,7 +8,7 @@ use blockraft_raft::{BackgroundSync, Database, RequestTable};
 
 use crate::backend::Backend;
 use crate::replica::{Replica, needs_restart};
-use crate::rows::records::Map;
+use crate::rows::map::Map;
 
 pub(crate) struct Handle<B, Block = <B as Backend>::Block>(pub(crate) Arc<Replica<B, Block>>);
 

@@ -12,10 +12,10 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::backend::Backend;
+use crate::backend::{Backend, is_refusal};
 use crate::copies::{Absence, REPAIR_KEYS_MAX};
 use crate::key::{Key, Raw};
-use crate::replica::{Replica, is_refusal};
+use crate::replica::Replica;
 
 /// The result of a read of this member's own copy.
 pub(crate) enum Found<Block> {

@@ -5,10 +5,10 @@ use std::io;
 use blockraft_raft::Attachment;
 use tracing::{info, warn};
 
-use crate::backend::Backend;
+use crate::backend::{Backend, is_refusal, parse_all};
 use crate::copies::{Record, group_of};
 use crate::key::Key;
-use crate::replica::{Replica, is_refusal, parse_all};
+use crate::replica::Replica;
 use crate::rows::Set;
 
 impl<B: Backend> Replica<B> {
@@ -34,7 +34,7 @@ impl<B: Backend> Replica<B> {
         }
         if self.copies.read().is_unrecognised() {
             warn!("block_store_not_recognised");
-            self.change_record(|record| record.was_emptied = true)?;
+            self.change_record(|record| record.has_run_unrecognised = true)?;
         }
         Ok(())
     }
@@ -71,7 +71,7 @@ impl<B: Backend> Replica<B> {
 
     fn disown(&self) -> io::Result<()> {
         warn!("block_store_not_recognised");
-        self.change_record(|record| record.was_emptied = true)?;
+        self.change_record(|record| record.has_run_unrecognised = true)?;
         self.copies.write().found_replaced();
         self.wake.notify_one();
         Ok(())
@@ -92,7 +92,7 @@ impl<B: Backend> Replica<B> {
             record.label = self.wait(self.store.owner())?;
         }
         record.claims += u64::from(record.label.is_some());
-        record.was_emptied = false;
+        record.has_run_unrecognised = false;
         self.save_record(record)?;
         if self.copies.read().is_unrecognised() {
             info!("block_store_accepted");

@@ -118,11 +118,13 @@ mod command;
 mod copies;
 mod database;
 mod decode;
+mod error;
 mod exchange;
 mod external;
 mod key;
 mod labels;
 mod list;
+mod log_entries;
 // `blockraft-flatfs` tests the guides, since they use its store.
 #[cfg(all(doc, not(doctest)))]
 pub mod manual;
@@ -138,6 +140,7 @@ pub mod suite;
 mod task;
 #[cfg(test)]
 mod tests;
+mod thread_pool;
 mod threads;
 mod work;
 
@@ -145,13 +148,15 @@ pub use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
 pub use bytes::Bytes;
 pub use cid::Cid;
 
-pub use adoption::{Adopted, PartialAdoption};
+pub use adoption::outcome::{Adopted, PartialAdoption};
 pub use blocks::Blocks;
 pub use blockstore_adapter::BlockstoreAdapter;
 pub use by_multihash::ByMultihash;
-pub use calls::{BlockError, BlockNode};
+pub use calls::BlockNode;
 pub use cid_blocks::CidBlocks;
 pub use cid_command::{CidCommand, InvalidBlock, cid_of};
 pub use cid_store::{CidStore, StoreResult};
 pub use command::Command;
-pub use state::{AttachedBlock, BlocksWithState, State, StateCommand, StateLogic, StateNode, StateReply, Transaction};
+pub use error::BlockError;
+pub use state::calls::StateNode;
+pub use state::{AttachedBlock, BlocksWithState, State, StateCommand, StateLogic, StateReply, Transaction};

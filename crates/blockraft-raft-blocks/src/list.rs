@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::key::Key;
 use crate::recent_deletes::RecentDeletes;
-use crate::rows::records::Map;
+use crate::rows::map::Map;
 use crate::rows::{BEYOND, Page, Rows, Set};
 
 pub(crate) struct List {

@@ -10,10 +10,10 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use crate::backend::Backend;
+use crate::backend::{Backend, block_of, damaged, parse_all};
 use crate::copies::{Copies, REPAIR_KEYS_MAX, Waiter};
 use crate::key::Key;
-use crate::replica::{Replica, block_of, damaged, parse_all};
+use crate::replica::Replica;
 
 impl<B: Backend> Replica<B> {
     /// Reads and verifies this member's copy. A listed block without an intact copy is queued for repair.

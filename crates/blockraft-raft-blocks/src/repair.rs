@@ -16,11 +16,11 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::backend::Backend;
+use crate::backend::{Backend, PAGE_KEYS, damaged};
 use crate::copies::Absence;
 use crate::exchange::{Found, request};
 use crate::key::Key;
-use crate::replica::{PAGE_KEYS, Replica, damaged};
+use crate::replica::Replica;
 use crate::rows::Set;
 
 impl<B: Backend> Replica<B> {

@@ -11,19 +11,17 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_raft::{Attachment, NodeId};
 use blockraft_table::Table;
-use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
-use crate::backend::Backend;
+use crate::backend::{Backend, PAGE_KEYS, is_refusal};
 use crate::copies::Copies;
 use crate::key::Key;
 use crate::rows::{Page, Rows, Set};
-use crate::threads::Threads;
+use crate::thread_pool::Threads;
 
 pub(crate) struct Replica<B, Block = <B as Backend>::Block> {
     pub(crate) store: B,
@@ -120,11 +118,6 @@ impl<B: Backend> Replica<B> {
     }
 }
 
-/// Whether the store had no space.
-pub(crate) fn is_refusal(error: &io::Error) -> bool {
-    error.kind() == io::ErrorKind::StorageFull
-}
-
 /// The keys behind `after`, which `read` supplies in pages. It ends at the first error.
 pub(crate) fn paged(
     after: Option<Key>,
@@ -143,20 +136,3 @@ pub(crate) fn paged(
 pub(crate) fn needs_restart(error: io::Error) -> io::Error {
     io::Error::other(format!("{error}; fix the store, and start this member again"))
 }
-
-pub(crate) fn damaged<B: Backend>(key: &Key) -> io::Error {
-    let advice = "start any member that is down; only if no member has it, put it again or delete it";
-    let text = B::parse(key).map(|id| format!("block {id} is damaged or missing here: {advice}"));
-    text.map_or_else(|error| error, |text| io::Error::new(io::ErrorKind::InvalidData, text))
-}
-
-pub(crate) fn block_of<B: Backend>(key: &Key, bytes: Bytes) -> io::Result<B::Block> {
-    B::verify(B::parse(key)?, bytes).ok_or_else(|| damaged::<B>(key))
-}
-
-pub(crate) fn parse_all<B: Backend>(keys: &[Key]) -> io::Result<Vec<B::Id>> {
-    keys.iter().map(B::parse).collect()
-}
-
-/// The keys that are read from the list, or passed to the store, at once.
-pub(crate) const PAGE_KEYS: usize = LIST_LIMIT_MAX;

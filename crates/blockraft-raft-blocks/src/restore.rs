@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use blockraft_raft::SnapshotReader;
 
-use crate::backend::{Backend, Effect};
+use crate::backend::{Backend, Effect, PAGE_KEYS};
 use crate::key::Key;
-use crate::replica::{PAGE_KEYS, Replica};
+use crate::replica::Replica;
 use crate::rows::Set;
-use crate::rows::records::{Map, Pair, scan};
+use crate::rows::map::Map;
+use crate::rows::records::{Pair, scan};
 use crate::snapshot::sections::Sections;
 use crate::snapshot::{Format, entries};
 

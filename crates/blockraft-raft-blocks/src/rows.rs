@@ -17,6 +17,7 @@
 //!
 //! The header has version 2 while the table has held blocks, rules or entries, which release 0.6 would ignore. Otherwise it has version 1.
 
+pub(crate) mod map;
 pub(crate) mod records;
 
 use std::collections::BTreeMap;
@@ -30,7 +31,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backend::with_causes;
 use crate::key::Key;
-use crate::rows::records::Map;
+use crate::rows::map::{Map, TEMPORARY};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Set {
@@ -368,7 +369,6 @@ const VERSION: u8 = 1;
 const EXTENDED_VERSION: u8 = 2;
 const STORED_SETS: [Set; 3] = [Set::Listed, Set::Missing, Set::Deleted];
 const HEADER: [u8; 1] = [0];
-const TEMPORARY: u8 = 0xf0;
 
 /// Sorts behind every key and every multihash, since no varint has so many bytes.
 pub(crate) const BEYOND: [u8; 11] = [0xff; 11];

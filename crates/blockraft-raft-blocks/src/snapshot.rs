@@ -22,10 +22,10 @@ use std::sync::Arc;
 
 use blockraft_raft::{Snapshot, SnapshotPurpose};
 
-use crate::backend::Backend;
+use crate::backend::{Backend, PAGE_KEYS};
 use crate::key::Key;
 use crate::list::Rules;
-use crate::replica::{PAGE_KEYS, Replica, paged};
+use crate::replica::{Replica, paged};
 use crate::rows::Set;
 use crate::rows::records::scan;
 use crate::snapshot::sections::Sections;

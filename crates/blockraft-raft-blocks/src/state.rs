@@ -1,6 +1,6 @@
 //! An application's own state beside its blocks.
 
-mod calls;
+pub(crate) mod calls;
 mod command;
 mod transaction;
 
@@ -12,7 +12,6 @@ use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use self::calls::StateNode;
 use self::command::Content;
 pub use self::command::{StateCommand, StateReply};
 pub use self::transaction::{AttachedBlock, State, Transaction};
@@ -25,7 +24,7 @@ use crate::replica::needs_restart;
 /// Your commands, and what they do to an ordered key-value state and to the blocks.
 ///
 /// The library stores that state, and takes care of snapshots, restarts and repairs. [`CidBlocks::with_state`] makes an
-/// application of it, and [`StateNode`] has the calls. The guide [Keep your own state beside the blocks](crate::manual::block_state)
+/// application of it, and [`StateNode`](crate::StateNode) has the calls. The guide [Keep your own state beside the blocks](crate::manual::block_state)
 /// builds a program.
 ///
 /// # Example
@@ -68,7 +67,7 @@ use crate::replica::needs_restart;
 pub trait StateLogic: 'static {
     /// A change of the state. Its type may evolve like that of an [`App::Command`].
     ///
-    /// Don't put the bytes of blocks into it: attach them with [`execute_with`](StateNode::execute_with).
+    /// Don't put the bytes of blocks into it: attach them with [`execute_with`](crate::StateNode::execute_with).
     type Command: Serialize + DeserializeOwned + Send + 'static;
 
     /// The result of a command.
@@ -178,7 +177,7 @@ impl<L: StateLogic, S: CidStore> App for BlocksWithState<L, S> {
         self.blocks.fingerprint()
     }
 
-    fn external_data(&self) -> Option<ExternalData<Self>> {
+    fn external_data(&self) -> Option<ExternalData<Self, Self::Command>> {
         Some(self.blocks.external_data()?.wrap(Self::blocks, StateCommand::block_commands, |_, snapshot| snapshot))
     }
 

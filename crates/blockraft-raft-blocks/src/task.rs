@@ -10,10 +10,10 @@ use futures::{FutureExt, StreamExt};
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, warn};
 
-use crate::backend::Backend;
+use crate::backend::{Backend, is_refusal};
 use crate::copies::Job;
 use crate::repair::Repairs;
-use crate::replica::{Replica, is_refusal, needs_restart};
+use crate::replica::{Replica, needs_restart};
 use crate::rows::Set;
 
 pub(crate) struct Task<B: Backend> {

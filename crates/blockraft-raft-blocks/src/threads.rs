@@ -4,18 +4,16 @@
 //! stopping, it waits for them for the request timeout, and then gives the store up. That is as safe as a crash.
 
 use core::pin::pin;
-use core::sync::atomic::{AtomicBool, Ordering};
+use core::sync::atomic::Ordering;
 use core::task::{Context, Poll, Waker};
 use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::task::Wake;
-use std::thread;
 
 use futures::FutureExt;
 use futures::executor::block_on;
-use parking_lot::{Condvar, Mutex};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::{block_in_place, unconstrained, yield_now};
@@ -23,69 +21,12 @@ use tracing::warn;
 
 use crate::backend::Backend;
 use crate::replica::Replica;
-
-/// The threads that work on a member's store.
-#[derive(Default)]
-pub(crate) struct Threads {
-    idle: Mutex<Vec<mpsc::Sender<Order>>>,
-    running: Mutex<usize>,
-    ended: Condvar,
-    is_stopping: AtomicBool,
-    is_given_up: AtomicBool,
-}
-
-/// Work for a thread, with the sender that reaches it again. An idle thread ends when its sender is dropped.
-struct Order {
-    work: Box<dyn FnOnce() + Send>,
-    sender: mpsc::Sender<Self>,
-}
-
-impl Threads {
-    /// Runs `work` in the caller's runtime context. Tokio's blocking pool won't do, since a runtime waits for it when it ends.
-    fn run(self: &Arc<Self>, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
-        let runtime = Handle::try_current().ok();
-        let work = Box::new(move || {
-            let _context = runtime.as_ref().map(Handle::enter);
-            work();
-        });
-        let idle = self.idle.lock().pop();
-        let sender = idle.map_or_else(|| self.start_thread(), Ok)?;
-        sender
-            .clone()
-            .send(Order { work, sender })
-            .map_err(|_| io::Error::other("a thread of the block store has ended"))
-    }
-
-    fn start_thread(self: &Arc<Self>) -> io::Result<mpsc::Sender<Order>> {
-        let (sender, orders) = mpsc::channel();
-        let threads = Arc::downgrade(self);
-        let serve = move || {
-            for Order { work, sender } in orders {
-                work();
-                let Some(threads) = threads.upgrade() else { return };
-                let mut idle = threads.idle.lock();
-                if idle.len() < IDLE_THREADS_MAX {
-                    idle.push(sender);
-                }
-            }
-        };
-        thread::Builder::new().name("block-store".to_owned()).spawn(serve).map(|_| sender)
-    }
-}
+use crate::thread_pool::Counted;
 
 /// A replica for another thread. The fields are dropped in order, so the store is released before the count falls.
 struct Worker<B: Backend> {
     replica: Arc<Replica<B>>,
     _counted: Counted,
-}
-
-struct Counted(Arc<Threads>);
-
-impl Drop for Counted {
-    fn drop(&mut self) {
-        *self.0.running.lock() -= 1;
-        self.0.ended.notify_all();
-    }
 }
 
 impl<B: Backend> Worker<B> {
@@ -221,5 +162,3 @@ const PANICKED: &str = "the block store panicked";
 const GIVEN_UP: &str = "the block store didn't respond while its member was stopping";
 
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
-
-const IDLE_THREADS_MAX: usize = 8;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use tracing::{info, warn};
 
-use crate::backend::Backend;
+use crate::backend::{Backend, PAGE_KEYS, is_refusal, parse_all};
 use crate::key::Key;
-use crate::replica::{PAGE_KEYS, Replica, is_refusal, needs_restart, parse_all};
+use crate::replica::{Replica, needs_restart};
 
 impl<B: Backend> Replica<B> {
     /// Returns whether each command changed the list.

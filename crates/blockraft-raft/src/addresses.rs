@@ -1,6 +1,6 @@
 //! Checks who responds at an address before the group records it, and says why a member can't be reached.
 
-use blockraft_transport::{PeerAddress, Probe, Transport};
+use blockraft_transport::{PeerAddress, Probe};
 use blockraft_types::{Incarnation, NodeId};
 
 use crate::app::App;
@@ -41,9 +41,4 @@ impl<A: App> Running<A> {
             _ => Ok(()),
         }
     }
-}
-
-/// Why `transport` can't connect to `node`, in parentheses after a space. Empty if the transport doesn't know.
-pub(crate) fn cause_in_parentheses(transport: &dyn Transport, node: NodeId) -> String {
-    transport.connect_error(node).map(|cause| format!(" ({cause})")).unwrap_or_default()
 }

@@ -6,7 +6,8 @@ use blockraft_types::LogIndex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::external::{ExternalData, Repairer};
+use crate::external::data::ExternalData;
+use crate::external::store::Repairer;
 use crate::schema::types::StoredType;
 use crate::snapshot::{Snapshot, SnapshotReader};
 
@@ -123,7 +124,7 @@ pub trait App: Send + Sync + 'static {
     ///
     /// With it, members catch up by fetching only the blocks that they lack, repair their stores, and refuse puts while a store
     /// is full. If your `App` contains such a store, return the store's value through [`ExternalData::wrap`].
-    fn external_data(&self) -> Option<ExternalData<Self>>
+    fn external_data(&self) -> Option<ExternalData<Self, Self::Command>>
     where
         Self: Sized,
     {

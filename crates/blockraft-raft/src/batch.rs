@@ -5,7 +5,7 @@ use std::io;
 use blockraft_types::{BootNonce, Entry, EntryKind, NodeId, Sequence};
 use bytes::Bytes;
 
-use crate::external::OriginalCommand;
+use crate::external::command::OriginalCommand;
 
 /// The name of a batch, which is the same in every repetition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -19,7 +19,7 @@ use tokio::task::spawn_blocking;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, failed};
-use crate::external::StoreLimits;
+use crate::external::lookup::StoreLimits;
 use crate::member::{Member, WIRE_VERSION};
 use crate::member_list;
 use crate::node::RaftNode;

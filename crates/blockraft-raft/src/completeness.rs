@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, failed};
-use crate::external::{BlockReport, StoreCondition, StoreReport};
+use crate::external::report::{BlockReport, StoreCondition, StoreReport};
 use crate::message::{BlockStatus, Message};
 use crate::node::RaftNode;
 use crate::running::Running;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use blockraft_driver::RestoreFailure;
 use blockraft_log::ReadError;
+use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 
 /// Why a request failed, or a member stopped. The text includes all causes.
@@ -129,3 +130,8 @@ pub(crate) fn unrestorable(place: impl fmt::Display, failure: &RestoreFailure) -
 
 const REPLACE: &str = "if the member's newest data is gone, call `remove_member` with its id at another member; \
     then start it in an empty directory under a new id, and call `add_member` with that id";
+
+/// Why `transport` can't connect to `node`, in parentheses after a space. Empty if the transport doesn't know.
+pub(crate) fn cause_in_parentheses(transport: &dyn Transport, node: NodeId) -> String {
+    transport.connect_error(node).map(|cause| format!(" ({cause})")).unwrap_or_default()
+}

@@ -14,8 +14,7 @@ use blockraft_types::{Incarnation, Membership, NodeId};
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
 
-use crate::addresses::cause_in_parentheses;
-use crate::error::{Error, ErrorKind};
+use crate::error::{Error, ErrorKind, cause_in_parentheses};
 use crate::message::{Answer, Message};
 use crate::schema::Schema;
 

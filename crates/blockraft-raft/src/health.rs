@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::error::Error;
-use crate::external::{BlockHealth, StoreCondition};
+use crate::external::report::{BlockHealth, StoreCondition};
 use crate::message::{BlockStatus, Failure, Status};
 use crate::storage::files::Files;
 use crate::versions::Versions;

@@ -11,7 +11,8 @@ use tokio::sync::watch;
 
 use crate::app::App;
 use crate::digest::Subject;
-use crate::external::peers::{Responder, Responses};
+use crate::external::peers::Responses;
+use crate::external::responder::Responder;
 use crate::formation::answer_of_member;
 use crate::message::{Fetch, Message};
 use crate::proposer::propose_forwarded;

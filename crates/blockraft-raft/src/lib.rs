@@ -132,10 +132,12 @@ pub use batch::COMMAND_BYTES_MAX;
 pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};
-pub use external::{
-    Attachment, BlockHealth, EncodedCommand, ExternalCommands, ExternalData, ExternalStore, OriginalCommand, Peers,
-    Repairer, Requirements, SnapshotPurpose, StoreFuture, StoreRecord, StoreReport,
-};
+pub use external::attachment::{Attachment, StoreRecord};
+pub use external::command::{EncodedCommand, OriginalCommand, Requirements};
+pub use external::data::ExternalData;
+pub use external::peers::Peers;
+pub use external::report::{BlockHealth, StoreReport};
+pub use external::store::{ExternalCommands, ExternalStore, Repairer, SnapshotPurpose, StoreFuture};
 pub use health::PeerHealth;
 pub use leadership::Leadership;
 pub use node::RaftNode;

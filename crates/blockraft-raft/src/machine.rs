@@ -18,8 +18,9 @@ use crate::applied::Applied;
 use crate::batch;
 use crate::cancellable::Cancellable;
 use crate::digest::{Digests, Subject};
+use crate::external::command::EncodedCommand;
+use crate::external::data::ExternalData;
 use crate::external::salvage::salvage;
-use crate::external::{EncodedCommand, ExternalData};
 use crate::flusher::Flusher;
 use crate::observer::Measurement;
 use crate::schema::Schema;
@@ -35,7 +36,7 @@ pub(crate) struct Machine<A: App> {
     digests: Arc<Digests>,
     schema: Arc<Schema>,
     log: Arc<dyn LogReader>,
-    external: Option<ExternalData<A>>,
+    external: Option<ExternalData<A, A::Command>>,
 }
 
 /// The parts of a state machine that requests use beside the driver.

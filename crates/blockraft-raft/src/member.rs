@@ -25,8 +25,10 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
-use crate::external::peers::{Responder, Responses};
-use crate::external::{Peers, SnapshotPurpose, snapshot_for};
+use crate::external::lookup::snapshot_for;
+use crate::external::peers::{Peers, Responses};
+use crate::external::responder::Responder;
+use crate::external::store::SnapshotPurpose;
 use crate::flusher::Flusher;
 use crate::formation::{Formation, closed};
 use crate::health::Health;

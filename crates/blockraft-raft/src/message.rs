@@ -11,7 +11,7 @@ use tracing::debug;
 
 use crate::admission::backlog::BacklogReport;
 use crate::digest::Progress;
-use crate::external::{BlockReport, StoreCondition};
+use crate::external::report::{BlockReport, StoreCondition};
 use crate::schema::notes::SnapshotTypes;
 use crate::schema::types::Types;
 

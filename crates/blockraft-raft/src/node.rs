@@ -12,7 +12,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::app::App;
 use crate::batch::{COMMAND_BYTES_MAX, Call};
 use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
-use crate::external::{ExternalData, Requirements};
+use crate::external::command::Requirements;
+use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::RequestKind;
 use crate::running::Running;
@@ -355,7 +356,7 @@ struct Needs {
 }
 
 impl Needs {
-    fn and<A: App>(self, external: Option<&ExternalData<A>>, command: &A::Command) -> Self {
+    fn and<A: App>(self, external: Option<&ExternalData<A, A::Command>>, command: &A::Command) -> Self {
         let of_stores = external.map_or(self.of_stores, |data| self.of_stores.and(data.requirements(command)));
         Self { version: self.version.max(A::command_version(command)), of_stores }
     }
@@ -363,7 +364,7 @@ impl Needs {
 
 /// Encodes commands, and returns what they need. A command that can't be decoded would stop every member.
 fn encode_call<A: App>(
-    external: Option<&ExternalData<A>>,
+    external: Option<&ExternalData<A, A::Command>>,
     first: &A::Command,
     mut later: impl Iterator<Item = A::Command>,
 ) -> Result<(Call, Needs), Error> {

@@ -17,7 +17,9 @@ use tracing::{info, warn};
 use crate::app::{App, Database};
 use crate::applied::Applied;
 use crate::error::{Error, ErrorKind, failed, lost};
-use crate::external::{self, ExternalStore, StoreLimits};
+use crate::external::attachment::mark_new;
+use crate::external::lookup::{StoreLimits, attach, store_of};
+use crate::external::store::ExternalStore;
 use crate::machine::load;
 use crate::observer::Observer;
 use crate::schema::Schema;
@@ -85,7 +87,7 @@ impl<A: App> Opened<A> {
         }
         let mut opened = Self {
             identity: Identity::open(files.as_ref(), log.as_ref(), new)?,
-            store: external::store_of(&app),
+            store: store_of(&app),
             app,
             applied: None,
             log,
@@ -134,8 +136,7 @@ impl<A: App> Opened<A> {
     /// Does nothing until the storage has a group.
     fn attach_store(&mut self) -> Result<(), Error> {
         let (Some(store), Some(genesis)) = (&self.store, &self.identity.genesis) else { return Ok(()) };
-        let attached =
-            external::attach(store.as_ref(), &mut self.app, &self.files, &self.identity, genesis, self.limits);
+        let attached = attach(store.as_ref(), &mut self.app, &self.files, &self.identity, genesis, self.limits);
         attached.map_err(|error| {
             let kind = if error.kind() == io::ErrorKind::InvalidInput { ErrorKind::Invalid } else { ErrorKind::Failed };
             kind.because(format_args!("opening the block store of {}", self.files), &error)
@@ -206,7 +207,7 @@ impl<A: App> Opened<A> {
         let is_new = self.identity.genesis.is_none();
         if is_new {
             if self.store.is_some() {
-                external::mark_new(self.files.as_ref()).map_err(self.unwritable())?;
+                mark_new(self.files.as_ref()).map_err(self.unwritable())?;
             }
             self.identity.join(genesis.clone(), self.files.as_ref(), self.log.as_mut()).map_err(self.unwritable())?;
         }

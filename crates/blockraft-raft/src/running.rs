@@ -13,10 +13,9 @@ use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membershi
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
-use crate::addresses::cause_in_parentheses;
 use crate::app::App;
-use crate::error::{Error, ErrorKind, failed, unavailable};
-use crate::external::ExternalStore;
+use crate::error::{Error, ErrorKind, cause_in_parentheses, failed, unavailable};
+use crate::external::store::ExternalStore;
 use crate::flusher::Flusher;
 use crate::health::Health;
 use crate::machine::{Machine, MachineHandle};

@@ -26,7 +26,7 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::schema::items::Received;
+use crate::schema::notes::Received;
 use crate::schema::types::{Change, StoredType, Types, unless_accepted};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;

@@ -10,7 +10,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, superseded};
-use crate::external::ExternalData;
+use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::{MemberStatus, Observer};
 use crate::running::Running;
@@ -23,7 +23,7 @@ pub(crate) struct Shared<A: App> {
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) observer: Arc<Observer>,
     pub(crate) schema: Arc<Schema>,
-    pub(crate) external: Option<ExternalData<A>>,
+    pub(crate) external: Option<ExternalData<A, A::Command>>,
     pub(crate) shutdown: Notify,
     pub(crate) request_timeout: Duration,
 }
@@ -39,7 +39,7 @@ impl<A: App> Shared<A> {
         own: Peer,
         request_timeout: Duration,
         schema: Arc<Schema>,
-        external: Option<ExternalData<A>>,
+        external: Option<ExternalData<A, A::Command>>,
     ) -> Self {
         let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own, request_timeout)));
         let observer = Arc::default();

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::app::App;
 use crate::applied::Applied;
-use crate::external::ExternalStore;
+use crate::external::store::ExternalStore;
 use crate::snapshot::Snapshot;
 
 pub(crate) struct State<A> {

@@ -25,7 +25,7 @@ use crate::admission::cost::Apply;
 use crate::admission::{Admission, BATCH_BYTES_MAX, Pending, Window};
 use crate::batch::{self, BatchId, Call};
 use crate::error::{Error, ErrorKind, removed, unavailable};
-use crate::external::OriginalCommand;
+use crate::external::command::OriginalCommand;
 
 pub(crate) struct Writes<R> {
     pub(crate) own: Peer,

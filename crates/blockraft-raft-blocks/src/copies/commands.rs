@@ -3,7 +3,7 @@
 use std::io;
 
 use crate::backend::{Backend, Effect};
-use crate::copies::{Copies, Install, Stage};
+use crate::copies::state::{Copies, Install, Stage};
 use crate::key::Key;
 use crate::list::Rules;
 use crate::recent_deletes::RecentDeletes;

@@ -1,80 +1,10 @@
 //! Held blocks: acknowledged, but not in the store yet. Reads find them here, and the log or the saved state keeps them durable.
 
-use std::collections::BTreeMap;
 use std::io;
 
-use crate::backend::Backend;
-use crate::copies::Copies;
+use crate::backend::{Backend, PAGE_KEYS};
+use crate::copies::state::Copies;
 use crate::key::Key;
-use crate::replica::PAGE_KEYS;
-
-pub(super) struct Held<Block> {
-    blocks: BTreeMap<Key, Entry<Block>>,
-    /// The keys by their numbers, which is the order of their puts.
-    order: BTreeMap<u64, Key>,
-    next_number: u64,
-    bytes: usize,
-    pub(super) bytes_max: usize,
-    /// The blocks in the next write. It is 1 after the store has refused one, and doubles with each success.
-    batch_blocks: usize,
-}
-
-struct Entry<Block> {
-    number: u64,
-    bytes: usize,
-    block: Block,
-}
-
-impl<Block> Held<Block> {
-    pub(super) const fn new() -> Self {
-        Self {
-            blocks: BTreeMap::new(),
-            order: BTreeMap::new(),
-            next_number: 0,
-            bytes: 0,
-            bytes_max: HELD_BYTES_MAX,
-            batch_blocks: PAGE_KEYS,
-        }
-    }
-
-    pub(super) fn count(&self) -> u64 {
-        self.blocks.len() as u64
-    }
-
-    pub(super) fn get(&self, key: &Key) -> Option<&Block> {
-        self.blocks.get(key).map(|entry| &entry.block)
-    }
-
-    /// Whether the blocks wait for space in the store.
-    pub(super) const fn is_refused(&self) -> bool {
-        self.batch_blocks < PAGE_KEYS
-    }
-
-    /// The blocks that were held before [`Copies::held_mark`] returned `mark`, oldest first.
-    pub(super) fn before(&self, mark: u64) -> impl Iterator<Item = (&Key, &Block)> {
-        self.order.range(..mark).filter_map(|(_, key)| Some((key, self.get(key)?)))
-    }
-
-    fn insert(&mut self, key: &Key, block: Block, bytes: usize) {
-        if self.blocks.contains_key(key) {
-            return;
-        }
-        self.blocks.insert(key.clone(), Entry { number: self.next_number, bytes, block });
-        self.order.insert(self.next_number, key.clone());
-        self.next_number += 1;
-        self.bytes += bytes;
-    }
-
-    pub(super) fn remove(&mut self, key: &Key) {
-        if let Some(entry) = self.blocks.remove(key) {
-            self.order.remove(&entry.number);
-            self.bytes -= entry.bytes;
-        }
-        if self.blocks.is_empty() {
-            self.batch_blocks = PAGE_KEYS;
-        }
-    }
-}
 
 /// Blocks for one write of the store.
 pub(crate) struct Batch<Block> {
@@ -165,9 +95,6 @@ impl<B: Backend> Copies<B> {
         is_news
     }
 }
-
-/// The least limit for the held blocks. It must exceed what the log can have before the members hear of a full store.
-pub(super) const HELD_BYTES_MAX: usize = 1 << 30;
 
 /// About what a held block takes beside its bytes.
 const ENTRY_BYTES: usize = 400;

@@ -1,81 +1,14 @@
 //! When each kind of background work is due. Different jobs run at the same time, but only one of each kind.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
 
 use tokio::time::Instant;
 
 use crate::backend::Backend;
 use crate::copies::queue::Queue;
-use crate::copies::{Copies, Install, Stage};
+use crate::copies::state::schedule::{BACKOFF_MIN, JOBS, Job, Schedule};
+use crate::copies::state::{Copies, Install, Stage};
 use crate::rows::Set;
-
-/// Batches of repairs run beside these.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Job {
-    /// Put held blocks into the store.
-    Store,
-    /// Delete files.
-    Remove,
-    /// Flush the store, and then write the sealed rows.
-    Flush,
-    /// Have the member save its state.
-    Save,
-    /// Ask a store without a label whether it has any of the blocks.
-    Identify,
-    /// Wait until the member has applied what was committed before its start.
-    CatchUp,
-    /// Look for a page of blocks in the store.
-    Check,
-    /// Record that the member has joined its group.
-    Join,
-    /// Label the store as the member's own.
-    Claim,
-    /// Get blocks from peers for the reads that the store doesn't answer.
-    Relay,
-    /// Warn of the blocks that no peer has supplied, and ask for them again.
-    Retry,
-}
-
-const JOBS: [Job; 11] = [
-    Job::Store,
-    Job::Remove,
-    Job::Flush,
-    Job::Save,
-    Job::Identify,
-    Job::CatchUp,
-    Job::Check,
-    Job::Join,
-    Job::Claim,
-    Job::Relay,
-    Job::Retry,
-];
-
-#[derive(Default)]
-pub(super) struct Schedule {
-    /// When each running job began.
-    running: BTreeMap<Job, Instant>,
-    /// When each job may run again.
-    pauses: BTreeMap<Job, Instant>,
-    /// How often each job was tried in vain, in a row.
-    failures: BTreeMap<Job, u32>,
-}
-
-impl Schedule {
-    pub(super) fn end_pause(&mut self, job: Job) {
-        self.pauses.remove(&job);
-    }
-
-    fn is_free(&self, job: Job, now: Instant) -> bool {
-        !self.running.contains_key(&job) && self.pauses.get(&job).is_none_or(|end| *end <= now)
-    }
-
-    /// Doubles with each failure.
-    fn backoff(&self, job: Job) -> Duration {
-        let failures = self.failures.get(&job).copied().unwrap_or(0);
-        BACKOFF_MAX.min(BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(failures)))
-    }
-}
 
 impl<B: Backend> Copies<B> {
     /// A task begins or ends to ask for jobs. Its end also ends the wait of all reads.
@@ -167,9 +100,6 @@ impl<B: Backend> Copies<B> {
         }
     }
 }
-
-const BACKOFF_MIN: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// So many deletes share a save, and each frees its space about this much later.
 const SAVE_PAUSE_MIN: Duration = Duration::from_secs(1);

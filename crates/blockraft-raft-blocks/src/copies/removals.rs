@@ -3,86 +3,14 @@
 //! A key that leaves the list enters the set [`Set::Deleted`], and stays there until its file is gone. A store may keep one file
 //! for several CIDs, so every condition is about the multihash.
 
-use std::collections::BTreeSet;
 use std::io;
 
-use crate::backend::Backend;
-use crate::copies::{Copies, Install, Job, Stage};
+use crate::backend::{Backend, PAGE_KEYS};
+use crate::copies::state::removals::{Multihashes, Scan, multihash_of};
+use crate::copies::state::schedule::Job;
+use crate::copies::state::{Copies, Install, Stage};
 use crate::key::Key;
-use crate::replica::PAGE_KEYS;
 use crate::rows::Set;
-
-pub(super) struct Removals {
-    /// Deleted since the last save began.
-    unsaved: Multihashes,
-    /// Deleted before the running save began.
-    saving: Multihashes,
-    /// No saved state lists these, and they haven't been looked at since.
-    saved: Multihashes,
-    /// Where the look at all deleted keys continues.
-    scan: Option<Scan>,
-    /// Whether the saved state names files as deleted that are gone. A start would delete them again, even if someone has put
-    /// them back to adopt them.
-    has_stale_rows: bool,
-    /// Rises when a call that deletes files begins, and when it ends.
-    pub(super) events: u64,
-}
-
-struct Scan {
-    after: Option<Key>,
-}
-
-/// A set in limited memory. Once it has overflowed, it contains everything.
-#[derive(Default)]
-struct Multihashes {
-    known: BTreeSet<Key>,
-    has_overflowed: bool,
-}
-
-impl Multihashes {
-    fn is_empty(&self) -> bool {
-        self.known.is_empty() && !self.has_overflowed
-    }
-
-    fn contains(&self, multihash: &Key) -> bool {
-        self.has_overflowed || self.known.contains(multihash)
-    }
-
-    fn insert(&mut self, multihash: Key) {
-        self.has_overflowed |= MULTIHASHES_MAX <= self.known.len();
-        if !self.has_overflowed {
-            self.known.insert(multihash);
-        }
-    }
-
-    fn append(&mut self, other: Self) {
-        self.has_overflowed |= other.has_overflowed;
-        other.known.into_iter().for_each(|multihash| self.insert(multihash));
-    }
-}
-
-impl Removals {
-    pub(super) fn new() -> Self {
-        Self {
-            unsaved: Multihashes::default(),
-            saving: Multihashes::default(),
-            saved: Multihashes::default(),
-            scan: Some(Scan { after: None }),
-            has_stale_rows: false,
-            events: 0,
-        }
-    }
-
-    /// `key` has left the list.
-    pub(super) fn add(&mut self, key: &Key, needs_save: bool) {
-        let set = if needs_save { &mut self.unsaved } else { &mut self.saved };
-        set.insert(multihash_of(key));
-    }
-
-    pub(super) fn request_scan(&mut self) {
-        self.scan = Some(Scan { after: None });
-    }
-}
 
 impl<B: Backend> Copies<B> {
     /// Whether a saved state may list a block that has been deleted since.
@@ -214,10 +142,3 @@ pub(crate) struct Save {
     ends_start: bool,
     removal_events: u64,
 }
-
-fn multihash_of(key: &Key) -> Key {
-    Key::new(key.split().1)
-}
-
-/// About 16 MiB for each set.
-const MULTIHASHES_MAX: usize = 1 << 18;

@@ -2,10 +2,10 @@
 
 use std::io;
 
-use crate::backend::Backend;
-use crate::copies::{Copies, Install, Stage, Waiter};
+use crate::backend::{Backend, PAGE_KEYS};
+use crate::copies::queue::Waiter;
+use crate::copies::state::{Copies, Install, Stage};
 use crate::key::Key;
-use crate::replica::PAGE_KEYS;
 use crate::rows::{Page, Set};
 
 /// What a member can say about a block that it can't supply. A group's verdict is the least of its members'.

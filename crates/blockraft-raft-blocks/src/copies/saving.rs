@@ -8,25 +8,11 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::io;
 
-use crate::backend::Backend;
-use crate::copies::Copies;
+use crate::backend::{Backend, block_of};
+use crate::copies::state::{Copies, Unflushed};
 use crate::key::Key;
-use crate::replica::block_of;
 use crate::rows::SealedRows;
-use crate::rows::records::Map;
-
-/// The writes since the last flush began, and what the table knows about held blocks.
-#[derive(Default)]
-pub(super) struct Unflushed {
-    bytes: usize,
-    blocks: usize,
-    /// The copies that no log entry protects. They count as missing until a flush has ended.
-    pub(super) repairs: u64,
-    /// The [`held_mark`](Copies::held_mark) of the newest sealed state.
-    sealed_mark: u64,
-    /// The held blocks that the table has, or gets from the running flush.
-    in_table: BTreeSet<Key>,
-}
+use crate::rows::map::Map;
 
 /// A flush that has begun.
 pub(crate) struct Flush {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 
 use crate::list::List;
-use crate::rows::records::{Map, Pairs};
+use crate::rows::map::Map;
+use crate::rows::records::Pairs;
 
 impl List {
     /// Inserts or replaces an entry, or removes it for `None`.

@@ -5,44 +5,11 @@ use std::io;
 
 use blockraft_table::KeyRange;
 
+use crate::rows::map::Map;
 use crate::rows::{Layer, Rows};
 
 /// A key and its value.
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);
-
-/// A range of rows.
-#[derive(Clone, Copy)]
-pub(crate) enum Map {
-    /// The request records of `Deduplicated`, by number.
-    Requests,
-    /// The bytes of held blocks. Only a flush writes them.
-    Held,
-    /// One row without a key.
-    Rules,
-    /// The application's own state.
-    Entries,
-    /// The entries that have changed since a snapshot was taken, as they were.
-    Replaced(u64),
-}
-
-impl Map {
-    pub(super) fn row(self, key: &[u8]) -> Vec<u8> {
-        match self {
-            Self::Requests => [&[4], key].concat(),
-            Self::Held => [&[5], key].concat(),
-            Self::Rules => [&[6], key].concat(),
-            Self::Entries => [&[7], key].concat(),
-            Self::Replaced(view) => [&[super::TEMPORARY, 3][..], &view.to_be_bytes(), &[0], key].concat(),
-        }
-    }
-
-    /// The first row behind the map. No prefix ends with `0xff`.
-    fn end(self) -> Vec<u8> {
-        let mut end = self.row(&[]);
-        end.last_mut().into_iter().for_each(|last| *last += 1);
-        end
-    }
-}
 
 /// Sorted pairs. They are all that a map has from the requested key up to `last`, or up to its end.
 pub(crate) struct Pairs {

@@ -6,8 +6,9 @@ use blockraft_raft::RaftNode;
 use bytes::Bytes;
 use cid::Cid;
 
-use crate::calls::{BlockError, BlockNode};
+use crate::calls::BlockNode;
 use crate::cid_store::CidStore;
+use crate::error::BlockError;
 use crate::state::{BlocksWithState, StateCommand, StateLogic};
 
 /// Executes the commands of a [`StateLogic`] at any member of a group.

@@ -13,9 +13,9 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::calls::{BlockError, verified_put};
 use crate::cid_command::CidCommand;
 use crate::cid_store::CidStore;
+use crate::error::{BlockError, verified_put};
 use crate::key::Raw;
 
 /// A command `C` of a [`StateLogic`](crate::StateLogic) with its attached blocks, or a [`CidCommand`].

@@ -14,7 +14,8 @@ use crate::backend::Effect;
 use crate::cid_blocks::{CidBlocks, key};
 use crate::cid_command::CidCommand;
 use crate::cid_store::CidStore;
-use crate::rows::records::{Map, Pairs, scan};
+use crate::rows::map::Map;
+use crate::rows::records::{Pairs, scan};
 
 /// The keys and values of a [`StateLogic`](crate::StateLogic), ordered by the bytes of the keys.
 ///

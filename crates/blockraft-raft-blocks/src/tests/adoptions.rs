@@ -5,8 +5,10 @@ use std::io;
 use blockraft_raft::{ErrorKind, NodeId};
 use cid::Cid;
 
-use crate::adoption::{Adopted, check_durable};
-use crate::calls::{BlockError, BlockNode};
+use crate::adoption::check_durable;
+use crate::adoption::outcome::Adopted;
+use crate::calls::BlockNode;
+use crate::error::BlockError;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, soon};
 use crate::tests::store::{Change, Cids, Fate, RAW, cid, cid_with, data, delete};

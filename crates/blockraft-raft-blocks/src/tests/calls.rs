@@ -3,8 +3,9 @@
 use blockraft_raft::ErrorKind;
 use bytes::Bytes;
 
-use crate::calls::{BlockError, BlockNode};
+use crate::calls::BlockNode;
 use crate::cid_command::cid_of;
+use crate::error::BlockError;
 use crate::tests::group::{Group, assert_says, pass, soon};
 use crate::tests::store::{RAW, cid, data};
 

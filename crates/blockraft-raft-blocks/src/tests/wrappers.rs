@@ -48,7 +48,7 @@ impl App for Named {
         self.blocks.restore(snapshot)
     }
 
-    fn external_data(&self) -> Option<ExternalData<Self>> {
+    fn external_data(&self) -> Option<ExternalData<Self, Self::Command>> {
         let data = self.blocks.external_data().filter(|_| self.forwards_all)?;
         Some(data.wrap(|app: &Self| &app.blocks, |(_, change)| core::slice::from_ref(change), Self::with_names))
     }

@@ -5,8 +5,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::external::report::STORE_CONDITION_SINCE;
-use crate::external::{Requirements, StoreReport};
+use crate::external::command::Requirements;
+use crate::external::report::{STORE_CONDITION_SINCE, StoreReport};
 use crate::running::{RETRY_PAUSE, Running};
 
 impl<A: App> Running<A> {

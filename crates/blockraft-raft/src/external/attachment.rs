@@ -1,20 +1,17 @@
 //! What a store learns about its member at the start, and the file `store-record`, in which it keeps a record of its own.
 
-use core::fmt::{self, Write};
+use core::fmt;
 use core::time::Duration;
 use std::io;
 use std::sync::{Arc, Weak};
 
-use blockraft_types::{Membership, NodeId};
+use blockraft_types::NodeId;
 
-use crate::app::App;
-use crate::external::ExternalStore;
-use crate::snapshot::{Snapshot, encode};
+use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, if_found};
-use crate::storage::identity::{Identity, birth};
 
-/// The member to which an [`ExternalStore`] is attached.
+/// The member to which an [`ExternalStore`](crate::ExternalStore) is attached.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Attachment {
@@ -43,6 +40,10 @@ pub struct Attachment {
 pub struct StoreRecord(Weak<dyn Files>);
 
 impl StoreRecord {
+    pub(crate) fn new(files: &Arc<dyn Files>) -> Self {
+        Self(Arc::downgrade(files))
+    }
+
     /// Replaces the record atomically and durably. Blocks.
     ///
     /// # Errors
@@ -59,45 +60,13 @@ impl fmt::Debug for StoreRecord {
     }
 }
 
-/// The settings that a store shares with its member.
-#[derive(Clone, Copy)]
-pub(crate) struct StoreLimits {
-    pub(crate) request_timeout: Duration,
-    pub(crate) max_log_bytes: u64,
-}
-
 /// Writes the empty record. This must precede the recording of the group, since a group without a record is a released one.
 pub(crate) fn mark_new(files: &dyn Files) -> io::Result<()> {
     write(files, &[])
 }
 
-pub(crate) fn attach<A: App>(
-    store: &dyn ExternalStore,
-    app: &mut A,
-    files: &Arc<dyn Files>,
-    identity: &Identity,
-    genesis: &Membership,
-    limits: StoreLimits,
-) -> io::Result<()> {
-    let read = || {
-        checked_file::verify(files.as_ref(), NAME)?;
-        Ok(checked_file::open::<Vec<u8>>(files.as_ref(), NAME)?.0)
-    };
-    let mut group = String::new();
-    for byte in encode(&birth(genesis).chain)? {
-        write!(group, "{byte:02x}").map_err(io::Error::other)?;
-    }
-    store.attach(Attachment {
-        group,
-        member: identity.node,
-        is_founder: genesis.incarnation(identity.node).is_some(),
-        saved_record: if_found(read())?,
-        record: StoreRecord(Arc::downgrade(files)),
-        saves_blocks: app.database().is_none() && app.local_snapshot().is_none(),
-        has_threads: files.blocks(),
-        request_timeout: limits.request_timeout,
-        max_log_bytes: limits.max_log_bytes,
-    })
+pub(crate) fn read_record(files: &dyn Files) -> io::Result<Option<Vec<u8>>> {
+    if_found(checked_file::verify(files, NAME).and_then(|()| Ok(checked_file::open(files, NAME)?.0)))
 }
 
 fn write(files: &dyn Files, record: &[u8]) -> io::Result<()> {

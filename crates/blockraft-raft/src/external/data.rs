@@ -4,35 +4,33 @@ use core::fmt;
 use std::io;
 use std::sync::Arc;
 
-use crate::app::App;
-use crate::external::{
-    EncodedCommand, ExternalCommands, ExternalStore, OriginalCommand, Requirements, SnapshotPurpose,
-};
+use crate::external::command::{EncodedCommand, OriginalCommand, Requirements};
+use crate::external::store::{ExternalCommands, ExternalStore, SnapshotPurpose};
 use crate::snapshot::Snapshot;
 
-/// The block store within the application `A`. See [`App::external_data`].
-pub struct ExternalData<A: App>(Box<dyn Layer<A>>);
+/// The block store within the application `A`, whose commands are `C`. See [`App::external_data`](crate::App::external_data).
+pub struct ExternalData<A, C>(Box<dyn Layer<A, C>>);
 
-impl<A: App> ExternalData<A> {
+impl<A: 'static, C: 'static> ExternalData<A, C> {
     /// For an application whose commands and snapshots are those of `store`.
-    pub fn new(store: Arc<dyn ExternalCommands<A::Command>>) -> Self {
+    pub fn new(store: Arc<dyn ExternalCommands<C>>) -> Self {
         Self(Box::new(Innermost(store)))
     }
 
-    /// For an application `W` that contains `A`.
+    /// For an application `W` that contains `A`, and whose commands are `D`.
     ///
     /// - `inner` finds `A` in `W`.
     /// - `commands` finds all commands of `A` that a command of `W` may apply. They must be part of that command: a member
     ///   that discards a log entry without applying it keeps the blocks that it finds this way.
-    /// - `snapshot` adds the state of `W` to a snapshot of `A`, as [`App::snapshot`] and [`App::local_snapshot`] of `W` must.
-    ///   That snapshot may omit the blocks, so [`App::restore`] can't read them.
+    /// - `snapshot` adds the state of `W` to a snapshot of `A`, as `snapshot` and `local_snapshot` of `W` must.
+    ///   That snapshot may omit the blocks, so `restore` can't read them.
     #[must_use]
-    pub fn wrap<W: App>(
+    pub fn wrap<W: 'static, D: 'static>(
         self,
         inner: fn(&W) -> &A,
-        commands: fn(&W::Command) -> &[A::Command],
+        commands: fn(&D) -> &[C],
         snapshot: fn(&W, Snapshot) -> Snapshot,
-    ) -> ExternalData<W> {
+    ) -> ExternalData<W, D> {
         ExternalData(Box::new(Wrapper { data: self, inner, commands, snapshot }))
     }
 
@@ -44,57 +42,57 @@ impl<A: App> ExternalData<A> {
         self.0.snapshot_for(app, purpose)
     }
 
-    pub(crate) fn requirements(&self, command: &A::Command) -> Requirements {
+    pub(crate) fn requirements(&self, command: &C) -> Requirements {
         self.0.requirements(command)
     }
 
-    pub(crate) fn salvage(&self, mut commands: impl Iterator<Item = A::Command>) -> io::Result<()> {
+    pub(crate) fn salvage(&self, mut commands: impl Iterator<Item = C>) -> io::Result<()> {
         commands.try_for_each(|command| self.0.salvage(&command))?;
         self.0.finish_salvage()
     }
 
-    pub(crate) fn original(&self, command: &A::Command) -> Option<OriginalCommand> {
+    pub(crate) fn original(&self, command: &C) -> Option<OriginalCommand> {
         self.0.unwrapped()?.original(command)
     }
 
-    pub(crate) fn decode(&self, mut commands: impl Iterator<Item = EncodedCommand>) -> Option<Vec<A::Command>> {
+    pub(crate) fn decode(&self, mut commands: impl Iterator<Item = EncodedCommand>) -> Option<Vec<C>> {
         self.0.unwrapped()?.decode(&mut commands)
     }
 }
 
-impl<A: App> fmt::Debug for ExternalData<A> {
+impl<A, C> fmt::Debug for ExternalData<A, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ExternalData").finish_non_exhaustive()
     }
 }
 
 /// The store, as one application in a chain of wrappers sees it.
-trait Layer<A: App>: Send + Sync {
+trait Layer<A, C>: Send + Sync {
     fn store(&self) -> Arc<dyn ExternalStore>;
     fn snapshot_for(&self, app: &A, purpose: SnapshotPurpose) -> Option<Snapshot>;
-    fn requirements(&self, command: &A::Command) -> Requirements;
-    fn salvage(&self, command: &A::Command) -> io::Result<()>;
+    fn requirements(&self, command: &C) -> Requirements;
+    fn salvage(&self, command: &C) -> io::Result<()>;
     fn finish_salvage(&self) -> io::Result<()>;
     /// The store, if the commands of `A` are its own.
-    fn unwrapped(&self) -> Option<&dyn ExternalCommands<A::Command>>;
+    fn unwrapped(&self) -> Option<&dyn ExternalCommands<C>>;
 }
 
 struct Innermost<C>(Arc<dyn ExternalCommands<C>>);
 
-impl<A: App> Layer<A> for Innermost<A::Command> {
+impl<A, C: 'static> Layer<A, C> for Innermost<C> {
     fn store(&self) -> Arc<dyn ExternalStore> {
-        Arc::<dyn ExternalCommands<A::Command>>::clone(&self.0)
+        Arc::<dyn ExternalCommands<C>>::clone(&self.0)
     }
 
     fn snapshot_for(&self, _: &A, purpose: SnapshotPurpose) -> Option<Snapshot> {
         self.0.snapshot_for(purpose)
     }
 
-    fn requirements(&self, command: &A::Command) -> Requirements {
+    fn requirements(&self, command: &C) -> Requirements {
         self.0.requirements(command)
     }
 
-    fn salvage(&self, command: &A::Command) -> io::Result<()> {
+    fn salvage(&self, command: &C) -> io::Result<()> {
         self.0.salvage(command)
     }
 
@@ -102,19 +100,19 @@ impl<A: App> Layer<A> for Innermost<A::Command> {
         self.0.finish_salvage()
     }
 
-    fn unwrapped(&self) -> Option<&dyn ExternalCommands<A::Command>> {
+    fn unwrapped(&self) -> Option<&dyn ExternalCommands<C>> {
         Some(&*self.0)
     }
 }
 
-struct Wrapper<W: App, A: App> {
-    data: ExternalData<A>,
+struct Wrapper<W, D, A, C> {
+    data: ExternalData<A, C>,
     inner: fn(&W) -> &A,
-    commands: fn(&W::Command) -> &[A::Command],
+    commands: fn(&D) -> &[C],
     snapshot: fn(&W, Snapshot) -> Snapshot,
 }
 
-impl<W: App, A: App> Layer<W> for Wrapper<W, A> {
+impl<W, D, A: 'static, C: 'static> Layer<W, D> for Wrapper<W, D, A, C> {
     fn store(&self) -> Arc<dyn ExternalStore> {
         self.data.store()
     }
@@ -124,12 +122,12 @@ impl<W: App, A: App> Layer<W> for Wrapper<W, A> {
         Some((self.snapshot)(app, inner))
     }
 
-    fn requirements(&self, command: &W::Command) -> Requirements {
+    fn requirements(&self, command: &D) -> Requirements {
         let each = (self.commands)(command).iter().map(|command| self.data.requirements(command));
         each.fold(Requirements::default(), Requirements::and)
     }
 
-    fn salvage(&self, command: &W::Command) -> io::Result<()> {
+    fn salvage(&self, command: &D) -> io::Result<()> {
         (self.commands)(command).iter().try_for_each(|command| self.data.0.salvage(command))
     }
 
@@ -137,7 +135,7 @@ impl<W: App, A: App> Layer<W> for Wrapper<W, A> {
         self.data.0.finish_salvage()
     }
 
-    fn unwrapped(&self) -> Option<&dyn ExternalCommands<W::Command>> {
+    fn unwrapped(&self) -> Option<&dyn ExternalCommands<D>> {
         None
     }
 }

@@ -10,21 +10,20 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_transport::{Bulk, Transport};
+use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
-use crate::external::ExternalStore;
 use crate::message::Message;
 use crate::storage::delays::Work;
 use crate::storage::files::{Files, with_files};
 
 pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// The member and its peers, as the task of an [`ExternalStore`] sees them.
+/// The member and its peers, as the task of an [`ExternalStore`](crate::ExternalStore) sees them.
 pub struct Peers {
     group: Arc<dyn Group>,
     files: Arc<dyn Files>,
@@ -151,66 +150,6 @@ pub(crate) trait Group: Send + Sync {
     fn save_state(&self) -> io::Result<bool>;
 }
 
-/// Serves the requests of the other members, one at a time for each.
-pub(crate) struct Responder {
-    store: Option<Arc<dyn ExternalStore>>,
-    transport: Arc<dyn Transport>,
-    /// Each peer's newest request, with its token.
-    wanted: BTreeMap<NodeId, watch::Sender<(u64, Vec<u8>)>>,
-}
-
-impl Responder {
-    /// A member without a store sends empty responses.
-    pub(crate) fn new(store: Option<Arc<dyn ExternalStore>>, transport: Arc<dyn Transport>) -> Self {
-        Self { store, transport, wanted: BTreeMap::new() }
-    }
-
-    /// The work for a request, unless a response to `peer` is under way. That work then serves this request too.
-    pub(crate) fn take(
-        &mut self,
-        peer: NodeId,
-        token: u64,
-        request: Vec<u8>,
-    ) -> Option<impl Future<Output = ()> + use<>> {
-        self.wanted.retain(|_, wanted| !wanted.is_closed());
-        if let Some(wanted) = self.wanted.get(&peer) {
-            wanted.send_replace((token, request));
-            return None;
-        }
-        let (sender, mut wanted) = watch::channel((token, request));
-        self.wanted.insert(peer, sender);
-        let store = self.store.clone();
-        let transport = Arc::clone(&self.transport);
-        Some(async move {
-            loop {
-                let (token, request) = wanted.borrow_and_update().clone();
-                let body = match &store {
-                    Some(store) => store.respond(request).await,
-                    None => Bytes::new(),
-                };
-                let notice = Message::Repairing { token };
-                // The peer waits for as long as it hears of the transfer, however slow the link is.
-                let unwanted = async {
-                    while timeout(SILENCE_MAX, wanted.changed()).await.is_ok_and(|changed| changed.is_ok())
-                        && wanted.borrow_and_update().0 == token
-                    {
-                        notice.send(peer, transport.as_ref());
-                    }
-                };
-                tokio::select! {
-                    biased;
-                    () = unwanted => {}
-                    _repeated_if_lost = transport.bulk(peer, Bulk { header: notice.encode(), body }) => {}
-                }
-                // The peer's next request may arrive before the transport has confirmed this response.
-                if wanted.borrow().0 == token {
-                    break;
-                }
-            }
-        })
-    }
-}
-
 impl fmt::Debug for Peers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Peers").finish_non_exhaustive()
@@ -224,6 +163,3 @@ const REPAIR_SINCE: u16 = 3;
 const NOTICES_MAX: usize = 8;
 
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
-
-/// A response is dropped if the peer hasn't repeated its request for this long.
-const SILENCE_MAX: Duration = Duration::from_secs(10);

@@ -9,13 +9,13 @@ use blockraft_types::{Entry, EntryKind, LogIndex};
 
 use crate::app::App;
 use crate::batch;
-use crate::external::ExternalData;
+use crate::external::data::ExternalData;
 use crate::snapshot::decode;
 use crate::storage::identity::GROUP;
 
 /// Passes the commands of the entries from `next` to `last` to the store, as far as the log has them.
 pub(crate) fn salvage<A: App>(
-    data: &ExternalData<A>,
+    data: &ExternalData<A, A::Command>,
     log: &dyn LogReader,
     mut next: LogIndex,
     last: LogIndex,

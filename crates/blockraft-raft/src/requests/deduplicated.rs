@@ -11,7 +11,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::app::{App, BackgroundSync, Database, RequestTable, incomplete_batch};
-use crate::external::{ExternalData, Repairer};
+use crate::external::data::ExternalData;
+use crate::external::store::Repairer;
 use crate::requests::history::{History, Record};
 use crate::requests::request::{Key, Request, RequestError};
 use crate::schema::notes::note_bytes;
@@ -153,7 +154,7 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         })
     }
 
-    fn external_data(&self) -> Option<ExternalData<Self>> {
+    fn external_data(&self) -> Option<ExternalData<Self, Self::Command>> {
         let data = self.app.external_data()?;
         Some(data.wrap(Self::inner, |request| core::slice::from_ref(&request.command), Self::with_history))
     }

@@ -57,14 +57,6 @@ pub(crate) fn checksum(files: &dyn Files, name: &str) -> io::Result<u128> {
     Ok(u128::from_le_bytes(bytes))
 }
 
-/// The descriptions of snapshots that peers send.
-#[derive(Default)]
-pub(super) struct Received {
-    newest: Option<SnapshotTypes>,
-    /// That of the snapshot which is about to be installed. A late message of another transfer doesn't replace it.
-    matched: Option<SnapshotTypes>,
-}
-
 impl Schema {
     /// The same snapshot, and a function that returns its items once it is written.
     pub(crate) fn observe(&self, snapshot: Snapshot) -> (Snapshot, impl FnOnce() -> Items + use<>) {

@@ -108,3 +108,11 @@ pub(crate) fn note_bytes(bytes: usize) {
         }
     });
 }
+
+/// The descriptions of snapshots that peers send.
+#[derive(Default)]
+pub(super) struct Received {
+    pub(super) newest: Option<SnapshotTypes>,
+    /// That of the snapshot which is about to be installed. A late message of another transfer doesn't replace it.
+    pub(super) matched: Option<SnapshotTypes>,
+}

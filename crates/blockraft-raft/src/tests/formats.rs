@@ -14,7 +14,7 @@ use crate::applied::Applied;
 use crate::batch::{self, BatchId};
 use crate::digest::{Digest, Progress};
 use crate::error::ErrorKind;
-use crate::external::StoreCondition;
+use crate::external::report::StoreCondition;
 use crate::machine::load;
 use crate::message::{Answer, Failure, Fetch, Message, Status};
 use crate::node::RaftNode;

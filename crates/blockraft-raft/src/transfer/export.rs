@@ -15,7 +15,8 @@ use tracing::{info, warn};
 
 use crate::app::App;
 use crate::cancellable::cancellable;
-use crate::external::{SnapshotPurpose, snapshot_for};
+use crate::external::lookup::snapshot_for;
+use crate::external::store::SnapshotPurpose;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
 use crate::schema::Schema;

@@ -9,7 +9,8 @@ use blockraft_testkit::rand::Rng;
 use blockraft_testkit::rand::seq::IteratorRandom;
 use tokio::time::Instant;
 
-use crate::calls::{BlockError, BlockNode};
+use crate::calls::BlockNode;
+use crate::error::BlockError;
 use crate::tests::faults::checks::{has, has_flushed};
 use crate::tests::faults::nemesis::{Fault, Nemesis};
 use crate::tests::faults::replacements::{ATTEMPTS_MAX, succeeds};

@@ -8,7 +8,7 @@ use blockraft_testkit::rand::Rng;
 use blockraft_testkit::rand::seq::{IndexedRandom, IteratorRandom};
 use tokio::time::{Instant, timeout};
 
-use crate::calls::BlockError;
+use crate::error::BlockError;
 use crate::tests::faults::checks::{assert_majority_has, has};
 use crate::tests::faults::nemesis::{Fault, Nemesis};
 use crate::tests::group::pass;

@@ -1,0 +1,77 @@
+//! The held blocks, in the order of their puts.
+
+use std::collections::BTreeMap;
+
+use crate::backend::PAGE_KEYS;
+use crate::key::Key;
+
+pub(crate) struct Held<Block> {
+    pub(crate) blocks: BTreeMap<Key, Entry<Block>>,
+    /// The keys by their numbers, which is the order of their puts.
+    pub(crate) order: BTreeMap<u64, Key>,
+    pub(crate) next_number: u64,
+    pub(crate) bytes: usize,
+    pub(crate) bytes_max: usize,
+    /// The blocks in the next write. It is 1 after the store has refused one, and doubles with each success.
+    pub(crate) batch_blocks: usize,
+}
+
+pub(crate) struct Entry<Block> {
+    pub(crate) number: u64,
+    pub(crate) bytes: usize,
+    pub(crate) block: Block,
+}
+
+impl<Block> Held<Block> {
+    pub(crate) const fn new() -> Self {
+        Self {
+            blocks: BTreeMap::new(),
+            order: BTreeMap::new(),
+            next_number: 0,
+            bytes: 0,
+            bytes_max: HELD_BYTES_MAX,
+            batch_blocks: PAGE_KEYS,
+        }
+    }
+
+    pub(crate) fn count(&self) -> u64 {
+        self.blocks.len() as u64
+    }
+
+    pub(crate) fn get(&self, key: &Key) -> Option<&Block> {
+        self.blocks.get(key).map(|entry| &entry.block)
+    }
+
+    /// Whether the blocks wait for space in the store.
+    pub(crate) const fn is_refused(&self) -> bool {
+        self.batch_blocks < PAGE_KEYS
+    }
+
+    /// The blocks that were held before `held_mark` returned `mark`, oldest first.
+    pub(crate) fn before(&self, mark: u64) -> impl Iterator<Item = (&Key, &Block)> {
+        self.order.range(..mark).filter_map(|(_, key)| Some((key, self.get(key)?)))
+    }
+
+    pub(crate) fn insert(&mut self, key: &Key, block: Block, bytes: usize) {
+        if self.blocks.contains_key(key) {
+            return;
+        }
+        self.blocks.insert(key.clone(), Entry { number: self.next_number, bytes, block });
+        self.order.insert(self.next_number, key.clone());
+        self.next_number += 1;
+        self.bytes += bytes;
+    }
+
+    pub(crate) fn remove(&mut self, key: &Key) {
+        if let Some(entry) = self.blocks.remove(key) {
+            self.order.remove(&entry.number);
+            self.bytes -= entry.bytes;
+        }
+        if self.blocks.is_empty() {
+            self.batch_blocks = PAGE_KEYS;
+        }
+    }
+}
+
+/// The least limit for the held blocks. It must exceed what the log can have before the members hear of a full store.
+pub(crate) const HELD_BYTES_MAX: usize = 1 << 30;

@@ -1,0 +1,95 @@
+//! What a member knows and has recorded about its store.
+
+use std::io;
+
+use blockraft_raft::Attachment;
+use serde::{Deserialize, Serialize};
+
+/// What the member's directory says about its store. Later releases may append fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Record {
+    /// The label that the store had after the last claim.
+    pub(crate) label: Option<String>,
+    pub(crate) claims: u64,
+    /// Whether the member has run on an unrecognised store since the last claim. A partial refill or a returning volume would
+    /// hide that from the next start.
+    pub(crate) has_run_unrecognised: bool,
+    /// Whether the member has yet to catch up with the group that it was added to, and to save that state.
+    pub(crate) is_joining: bool,
+    /// Whether an adoption at this member has begun, and not ended with all of its blocks.
+    pub(crate) is_adopting: bool,
+}
+
+impl Record {
+    /// `None` for a new directory.
+    pub(crate) fn decode(saved: Option<&[u8]>) -> io::Result<Option<Self>> {
+        let unknown = || io::Error::other("the file `store-record` is from a newer release: upgrade this member");
+        match saved {
+            Some([]) => Ok(None),
+            None => Ok(Some(Self::default())),
+            Some([VERSION, rest @ ..]) => postcard::from_bytes(rest).map(Some).map_err(|_| unknown()),
+            Some(_) => Err(unknown()),
+        }
+    }
+
+    pub(crate) fn encode(&self) -> io::Result<Vec<u8>> {
+        postcard::to_extend(self, vec![VERSION]).map_err(io::Error::other)
+    }
+
+    /// The label for the next claim.
+    pub(crate) fn next_label(&self, member: &Attachment) -> String {
+        format!("{LABEL_START}{} member {} claim {}", member.group, member.member, self.claims + 1)
+    }
+}
+
+/// The group that a label names.
+pub(crate) fn group_of(label: &str) -> Option<&str> {
+    label.strip_prefix(LABEL_START)?.split(' ').next()
+}
+
+#[derive(Default)]
+pub(crate) struct Ownership {
+    /// As it is saved.
+    pub(crate) record: Record,
+    pub(crate) verdict: Verdict,
+    /// Whether a connected voter has a recognised store.
+    pub(crate) has_recognised_peer: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// Also without a member, and if the saved states contain the blocks.
+    #[default]
+    Recognised,
+    /// The store has no label to go by, and hasn't been asked for its blocks yet.
+    Undecided,
+    /// None of the store's copies counts until it is verified, and the store denies no block.
+    Unrecognised,
+}
+
+impl Ownership {
+    pub(crate) const fn is_recognised(&self) -> bool {
+        matches!(self.verdict, Verdict::Recognised)
+    }
+
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.verdict == Verdict::Undecided
+    }
+
+    pub(crate) fn is_unrecognised(&self) -> bool {
+        self.verdict == Verdict::Unrecognised
+    }
+
+    /// A volume that returns has missed the puts with which the log would have replaced them.
+    pub(crate) fn may_have_torn_copies(&self) -> bool {
+        self.is_unrecognised() || self.record.has_run_unrecognised
+    }
+
+    pub(crate) const fn is_joining(&self) -> bool {
+        self.record.is_joining
+    }
+}
+
+pub(crate) const VERSION: u8 = 1;
+
+pub(crate) const LABEL_START: &str = "blockraft group ";

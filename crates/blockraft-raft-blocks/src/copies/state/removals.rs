@@ -1,0 +1,84 @@
+//! The deletes that wait for a save, or for the removal of their files.
+
+use std::collections::BTreeSet;
+
+use crate::key::Key;
+
+pub(crate) struct Removals {
+    /// Deleted since the last save began.
+    pub(crate) unsaved: Multihashes,
+    /// Deleted before the running save began.
+    pub(crate) saving: Multihashes,
+    /// No saved state lists these, and they haven't been looked at since.
+    pub(crate) saved: Multihashes,
+    /// Where the look at all deleted keys continues.
+    pub(crate) scan: Option<Scan>,
+    /// Whether the saved state names files as deleted that are gone. A start would delete them again, even if someone has put
+    /// them back to adopt them.
+    pub(crate) has_stale_rows: bool,
+    /// Rises when a call that deletes files begins, and when it ends.
+    pub(crate) events: u64,
+}
+
+pub(crate) struct Scan {
+    pub(crate) after: Option<Key>,
+}
+
+/// A set in limited memory. Once it has overflowed, it contains everything.
+#[derive(Default)]
+pub(crate) struct Multihashes {
+    pub(crate) known: BTreeSet<Key>,
+    pub(crate) has_overflowed: bool,
+}
+
+impl Multihashes {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.known.is_empty() && !self.has_overflowed
+    }
+
+    pub(crate) fn contains(&self, multihash: &Key) -> bool {
+        self.has_overflowed || self.known.contains(multihash)
+    }
+
+    pub(crate) fn insert(&mut self, multihash: Key) {
+        self.has_overflowed |= MULTIHASHES_MAX <= self.known.len();
+        if !self.has_overflowed {
+            self.known.insert(multihash);
+        }
+    }
+
+    pub(crate) fn append(&mut self, other: Self) {
+        self.has_overflowed |= other.has_overflowed;
+        other.known.into_iter().for_each(|multihash| self.insert(multihash));
+    }
+}
+
+impl Removals {
+    pub(crate) fn new() -> Self {
+        Self {
+            unsaved: Multihashes::default(),
+            saving: Multihashes::default(),
+            saved: Multihashes::default(),
+            scan: Some(Scan { after: None }),
+            has_stale_rows: false,
+            events: 0,
+        }
+    }
+
+    /// `key` has left the list.
+    pub(crate) fn add(&mut self, key: &Key, needs_save: bool) {
+        let set = if needs_save { &mut self.unsaved } else { &mut self.saved };
+        set.insert(multihash_of(key));
+    }
+
+    pub(crate) fn request_scan(&mut self) {
+        self.scan = Some(Scan { after: None });
+    }
+}
+
+pub(crate) fn multihash_of(key: &Key) -> Key {
+    Key::new(key.split().1)
+}
+
+/// About 16 MiB for each set.
+pub(crate) const MULTIHASHES_MAX: usize = 1 << 18;

@@ -1,0 +1,77 @@
+//! The kinds of background work, and when each may run.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use tokio::time::Instant;
+
+/// Batches of repairs run beside these.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Job {
+    /// Put held blocks into the store.
+    Store,
+    /// Delete files.
+    Remove,
+    /// Flush the store, and then write the sealed rows.
+    Flush,
+    /// Have the member save its state.
+    Save,
+    /// Ask a store without a label whether it has any of the blocks.
+    Identify,
+    /// Wait until the member has applied what was committed before its start.
+    CatchUp,
+    /// Look for a page of blocks in the store.
+    Check,
+    /// Record that the member has joined its group.
+    Join,
+    /// Label the store as the member's own.
+    Claim,
+    /// Get blocks from peers for the reads that the store doesn't answer.
+    Relay,
+    /// Warn of the blocks that no peer has supplied, and ask for them again.
+    Retry,
+}
+
+pub(crate) const JOBS: [Job; 11] = [
+    Job::Store,
+    Job::Remove,
+    Job::Flush,
+    Job::Save,
+    Job::Identify,
+    Job::CatchUp,
+    Job::Check,
+    Job::Join,
+    Job::Claim,
+    Job::Relay,
+    Job::Retry,
+];
+
+#[derive(Default)]
+pub(crate) struct Schedule {
+    /// When each running job began.
+    pub(crate) running: BTreeMap<Job, Instant>,
+    /// When each job may run again.
+    pub(crate) pauses: BTreeMap<Job, Instant>,
+    /// How often each job was tried in vain, in a row.
+    pub(crate) failures: BTreeMap<Job, u32>,
+}
+
+impl Schedule {
+    pub(crate) fn end_pause(&mut self, job: Job) {
+        self.pauses.remove(&job);
+    }
+
+    pub(crate) fn is_free(&self, job: Job, now: Instant) -> bool {
+        !self.running.contains_key(&job) && self.pauses.get(&job).is_none_or(|end| *end <= now)
+    }
+
+    /// Doubles with each failure.
+    pub(crate) fn backoff(&self, job: Job) -> Duration {
+        let failures = self.failures.get(&job).copied().unwrap_or(0);
+        BACKOFF_MAX.min(BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(failures)))
+    }
+}
+
+pub(crate) const BACKOFF_MIN: Duration = Duration::from_secs(1);
+
+pub(crate) const BACKOFF_MAX: Duration = Duration::from_secs(30);

@@ -1,0 +1,42 @@
+//! The error of the calls of a member.
+
+use std::io;
+
+use blockraft_raft::Error;
+use bytes::Bytes;
+use cid::Cid;
+
+use crate::adoption::outcome::PartialAdoption;
+use crate::cid_command::{CidCommand, InvalidBlock};
+use crate::cid_store::CidStore;
+
+/// Why a call of [`BlockNode`](crate::BlockNode) failed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BlockError {
+    /// The request failed. [`Error::kind`] says whether it may have taken effect.
+    #[error(transparent)]
+    Raft(#[from] Error),
+    /// A block can't be verified against its CID.
+    #[error("block {0}: {1}")]
+    Invalid(Box<Cid>, InvalidBlock),
+    /// No intact copy of a block could be read, the store or its listing failed, or an adoption
+    /// [skipped some blocks](Self::partial_adoption).
+    #[error(transparent)]
+    Store(#[from] io::Error),
+}
+
+impl BlockError {
+    /// The details, if [`BlockNode::adopt`](crate::BlockNode::adopt) has finished for all blocks but some that it can't adopt.
+    #[must_use]
+    pub fn partial_adoption(&self) -> Option<&PartialAdoption> {
+        match self {
+            Self::Store(error) => error.get_ref()?.downcast_ref(),
+            Self::Raft(_) | Self::Invalid(..) => None,
+        }
+    }
+}
+
+pub(crate) fn verified_put<S: CidStore>((cid, bytes): (Cid, impl Into<Bytes>)) -> Result<CidCommand<S>, BlockError> {
+    CidCommand::put(cid, bytes).map_err(|why| BlockError::Invalid(cid.into(), why))
+}

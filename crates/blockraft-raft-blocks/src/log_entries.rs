@@ -1,0 +1,85 @@
+//! Divides any number of commands into log entries, and repeats those through elections and overload.
+
+use blockraft_raft::{COMMAND_BYTES_MAX, Error, ErrorKind, RaftNode};
+use bytes::Bytes;
+use futures::stream::{self, StreamExt};
+use tokio::time::{Duration, Instant, sleep};
+
+use crate::block_app::BlockApp;
+use crate::cid_command::CidCommand;
+use crate::cid_store::CidStore;
+use crate::error::BlockError;
+
+/// Passes the commands to `submit` in entries of a moderate size, several at a time. Returns the sum of its results.
+pub(crate) async fn in_entries<S: CidStore, F: Future<Output = Result<usize, BlockError>> + Send>(
+    commands: impl Iterator<Item = Result<CidCommand<S>, BlockError>> + Send,
+    submit: impl Fn(Vec<CidCommand<S>>) -> F + Send,
+) -> Result<usize, BlockError> {
+    let mut commands = commands.fuse().peekable();
+    let mut under_way = stream::FuturesUnordered::new();
+    let mut changed = 0;
+    loop {
+        while under_way.len() < ENTRIES_MAX && commands.peek().is_some() {
+            under_way.push(submit(next_entry(&mut commands)?));
+        }
+        let Some(count) = under_way.next().await else { return Ok(changed) };
+        changed += count?;
+    }
+}
+
+pub(crate) async fn count_changes<A: BlockApp>(
+    node: &RaftNode<A>,
+    entry: Vec<CidCommand<A::Store>>,
+) -> Result<usize, BlockError> {
+    Ok(append(node, entry).await?.into_iter().filter(|has_changed| *has_changed).count())
+}
+
+fn next_entry<S: CidStore>(
+    commands: &mut core::iter::Peekable<impl Iterator<Item = Result<CidCommand<S>, BlockError>>>,
+) -> Result<Vec<CidCommand<S>>, BlockError> {
+    let size = |command: &CidCommand<S>| COMMAND_OVERHEAD_BYTES + command.bytes().map_or(0, Bytes::len);
+    let (mut entry, mut bytes) = (Vec::new(), 0);
+    while entry.len() < ENTRY_COMMANDS_MAX
+        && let Some(command) =
+            commands.next_if(|next| bytes == 0 || next.as_ref().map_or(0, size) + bytes <= ENTRY_BYTES)
+    {
+        let command = command?;
+        bytes += size(&command);
+        entry.push(command);
+    }
+    Ok(entry)
+}
+
+/// Repeats the entry through elections and overload.
+pub(crate) async fn append<A: BlockApp>(
+    node: &RaftNode<A>,
+    entry: Vec<CidCommand<A::Store>>,
+) -> Result<Vec<bool>, Error> {
+    let start = Instant::now();
+    let mut unknown = None;
+    loop {
+        let error = match node.append_entries(entry.iter().cloned().map(A::command)).await {
+            Ok(replies) => return Ok(replies.iter().map(A::has_changed).collect()),
+            Err(error) => error,
+        };
+        if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) || RETRY_TIME <= start.elapsed() {
+            return Err(unknown.unwrap_or(error));
+        }
+        unknown = unknown.or_else(|| Some(error).filter(|error| error.kind() == ErrorKind::Unknown));
+        sleep(RETRY_PAUSE).await;
+    }
+}
+
+/// A larger block gets an entry of its own.
+const ENTRY_BYTES: usize = COMMAND_BYTES_MAX / 4;
+
+pub(crate) const ENTRY_COMMANDS_MAX: usize = 1_000;
+
+/// More than the longest CID with its lengths.
+const COMMAND_OVERHEAD_BYTES: usize = 100;
+
+const ENTRIES_MAX: usize = 8;
+
+const RETRY_TIME: Duration = Duration::from_secs(30);
+
+const RETRY_PAUSE: Duration = Duration::from_millis(100);

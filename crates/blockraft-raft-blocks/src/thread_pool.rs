@@ -1,0 +1,68 @@
+//! Threads that nothing has to wait for.
+
+use core::sync::atomic::AtomicBool;
+use std::sync::{Arc, mpsc};
+use std::{io, thread};
+
+use parking_lot::{Condvar, Mutex};
+use tokio::runtime::Handle;
+
+/// The threads that work on a member's store.
+#[derive(Default)]
+pub(crate) struct Threads {
+    idle: Mutex<Vec<mpsc::Sender<Order>>>,
+    pub(crate) running: Mutex<usize>,
+    pub(crate) ended: Condvar,
+    pub(crate) is_stopping: AtomicBool,
+    pub(crate) is_given_up: AtomicBool,
+}
+
+/// Work for a thread, with the sender that reaches it again. An idle thread ends when its sender is dropped.
+struct Order {
+    work: Box<dyn FnOnce() + Send>,
+    sender: mpsc::Sender<Self>,
+}
+
+impl Threads {
+    /// Runs `work` in the caller's runtime context. Tokio's blocking pool won't do, since a runtime waits for it when it ends.
+    pub(crate) fn run(self: &Arc<Self>, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+        let runtime = Handle::try_current().ok();
+        let work = Box::new(move || {
+            let _context = runtime.as_ref().map(Handle::enter);
+            work();
+        });
+        let idle = self.idle.lock().pop();
+        let sender = idle.map_or_else(|| self.start_thread(), Ok)?;
+        sender
+            .clone()
+            .send(Order { work, sender })
+            .map_err(|_| io::Error::other("a thread of the block store has ended"))
+    }
+
+    fn start_thread(self: &Arc<Self>) -> io::Result<mpsc::Sender<Order>> {
+        let (sender, orders) = mpsc::channel();
+        let threads = Arc::downgrade(self);
+        let serve = move || {
+            for Order { work, sender } in orders {
+                work();
+                let Some(threads) = threads.upgrade() else { return };
+                let mut idle = threads.idle.lock();
+                if idle.len() < IDLE_THREADS_MAX {
+                    idle.push(sender);
+                }
+            }
+        };
+        thread::Builder::new().name("block-store".to_owned()).spawn(serve).map(|_| sender)
+    }
+}
+
+pub(crate) struct Counted(pub(crate) Arc<Threads>);
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        *self.0.running.lock() -= 1;
+        self.0.ended.notify_all();
+    }
+}
+
+const IDLE_THREADS_MAX: usize = 8;

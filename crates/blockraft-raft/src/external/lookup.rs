@@ -1,0 +1,57 @@
+//! Finds the store of an application, and attaches it to its member.
+
+use core::fmt::Write;
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_types::Membership;
+
+use crate::app::App;
+use crate::external::attachment::{Attachment, StoreRecord, read_record};
+use crate::external::store::{ExternalStore, SnapshotPurpose};
+use crate::snapshot::{Snapshot, encode};
+use crate::storage::files::Files;
+use crate::storage::identity::{Identity, birth};
+
+/// The application's store, through whichever method it forwards.
+pub(crate) fn store_of<A: App>(app: &A) -> Option<Arc<dyn ExternalStore>> {
+    app.external_data().map(|data| data.store()).or_else(|| Some(app.repairer()?.0))
+}
+
+/// The application's snapshot for `purpose`, if it has one.
+pub(crate) fn snapshot_for<A: App>(app: &A, purpose: SnapshotPurpose) -> Option<Snapshot> {
+    app.external_data()?.snapshot_for(app, purpose)
+}
+
+/// The settings that a store shares with its member.
+#[derive(Clone, Copy)]
+pub(crate) struct StoreLimits {
+    pub(crate) request_timeout: Duration,
+    pub(crate) max_log_bytes: u64,
+}
+
+pub(crate) fn attach<A: App>(
+    store: &dyn ExternalStore,
+    app: &mut A,
+    files: &Arc<dyn Files>,
+    identity: &Identity,
+    genesis: &Membership,
+    limits: StoreLimits,
+) -> io::Result<()> {
+    let mut group = String::new();
+    for byte in encode(&birth(genesis).chain)? {
+        write!(group, "{byte:02x}").map_err(io::Error::other)?;
+    }
+    store.attach(Attachment {
+        group,
+        member: identity.node,
+        is_founder: genesis.incarnation(identity.node).is_some(),
+        saved_record: read_record(files.as_ref())?,
+        record: StoreRecord::new(files),
+        saves_blocks: app.database().is_none() && app.local_snapshot().is_none(),
+        has_threads: files.blocks(),
+        request_timeout: limits.request_timeout,
+        max_log_bytes: limits.max_log_bytes,
+    })
+}

@@ -1,0 +1,77 @@
+//! Serves the requests that other members make with [`Peers::ask`](crate::Peers::ask).
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_transport::{Bulk, Transport};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::external::store::ExternalStore;
+use crate::message::Message;
+
+/// Serves the requests of the other members, one at a time for each.
+pub(crate) struct Responder {
+    store: Option<Arc<dyn ExternalStore>>,
+    transport: Arc<dyn Transport>,
+    /// Each peer's newest request, with its token.
+    wanted: BTreeMap<NodeId, watch::Sender<(u64, Vec<u8>)>>,
+}
+
+impl Responder {
+    /// A member without a store sends empty responses.
+    pub(crate) fn new(store: Option<Arc<dyn ExternalStore>>, transport: Arc<dyn Transport>) -> Self {
+        Self { store, transport, wanted: BTreeMap::new() }
+    }
+
+    /// The work for a request, unless a response to `peer` is under way. That work then serves this request too.
+    pub(crate) fn take(
+        &mut self,
+        peer: NodeId,
+        token: u64,
+        request: Vec<u8>,
+    ) -> Option<impl Future<Output = ()> + use<>> {
+        self.wanted.retain(|_, wanted| !wanted.is_closed());
+        if let Some(wanted) = self.wanted.get(&peer) {
+            wanted.send_replace((token, request));
+            return None;
+        }
+        let (sender, mut wanted) = watch::channel((token, request));
+        self.wanted.insert(peer, sender);
+        let store = self.store.clone();
+        let transport = Arc::clone(&self.transport);
+        Some(async move {
+            loop {
+                let (token, request) = wanted.borrow_and_update().clone();
+                let body = match &store {
+                    Some(store) => store.respond(request).await,
+                    None => Bytes::new(),
+                };
+                let notice = Message::Repairing { token };
+                // The peer waits for as long as it hears of the transfer, however slow the link is.
+                let unwanted = async {
+                    while timeout(SILENCE_MAX, wanted.changed()).await.is_ok_and(|changed| changed.is_ok())
+                        && wanted.borrow_and_update().0 == token
+                    {
+                        notice.send(peer, transport.as_ref());
+                    }
+                };
+                tokio::select! {
+                    biased;
+                    () = unwanted => {}
+                    _repeated_if_lost = transport.bulk(peer, Bulk { header: notice.encode(), body }) => {}
+                }
+                // The peer's next request may arrive before the transport has confirmed this response.
+                if wanted.borrow().0 == token {
+                    break;
+                }
+            }
+        })
+    }
+}
+
+/// A response is dropped if the peer hasn't repeated its request for this long.
+const SILENCE_MAX: Duration = Duration::from_secs(10);

@@ -1,0 +1,114 @@
+//! The traits that a block store implements for its member.
+
+use core::fmt;
+use core::pin::Pin;
+use core::sync::atomic::AtomicU64;
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::external::attachment::Attachment;
+use crate::external::command::{EncodedCommand, OriginalCommand, Requirements};
+use crate::external::peers::Peers;
+use crate::external::report::StoreReport;
+use crate::snapshot::Snapshot;
+
+/// A future that a member awaits.
+pub type StoreFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// A block store, as its member drives it. The methods are listed in the order of a member's life.
+///
+/// Handles of a stopped member keep this value, so it must not keep the store open. Only the methods that say so may block.
+pub trait ExternalStore: Send + Sync + 'static {
+    /// Ties the store to the member, before any state is restored or applied. May block.
+    ///
+    /// # Errors
+    /// The store failed, or belongs to another group. The member doesn't start.
+    fn attach(&self, member: Attachment) -> io::Result<()>;
+
+    /// The background task. The member stops if it returns, and drops it before a shutdown.
+    fn run(&self, peers: Arc<Peers>) -> StoreFuture<io::Error>;
+
+    /// Responds to a peer's [`Peers::ask`].
+    fn respond(&self, request: Vec<u8>) -> StoreFuture<Bytes>;
+
+    /// The condition of the store, from which members decide on puts and on membership changes.
+    fn report(&self) -> StoreReport;
+
+    /// Forgets which blocks are lost, and asks the peers for them again. A membership change calls it first.
+    fn recheck_lost(&self);
+
+    /// Whether the state can be read. Once it can't, the member discards the results of reads.
+    fn is_readable(&self) -> bool;
+
+    /// A snapshot that may omit blocks; `None` if the store has none for this purpose.
+    fn snapshot_for(&self, purpose: SnapshotPurpose) -> Option<Snapshot>;
+
+    /// See [`RaftNode::accept_store`](crate::RaftNode::accept_store). The member saves its state first. May block.
+    ///
+    /// # Errors
+    /// The store or the member's directory failed.
+    fn accept(&self) -> io::Result<()>;
+
+    /// Says that the member is stopping. From now on, it gives up a call of the store that outlasts the request timeout.
+    fn stop(&self);
+
+    /// The last work before a clean shutdown. The member drops it after the request timeout.
+    fn finish(&self, peers: Arc<Peers>) -> StoreFuture<()>;
+}
+
+/// What a member needs to know about the commands `C` of an [`ExternalStore`].
+pub trait ExternalCommands<C>: ExternalStore {
+    /// What the members must offer before `command` enters the log.
+    fn requirements(&self, command: &C) -> Requirements;
+
+    /// Keeps the blocks of a command whose log entry a snapshot of another member has replaced. The snapshot may omit blocks,
+    /// and this log may have one of the copies that made a put durable. The command may be uncommitted. May block.
+    ///
+    /// # Errors
+    /// The store failed. The member stops.
+    fn salvage(&self, command: &C) -> io::Result<()>;
+
+    /// Follows the last [`salvage`](Self::salvage) after a restore, even if there was none. The log is discarded next, so it
+    /// must make the blocks durable, or report the store as full and keep them for the next saved state. May block.
+    ///
+    /// # Errors
+    /// The store failed. The member stops.
+    fn finish_salvage(&self) -> io::Result<()>;
+
+    /// A copy of a valid `command` for [`decode`](Self::decode). The member doesn't decode such a command on trial.
+    fn original(&self, _command: &C) -> Option<OriginalCommand> {
+        None
+    }
+
+    /// Decodes all commands of an `apply_batch` together. After `None`, they are decoded one by one, which reports any error.
+    fn decode(&self, _commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<C>> {
+        None
+    }
+}
+
+/// Why a member wants a snapshot that may omit blocks.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum SnapshotPurpose {
+    /// For a member that fetches the blocks afterwards. It has only their list.
+    CatchUp,
+    /// For a backup. It has all blocks but the lost ones, which it adds to the counter.
+    Backup(Arc<AtomicU64>),
+}
+
+/// The part of [`ExternalData`](crate::ExternalData) that needs no knowledge of the application. See [`App::repairer`](crate::App::repairer).
+pub struct Repairer(pub(crate) Arc<dyn ExternalStore>);
+
+impl From<Arc<dyn ExternalStore>> for Repairer {
+    fn from(store: Arc<dyn ExternalStore>) -> Self {
+        Self(store)
+    }
+}
+
+impl fmt::Debug for Repairer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Repairer").finish_non_exhaustive()
+    }
+}
