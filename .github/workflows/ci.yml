@@ -45,6 +45,6 @@ jobs:
           micromamba create --yes --override-channels --channel conda-forge --prefix "$RUNNER_TEMP/nextest" cargo-nextest
           echo "$RUNNER_TEMP/nextest/bin" >> "$GITHUB_PATH"
           sudo apt-get update
-          sudo apt-get install --yes haproxy libclang-dev prometheus python3-pip
+          sudo apt-get install --yes ccache haproxy libclang-dev prometheus python3-pip
 
       - run: .ci/run ${{ inputs.full && '--full' || '' }}

@@ -104,6 +104,7 @@ mod tests {
     fn a_plain_run_leaves_out_only_the_long_steps() {
         let long = [
             "test-full",
+            "large-object",
             "seeds",
             "random",
             "seeded",

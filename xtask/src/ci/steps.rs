@@ -8,7 +8,7 @@ use crate::api::{self, Api};
 use crate::ci::{bare, deny, dependents, features, package, runs, seeded};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
-use crate::{kubo, process, rustdoc};
+use crate::{apt, kubo, process, rustdoc};
 
 /// A check that must pass.
 pub(crate) struct Step {
@@ -118,6 +118,13 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("test-full", "all other tests, the full sizes and all seeds", |workspace| test(workspace, &["--rest"]))
         .only(Tier::Full),
     Step::new("tutorial", "the tutorial works with Kubo's own command", tutorial),
+    Step::new("ccache", "real ccache finds every result in the example build cache after its leader is killed", ccache),
+    Step::new(
+        "large-object",
+        "1 GiB passes through the example build cache in under 300 MiB per member",
+        |workspace| build_cache_test(workspace, "a_gib_goes_up_and_down_while_each_member_stays_under_300_mib"),
+    )
+    .only(Tier::Full),
     Step::new("seeds", "2,000 simulated clusters violate no invariant, and meet every situation", |workspace| {
         runs::sim(workspace, "--seeds 2000 --all-marks")
     })
@@ -200,6 +207,22 @@ fn tutorial(workspace: &Workspace) -> Result<()> {
     cargo.env("TEST_IPFS", ipfs).args(["test", "--locked", "--workspace", "--test=cli", "--", NAME]);
     process::run_watched(&mut cargo, minutes(30), |line| output.push_str(line))?;
     ensure!(output.contains(&format!("{NAME} ...")), "the test `{NAME}` did not run");
+    Ok(())
+}
+
+fn ccache(workspace: &Workspace) -> Result<()> {
+    let has_ccache = process::exists("ccache") || apt::install_as_root("ccache");
+    ensure!(has_ccache, Skipped("ccache is missing; try: sudo apt-get install ccache".to_owned()));
+    build_cache_test(workspace, "every_result_is_a_remote_hit_after_the_leader_is_killed")
+}
+
+/// Runs a test of the target that `cargo test` leaves out.
+fn build_cache_test(workspace: &Workspace, name: &str) -> Result<()> {
+    let mut cargo = workspace.cargo();
+    let mut output = String::new();
+    cargo.args(["test", "--locked", "--workspace", "--test=acceptance", "--", "--nocapture", name]);
+    process::run_watched(&mut cargo, minutes(30), |line| output.push_str(line))?;
+    ensure!(output.contains(" 1 passed;"), "the test `{name}` did not run");
     Ok(())
 }
 

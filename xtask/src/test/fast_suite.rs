@@ -45,7 +45,8 @@ pub(crate) fn left_out() -> String {
     format!(
         "This was the fast suite. It skipped:\n  - the tests of {}\n  - most tests of the program's commands\n  \
          - the slow tests that {} lists\n  - the full size of random and crash tests\n  - doctests and examples\n\
-         `cargo xtask test --full` runs everything.",
+         `cargo xtask test --full` runs all of these. The build cache's tests with ccache and with 1 GiB run only in \
+         `cargo xtask ci --only ccache --only large-object`.",
         packages.join(", "),
         file!()
     )
@@ -67,6 +68,7 @@ const LEFT_OUT_PACKAGES: &[&str] = &[
     "blockraft-history",
     "blockraft-load",
     "blockraft-tests",
+    "build-cache",
     "job-queue",
     "xtask",
     "xtask-trials",
