@@ -14,7 +14,7 @@ use crate::cid_store::{CidStore, StoreResult};
 /// [your own state](crate::CidBlocks::with_state).
 ///
 /// All CIDs with the same multihash share one copy, and inline CIDs need none. A group of [`Blocks`](crate::Blocks) can't switch
-/// to it, since its list has no CIDs.
+/// to it, since its list has no CIDs. The store keeps no [label](CidStore::set_owner), so its member recognises it by its blocks.
 #[derive(Clone)]
 pub struct ByMultihash(Arc<dyn BlockStore>);
 

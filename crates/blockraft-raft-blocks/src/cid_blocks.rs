@@ -66,7 +66,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// Reads and verifies a replicated block. A damaged or missing copy is first repaired from another member.
     ///
     /// Return the future from `RaftNode::read`, and await it afterwards. Commands continue meanwhile, and the result is
-    /// still linearizable: `node.read(|blocks| blocks.get(&cid)).await?.await?`.
+    /// still linearizable: `node.read(|blocks| blocks.get(&cid)).await?.await?`. So a block that is deleted meanwhile may be absent.
     ///
     /// # Errors
     /// Neither this member nor a connected one has an intact copy.

@@ -59,10 +59,11 @@ fn first_seed(text: &str) -> Result<u64, ParseIntError> {
     if text == "random" { Ok(RandomState::new().hash_one(()) % 1_000_000_000) } else { text.parse() }
 }
 
-const TESTS: [&str; 3] = [
+const TESTS: [&str; 4] = [
     "tests::service::generated_workloads_get_their_service",
     "simulation::tests::chosen_seeds_violate_no_invariant",
     "tests::faults::no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete",
+    "tests::faults::no_fault_leaves_a_name_without_its_blocks",
 ];
 
 const TIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);

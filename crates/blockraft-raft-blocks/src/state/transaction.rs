@@ -87,6 +87,9 @@ impl<'a> Transaction<'a> {
     }
 
     /// Deletes a block on every member. Returns whether it was replicated.
+    ///
+    /// If the group [ignores codecs](crate::BlockNode::ignore_codecs), that deletes all CIDs with its multihash, so count
+    /// references by multihash there.
     pub fn delete_block(&mut self, cid: &Cid) -> bool {
         self.record(self.state.0.change_block(cid, Effect::Delete))
     }

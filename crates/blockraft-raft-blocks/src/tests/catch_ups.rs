@@ -144,7 +144,7 @@ pub(super) async fn a_lost_block_is_listed_and_stops_no_catch_up_comparison_or_b
         group[3].backup(&path).await.unwrap();
         assert_says(&group[3].backup(&path).await.unwrap_err(), "no member has 1 of the blocks");
 
-        let mut restored = Group { tables: group.tables.as_ref().map(|_| BTreeMap::new()), ..Group::planned(1) };
+        let mut restored: Group = Group { tables: group.tables.as_ref().map(|_| BTreeMap::new()), ..Group::planned(1) };
         let blocks = restored.app(1);
         restored.start_with(1, blocks, |builder| builder.bootstrap_from(&path)).await.unwrap();
         assert_eq!(restored[1].read(|blocks| Vec::from_iter(blocks.list_missing(None))).await.unwrap(), [cid(5)]);

@@ -5,6 +5,7 @@
 mod checks;
 mod clients;
 mod deletions;
+mod names;
 mod nemesis;
 mod operations;
 mod replacements;
@@ -20,7 +21,9 @@ use futures::executor::block_on;
 use futures::future::join_all;
 
 use crate::tests::faults::clients::{Client, Model};
+use crate::tests::faults::names::{Named, Uploader};
 use crate::tests::faults::nemesis::Nemesis;
+use crate::tests::group::TestApp;
 use crate::tests::store::{Cids, Store, delete, put};
 
 #[test]
@@ -50,27 +53,55 @@ fn the_simulation_of_the_testkit_finds_no_difference_between_members() {
     assert!(0 < simulation.seeds(0..rounds(1, 5)).check().unwrap().acknowledged_commands);
 }
 
+#[test]
+pub(super) fn no_fault_leaves_a_name_without_its_blocks() {
+    for seed in seeds(0..rounds(4, 20)) {
+        println!("{}", replay_hint(seed));
+        run_with_names::<true>(seed);
+    }
+}
+
+#[test]
+#[should_panic(expected = "a name refers to the deleted block")]
+fn an_eviction_that_deletes_a_shared_block_is_noticed() {
+    run_with_names::<false>(0);
+}
+
 /// Each seed has its own runtime, which ends the members that still run.
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn run(seed: u64) {
-    let (mut chance, model) = (StdRng::seed_from_u64(seed), Model::default());
+    simulate(seed, &Model::<Cids>::new(), async || {}).await;
+}
+
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn run_with_names<const COUNTS_USES: bool>(seed: u64) {
+    let model = Model::<Named<COUNTS_USES>>::new();
+    let mut uploader = Uploader::new(StdRng::seed_from_u64(!seed));
+    let nemesis = simulate(seed, &model, async || uploader.work(&model).await).await;
+    uploader.check(nemesis.group.nodes.values()).await;
+}
+
+/// `more_work` runs beside the clients in each round.
+async fn simulate<A: TestApp>(seed: u64, model: &Model<A>, mut more_work: impl AsyncFnMut()) -> Nemesis<'_, A> {
+    let mut chance = StdRng::seed_from_u64(seed);
     let mut clients = [1, 2, 3].map(|id| Client::new(id, StdRng::from_rng(&mut chance)));
-    let mut nemesis = Nemesis::start(seed, chance, &model).await;
+    let mut nemesis = Nemesis::start(seed, chance, model).await;
     // Only a member that joins before the first compaction replays the group's past.
     if nemesis.chance.random_bool(0.3) {
         nemesis.replace().await;
         nemesis.start_stopped().await;
     }
-    join_all(clients.iter_mut().map(|client| client.work(&model))).await;
+    join_all(clients.iter_mut().map(|client| client.work(model))).await;
     assert!(!model.settled(tokio::time::Instant::now()).is_empty());
     for _ in 0..ROUNDS {
-        tokio::join!(join_all(clients.iter_mut().map(|client| client.work(&model))), nemesis.inject());
+        tokio::join!(join_all(clients.iter_mut().map(|client| client.work(model))), nemesis.inject(), more_work());
         nemesis.check_copies().await;
         nemesis.check_deletions().await;
         nemesis.sometimes_ignore_codecs().await;
     }
     nemesis.check_stores().await;
     nemesis.check_deletions().await;
+    nemesis
 }
 
 const ROUNDS: u32 = 8;

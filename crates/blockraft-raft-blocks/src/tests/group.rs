@@ -21,6 +21,8 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use crate::block_app::BlockApp;
+use crate::state::{BlocksWithState, StateLogic};
 use crate::tests::store::{Cids, Fate, Store, cid, put};
 
 pub(super) struct Group<A: App = Cids> {
@@ -102,6 +104,51 @@ impl<A: App> Group<A> {
     }
 }
 
+/// An application over a test store.
+pub(super) trait TestApp: BlockApp<Store = Store> {
+    fn around(blocks: Cids) -> Self;
+}
+
+impl TestApp for Cids {
+    fn around(blocks: Cids) -> Self {
+        blocks
+    }
+}
+
+impl<L: StateLogic> TestApp for BlocksWithState<L, Store> {
+    fn around(blocks: Cids) -> Self {
+        blocks.with_state()
+    }
+}
+
+impl<A: TestApp> Group<A> {
+    /// A list on disk gets small layers, so that every test writes several.
+    pub(super) fn app(&mut self, id: u64) -> A {
+        let Some(table) = self.table(id) else { return A::around(Cids::durable(self.store(id))) };
+        let blocks = Cids::on_disk(self.store(id), table).unwrap();
+        blocks.0.copies.write().rows_mut().layer_rows_max = 16;
+        A::around(blocks)
+    }
+
+    pub(super) fn table(&mut self, id: u64) -> Option<MemoryTable> {
+        Some(self.tables.as_mut()?.entry(id).or_default().clone())
+    }
+
+    pub(super) async fn catch_up(&self) {
+        for node in self.nodes.values() {
+            node.read(|_| ()).await.unwrap();
+        }
+    }
+
+    /// Waits until the member reports so many missing blocks.
+    pub(super) async fn until_missing(&self, id: u64, count: usize) {
+        until(async || {
+            self[id].read(|app| app.cid_blocks().missing_blocks()).await.is_ok_and(|missing| missing == Some(count))
+        })
+        .await;
+    }
+}
+
 impl Group {
     /// Durable members that have applied the puts of the blocks below `count`.
     pub(super) async fn of(size: u64, count: u32) -> Self {
@@ -119,18 +166,6 @@ impl Group {
     pub(super) async fn start(&mut self, id: u64) {
         let blocks = self.app(id);
         self.start_app(id, blocks).await.unwrap();
-    }
-
-    /// A list on disk gets small layers, so that every test writes several.
-    pub(super) fn app(&mut self, id: u64) -> Cids {
-        let Some(table) = self.table(id) else { return Cids::durable(self.store(id)) };
-        let blocks = Cids::on_disk(self.store(id), table).unwrap();
-        blocks.0.copies.write().rows_mut().layer_rows_max = 16;
-        blocks
-    }
-
-    pub(super) fn table(&mut self, id: u64) -> Option<MemoryTable> {
-        Some(self.tables.as_mut()?.entry(id).or_default().clone())
     }
 
     /// One group with its lists in memory, and one with them on disk.
@@ -160,12 +195,6 @@ impl Group {
         self.catch_up().await;
     }
 
-    pub(super) async fn catch_up(&self) {
-        for node in self.nodes.values() {
-            node.read(|_| ()).await.unwrap();
-        }
-    }
-
     /// Makes the running members drop their logs.
     pub(super) async fn compact(&self) {
         for node in self.nodes.values() {
@@ -184,11 +213,6 @@ impl Group {
         let expected = BTreeSet::from_iter(numbers.clone().into_iter().map(|number| store.key(&cid(number))));
         let _asserted_below = timeout(STORE_DELAY_MAX, until(async || store.blocks().keys().eq(&expected))).await;
         store.assert_holds(numbers);
-    }
-
-    /// Waits until the member reports so many missing blocks.
-    pub(super) async fn until_missing(&self, id: u64, count: usize) {
-        until(async || self[id].read(Cids::missing_blocks).await.is_ok_and(|missing| missing == Some(count))).await;
     }
 }
 

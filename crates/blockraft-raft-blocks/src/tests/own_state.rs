@@ -76,16 +76,8 @@ fn entries(app: &Named) -> BTreeMap<Vec<u8>, Vec<u8>> {
     app.state().scan("").collect()
 }
 
-fn blocks<A: App>(group: &mut Group<A>, id: u64) -> Cids {
-    let store = group.store(id);
-    match &mut group.tables {
-        Some(tables) => Cids::on_disk(store, tables.entry(id).or_default().clone()).unwrap(),
-        None => Cids::durable(store),
-    }
-}
-
 async fn start(group: &mut Group<Named>, id: u64) {
-    let app = blocks(group, id).with_state();
+    let app = group.app(id);
     group.start_app(id, app).await.unwrap();
 }
 
@@ -212,8 +204,8 @@ pub(super) async fn an_edit_of_the_command_type_is_refused() {
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn request_ids_backups_and_full_stores_work_with_a_state() {
-    let mut group = Group { tables: Some(BTreeMap::new()), ..Group::planned(1) };
-    let app = Deduplicated::new(blocks(&mut group, 1).with_state::<Names>());
+    let mut group = Group::planned(1);
+    let app = Deduplicated::new(Cids::on_disk(group.store(1), MemoryTable::new()).unwrap().with_state::<Names>());
     group.start_app(1, app).await.unwrap();
     let reply = async |group: &Group<Deduplicated<Named>>| {
         group[1].append_entry(Request::new("first", link(0))).await.unwrap().unwrap().into_reply()
@@ -223,8 +215,8 @@ pub(super) async fn request_ids_backups_and_full_stores_work_with_a_state() {
     let path = directory.path().join("backup");
     group[1].backup(&path).await.unwrap();
 
-    let mut restored = Group { tables: Some(BTreeMap::new()), seed: 100, ..Group::planned(1) };
-    let app = Deduplicated::new(blocks(&mut restored, 1).with_state::<Names>());
+    let mut restored = Group { seed: 100, ..Group::planned(1) };
+    let app = Deduplicated::new(Cids::on_disk(restored.store(1), MemoryTable::new()).unwrap().with_state::<Names>());
     restored.start_with(1, app, |builder| builder.bootstrap_from(&path)).await.unwrap();
     assert_eq!(reply(&restored).await, Some(false));
     assert_eq!(restored[1].get(&cid(0)).await.unwrap(), Some(data(0)));

@@ -11,7 +11,7 @@ use crate::cid_blocks::{CidBackend, key};
 use crate::replica::Replica;
 use crate::tests::faults::clients::Known;
 use crate::tests::faults::nemesis::{Nemesis, SLOW_WRITE_MAX};
-use crate::tests::group::{pass, until};
+use crate::tests::group::{TestApp, pass, until};
 use crate::tests::store::{Cids, RAW, Store, cid, data};
 
 /// The places in which a member's process can have a copy.
@@ -26,7 +26,7 @@ impl Process {
     }
 }
 
-impl Nemesis<'_> {
+impl<A: TestApp> Nemesis<'_, A> {
     /// Every acknowledged and undeleted block has an intact copy on a current member.
     ///
     /// After a restart, the copy may be in a log that has yet to be replayed. Waiting hides no loss: a refill needs a copy too.
@@ -64,7 +64,7 @@ impl Nemesis<'_> {
             if self.untidy.contains(&id) {
                 self.delete_untracked(id).await.unwrap();
             }
-            let list = self.group[id].read(|blocks| self.checked_list(id, blocks)).await.unwrap();
+            let list = self.group[id].read(|app| self.checked_list(id, app.cid_blocks())).await.unwrap();
             let store = self.group.store(id);
             let files = store.blocks();
             for listed in &list {
@@ -108,7 +108,8 @@ impl Nemesis<'_> {
     pub(super) async fn reveal_damage(&self) {
         for (id, number) in &self.rotten {
             let Some(node) = self.group.nodes.get(id) else { continue };
-            let read = |blocks: &Cids| {
+            let read = |app: &A| {
+                let blocks = app.cid_blocks();
                 for cid in Known::new(*number).cids {
                     let _an_error_reveals_it_too = blocks.0.wait(blocks.0.lookup(&key(&cid)));
                 }

@@ -13,13 +13,12 @@ use cid::Cid;
 use tokio::time::Instant;
 
 use crate::tests::faults::nemesis::REQUEST_TIMEOUT;
-use crate::tests::group::{pass, soon};
-use crate::tests::store::{Change, Cids, MAY_HANG, cid, data};
+use crate::tests::group::{TestApp, pass, soon};
+use crate::tests::store::{Change, MAY_HANG, cid, data};
 
-#[derive(Default)]
-pub(super) struct Model {
+pub(super) struct Model<A: TestApp> {
     /// The newest handles of the members, some of which may have stopped.
-    pub(super) nodes: RefCell<Vec<RaftNode<Cids>>>,
+    pub(super) nodes: RefCell<Vec<RaftNode<A>>>,
     /// By number. A block isn't here during a write, and never again after an unknown outcome.
     pub(super) known: RefCell<BTreeMap<u32, Known>>,
     pub(super) ignores_codecs: Cell<bool>,
@@ -46,7 +45,11 @@ impl Known {
     }
 }
 
-impl Model {
+impl<A: TestApp> Model<A> {
+    pub(super) fn new() -> Self {
+        Self { nodes: RefCell::default(), known: RefCell::default(), ignores_codecs: Cell::new(false) }
+    }
+
     /// Whether the group has `block` for a caller that uses its CID number `name`.
     pub(super) fn finds(&self, block: &Known, name: usize) -> bool {
         block.is_present[name] || self.ignores_codecs.get() && block.is_present.contains(&true)
@@ -76,7 +79,7 @@ impl Client {
         Self { chance, used: id << 20..id << 20 }
     }
 
-    pub(super) async fn work(&mut self, model: &Model) {
+    pub(super) async fn work<A: TestApp>(&mut self, model: &Model<A>) {
         for _ in 0..12 {
             pass(self.chance.random_range(0..150)).await;
             let node = model.nodes.borrow().choose(&mut self.chance).unwrap().clone();
@@ -87,7 +90,7 @@ impl Client {
             let mut block = model.known.borrow().get(&number).copied().unwrap_or_else(|| Known::new(number));
             let (cid, was_present) = (block.cids[name], model.finds(&block, name));
             if old.is_some() && self.chance.random_bool(0.3) {
-                if let Ok(read) = node.read(|blocks| blocks.get(&cid)).await
+                if let Ok(read) = node.read(|app| app.cid_blocks().get(&cid)).await
                     && let Ok(bytes) = in_time(read).await
                 {
                     assert_eq!(bytes, was_present.then(|| data(number)), "block {number}");
@@ -97,7 +100,7 @@ impl Client {
             let is_put = old.is_none() || self.chance.random();
             let command = if is_put { Change::put(cid, data(number)).unwrap() } else { Change::delete(cid) };
             model.known.borrow_mut().remove(&number);
-            match soon(node.append_entry(command)).await {
+            match soon(node.append_entry(A::command(command))).await.map(|reply| A::has_changed(&reply)) {
                 Ok(has_changed) => {
                     assert_eq!(has_changed, is_put != was_present, "block {number}");
                     if has_changed {

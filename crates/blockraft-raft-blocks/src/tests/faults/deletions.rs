@@ -13,8 +13,7 @@ use crate::cid_blocks::key;
 use crate::rows::Set;
 use crate::tests::faults::checks::{Process, number_in};
 use crate::tests::faults::nemesis::Nemesis;
-use crate::tests::group::Group;
-use crate::tests::store::Cids;
+use crate::tests::group::{Group, TestApp};
 
 /// The deletions since the last check.
 #[derive(Default)]
@@ -32,7 +31,7 @@ struct Moment {
     files: Vec<(u32, Cid)>,
 }
 
-impl Nemesis<'_> {
+impl<A: TestApp> Nemesis<'_, A> {
     pub(super) fn watch_deletions(&mut self, id: u64, process: &Process) {
         let replica = Arc::downgrade(&process.replica);
         let deletions = Arc::clone(&self.deletions);
@@ -61,7 +60,7 @@ impl Nemesis<'_> {
         let Deletions { of_listed_blocks, moments } = core::mem::take(&mut *self.deletions.lock());
         assert_eq!(of_listed_blocks, [], "members have deleted the files of listed blocks");
         let Some(((id, _), moment)) = moments.into_iter().choose(&mut self.chance) else { return };
-        let mut alone: Group = Group {
+        let mut alone: Group<A> = Group {
             config: self.group.config,
             listed: (1..=id.max(3)).collect(),
             storages: BTreeMap::from([(id, moment.storage)]),
@@ -74,7 +73,8 @@ impl Nemesis<'_> {
             assert_eq!(error.kind(), blockraft_raft::ErrorKind::Removed, "{error}");
             return;
         }
-        let check = |blocks: &Cids| {
+        let check = |app: &A| {
+            let blocks = app.cid_blocks();
             let copies = blocks.0.copies.read();
             for (number, file) in &moment.files {
                 for alias in copies.list().aliases(&key(file)) {

@@ -21,7 +21,7 @@ use crate::tests::faults::checks::{Process, has_flushed};
 use crate::tests::faults::clients::Model;
 use crate::tests::faults::deletions::Deletions;
 use crate::tests::faults::operations::happens;
-use crate::tests::group::{Group, assert_says, pass};
+use crate::tests::group::{Group, TestApp, assert_says, pass};
 use crate::tests::store::{FAILED_SYNC, Fate, Store, data};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,10 +61,10 @@ pub(super) enum Fault {
     Backup,
 }
 
-pub(super) struct Nemesis<'a> {
-    pub(super) group: Group,
+pub(super) struct Nemesis<'a, A: TestApp> {
+    pub(super) group: Group<A>,
     pub(super) chance: StdRng,
-    pub(super) model: &'a Model,
+    pub(super) model: &'a Model<A>,
     /// The share of the stores that are keyed by multihash.
     by_multihash: f64,
     /// The share of the stores that keep a label.
@@ -85,8 +85,8 @@ pub(super) struct Nemesis<'a> {
     pub(super) deletions: Arc<Mutex<Deletions>>,
 }
 
-impl<'a> Nemesis<'a> {
-    pub(super) async fn start(seed: u64, mut chance: StdRng, model: &'a Model) -> Self {
+impl<'a, A: TestApp> Nemesis<'a, A> {
+    pub(super) async fn start(seed: u64, mut chance: StdRng, model: &'a Model<A>) -> Self {
         let mut group = Group { tables: (seed % 2 == 1).then(BTreeMap::new), seed: seed << 32, ..Group::planned(3) };
         group.config = group.config.with_max_log_entries(16).with_request_timeout(REQUEST_TIMEOUT);
         let mut this = Self {
@@ -375,7 +375,7 @@ impl<'a> Nemesis<'a> {
             }
             while !self.group.nodes.contains_key(&id) && self.leaving != Some((id, true)) {
                 let blocks = self.group.app(id);
-                let process = Process { replica: Arc::clone(&blocks.0), store: self.group.store(id) };
+                let process = Process { replica: Arc::clone(&blocks.cid_blocks().0), store: self.group.store(id) };
                 self.watch_deletions(id, &process);
                 let earlier = self.processes.borrow_mut().insert(id, process);
                 // A list in memory is gone, and with it the deletes of an unfinished install.

@@ -14,17 +14,17 @@ use crate::error::BlockError;
 use crate::tests::faults::checks::{has, has_flushed};
 use crate::tests::faults::nemesis::{Fault, Nemesis};
 use crate::tests::faults::replacements::{ATTEMPTS_MAX, succeeds};
-use crate::tests::group::{pass, until};
+use crate::tests::group::{TestApp, pass, until};
 use crate::tests::state::restore;
 use crate::tests::store::{Cids, Store, cid, data, delete};
 
-impl Nemesis<'_> {
+impl<A: TestApp> Nemesis<'_, A> {
     fn new_numbers(&mut self, count: u32) -> Vec<u32> {
         self.next_number += count;
         (self.next_number - count..self.next_number).collect()
     }
 
-    async fn until_success(&mut self, what: &str, call: impl AsyncFn(&RaftNode<Cids>) -> Result<(), BlockError>) {
+    async fn until_success(&mut self, what: &str, call: impl AsyncFn(&RaftNode<A>) -> Result<(), BlockError>) {
         for attempt in 0..ATTEMPTS_MAX {
             self.prepare_attempt(attempt).await;
             if succeeds(call(&self.any_node())).await {
@@ -34,7 +34,7 @@ impl Nemesis<'_> {
         panic!("{what} never succeeds");
     }
 
-    pub(super) fn any_node(&mut self) -> RaftNode<Cids> {
+    pub(super) fn any_node(&mut self) -> RaftNode<A> {
         self.group.nodes.values().choose(&mut self.chance).unwrap().clone()
     }
 
@@ -108,9 +108,10 @@ impl Nemesis<'_> {
             };
             let delete_victim = async {
                 let Some(victim) = victim else { return };
-                if happens(async || deleter.read_stale(|blocks| blocks.has(&cid(victim))).await.unwrap_or(false)).await
+                if happens(async || deleter.read_stale(|app| app.cid_blocks().has(&cid(victim))).await.unwrap_or(false))
+                    .await
                 {
-                    is_deleted |= deleter.append_entry(delete(victim)).await.is_ok();
+                    is_deleted |= deleter.append_entry(A::command(delete(victim))).await.is_ok();
                 }
             };
             if tokio::join!(biased; succeeds(adopt(&taken)), rival, tidy, delete_victim).0 {
@@ -145,7 +146,7 @@ impl Nemesis<'_> {
 
     pub(super) async fn delete_untracked(&self, id: u64) -> Result<(), BlockError> {
         let store = &self.group.stores[&id];
-        Ok(self.group[id].read(|blocks| blocks.delete_untracked(store.blocks().into_keys())).await??)
+        Ok(self.group[id].read(|app| app.cid_blocks().delete_untracked(store.blocks().into_keys())).await??)
     }
 
     /// The clients must be idle, since this changes the meaning of their requests.
@@ -171,7 +172,8 @@ impl Nemesis<'_> {
     pub(super) async fn back_up(&mut self, truly_lost: u64) -> bool {
         let lost = Arc::<AtomicU64>::default();
         let start = Instant::now();
-        let freeze = |blocks: &Cids| {
+        let freeze = |app: &A| {
+            let blocks = app.cid_blocks();
             let snapshot = blocks.0.snapshot_for(SnapshotPurpose::Backup(Arc::clone(&lost))).unwrap();
             (snapshot, self.model.settled(start))
         };

@@ -11,8 +11,8 @@ use tokio::time::{Instant, timeout};
 use crate::error::BlockError;
 use crate::tests::faults::checks::{assert_majority_has, has};
 use crate::tests::faults::nemesis::{Fault, Nemesis};
-use crate::tests::group::pass;
-use crate::tests::store::{Cids, cid, data};
+use crate::tests::group::{TestApp, pass};
+use crate::tests::store::{cid, data};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
@@ -31,7 +31,7 @@ struct Replacement {
     voters: Vec<u64>,
 }
 
-impl Nemesis<'_> {
+impl<A: TestApp> Nemesis<'_, A> {
     pub(super) async fn replace(&mut self) {
         use Step::{Add, AddLearner, Demote, Remove, Swap};
         let (old, new) = (self.any_member(), self.group.listed[2] + 1);
@@ -154,7 +154,7 @@ impl Nemesis<'_> {
     }
 }
 
-async fn call(node: &RaftNode<Cids>, step: Step, change: &Replacement) -> Result<(), BlockError> {
+async fn call<A: TestApp>(node: &RaftNode<A>, step: Step, change: &Replacement) -> Result<(), BlockError> {
     let (old, new, address) = (NodeId(change.old), NodeId(change.new), format!("host:{}", change.new));
     Ok(match step {
         Step::Add => node.add_member(new, address).await,

@@ -8,10 +8,10 @@ use tokio::time::Instant;
 use crate::tests::faults::checks::{has_flushed, number_in};
 use crate::tests::faults::nemesis::Nemesis;
 use crate::tests::faults::replacements::succeeds;
-use crate::tests::group::{assert_says, pass};
+use crate::tests::group::{TestApp, assert_says, pass};
 use crate::tests::store::{Fate, Store, cid, data};
 
-impl Nemesis<'_> {
+impl<A: TestApp> Nemesis<'_, A> {
     /// The member may refill its empty mount point before its volume returns.
     pub(super) async fn unmount(&mut self, id: u64) {
         let volume = self.take_volume(id).await;
