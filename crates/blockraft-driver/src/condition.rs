@@ -98,8 +98,9 @@ impl Reports {
         self.members.get(&node).is_none_or(|report| !report.condition.is_obstructed && self.keeps_up(node))
     }
 
+    /// The members that an operator can't choose as the leader. An obstruction may be long over, so it doesn't count.
     pub(crate) fn unfit(&self) -> impl Iterator<Item = NodeId> {
-        self.members.keys().copied().filter(|node| !self.is_fit(*node))
+        self.members.keys().copied().filter(|node| !self.keeps_up(*node))
     }
 
     /// The members whose state machines have been ahead of this member's for at least `ticks`.

@@ -345,7 +345,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         }
     }
 
-    /// Whether `node` has reported a full log, an obstruction or a long lag to this member. At most a tick old.
+    /// Whether `node` has reported a full log or a long lag to this member. At most a tick old.
     #[doc(hidden)]
     #[must_use]
     pub fn is_unfit_to_lead(&self, node: NodeId) -> bool {

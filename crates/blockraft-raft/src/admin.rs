@@ -66,7 +66,7 @@ impl<A: App> RaftNode<A> {
     /// Makes the voter `id` the leader, and returns once it leads. Works on every member.
     ///
     /// The transfer starts when `id` is connected and has applied the earlier commands. Commands wait during the transfer.
-    /// A member whose log is full, or that has recently failed to write a snapshot for another member, is refused.
+    /// A member whose log is full is refused.
     ///
     /// # Errors
     /// [`ErrorKind::Invalid`] unless `id` is a voter, and [`ErrorKind::Unsupported`] if the leader runs blockraft 0.3.0.
@@ -161,4 +161,4 @@ impl<A: App> TransferPlan for Transfer<'_, A> {
     }
 }
 
-const UNFIT: &str = "applies commands late, has a full log, or can't write snapshots";
+const UNFIT: &str = "applies commands late, or has a full log";
